@@ -11,6 +11,7 @@ import type { RunFile } from '../../sim/trace/codec.ts';
 import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
+  directoryOfRun,
   type OutputFlags,
   outputOptions,
   type RunFlags,
@@ -31,6 +32,8 @@ import { explainModuleState } from '../../sim/pool/confirm.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { findCluster } from '../../sim/services/etcd/service.ts';
 import { explained } from '../../sim/report/explained_run.ts';
+import { reportAtOnce } from '../../sim/report/failure_notice.ts';
+import { withExplainProgress } from '../shared/step_progress.ts';
 
 /** The flags of a command that runs a scenario once. */
 export interface SingleRunFlags extends RunFlags, OutputFlags, VerboseFlags {
@@ -75,9 +78,15 @@ interface RunLabels {
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   const json = flags.json === true;
   const { file: executed, wallMs } = execute(request, !json);
-  const file = explained(request, withVacuityCheck(explainModuleState(request, executed)));
-  const { scenario, seed, options, verdict } = file.info;
-  const reproduce = reproduceCommand(file.info, labels);
+  const { scenario, seed, options } = executed.info;
+  const name = [...labels.folder, scenario, seed, ...options.bugs];
+  const reproduce = reproduceCommand(executed.info, labels);
+  reportAtOnce(request, executed, {
+    directory: () => directoryOfRun(executed, flags, name, labels.scenario),
+    reproduce: () => reproduce,
+  });
+  const checked = withVacuityCheck(explainModuleState(request, executed));
+  const file = withExplainProgress((explaining) => explained(request, checked, explaining));
   // The verdict comes first, because writing the files can be slow, or can fail.
   if (!json) {
     const speed = Math.round(file.info.summary.virtualNs / 1e6 / wallMs);
@@ -85,7 +94,7 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
     const footer = formatFooter(reproduce, null);
     print(formatRunReport(file.info, { verbose: flags.verbose, rows, footer }, styleFor(process.stdout)));
   }
-  const written = saveRun(file, flags, [...labels.folder, scenario, seed, ...options.bugs], labels.scenario);
+  const written = saveRun(file, flags, name, labels.scenario);
   if (flags.history !== undefined) writeHistory(flags.history, request);
   if (json)
     printJson({
@@ -98,7 +107,7 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
     });
   else for (const line of formatFooter(null, written)) print(line);
   saveCodeCache();
-  return runExitCode(verdict);
+  return runExitCode(file.info.verdict);
 }
 
 interface TimedRun {

@@ -1,11 +1,13 @@
 /** `detcd shrink`: its flags and its report. The search itself is in sim/search/shrink.ts. */
 import { printError } from '../../core/host/printing.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
-import { activeClients, type ShrinkCase } from '../../sim/search/candidates.ts';
+import { activeClients } from '../../sim/search/candidates.ts';
+import type { ShrinkCase } from '../../sim/search/replays.ts';
 import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
 import { describeShrunkRun, keptReasons, loadCalls } from '../../sim/search/shrunk_steps.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
+  directoryOfRun,
   integer,
   type OutputFlags,
   outputOptions,
@@ -18,7 +20,7 @@ import {
 import { userPaths, resolveRun } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { Budget, plural, styleFor, wrapped } from '../../sim/report/format.ts';
+import { plural, styleFor, wrapped } from '../../sim/report/format.ts';
 import { formatVerdict } from '../../sim/report/verdict.ts';
 import { describeShrinking, explainedShrunk, redacted } from '../../sim/report/explained_run.ts';
 import { formatFooter, formatViolationSection } from '../shared/run_report.ts';
@@ -28,11 +30,10 @@ import { usableCores } from '../../sim/pool/core_share.ts';
 import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
+import { reportAtOnce } from '../../sim/report/failure_notice.ts';
+import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';
 
-/**
- * After this long, a search gets all cores by default, because starting a thread takes about as long. From
- * then on it also writes each smaller run at once, so that Ctrl+C does not lose it.
- */
+/** After this long, a search gets all cores by default, because starting a thread takes about as long. */
 const slowMs = 3000;
 
 interface ShrinkFlags extends RunFlags, TraceFlags, OutputFlags {
@@ -69,10 +70,8 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
   const request = resolveRun('shrink', run, flags);
   const named = userPaths(run, flags);
   const { jobs, check, attempts = attemptsDefault } = flags;
-  const json = flags.json === true;
-  const progress = new Budget(Infinity, 'shrink', !json);
+  const progress = new StepProgress('shrink');
   let threads: PoolThread[] = [];
-  let savedCount = 0;
   try {
     const shrunk = shrink(request, {
       parallel(search) {
@@ -83,16 +82,21 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
       },
       ...(check === undefined ? {} : { check }),
       attempts,
-      onRun({ tried, accepted, pass, current, file }) {
-        progress.show(`${sizeText(current)}, ${pass}, attempt ${grouped(tried)} of ${grouped(attempts)}`);
-        if (accepted === savedCount || progress.elapsedMs < slowMs) return;
-        savedCount = accepted;
-        save(redacted(request, file), flags, named);
-      },
+      isExplained: true,
+      onStart: (file) =>
+        reportAtOnce(request, file, {
+          directory: () => directoryOfRun(file, flags, nameOf(file), named.scenario),
+          reproduce: (trace) => trace && replayCommand(trace, file.info, named),
+          isShrunk: attempts > 0,
+        }),
+      onShrunk: (file) => save(redacted(request, file), flags, named),
+      onRun: ({ tried, pass, current }) =>
+        progress.show(`${sizeText(current)}, ${pass}, attempt ${grouped(tried)} of ${grouped(attempts)}`),
     });
     progress.clear();
     const { elapsedMs } = progress;
-    return finish({ ...shrunk, file: explainedShrunk(request, shrunk) }, flags, named, elapsedMs);
+    const file = withExplainProgress((explaining) => explainedShrunk(request, shrunk, explaining));
+    return finish({ ...shrunk, file }, flags, named, elapsedMs);
   } catch (error) {
     progress.clear();
     if (!(error instanceof ShrinkError)) throw error;
@@ -103,9 +107,12 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
   }
 }
 
+function nameOf({ info: { scenario, seed, options } }: RunFile): string[] {
+  return ['shrunk', scenario, seed, ...options.bugs];
+}
+
 function save(file: RunFile, flags: ShrinkFlags, named: CommandPaths): ReturnType<typeof saveRun> {
-  const { scenario, seed, options } = file.info;
-  return saveRun(file, flags, ['shrunk', scenario, seed, ...options.bugs], named.scenario);
+  return saveRun(file, flags, nameOf(file), named.scenario);
 }
 
 function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, wallMs: number): number {

@@ -33,7 +33,7 @@ import { formatElapsed, plural, styleFor } from '../../sim/report/format.ts';
 import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedScenario } from '../../sim/load/loader.ts';
-import { ConfirmingRunner } from '../../sim/pool/swarm_runs.ts';
+import { ConfirmingRunner, failureKey } from '../../sim/pool/swarm_runs.ts';
 import {
   collect,
   exitCodeOf,
@@ -58,6 +58,10 @@ import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { buildEtcd } from '../../sim/services/etcd/upstream/versions.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { formatFooter } from '../shared/run_report.ts';
+import { withExplainProgress } from '../shared/step_progress.ts';
+import { reproduceCommand } from '../../sim/report/command_lines.ts';
+import { reportAtOnce } from '../../sim/report/failure_notice.ts';
+import type { RunFile } from '../../sim/trace/codec.ts';
 
 interface SwarmFlags extends RunFlags {
   readonly seeds?: number;
@@ -125,12 +129,14 @@ export function defineSwarm(command: CliCommand): void {
 }
 
 async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
-  const { interrupted } = await runSession(options, !json);
+  const { interrupted, confirmed } = await runSession(options, !json);
   const sharded = options.plan.shard.count > 1;
   // A goal is a situation that some run of a scenario must reach. A single shard cannot check the goals,
   // because another shard may have reached them.
   const collected = collect([readResults(options.file)], { checkGoals: !sharded });
-  const failure = interrupted ? undefined : explainFailure(collected.counted.groups[0]?.runs[0], options);
+  const failure = interrupted
+    ? undefined
+    : explainFailure(collected.counted.groups[0]?.runs[0], confirmed, options);
   if (json) printJson({ ...reportJson(collected), ...failure });
   else {
     print(formatSwarmReport(collected, styleFor(process.stdout), failure?.explanation));
@@ -142,26 +148,29 @@ async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
   return exitCodeOf(collected);
 }
 
-/** Repeats a failed run to explain it, and writes its trace and report next to the results. */
+/** The directory for the trace and the report of a failed run, next to the results. */
+function directoryOf({ scenario, seed }: SwarmResult, options: SwarmOptions): string {
+  return join(dirname(options.file), `${scenario}-${seed}`);
+}
+
+/** Explains a failed run, and writes its files. The run is repeated unless it is among the `confirmed`. */
 function explainFailure(
   result: SwarmResult | undefined,
-  { scenarios, settings, file: results }: SwarmOptions,
+  confirmed: readonly RunFile[],
+  options: SwarmOptions,
 ) {
   // A run that did not finish may never finish, and one of an earlier session may be of another scenario.
-  const scenario = scenarios.get(result?.scenario ?? '')?.scenario;
+  const scenario = options.scenarios.get(result?.scenario ?? '')?.scenario;
   if (result === undefined || result.digest === null || scenario === undefined) return undefined;
-  const { seed, durationMs } = result;
-  const request = { ...settings, scenario, seed, durationMs };
-  const repeated = runScenario(request);
-  if (repeated.info.digest !== result.digest) return undefined;
-  const file = explained(request, repeated);
+  const { seed, durationMs, digest } = result;
+  const request = { ...options.settings, scenario, seed, durationMs };
+  const isSameRun = ({ info }: RunFile): boolean =>
+    info.scenario === scenario.name && info.seed === seed && info.digest === digest;
+  const repeated = confirmed.find(isSameRun) ?? runScenario(request);
+  if (!isSameRun(repeated)) return undefined;
+  const file = withExplainProgress((explaining) => explained(request, repeated, explaining));
   const { explanation } = file.info;
-  return (
-    explanation && {
-      explanation,
-      written: writeRunFiles(join(dirname(results), `${scenario.name}-${result.seed}`), file),
-    }
-  );
+  return explanation && { explanation, written: writeRunFiles(directoryOf(result, options), file) };
 }
 
 interface SwarmOptions {
@@ -188,6 +197,8 @@ interface ChosenScenario {
 const seedsDefault = 200;
 const seedsMax = 1_000_000_000;
 const runLimitMsDefault = 600_000;
+/** The most kinds of failure that a swarm reports before its end. One bug can fail every scenario. */
+const noticesMax = 10;
 
 /** Applies the defaults to the flags and loads the scenarios. Throws UsageError. */
 function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions {
@@ -298,7 +309,7 @@ export function resultsPath(
 async function runSession(
   options: SwarmOptions,
   showProgress: boolean,
-): Promise<{ readonly interrupted: boolean }> {
+): Promise<{ readonly interrupted: boolean; readonly confirmed: readonly RunFile[] }> {
   const session = sessionLine(options);
   const before = earlierResults(options, session);
   const writer = new ResultsWriter(options.file, session, before?.wholeBytes ?? 0);
@@ -307,7 +318,18 @@ async function runSession(
     { runs: countRemainingRuns(options.plan, results), timeMs: options.timeMs },
     showProgress,
   );
-  const runners = Array.from({ length: options.jobs }, () => new ConfirmingRunner());
+  const reported = new Map<string, RunFile>();
+  const onConfirmed = (result: SwarmResult, file: RunFile): void => {
+    if (reported.has(failureKey(result)) || reported.size >= noticesMax) return;
+    reported.set(failureKey(result), file);
+    const { scenario, address } = options.scenarios.get(result.scenario) as ChosenScenario;
+    progress.clear();
+    reportAtOnce({ scenario }, file, {
+      directory: () => directoryOf(result, options),
+      reproduce: () => reproduceCommand(file.info, { scenario: address }),
+    });
+  };
+  const runners = Array.from({ length: options.jobs }, () => new ConfirmingRunner(onConfirmed));
   const stop = { requested: false };
   const onInterrupt = (): void => {
     stop.requested = true;
@@ -338,7 +360,7 @@ async function runSession(
     writer.close();
     await Promise.all(runners.map((runner) => runner.stop()));
   }
-  return { interrupted: stop.requested };
+  return { interrupted: stop.requested, confirmed: [...reported.values()] };
 }
 
 function sessionLine({ settings, scenarios, goalRuns, jobs, plan, timeMs }: SwarmOptions): SessionLine {

@@ -170,13 +170,24 @@ export function outputOptions(folder: string): Option[] {
  */
 export function saveRun(
   file: RunFile,
-  { out }: OutputFlags,
+  flags: OutputFlags,
   name: readonly string[],
   path?: string,
 ): WrittenFiles | null {
+  const directory = directoryOfRun(file, flags, name, path);
+  return directory === null ? null : writeRunFiles(directory, file);
+}
+
+/** Claims and returns the directory to which `saveRun` writes. Returns null with `--no-out`. */
+export function directoryOfRun(
+  file: RunFile,
+  { out }: OutputFlags,
+  name: readonly string[],
+  path?: string,
+): string | null {
   if (out === false) return null;
   const { etcd } = file.info.options;
   const folder = [...name, ...(etcd === undefined ? [] : [basename(resolve(etcd))])].join('-');
   const owner = [name, file.info.options.source && resolve(path ?? '')];
-  return writeRunFiles(out ?? claimDirectory(join('runs', folder), owner), file);
+  return out ?? claimDirectory(join('runs', folder), owner);
 }

@@ -7,12 +7,18 @@ import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { type LoadedScenario, ScenarioLoader, type ScenarioReference } from '../load/loader.ts';
 import { saveCodeCache } from '../runtimes/node/code_cache.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
-import { tryCandidate } from '../search/candidates.ts';
-import type { SwarmResult } from '../search/swarm.ts';
+import { candidateResultOf } from '../search/candidates.ts';
+import { simulate } from '../search/replays.ts';
 import { encodeRunFile } from '../trace/codec.ts';
 import { runOne } from '../pool/swarm_runs.ts';
 import { unwatched } from '../watchdog/watchdog.ts';
-import type { CandidateReply, CandidateTask, PoolThreadData, SeedTask } from '../pool/worker_pool.ts';
+import type {
+  CandidateReply,
+  CandidateTask,
+  PoolThreadData,
+  SeedReply,
+  SeedTask,
+} from '../pool/worker_pool.ts';
 
 const { port, completed } = workerData as PoolThreadData;
 const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
@@ -25,11 +31,12 @@ function scenarioOf(reference: ScenarioReference): LoadedScenario {
   return scenario;
 }
 
-function replyTo({ scenario, base, candidate, target }: CandidateTask): CandidateReply {
+function replyTo({ scenario, base, candidate, target, eventsMax }: CandidateTask): CandidateReply {
   try {
     const request = { ...base, scenario: scenarioOf(scenario) };
-    const { violations, file } = unwatched(() => tryCandidate(request, candidate, target));
-    return { violations, bytes: file && encodeRunFile(file) };
+    const replay = unwatched(() => simulate(request, candidate, eventsMax));
+    const { outcome, file } = candidateResultOf(replay, target);
+    return { outcome, bytes: file && encodeRunFile(file) };
   } catch {
     // The shrinker then runs the candidate itself, and gets the error if the candidate is its cause.
     return null;
@@ -41,7 +48,13 @@ parentPort?.on('message', (task: SeedTask | CandidateTask) => {
   if (task.kind === 'candidate') port.postMessage(replyTo(task));
   else {
     const scenario = scenarioOf(task.scenario);
-    const run = (): SwarmResult => runOne(task.run, scenario, task.settings);
+    const run = (): SeedReply => {
+      let bytes: Uint8Array | undefined;
+      const result = runOne(task.run, scenario, task.settings, (file) => {
+        if (task.keepsTrace) bytes = encodeRunFile(file);
+      });
+      return { result, ...(bytes && { bytes }) };
+    };
     parentPort?.postMessage(task.isOptional ? unwatched(run) : run());
   }
   Atomics.add(completed, 0, 1);

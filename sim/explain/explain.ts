@@ -5,43 +5,39 @@
  *     up to 3      each without one suspected fault, until one passes
  *     up to 6      with that fault at other times
  *
- * A long run gets fewer of the optional replays. The budget counts trace events and not wall time, so the
- * same run always gets the same explanation.
+ * A long run gets fewer of the optional replays, and each ends at the violation that decides it. The budget
+ * counts events and not wall time, so the same run always gets the same explanation.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import { UsageError } from '../base/usage_error.ts';
 import { faultsOf } from '../faults/registry.ts';
-import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
-import { openRun, type RunRequest } from '../run/run.ts';
-import type { Recorder } from '../run/world/recorder.ts';
-import { caseOf, requestOfCase } from '../search/candidates.ts';
+import { isAnnotation } from '../faults/schedule.ts';
+import type { RunRequest } from '../run/run.ts';
+import { type Outcome, Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
 import type { Explanation, PassingRun, SourceExcerpt, Step } from '../trace/explanation.ts';
 import { type SourceFile, type SourceLine, type Violation, violationKey } from '../trace/violation.ts';
-import { DeterminismError } from '../world/guard.ts';
 import { type Action, type Capture, lanesOf, momentOf } from './action.ts';
 import { align, counterparts, describeDifference, type Difference, firstDifference } from './compare.ts';
 import { type FaultGroup, faultGroupsOf, withFaultGroupMoved, withoutFaultGroup } from './faults.ts';
+import { Replayer, type ReplayerOptions } from './replayer.ts';
 import { RunActions } from './run_actions.ts';
 import { select, type Selection } from './select.ts';
 import { Columns, fateOf, type Layout, layOut, type PlacedStep } from './steps.ts';
 import { findWindow } from './window.ts';
 
 /** Options of `explainRun`. */
-export interface ExplainOptions extends Pick<Explanation, 'shrunk'> {
+export interface ExplainOptions extends Pick<Explanation, 'shrunk'>, ReplayerOptions {
   /** The name of the test (default: the scenario's). */
   readonly test?: string;
   /** Returns the text of a source file, or undefined (default: no excerpts). */
   readonly readSource?: (file: SourceFile) => string | undefined;
-  /** The most replays besides the first (default: up to 9, fewer for a long run). */
-  readonly replays?: number;
+  /** The shrinker's runs of this failure, which need not be repeated (default: none). */
+  readonly earlier?: Replays;
 }
 
 const removalsMax = 3;
 const movesMax = 6;
-/** The total of trace events that the optional replays may produce. */
-const replayEventsMax = 200_000;
 const excerptRadius = 3;
 const excerptLineMax = 200;
 /** The most events with detail. The last ones before the violation are kept. */
@@ -56,19 +52,16 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const { info } = file;
   const [violation] = info.verdict.violations;
   if (violation === undefined) return file;
-  const base = requestOfCase(request, caseOf(info));
-  const capture = replay({ ...base, capture: 'sources' });
+  const replayer = new Replayer(options.earlier ?? new Replays(request, file), file, options);
+  const capture = replayer.recordFailing();
   if (capture?.info.digest !== info.digest) return file;
   const run = new RunActions(capture);
   const faultGroups = faultGroupsOf(file, faultsOf(request.scenario), request.scenario);
   const { given, expanded } = explainedByServices(capture, violation);
   const input = { run, violation, faultGroups, given };
   const draft = select(input);
-  let replays = options.replays ?? Math.floor(replayEventsMax / (file.trace.length + 1));
-  const rerun = (faultSchedule: readonly ScheduledFault[], more?: Pick<RunRequest, 'capture'>) =>
-    replays-- > 0 ? replay({ ...base, faultSchedule, ...more }) : undefined;
   const passing = findPassing(draft, run, (faultGroup) =>
-    rerun(withoutFaultGroup(info.faultSchedule, faultGroup), { capture: 'messages' }),
+    replayer.recordIfPassing(withoutFaultGroup(info.faultSchedule, faultGroup)),
   );
   const selection = passing
     ? select({ ...input, passing: { ...passing, differing: passing.difference?.failing } })
@@ -93,22 +86,19 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
       faultGroups.indexOf(passing.faultGroup),
       passing.faultGroup.atNs,
       info.options.durationMs * nsPerMs,
-      Math.min(replays, movesMax),
+      Math.min(replayer.left, movesMax),
       (atNs) => {
-        const moved = rerun(
-          withFaultGroupMoved(
-            info.faultSchedule,
-            passing.faultGroup,
-            faultGroups,
-            atNs - passing.faultGroup.atNs,
-          ),
+        const { faultGroup } = passing;
+        const isInjected = ({ faultSchedule }: Outcome): boolean =>
+          faultSchedule.some((entry) => entry.atNs === atNs && !isAnnotation(entry));
+        const fails = (outcome: Outcome): boolean => isInjected(outcome) && hasViolation(outcome, violation);
+        const moved = replayer.outcomeOf(
+          withFaultGroupMoved(info.faultSchedule, faultGroup, faultGroups, atNs - faultGroup.atNs),
+          fails,
         );
-        const isInjected = moved?.info.faultSchedule.some(
-          (entry) => entry.atNs === atNs && !isAnnotation(entry),
-        );
-        if (moved === undefined || isInjected !== true) return null;
-        if (hasViolation(moved, violation)) return true;
-        return moved.info.verdict.passed ? false : null;
+        if (moved === undefined || !isInjected(moved)) return null;
+        if (fails(moved)) return true;
+        return moved.verdict?.passed === true ? false : null;
       },
     );
   const explanation: Explanation = {
@@ -132,24 +122,8 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   return { ...file, info: { ...info, explanation, detail: detailOf(run, selection.endNs, excerptOf) } };
 }
 
-/** Runs a request. Returns undefined if the scenario rejects it, as it may an edited fault schedule. */
-function replay(request: RunRequest): Capture | undefined {
-  try {
-    const run = openRun(request);
-    return {
-      ...run.close(),
-      services: run.services,
-      world: run.world,
-      recorder: run.world.recorder as Recorder,
-    };
-  } catch (error) {
-    if (error instanceof UsageError || error instanceof DeterminismError) return undefined;
-    throw error;
-  }
-}
-
-function hasViolation({ info }: RunFile, violation: Violation): boolean {
-  return info.verdict.violations.some((each) => violationKey(each) === violationKey(violation));
+function hasViolation({ verdict }: Outcome, violation: Violation): boolean {
+  return verdict?.violations.some((each) => violationKey(each) === violationKey(violation)) === true;
 }
 
 /** Asks each service to explain the violation. A service that owns it is shown machine by machine. */
@@ -197,7 +171,7 @@ function findPassing(
   const lanes = new Set(actions.flatMap(lanesOf));
   for (const faultGroup of faultGroups.slice(0, removalsMax)) {
     const capture = runWithout(faultGroup);
-    if (capture?.info.verdict.passed !== true) continue;
+    if (capture === undefined) continue;
     const run = new RunActions(capture);
     return { run, faultGroup, difference: firstDifference(failing, run, lanes, endNs) };
   }

@@ -3,7 +3,7 @@
  * HTML report.
  */
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
@@ -41,18 +41,47 @@ export function textWithoutCredentials(text: string): string {
 
 /** Writes a run's gzipped trace and HTML report into `directory`, creating it if needed. */
 export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
-  try {
+  const bytes = compress(file);
+  const trace = replaceTrace(directory, bytes);
+  const page = writingIn(directory, () => reportPage(bytes));
+  return { trace, report: page === null ? null : replaceFile(directory, reportFileName, page) };
+}
+
+/** Like `writeRunFiles`, but without the report, whose viewer may have to be built first. Returns the path. */
+export function writeTrace(directory: string, file: RunFile): string {
+  return replaceTrace(directory, compress(file));
+}
+
+function compress(file: RunFile): Uint8Array {
+  return gzipSync(encodeRunFile(withoutCredentials(file)), { level: 6 });
+}
+
+function replaceTrace(directory: string, bytes: Uint8Array): string {
+  writingIn(directory, () => {
     mkdirSync(directory, { recursive: true });
-    const bytes = gzipSync(encodeRunFile(withoutCredentials(file)), { level: 6 });
-    const trace = join(directory, traceFileName);
-    writeFileSync(trace, bytes);
-    const report = join(directory, reportFileName);
-    // If no new report can be written, that of an earlier run must not stay beside the new trace.
-    rmSync(report, { force: true });
-    const page = reportPage(bytes);
-    if (page === null) return { trace, report: null };
-    writeFileSync(report, page);
-    return { trace, report };
+    // The report of an earlier run must not stay beside the new trace.
+    rmSync(join(directory, reportFileName), { force: true });
+  });
+  return replaceFile(directory, traceFileName, bytes);
+}
+
+/** Replaces a file atomically, so that a process that is killed leaves the old content or the new. */
+function replaceFile(directory: string, name: string, content: string | Uint8Array): string {
+  const [path, temporary] = [join(directory, name), join(directory, `.${name}.${process.pid}`)];
+  writingIn(directory, () => {
+    try {
+      writeFileSync(temporary, content);
+      renameSync(temporary, path);
+    } finally {
+      rmSync(temporary, { force: true });
+    }
+  });
+  return path;
+}
+
+function writingIn<Result>(directory: string, work: () => Result): Result {
+  try {
+    return work();
   } catch (error) {
     if (error instanceof UsageError) throw error;
     throw new UsageError(`--out ${directory}: can't write there: ${failureReason(error)}`);

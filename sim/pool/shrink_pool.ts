@@ -4,7 +4,8 @@
  * speed.
  */
 import type { LoadedRequest } from '../load/loader.ts';
-import type { CandidateResult, ParallelRunner, Search, ShrinkCase } from '../search/candidates.ts';
+import type { CandidateResult, ParallelRunner, Search } from '../search/candidates.ts';
+import type { ShrinkCase } from '../search/replays.ts';
 import { decodeRunFile } from '../trace/codec.ts';
 import type { CandidateTask, PoolThread } from './worker_pool.ts';
 
@@ -35,10 +36,10 @@ export class ShrinkThreads implements ParallelRunner {
   constructor(
     threads: readonly PoolThread[],
     { scenario, ...base }: LoadedRequest,
-    { current, file, target }: Pick<Search, 'current' | 'file' | 'target'>,
+    { current, file, target, replays: { eventsMax } }: Search,
   ) {
     this.width = threads.length;
-    this.task = { kind: 'candidate', scenario: scenario.origin.reference(), base, target };
+    this.task = { kind: 'candidate', scenario: scenario.origin.reference(), base, target, eventsMax };
     this.digest = file.info.digest;
     this.slots = threads.map((thread) => {
       thread.startCandidate({ ...this.task, candidate: current });
@@ -71,7 +72,7 @@ export class ShrinkThreads implements ParallelRunner {
     this.deadlineMs ??= this.startedMs + slownessMax * (nowMs - this.startedMs);
     const reply = slot.thread.takeReply(this.deadlineMs - nowMs);
     if (reply === undefined || reply === null) return undefined;
-    return { violations: reply.violations, file: reply.bytes && decodeRunFile(reply.bytes) };
+    return { outcome: reply.outcome, file: reply.bytes && decodeRunFile(reply.bytes) };
   }
 
   private isFree(slot: Slot): boolean {

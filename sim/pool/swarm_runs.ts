@@ -10,6 +10,7 @@ import {
   type SwarmRun,
   type Timing,
 } from '../search/swarm.ts';
+import { decodeRunFile, type RunFile } from '../trace/codec.ts';
 import type { RunOptions } from '../trace/run_info.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { verbatim } from '../base/message.ts';
@@ -26,11 +27,19 @@ import {
   type SeedJob,
 } from './worker_pool.ts';
 
+/** Called with a failure that has recurred, unless its run threw. */
+type OnConfirmed = (result: SwarmResult, file: RunFile) => void;
+
 /** A runner with its own worker thread, which confirms each new kind of failure in another thread. */
 export class ConfirmingRunner implements Runner {
   private readonly thread = new PoolThread();
   /** The failures that have recurred in a new thread, by scenario and signature. */
   private readonly confirmed = new Set<string>();
+  private readonly onConfirmed: OnConfirmed | undefined;
+
+  constructor(onConfirmed?: OnConfirmed) {
+    this.onConfirmed = onConfirmed;
+  }
 
   /**
    * Executes a run. If it fails in a way that has not been confirmed yet, repeats it in a new thread. If the
@@ -45,11 +54,12 @@ export class ConfirmingRunner implements Runner {
     if (this.confirmed.has(key)) return first;
     // Keep the first thread, because a new one needs many runs to become as fast.
     const fresh = new PoolThread();
-    const second = await fresh.run(job, limitMs);
+    const second = await fresh.run({ ...job, keepsTrace: this.onConfirmed !== undefined }, limitMs);
     await fresh.stop();
     if (second.kind === 'lost') return second;
     if (second.result.digest === first.result.digest && failureKey(second.result) === key) {
       this.confirmed.add(key);
+      if (second.bytes !== undefined) this.onConfirmed?.(first.result, decodeRunFile(second.bytes));
       return first;
     }
     await this.stop();
@@ -67,17 +77,28 @@ export class ConfirmingRunner implements Runner {
   }
 }
 
-function failureKey({ scenario, failures }: SwarmResult): string {
+/** Equal for failures of the same kind. */
+export function failureKey({ scenario, failures }: SwarmResult): string {
   return `${scenario} ${failures[0]?.signature ?? ''}`;
 }
 
-/** Executes one run. An exception becomes a failed result. The caller fills in `endedMs`. */
-export function runOne(run: SwarmRun, scenario: CompleteScenario, settings: RunSettings): SwarmResult {
+/**
+ * Executes one run. An exception becomes a failed result. The caller fills in `endedMs`. `onFile` is called
+ * with the run if it finishes.
+ */
+export function runOne(
+  run: SwarmRun,
+  scenario: CompleteScenario,
+  settings: RunSettings,
+  onFile?: (file: RunFile) => void,
+): SwarmResult {
   const request = requestFor(run, scenario, settings);
   const startMs = performance.now();
   const timing = (): Timing => ({ wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
   try {
-    return resultOf(explainModuleState(request, runScenario(request)), run.canary, timing());
+    const file = explainModuleState(request, runScenario(request));
+    onFile?.(file);
+    return resultOf(file, run.canary, timing());
   } catch (error) {
     const lines = error instanceof Error ? stackFrames(error) : [];
     // Only the user's code has lines that stay the same from one build of detcd to the next.

@@ -12,7 +12,7 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } f
 import { startThread } from '../../core/host/threads.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { RunRequest } from '../run/run.ts';
-import type { ShrinkCase } from '../search/candidates.ts';
+import type { Outcome, ShrinkCase } from '../search/replays.ts';
 import type { SwarmResult, SwarmRun } from '../search/swarm.ts';
 import { createViolation, type Violation } from '../trace/violation.ts';
 import type { LoadedScenario, ScenarioReference } from '../load/loader.ts';
@@ -31,6 +31,8 @@ export interface SeedJob {
   readonly scenario: LoadedScenario;
   readonly settings: RunSettings;
   readonly run: SwarmRun;
+  /** Whether the outcome has the encoded run (default false). */
+  readonly keepsTrace?: boolean;
 }
 
 /** Executes one run at a time. */
@@ -48,6 +50,14 @@ export interface SeedTask {
   readonly run: SwarmRun;
   /** Whether the caller runs the seed itself if no result arrives. */
   readonly isOptional: boolean;
+  readonly keepsTrace: boolean;
+}
+
+/** The reply to a `SeedTask`. */
+export interface SeedReply {
+  readonly result: SwarmResult;
+  /** The encoded run, if it was asked for and has finished. */
+  readonly bytes?: Uint8Array;
 }
 
 export interface CandidateTask {
@@ -58,11 +68,13 @@ export interface CandidateTask {
   readonly candidate: ShrinkCase;
   /** The `violationKey` of the violation that is being shrunk. */
   readonly target: string;
+  /** See `Replays.eventsMax`. */
+  readonly eventsMax: number;
 }
 
 /** A `CandidateResult` whose run is encoded. Null if the thread could not run the candidate. */
 export type CandidateReply = {
-  readonly violations: readonly Violation[] | null;
+  readonly outcome: Outcome;
   readonly bytes: Uint8Array | null;
 } | null;
 
@@ -75,7 +87,7 @@ export interface PoolThreadData {
 }
 
 export type RunOutcome =
-  | { readonly kind: 'result'; readonly result: SwarmResult }
+  | ({ readonly kind: 'result' } & SeedReply)
   /** The run killed its thread, or timed out. */
   | { readonly kind: 'lost'; readonly violation: Violation; readonly wallMs: number };
 
@@ -83,7 +95,7 @@ export type RunOutcome =
 interface Connection extends PoolThreadData {
   readonly worker: Worker;
   /** One callback for each seed without a result, oldest first. */
-  readonly waiting: ((outcome: SwarmResult | Violation) => void)[];
+  readonly waiting: ((outcome: SeedReply | Violation) => void)[];
   posted: number;
 }
 
@@ -103,13 +115,14 @@ export class PoolThread implements Runner {
    * lost. Without a limit not even the watchdog ends an endless loop, so the caller must not wait for the
    * result.
    */
-  run({ scenario, settings, run }: SeedJob, limitMs = Infinity): Promise<RunOutcome> {
+  run({ scenario, settings, run, keepsTrace = false }: SeedJob, limitMs = Infinity): Promise<RunOutcome> {
     const connection = this.post({
       kind: 'seed',
       scenario: scenario.origin.reference(),
       settings,
       run,
       isOptional: limitMs === Infinity,
+      keepsTrace,
     });
     const startMs = performance.now();
     const reason = msg('run/timed-out', 'the run exceeded {seconds} s of wall time', {
@@ -122,9 +135,7 @@ export class PoolThread implements Runner {
         stopWaiting();
         const wallMs = Math.round(performance.now() - startMs);
         resolve(
-          'passed' in outcome
-            ? { kind: 'result', result: outcome }
-            : { kind: 'lost', violation: outcome, wallMs },
+          'result' in outcome ? { kind: 'result', ...outcome } : { kind: 'lost', violation: outcome, wallMs },
         );
       });
     });
@@ -168,7 +179,7 @@ export class PoolThread implements Runner {
     const worker = startThread('pool', { workerData, transferList: [port2] });
     const connection: Connection = { worker, port: port1, completed, waiting: [], posted: 0 };
     worker
-      .on('message', (result: SwarmResult) => connection.waiting.shift()?.(result))
+      .on('message', (reply: SeedReply) => connection.waiting.shift()?.(reply))
       .on('error', (error) => void this.lose(connection, killed, verbatim(describeError(error))))
       .on('exit', (code) => void this.lose(connection, killed, exited(code)))
       .unref();

@@ -22,7 +22,7 @@ export function explained(request: RunRequest, file: RunFile, options: ExplainOp
 }
 
 /** Returns the run without credentials, including those in the environments of its machines. */
-export function redacted({ scenario }: RunRequest, file: RunFile): RunFile {
+export function redacted({ scenario }: Pick<RunRequest, 'scenario'>, file: RunFile): RunFile {
   return withoutCredentials(file, environmentsOf(scenario.machines));
 }
 
@@ -40,6 +40,7 @@ export function explainedShrunk(
   const faultsBefore = countFaultGroups(shrunk.before.faultSchedule, faultsOf(scenario), scenario);
   return explained(request, shrunk.file, {
     shrunk: { faultsBefore, isMinimal: shrunk.exhausted },
+    earlier: shrunk.replays,
     ...options,
   });
 }

@@ -1,25 +1,31 @@
-/** Shrinks and explains the failing seed of a `simTest`, and writes its report. */
+/** Reports the failing seed of a `simTest` at once, then shrinks and explains it, and writes its report. */
 import { pathToFileURL } from 'node:url';
 import { UsageError } from '../base/usage_error.ts';
+import type { ExplainOptions } from '../explain/explain.ts';
 import type { RunRequest } from '../run/run.ts';
 import { shrink, ShrinkError, type ShrinkOptions } from '../search/shrink.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { describeShrinking, explained, explainedShrunk } from './explained_run.ts';
+import { describeShrinking, explained, explainedShrunk, redacted } from './explained_run.ts';
 import { detailsBesides, formatExplanation } from './explanation_text.ts';
+import { reportAtOnce } from './failure_notice.ts';
 import { plural } from './format.ts';
 import { writeRunFiles } from '../files/run_files.ts';
 
 /** Under a debugger each seed runs only once, so that a breakpoint is hit only once. */
 export const isDebugging = (): boolean => process.env['DETCD_INSPECT'] !== undefined;
 
+export interface FailureOptions {
+  /** The directory for the trace and the report. */
+  readonly directory: string;
+  /** The command that reproduces the failure. */
+  readonly reproduce: string;
+  readonly shrinking: ShrinkOptions;
+  readonly explaining: ExplainOptions;
+}
+
 /** Shrinks a failing run and writes its timeline. Returns the report, headline first. */
-export function explainFailure(
-  request: RunRequest,
-  file: RunFile,
-  options: ShrinkOptions,
-  test: string,
-  directory: string,
-): string[] {
+export function explainFailure(request: RunRequest, file: RunFile, options: FailureOptions): string[] {
+  const { directory, reproduce } = options;
   const {
     violations: [violation],
     checks,
@@ -28,10 +34,14 @@ export function explainFailure(
     const inconclusive = checks.filter(({ status }) => status === 'violated' || status === 'unknown');
     return [
       ...inconclusive.map(({ id, status, detail }) => `${id}: ${status} ${detail?.message ?? ''}`),
-      writeTimeline(file, directory),
+      writeTimeline(redacted(request, file), directory),
     ];
   }
-  const shrunk = isDebugging() ? { file, lines: [] } : shrinkFailure(request, file, options, test);
+  const isShrunk = !isDebugging() && options.shrinking.attempts > 0;
+  reportAtOnce(request, file, { directory: () => directory, reproduce: () => reproduce, isShrunk });
+  const shrunk = isDebugging()
+    ? { file: redacted(request, file), lines: [] }
+    : shrinkFailure(request, file, options);
   // The message describes the run that the report shows.
   const { explanation, verdict } = shrunk.file.info;
   const shown = verdict.violations[0] ?? violation;
@@ -49,23 +59,27 @@ export function explainFailure(
 function shrinkFailure(
   request: RunRequest,
   original: RunFile,
-  options: ShrinkOptions,
-  test: string,
+  { directory, shrinking, explaining }: FailureOptions,
 ): { file: RunFile; lines: string[] } {
   try {
-    const shrunk = shrink(request, { ...options, original });
-    const file = explainedShrunk(request, shrunk, { test });
+    const shrunk = shrink(request, {
+      ...shrinking,
+      original,
+      isExplained: true,
+      onShrunk: (best) => writeRunFiles(directory, redacted(request, best)),
+    });
+    const file = explainedShrunk(request, shrunk, explaining);
     const lines = describeShrinking(file.info, shrunk);
     if (!shrunk.exhausted)
       lines.push(
-        `Shrinking stopped after ${plural(options.attempts, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`,
+        `Shrinking stopped after ${plural(shrunk.tried, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`,
       );
     return { file, lines };
   } catch (error) {
     // The violation matters more than what went wrong with a smaller run.
     if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
     return {
-      file: explained(request, original, { test }),
+      file: explained(request, original, explaining),
       lines: [`It could not be shrunk: ${error.message}`],
     };
   }

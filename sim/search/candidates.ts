@@ -1,51 +1,25 @@
 /**
- * The shrinker's search state. A case holds the parts of a run that the shrinker may change. Each candidate
- * case is run, and is accepted only if it has the same violation and its control run has no violation that is
- * new compared with the original's control run. The control run of a case is that case without its faults.
+ * The shrinker's search state. Each candidate case is run, and is accepted only if it has the same violation
+ * and its control run has no violation that is new compared with the original's control run. The control run
+ * of a case is that case without its faults.
+ *
+ * A candidate runs on after its violation, because an accepted run is saved at once and must be complete.
  */
 import { assert } from '../../core/base/assert.ts';
-import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
-import { type RunRequest, runScenario } from '../run/run.ts';
+import { isAnnotation } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
-import type { ClientLoad, Knobs, RunInfo } from '../trace/run_info.ts';
-import { DeterminismError } from '../world/guard.ts';
+import type { ClientLoad, RunInfo } from '../trace/run_info.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
-
-/**
- * The parts of a run that the shrinker may change. The scenario, the seed and the injected bugs are fixed.
- */
-export interface ShrinkCase {
-  readonly members: number;
-  readonly clients: number;
-  readonly durationMs: number;
-  readonly faultSchedule: readonly ScheduledFault[];
-  /** One entry for each client whose operations were reduced, ordered by client number. */
-  readonly load: readonly ClientLoad[];
-  /** The knobs that differ from their defaults. */
-  readonly knobs: Knobs;
-  /** See `RunOptions.inputPath`. */
-  readonly inputPath?: readonly number[];
-}
-
-export function caseOf({ options, faultSchedule }: RunInfo): ShrinkCase {
-  const { members, clients, durationMs, load, knobs, inputPath } = options;
-  return {
-    members,
-    clients,
-    durationMs,
-    faultSchedule,
-    load: load ?? [],
-    knobs: knobs ?? {},
-    ...(inputPath && { inputPath }),
-  };
-}
-
-/** Builds the request that runs a case, with the scenario and seed of `base`. */
-export function requestOfCase(base: RunRequest, { load, ...sizes }: ShrinkCase): RunRequest {
-  const { load: before, ...rest } = base;
-  const left = load.length === 0 ? {} : { load };
-  return before === undefined && load.length === 0 ? { ...rest, ...sizes } : { ...rest, ...sizes, ...left };
-}
+import {
+  caseOf,
+  eventsOf,
+  keyOf,
+  type Outcome,
+  type Replay,
+  type ReplayOptions,
+  type Replays,
+  type ShrinkCase,
+} from './replays.ts';
 
 /** Returns the client's kept operation ranges, or null if it runs its whole script. */
 export function loadOf({ load }: ShrinkCase, client: number): ClientLoad['operations'] | null {
@@ -93,7 +67,8 @@ export function numbersIn(ranges: ClientLoad['operations']): number[] {
  * if the same property first failed at another source line: one bug's crash could then replace the fault
  * that exposes the other, and the shrunk run would report the wrong bug first.
  */
-export function findViolation({ verdict: { violations } }: RunInfo, target: string): Violation | undefined {
+export function findViolation({ verdict }: Pick<Outcome, 'verdict'>, target: string): Violation | undefined {
+  const violations = verdict?.violations ?? [];
   const found = violations.find((violation) => violationKey(violation) === target);
   return found?.location === undefined || found === violations.find(({ id }) => id === found.id)
     ? found
@@ -115,9 +90,16 @@ function isSameViolation(a: Violation, b: Violation): boolean {
 }
 
 export interface SearchOptions {
-  /** The most candidates to run. Control runs do not count. */
+  /**
+   * The most candidates to try. Control runs do not count. Each attempt also adds to a budget of events, which
+   * ends the search sooner if its runs are very long.
+   */
   readonly attempts: number;
-  /** Called after every run. */
+  /** Whether an explanation follows. The runs that it can reuse are then recorded (default false). */
+  readonly isExplained?: boolean;
+  /** Called with each accepted run, which is the smallest so far. */
+  readonly onShrunk?: (file: RunFile) => void;
+  /** Called after every attempt. */
   readonly onRun?: (search: Search) => void;
   /**
    * Called before each candidate, until it returns what runs candidates in parallel (default: nothing does).
@@ -127,8 +109,7 @@ export interface SearchOptions {
 
 /** The result of a candidate's run, reduced to the parts that the search needs. */
 export interface CandidateResult {
-  /** Null if the run threw. */
-  readonly violations: readonly Violation[] | null;
+  readonly outcome: Outcome;
   /** The run, if it has the target violation. */
   readonly file: RunFile | null;
 }
@@ -146,6 +127,14 @@ export interface ParallelRunner {
   take(candidate: ShrinkCase): CandidateResult | undefined;
 }
 
+/**
+ * The events that one attempt adds to the budget: enough for a candidate and its control run, which is often
+ * the longer one. The upper limit keeps a storm in the original run from being repeated for every attempt.
+ */
+function eventsPerAttempt(original: RunInfo): number {
+  return Math.min(Math.max(3 * eventsOf(original), 50_000), 500_000);
+}
+
 /** Holds the smallest failing run so far, and tries candidates to replace it. */
 export class Search {
   readonly target: string;
@@ -157,29 +146,36 @@ export class Search {
   accepted = 0;
   /** The name of the current pass. */
   pass = '';
-  private readonly base: RunRequest;
+  readonly replays: Replays;
   private readonly options: SearchOptions;
   private parallel: ParallelRunner | undefined;
-  /** The JSON of each rejected candidate. */
+  private eventsLeft: number;
+  /** The key of each rejected candidate. */
   private readonly rejected = new Set<string>();
-  /** The violations of each control run so far, by the JSON of its case. Null if it threw. */
-  private readonly controls = new Map<string, readonly Violation[] | null>();
   private readonly original: { readonly case: ShrinkCase; readonly violation: Violation };
 
-  constructor(base: RunRequest, file: RunFile, violation: Violation, options: SearchOptions) {
-    this.base = base;
+  constructor(replays: Replays, file: RunFile, violation: Violation, options: SearchOptions) {
+    this.replays = replays;
     this.file = file;
     this.violation = violation;
     this.target = violationKey(violation);
     this.current = caseOf(file.info);
     this.original = { case: this.current, violation };
     this.options = options;
-    this.noteControl(this.current, file.info);
+    this.eventsLeft = options.attempts * eventsPerAttempt(file.info);
+    this.noteControl(this.current);
   }
 
-  /** Whether the budget of attempts is used up. */
+  /** The smallest run so far. Its first violation is the target, because reports and the viewer lead with it. */
+  get best(): RunFile {
+    const { info, trace } = this.file;
+    const violations = [...new Set([this.violation, ...info.verdict.violations])];
+    return { trace, info: { ...info, verdict: { ...info.verdict, violations } } };
+  }
+
+  /** Whether the budget of attempts or of events is used up. */
   get over(): boolean {
-    return this.tried >= this.options.attempts;
+    return this.tried >= this.options.attempts || this.eventsLeft <= 0;
   }
 
   /**
@@ -204,12 +200,12 @@ export class Search {
       const first = queue.shift();
       if (first === undefined) break;
       const { candidate, key, position } = first;
-      // Threads that are left over start the control runs, which are needed if the candidate reproduces.
-      const controls = [candidate, this.original.case]
-        .filter(({ faultSchedule }) => !faultSchedule.every(isAnnotation))
-        .map(withoutFaults)
-        .filter((control) => !this.controls.has(JSON.stringify(control)));
-      const { file } = this.run(candidate, [...queue.map((each) => each.candidate), ...controls]);
+      const known = this.replays.known(candidate);
+      const isHopeless = known !== undefined && findViolation(known, this.target) === undefined;
+      // A thread that is left over starts the control run, which is needed if the candidate reproduces.
+      const control = candidate.faultSchedule.every(isAnnotation) ? [] : [withoutFaults(candidate)];
+      const ahead = [...queue.map((each) => each.candidate), ...control];
+      const file = isHopeless ? null : this.run(candidate, ahead).file;
       this.tried++;
       const isAccepted = file !== null && allows(file) && this.isSameFailure(candidate, file);
       if (isAccepted) this.accept(candidate, file);
@@ -221,11 +217,11 @@ export class Search {
   }
 
   private *untried(candidates: Iterable<ShrinkCase>): Generator<Candidate, void, undefined> {
-    const seen = new Set([JSON.stringify(this.current)]);
+    const seen = new Set([keyOf(this.current)]);
     let position = -1;
     for (const candidate of candidates) {
       position++;
-      const key = JSON.stringify(candidate);
+      const key = keyOf(candidate);
       if (seen.has(key) || this.rejected.has(key)) continue;
       seen.add(key);
       yield { candidate, key, position };
@@ -235,11 +231,16 @@ export class Search {
   /**
    * Returns a candidate's result. While this thread runs it, the other threads run those that are `ahead`.
    */
-  private run(candidate: ShrinkCase, ahead: readonly ShrinkCase[] = []): CandidateResult {
-    const result = this.parallel?.take(candidate);
-    if (result !== undefined) return result;
-    this.parallel?.start(ahead);
-    return tryCandidate(this.base, candidate, this.target);
+  private run(candidate: ShrinkCase, ahead: readonly ShrinkCase[], options?: ReplayOptions): CandidateResult {
+    const { replays, parallel } = this;
+    let result = parallel?.take(candidate);
+    if (result === undefined) {
+      parallel?.start(ahead.filter((each) => replays.known(each) === undefined));
+      result = candidateResultOf(replays.run(candidate, options), this.target);
+    }
+    replays.remember(candidate, result.outcome);
+    this.eventsLeft -= result.outcome.events;
+    return result;
   }
 
   /**
@@ -250,25 +251,26 @@ export class Search {
     const { original } = this;
     const found = findViolation(info, this.target);
     if (found === undefined || !isSameViolation(found, original.violation)) return false;
-    this.noteControl(candidate, info);
-    const known = this.controlOf(original.case) ?? [];
-    return (
-      this.controlOf(candidate)?.every((each) => known.some((other) => isSameViolation(each, other))) ?? false
-    );
+    this.noteControl(candidate);
+    const isKnown = (violation: Violation): boolean =>
+      this.controlOf(original.case)?.some((other) => isSameViolation(violation, other)) === true;
+    return this.controlOf(candidate)?.every(isKnown) ?? false;
   }
 
-  /** If the run has no faults, records it as its own control run, which saves running it again. */
-  private noteControl(from: ShrinkCase, { faultSchedule, verdict }: RunInfo): void {
-    if (faultSchedule.every(isAnnotation))
-      this.controls.set(JSON.stringify(withoutFaults(from)), verdict.violations);
+  /** If no fault was injected in a case's run, records it as its own control run. */
+  private noteControl(from: ShrinkCase): void {
+    const outcome = this.replays.known(from);
+    if (outcome?.faultSchedule.every(isAnnotation) === true)
+      this.replays.remember(withoutFaults(from), outcome);
   }
 
-  /** Returns the violations that a case has without its faults, or null if that run throws. */
+  /** Returns the violations that a case has without its faults, or null if that run has no verdict. */
   controlOf(from: ShrinkCase): readonly Violation[] | null {
     const control = withoutFaults(from);
-    const key = JSON.stringify(control);
-    if (!this.controls.has(key)) this.controls.set(key, this.run(control).violations);
-    return this.controls.get(key) ?? null;
+    // If one fault remains, the last control run is the explanation's passing run.
+    const options: ReplayOptions = this.options.isExplained === true ? { capture: 'messages' } : {};
+    const { verdict } = this.replays.known(control) ?? this.run(control, [], options).outcome;
+    return verdict?.violations ?? null;
   }
 
   private accept(candidate: ShrinkCase, file: RunFile): void {
@@ -279,6 +281,7 @@ export class Search {
     this.file = file;
     this.violation = violation;
     this.accepted++;
+    this.options.onShrunk?.(this.best);
   }
 }
 
@@ -293,26 +296,10 @@ interface Candidate {
   readonly position: number;
 }
 
-/**
- * Runs a candidate. Returns null if it throws: a script may break in a smaller cluster, and that is not the
- * target violation. DeterminismError is rethrown.
- */
-export function runCandidate(base: RunRequest, candidate: ShrinkCase): RunFile | null {
-  try {
-    return runScenario(requestOfCase(base, candidate));
-  } catch (error) {
-    if (error instanceof DeterminismError) throw error;
-    return null;
-  }
-}
-
-/** Like `runCandidate`, but keeps the run only if it has the violation whose `violationKey` is `target`. */
-export function tryCandidate(base: RunRequest, candidate: ShrinkCase, target: string): CandidateResult {
-  const file = runCandidate(base, candidate);
-  return {
-    violations: file?.info.verdict.violations ?? null,
-    file: file !== null && findViolation(file.info, target) !== undefined ? file : null,
-  };
+/** Keeps a replay's run only if it has the violation whose `violationKey` is `target`. */
+export function candidateResultOf({ outcome, file }: Replay, target: string): CandidateResult {
+  const isKept = file !== undefined && findViolation(outcome, target) !== undefined;
+  return { outcome, file: isKept ? { info: file.info, trace: file.trace } : null };
 }
 
 function effective(candidate: ShrinkCase, info: RunInfo): ShrinkCase {

@@ -18,7 +18,7 @@
  *
  * A violation that may be a lack of progress gets only the passes that leave time alone (recovery.ts). One
  * that the scenario's own code reports loses operations only from the end (outcomes.ts). The budget counts
- * candidates, so the result is a function of the run and the budget.
+ * candidates and their events, so the result is a function of the run and the budget.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { type ScheduledFault, type FaultAction, isAnnotation } from '../faults/schedule.ts';
@@ -34,12 +34,11 @@ import {
   type PlacedOperation,
   rangesOf,
   Search,
-  runCandidate,
   type SearchOptions,
-  type ShrinkCase,
   withLoad,
 } from './candidates.ts';
 import { mayDependOnOutcomes } from './outcomes.ts';
+import { caseOf, type Replay, Replays, type ShrinkCase } from './replays.ts';
 import { isRepair, isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
 import { shrinkInput, withSimplestInput } from './shrink_input.ts';
 import type { KeptPart } from './shrunk_steps.ts';
@@ -59,6 +58,8 @@ export interface ShrinkOptions extends SearchOptions {
   readonly check?: string;
   /** The run of the request, if the caller has it. */
   readonly original?: RunFile;
+  /** Called before the first attempt with the original run, whose first violation is the one to preserve. */
+  readonly onStart?: (file: RunFile) => void;
 }
 
 export interface ShrinkResult {
@@ -78,6 +79,8 @@ export interface ShrinkResult {
    * The parts that the shrinker did not try to reduce, because the smaller run could fail without the bug.
    */
   readonly kept: readonly KeptPart[];
+  /** The runs of the search, for the explanation to reuse. */
+  readonly replays: Replays;
 }
 
 /** Pairs are tried only in schedules up to this length, because their number grows quadratically. */
@@ -90,8 +93,9 @@ const pairsMax = 16;
  */
 export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResult {
   const original = selectViolation(options.original ?? runScenario(request), options.check);
-  const base = { ...request, faultSchedule: original.file.info.faultSchedule };
-  const search = new Search(base, original.file, original.violation, options);
+  const replays = new Replays(request, original.file);
+  const search = new Search(replays, original.file, original.violation, options);
+  options.onStart?.(search.best);
   const before = search.current;
   const faults = faultsOf(request.scenario);
   const kept = new Set<KeptPart>();
@@ -104,16 +108,28 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const counts = activeClients(after).map((client) => keptOperations(search, client).length);
   if (kept.has('operations') || counts.every((count) => count <= 1)) kept.delete('earlierOperations');
   if (counts.every((count) => count === 0)) kept.delete('operations');
-  const { info, trace } = search.file;
-  if (runCandidate(base, after)?.info.digest !== info.digest)
+  const file = search.best;
+  const repeats = (replay: Replay): boolean => replay.file?.info.digest === file.info.digest;
+  // The explanation's recording doubles as the check of determinism.
+  const isRecorded =
+    options.isExplained === true && repeats(replays.run(caseOf(file.info), { capture: 'sources' }));
+  if (!isRecorded && !repeats(replays.run(after)))
     throw new ShrinkError(
       'the run is not deterministic: does the scenario keep state in a variable outside its programs?',
     );
-  // Reports and the viewer lead with the first violation.
-  const violations = [...new Set([violation, ...info.verdict.violations])];
-  const file = { trace, info: { ...info, verdict: { ...info.verdict, violations } } };
   const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : (search.controlOf(after) ?? []);
-  return { file, violation, withoutFaults, before, after, tried, accepted, exhausted, kept: [...kept] };
+  return {
+    file,
+    violation,
+    withoutFaults,
+    before,
+    after,
+    tried,
+    accepted,
+    exhausted,
+    kept: [...kept],
+    replays,
+  };
 }
 
 function selectViolation(first: RunFile, check: string | undefined): { file: RunFile; violation: Violation } {

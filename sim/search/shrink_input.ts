@@ -10,7 +10,8 @@
 import { DrawnInput } from '../run/workload/input.ts';
 import { type RunRequest, worldSeedOf } from '../run/run.ts';
 import { rootStream } from '../run/world/world.ts';
-import type { Search, ShrinkCase } from './candidates.ts';
+import type { Search } from './candidates.ts';
+import type { ShrinkCase } from './replays.ts';
 import { loadCalls } from './shrunk_steps.ts';
 
 /**

@@ -7,7 +7,7 @@ import type { RunFile } from '../trace/codec.ts';
 import { argument, type KindName } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import { formatKnobs } from '../base/format_values.ts';
-import type { ShrinkCase } from './candidates.ts';
+import type { ShrinkCase } from './replays.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { FaultRegistry } from '../faults/registry.ts';
 

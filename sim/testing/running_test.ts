@@ -3,7 +3,7 @@
  *
  *     load      the test's scenario                                     sim/load
  *     search    the stored seeds and then new ones, until one fails     sim/pool
- *     report    shrink and explain that failure, or summarize the pass  sim/report
+ *     report    print, shrink and explain it, or summarize the pass     sim/report
  */
 import { basename, join, relative } from 'node:path';
 import { printOut } from '../../core/host/printing.ts';
@@ -306,9 +306,19 @@ class RunningTest {
     // Test runners treat the name filter as a regular expression.
     const pattern = quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
     const directory = problem === null ? directoryFor(this.testPath, name, seed) : '';
+    const reproduce = `DETCD_SEED=${seed} ${commandOf[context.runner](quoted(this.relativePath), pattern)}`;
+    if (problem === null) context.onProgress(`seed ${seed} failed, and its trace is in ${directory}`);
     const [headline, ...details] =
       problem === null
-        ? explainFailure(request, file, this.shrinkOptions(request), context.fullName, directory)
+        ? explainFailure(request, file, {
+            directory,
+            reproduce,
+            shrinking: this.shrinkOptions(request),
+            explaining: {
+              test: context.fullName,
+              onReplay: (number) => this.progress.update(`explaining seed ${seed}, replay ${number}`),
+            },
+          })
         : problem;
     const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
     if (search !== null) lines.push(...describeFailures(search).map(textWithoutCredentials), '');
@@ -317,9 +327,7 @@ class RunningTest {
         `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${context.fullName}" in that file.`,
       );
     if (problem === null) lines.push(...warningLines(file.info));
-    lines.push(
-      `reproduce: DETCD_SEED=${seed} ${commandOf[context.runner](quoted(this.relativePath), pattern)}`,
-    );
+    lines.push(`reproduce: ${reproduce}`);
     const named = this.scenarioFile ?? (isBuiltIn(scenario) ? scenario.name : null);
     if (file !== null && named !== null && request.faultSchedule === undefined)
       lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);

@@ -2,8 +2,8 @@
  * Prints the progress of a running `simTest`. It prints whole lines, because a test runner owns the terminal.
  * A test that ends within seconds prints nothing.
  */
-import { printError } from '../../core/host/printing.ts';
 import { grouped } from '../base/format_values.ts';
+import { printUnbuffered } from '../report/failure_notice.ts';
 import { formatElapsed, plural } from '../report/format.ts';
 
 export interface TestProgressOptions {
@@ -70,7 +70,7 @@ export class TestProgress {
   }
 
   print(text: string): void {
-    printError(`RUNS    ${this.options.name}: ${text}\n`);
+    printUnbuffered(`RUNS    ${this.options.name}: ${text}\n`);
   }
 
   private isDue(): boolean {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
 import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import { type ScheduledFault } from '../../sim/faults/schedule.ts';
-import { caseOf } from '../../sim/search/candidates.ts';
+import { caseOf } from '../../sim/search/replays.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { describeShrunkRun } from '../../sim/search/shrunk_steps.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';

@@ -2,17 +2,18 @@ import { describe, expect, it } from 'vitest';
 import type { RunRequest } from '../../../sim/run/run.ts';
 import {
   type CandidateResult,
-  caseOf,
-  tryCandidate,
+  candidateResultOf,
   type ParallelRunner,
+  type Search,
 } from '../../../sim/search/candidates.ts';
+import { caseOf, simulate } from '../../../sim/search/replays.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { alwaysFailing } from './tiny.ts';
 
 const base: RunRequest = { scenario: alwaysFailing, seed: '1' };
 
 /** A ParallelRunner that runs each batch in reverse, to show that completion order does not matter. */
-function backwards(width: number, target: string, batches: number[]): ParallelRunner {
+function backwards(width: number, { target, replays }: Search, batches: number[]): ParallelRunner {
   const results = new Map<string, CandidateResult>();
   return {
     width,
@@ -21,7 +22,7 @@ function backwards(width: number, target: string, batches: number[]): ParallelRu
       batches.push(batch.length);
       results.clear();
       for (const each of batch.toReversed())
-        results.set(JSON.stringify(each), tryCandidate(base, each, target));
+        results.set(JSON.stringify(each), candidateResultOf(simulate(base, each, replays.eventsMax), target));
     },
     take: (candidate) => results.get(JSON.stringify(candidate)),
   };
@@ -36,7 +37,7 @@ describe('candidates that run in parallel', () => {
       const windows: number[] = [];
       const parallelResult = shrink(base, {
         attempts: Infinity,
-        parallel: ({ target }) => backwards(width, target, windows),
+        parallel: (search) => backwards(width, search, windows),
       });
       expect(parallelResult.file.info.digest).toBe(sequential.file.info.digest);
       expect(parallelResult.after).toEqual(sequential.after);

@@ -5,7 +5,7 @@ import type { ScheduledFault } from '../../../sim/faults/schedule.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
-import { caseOf } from '../../../sim/search/candidates.ts';
+import { caseOf } from '../../../sim/search/replays.ts';
 import { describeShrunkRun, loadCalls } from '../../../sim/search/shrunk_steps.ts';
 
 const readers = findScenario('slow-readers') as EtcdScenario;

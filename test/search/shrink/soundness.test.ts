@@ -15,7 +15,8 @@ import { readRunFile } from '../../../sim/files/run_files.ts';
 import { recordedRequest } from '../../../sim/load/recorded_run.ts';
 import { runSimTest } from '../../../sim/testing/running_test.ts';
 import { runScenario } from '../../../sim/run/run.ts';
-import { type CandidateResult, tryCandidate } from '../../../sim/search/candidates.ts';
+import { type CandidateResult, candidateResultOf } from '../../../sim/search/candidates.ts';
+import { simulate } from '../../../sim/search/replays.ts';
 import { shrink, ShrinkError, type ShrinkOptions } from '../../../sim/search/shrink.ts';
 import { project, scenarioOf } from '../../runtimes/node/project.ts';
 import { itLong } from '../../runs.ts';
@@ -133,13 +134,16 @@ it('removes all faults with its first attempt if none is needed', () => {
 
 itLong('gives one result for each budget, however many candidates run in parallel', () => {
   const given = { ...base, ...lacksProgress['too little work'] };
-  const ahead: ShrinkOptions['parallel'] = ({ target }) => {
+  const ahead: ShrinkOptions['parallel'] = ({ target, replays }) => {
     const results = new Map<string, CandidateResult>();
     return {
       width: 3,
       start(candidates) {
         for (const each of candidates)
-          results.set(JSON.stringify(each), tryCandidate(requestOf(given), each, target));
+          results.set(
+            JSON.stringify(each),
+            candidateResultOf(simulate(requestOf(given), each, replays.eventsMax), target),
+          );
       },
       take: (candidate) => results.get(JSON.stringify(candidate)),
     };

@@ -1,0 +1,44 @@
+/** The progress of shrinking and explaining, on stderr. */
+import { printError } from '../../core/host/printing.ts';
+import type { ExplainOptions } from '../../sim/explain/explain.ts';
+import { Budget } from '../../sim/report/format.ts';
+
+/** The least time between two lines in a log. */
+const intervalMs = 5000;
+
+/** Rewrites one line on a terminal. A file or a pipe gets a new line every few seconds. */
+export class StepProgress {
+  private readonly label: string;
+  private readonly line: Budget;
+  private printedMs = 0;
+
+  constructor(label: string) {
+    this.label = label;
+    this.line = new Budget(Infinity, label, true);
+  }
+
+  get elapsedMs(): number {
+    return this.line.elapsedMs;
+  }
+
+  show(text: string): void {
+    this.line.show(text);
+    if (process.stderr.isTTY || this.elapsedMs - this.printedMs < intervalMs) return;
+    this.printedMs = this.elapsedMs;
+    printError(`${this.label}  ${text}\n`);
+  }
+
+  clear(): void {
+    this.line.clear();
+  }
+}
+
+/** Calls `explain` with the options that show its progress. */
+export function withExplainProgress<Result>(explain: (options: ExplainOptions) => Result): Result {
+  const progress = new StepProgress('explain');
+  try {
+    return explain({ onReplay: (number) => progress.show(`replay ${number}`) });
+  } finally {
+    progress.clear();
+  }
+}

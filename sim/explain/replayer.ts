@@ -1,0 +1,94 @@
+/**
+ * Makes the replays of one explanation, within its budget. A replay counts even if the shrinker has already
+ * made it, so the explanation does not depend on which recordings the shrinker's own thread has kept.
+ */
+import { UsageError } from '../base/usage_error.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
+import type { Recorder } from '../run/world/recorder.ts';
+import {
+  caseOf,
+  type Outcome,
+  type Replay,
+  type ReplayOptions,
+  type Replays,
+  type ShrinkCase,
+} from '../search/replays.ts';
+import type { RunFile } from '../trace/codec.ts';
+import { DeterminismError } from '../world/guard.ts';
+import type { Capture } from './action.ts';
+
+export interface ReplayerOptions {
+  /** The most replays besides the first (default: up to 9, fewer for a long run). */
+  readonly replays?: number;
+  /** Called before each replay, with its number from 1. */
+  readonly onReplay?: (number: number) => void;
+}
+
+/** The number of optional replays is planned for this total of trace events. */
+const plannedTraceEvents = 200_000;
+/** If the optional replays are much longer than planned, none starts after this total of events. */
+const eventsMax = 750_000;
+
+export class Replayer {
+  /** The number of optional replays that may still start. */
+  left: number;
+  private readonly replays: Replays;
+  private readonly failing: ShrinkCase;
+  private readonly onReplay: ReplayerOptions['onReplay'];
+  private count = 0;
+  private events = 0;
+
+  constructor(replays: Replays, { info, trace }: RunFile, options: ReplayerOptions) {
+    this.replays = replays;
+    this.failing = caseOf(info);
+    this.left = options.replays ?? Math.floor(plannedTraceEvents / (trace.length + 1));
+    this.onReplay = options.onReplay;
+  }
+
+  /** Records the failing run with its source lines. This replay is not optional. */
+  recordFailing(): Capture | undefined {
+    return captureOf(this.run(this.failing, { capture: 'sources' }));
+  }
+
+  /** Records the run with other faults. Returns undefined unless it passes. */
+  recordIfPassing(faultSchedule: readonly ScheduledFault[]): Capture | undefined {
+    const replay = this.runOptional(faultSchedule, { capture: 'messages', isDecided: () => true });
+    return replay?.outcome.verdict?.passed === true ? captureOf(replay) : undefined;
+  }
+
+  /** Returns the outcome of the run with other faults, or undefined if the budget is used up. */
+  outcomeOf(
+    faultSchedule: readonly ScheduledFault[],
+    isDecided: (soFar: Outcome) => boolean,
+  ): Outcome | undefined {
+    return this.runOptional(faultSchedule, { isDecided })?.outcome;
+  }
+
+  private runOptional(faultSchedule: readonly ScheduledFault[], options: ReplayOptions): Replay | undefined {
+    if (this.left <= 0) return undefined;
+    const edited = { ...this.failing, faultSchedule };
+    const known = this.replays.known(edited);
+    const needsRun = known === undefined || (options.capture !== undefined && known.verdict?.passed === true);
+    const replay = needsRun ? this.run(edited, options) : { outcome: known };
+    this.events += replay?.outcome.events ?? 0;
+    this.left = this.events < eventsMax ? this.left - 1 : 0;
+    return replay;
+  }
+
+  /** A scenario may reject an edited fault schedule. That replay shows nothing, but other errors are bugs. */
+  private run(from: ShrinkCase, options: ReplayOptions): Replay | undefined {
+    this.onReplay?.(++this.count);
+    try {
+      const replay = this.replays.run(from, options);
+      if ('error' in replay) throw replay.error;
+      return replay;
+    } catch (error) {
+      if (error instanceof UsageError || error instanceof DeterminismError) return undefined;
+      throw error;
+    }
+  }
+}
+
+function captureOf(replay: Replay | undefined): Capture | undefined {
+  return replay?.file && { ...replay.file, recorder: replay.file.world.recorder as Recorder };
+}

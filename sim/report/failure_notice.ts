@@ -1,0 +1,79 @@
+/**
+ * Reports a failure as soon as it is known, before the slow work of shrinking and explaining it:
+ *
+ *     FAILED  billing seed 11: scenario/check: invoice 2 occurred twice (billing.test.ts:15)
+ *       reproduce: DETCD_SEED=11 npx vitest run billing.test.ts -t 'an invoice is charged once'
+ *       trace: runs/billing.test.ts/an-invoice-is-charged-once-11/trace.detcd
+ *
+ * That work blocks the thread, so no handler of SIGINT could run. Instead the notice names the trace in
+ * advance, and each better run replaces it atomically. The notice goes to stderr, like progress, so stdout has
+ * only the final report.
+ */
+import { writeSync } from 'node:fs';
+import { isMainThread } from 'node:worker_threads';
+import { printable } from '../../core/base/bytes.ts';
+import { escapeForTerminal, printError } from '../../core/host/printing.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { ignoringErrors } from '../files/leftovers.ts';
+import { writeTrace } from '../files/run_files.ts';
+import type { RunRequest } from '../run/run.ts';
+import type { RunFile } from '../trace/codec.ts';
+import { redacted } from './explained_run.ts';
+import { formatViolation } from './format.ts';
+
+export interface NoticeOptions {
+  /** Returns the directory for the trace, or null to write none. It may throw UsageError. */
+  readonly directory: () => string | null;
+  /** Returns the command that reproduces the run, if there is one. `trace` is null if none was written. */
+  readonly reproduce: (trace: string | null) => string | null;
+  /** Whether the shrinker is going to replace the trace (default false). */
+  readonly isShrunk?: boolean;
+}
+
+/** Writes a run's trace and prints its first violation, both without credentials. Ignores a run without one. */
+export function reportAtOnce(
+  request: Pick<RunRequest, 'scenario'>,
+  original: RunFile,
+  { directory, reproduce, isShrunk = false }: NoticeOptions,
+): void {
+  if (original.info.verdict.violations.length === 0) return;
+  const file = redacted(request, original);
+  const { scenario, seed, verdict } = file.info;
+  const [violation] = verdict.violations;
+  if (violation === undefined) return;
+  const trace = tryWriting(directory, file);
+  const command = reproduce(trace);
+  // An assertion's message has several lines, which the final report shows.
+  const [message = ''] = violation.message.split('\n');
+  const lines = [
+    `FAILED  ${scenario} seed ${seed}: ${formatViolation({ ...violation, message })}`,
+    ...(command === null ? [] : [`  reproduce: ${command}`]),
+    ...(trace === null ? [] : [`  trace: ${trace}`]),
+    ...(trace !== null && isShrunk
+      ? ['  Shrinking now. After Ctrl+C, that trace has the smallest run so far.']
+      : []),
+  ];
+  printUnbuffered(lines.map((line) => `${printable(line)}\n`).join(''));
+}
+
+/** A directory that cannot be written must not hide the violation. The final write reports that error. */
+function tryWriting(directory: NoticeOptions['directory'], file: RunFile): string | null {
+  try {
+    const path = directory();
+    return path === null ? null : writeTrace(path, file);
+  } catch (error) {
+    if (error instanceof UsageError) return null;
+    throw error;
+  }
+}
+
+/**
+ * Prints to stderr even if the thread blocks afterwards. A test runner may run tests in a worker thread, whose
+ * `process.stderr` holds back its output until the thread's event loop turns.
+ */
+export function printUnbuffered(text: string): void {
+  const bytes = Buffer.from(escapeForTerminal(text));
+  const written = isMainThread ? undefined : ignoringErrors(() => writeSync(2, bytes));
+  if (written === undefined) printError(text);
+  else if (written < bytes.length) printError(bytes.subarray(written).toString());
+}

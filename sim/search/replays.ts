@@ -1,0 +1,181 @@
+/**
+ * The runs that the shrinker and the explanation make of one failure. Each replays the failing run with edited
+ * inputs, which are called a case.
+ *
+ * - **They are shared.** The outcome of each case is remembered. A case runs again only if the caller needs a
+ *   trace or a recording that was not kept.
+ * - **They are bounded.** An edit can set off an event storm, such as a retry loop without a delay. A replay
+ *   that has many more events than the failing run is abandoned, and shows nothing.
+ * - **They can end early,** at the violation that answers the caller's question. That is sound only for the
+ *   violations that a run reports as it goes, which are never withdrawn. `check` and the history checkers may
+ *   accept a whole run although they would reject a prefix, so they are never called early.
+ *
+ * Work is counted in events and never in wall time, so the same failure always gives the same results.
+ */
+import type { ScheduledFault } from '../faults/schedule.ts';
+import { openRun, type Run, type RunRequest } from '../run/run.ts';
+import type { RunFile } from '../trace/codec.ts';
+import { Kind } from '../trace/kinds.ts';
+import type { ClientLoad, Knobs, RunInfo, Verdict } from '../trace/run_info.ts';
+import { DeterminismError } from '../world/guard.ts';
+
+/**
+ * The parts of a run that the shrinker may change. The scenario, the seed and the injected bugs are fixed.
+ */
+export interface ShrinkCase {
+  readonly members: number;
+  readonly clients: number;
+  readonly durationMs: number;
+  readonly faultSchedule: readonly ScheduledFault[];
+  /** One entry for each client whose operations were reduced, ordered by client number. */
+  readonly load: readonly ClientLoad[];
+  /** The knobs that differ from their defaults. */
+  readonly knobs: Knobs;
+  /** See `RunOptions.inputPath`. */
+  readonly inputPath?: readonly number[];
+}
+
+export function caseOf({ options, faultSchedule }: RunInfo): ShrinkCase {
+  const { members, clients, durationMs, load, knobs, inputPath } = options;
+  return {
+    members,
+    clients,
+    durationMs,
+    faultSchedule,
+    load: load ?? [],
+    knobs: knobs ?? {},
+    ...(inputPath && { inputPath }),
+  };
+}
+
+/** Builds the request that runs a case, with the scenario and seed of `base`. */
+export function requestOfCase(base: RunRequest, { load, ...sizes }: ShrinkCase): RunRequest {
+  const { load: before, ...rest } = base;
+  const left = load.length === 0 ? {} : { load };
+  return before === undefined && load.length === 0 ? { ...rest, ...sizes } : { ...rest, ...sizes, ...left };
+}
+
+/** Identifies a case, whatever the order of its fields is. */
+export function keyOf(from: ShrinkCase): string {
+  const { members, clients, durationMs, faultSchedule, load, knobs, inputPath = [] } = from;
+  return JSON.stringify([members, clients, durationMs, faultSchedule, load, knobs, inputPath]);
+}
+
+/** The work of a run: the events of its scheduler and of its trace. A storm may show in only one of them. */
+export function eventsOf({ summary }: RunInfo): number {
+  return summary.schedulerEvents + summary.traceEvents;
+}
+
+/** The part of a replay that is small enough to remember. */
+export interface Outcome {
+  /** Null if the run threw or was abandoned. */
+  readonly verdict: Pick<Verdict, 'passed' | 'violations'> | null;
+  /** The faults that were injected. */
+  readonly faultSchedule: readonly ScheduledFault[];
+  readonly events: number;
+}
+
+/** The result of simulating a case. */
+export interface Replay {
+  readonly outcome: Outcome;
+  /** The run, if it reached its end. */
+  readonly file?: RunFile & Pick<Run, 'services' | 'world'>;
+  /** The error that the run threw, if any. */
+  readonly error?: unknown;
+}
+
+/** Options of one replay. */
+export interface ReplayOptions extends Pick<RunRequest, 'capture'> {
+  /**
+   * Called with the run so far after each violation. The run ends there if this returns true (default: it
+   * runs to its end).
+   */
+  readonly isDecided?: (soFar: Outcome) => boolean;
+}
+
+/** A replay may have this many times the events of the failing run. */
+const growthMax = 4;
+/** The limit is never lower than this, because a run that hangs has far fewer events than a healthy one. */
+const eventsMaxFloor = 250_000;
+
+/** The replays of one failing run. */
+export class Replays {
+  /** A replay with more events than this is abandoned. */
+  readonly eventsMax: number;
+  readonly request: RunRequest;
+  private readonly outcomes = new Map<string, Outcome>();
+  /** Only the last recording of each kind is kept, because it holds a whole world. */
+  private readonly recordings = new Map<RunRequest['capture'], { key: string; replay: Replay }>();
+
+  /** `original` is the run of `request`. */
+  constructor(request: RunRequest, { info }: RunFile) {
+    this.request = request;
+    this.eventsMax = Math.max(eventsMaxFloor, growthMax * eventsOf(info));
+    this.remember(caseOf(info), outcomeOf(info));
+  }
+
+  /** Returns the outcome of a case that has run. */
+  known(from: ShrinkCase): Outcome | undefined {
+    return this.outcomes.get(keyOf(from));
+  }
+
+  /** Records the outcome of a case that ran elsewhere. */
+  remember(from: ShrinkCase, outcome: Outcome): void {
+    this.outcomes.set(keyOf(from), outcome);
+  }
+
+  /** Simulates a case, unless the recording that is asked for was kept. Throws DeterminismError. */
+  run(from: ShrinkCase, options: ReplayOptions = {}): Replay {
+    const [key, { capture, isDecided }] = [keyOf(from), options];
+    const kept = this.recordings.get(capture);
+    if (kept?.key === key) return kept.replay;
+    const replay = simulate(this.request, from, this.eventsMax, options);
+    if (replay.file !== undefined || isDecided === undefined) this.remember(from, replay.outcome);
+    if (replay.file !== undefined && capture !== undefined) this.recordings.set(capture, { key, replay });
+    return replay;
+  }
+}
+
+function outcomeOf(info: RunInfo): Outcome {
+  const { passed, violations } = info.verdict;
+  return { verdict: { passed, violations }, faultSchedule: info.faultSchedule, events: eventsOf(info) };
+}
+
+/** Unwinds the event loop of a run that is not going to be finished. */
+class RunStopped extends Error {}
+
+/**
+ * Simulates a case for at most `eventsMax` events. An error is part of the result, because a scenario may
+ * reject an edited case, and a script may break in a smaller cluster. Only DeterminismError is thrown.
+ */
+export function simulate(
+  base: RunRequest,
+  from: ShrinkCase,
+  eventsMax: number,
+  { capture, isDecided }: ReplayOptions = {},
+): Replay {
+  let outcome: Outcome | undefined;
+  let events = 0;
+  try {
+    const run = openRun({ ...requestOfCase(base, from), ...(capture && { capture }) });
+    const { world, trace, services } = run;
+    let scanned = 0;
+    world.observe(() => {
+      events = world.scheduler.processed + trace.length;
+      if (events > eventsMax) throw new RunStopped();
+      if (isDecided === undefined) return;
+      let isViolated = false;
+      while (scanned < trace.length) if (trace.kinds[scanned++] === Kind.violation) isViolated = true;
+      const soFar = isViolated ? outcomeOf(run.infoSoFar()) : undefined;
+      if (soFar?.verdict?.passed !== false || !isDecided(soFar)) return;
+      outcome = soFar;
+      throw new RunStopped();
+    });
+    const file = run.close();
+    return { outcome: outcomeOf(file.info), file: { ...file, services, world } };
+  } catch (error) {
+    if (error instanceof DeterminismError) throw error;
+    outcome ??= { verdict: null, faultSchedule: [], events };
+    return error instanceof RunStopped ? { outcome } : { outcome, error };
+  }
+}
