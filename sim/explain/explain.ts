@@ -12,7 +12,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { faultsOf } from '../faults/registry.ts';
 import { isAnnotation } from '../faults/schedule.ts';
 import type { RunRequest } from '../run/run.ts';
-import { type Outcome, Replays } from '../search/replays.ts';
+import { eventsOf, type Outcome, Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
 import type { Explanation, PassingRun, SourceExcerpt, Step } from '../trace/explanation.ts';
@@ -38,6 +38,8 @@ export interface ExplainOptions extends Pick<Explanation, 'shrunk'>, ReplayerOpt
 
 const removalsMax = 3;
 const movesMax = 6;
+/** The analysis takes several times as long as the run, and keeps an object for each message. */
+const explainedEventsMax = 2_000_000;
 const excerptRadius = 3;
 const excerptLineMax = 200;
 /** The most events with detail. The last ones before the violation are kept. */
@@ -45,13 +47,14 @@ const detailedEventsMax = 5000;
 
 /**
  * Returns the run with `explanation` and `detail` for its first violation. `request` is the one that the run,
- * or the run that it was shrunk from, was started with. Returns the run as it is if it has no violation, or
- * if its replay differs from it. Credentials are not redacted yet: see `redactRun`.
+ * or the run that it was shrunk from, was started with. Returns the run as it is if it has no violation, if
+ * it has millions of events, or if its replay differs from it. Credentials are not redacted yet: see
+ * `redactRun`.
  */
 export function explainRun(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
   const { info } = file;
   const [violation] = info.verdict.violations;
-  if (violation === undefined) return file;
+  if (violation === undefined || eventsOf(info) > explainedEventsMax) return file;
   const replayer = new Replayer(options.earlier ?? new Replays(request, file), file, options);
   const capture = replayer.recordFailing();
   if (capture?.info.digest !== info.digest) return file;

@@ -5,14 +5,7 @@
 import { UsageError } from '../base/usage_error.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { Recorder } from '../run/world/recorder.ts';
-import {
-  caseOf,
-  type Outcome,
-  type Replay,
-  type ReplayOptions,
-  type Replays,
-  type ShrinkCase,
-} from '../search/replays.ts';
+import { caseOf, type Outcome, type Replay, type ReplayOptions, type Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { DeterminismError } from '../world/guard.ts';
 import type { Capture } from './action.ts';
@@ -33,21 +26,21 @@ export class Replayer {
   /** The number of optional replays that may still start. */
   left: number;
   private readonly replays: Replays;
-  private readonly failing: ShrinkCase;
+  private readonly failing: RunFile;
   private readonly onReplay: ReplayerOptions['onReplay'];
   private count = 0;
   private events = 0;
 
-  constructor(replays: Replays, { info, trace }: RunFile, options: ReplayerOptions) {
+  constructor(replays: Replays, failing: RunFile, options: ReplayerOptions) {
     this.replays = replays;
-    this.failing = caseOf(info);
-    this.left = options.replays ?? Math.floor(plannedTraceEvents / (trace.length + 1));
+    this.failing = failing;
+    this.left = options.replays ?? Math.floor(plannedTraceEvents / (failing.trace.length + 1));
     this.onReplay = options.onReplay;
   }
 
-  /** Records the failing run with its source lines. This replay is not optional. */
+  /** Records the failing run. This replay is not optional. */
   recordFailing(): Capture | undefined {
-    return captureOf(this.run(this.failing, { capture: 'sources' }));
+    return captureOf(this.attempt(() => this.replays.record(this.failing)));
   }
 
   /** Records the run with other faults. Returns undefined unless it passes. */
@@ -66,20 +59,20 @@ export class Replayer {
 
   private runOptional(faultSchedule: readonly ScheduledFault[], options: ReplayOptions): Replay | undefined {
     if (this.left <= 0) return undefined;
-    const edited = { ...this.failing, faultSchedule };
+    const edited = { ...caseOf(this.failing.info), faultSchedule };
     const known = this.replays.known(edited);
     const needsRun = known === undefined || (options.capture !== undefined && known.verdict?.passed === true);
-    const replay = needsRun ? this.run(edited, options) : { outcome: known };
+    const replay = needsRun ? this.attempt(() => this.replays.run(edited, options)) : { outcome: known };
     this.events += replay?.outcome.events ?? 0;
     this.left = this.events < eventsMax ? this.left - 1 : 0;
     return replay;
   }
 
   /** A scenario may reject an edited fault schedule. That replay shows nothing, but other errors are bugs. */
-  private run(from: ShrinkCase, options: ReplayOptions): Replay | undefined {
+  private attempt(run: () => Replay): Replay | undefined {
     this.onReplay?.(++this.count);
     try {
-      const replay = this.replays.run(from, options);
+      const replay = run();
       if ('error' in replay) throw replay.error;
       return replay;
     } catch (error) {

@@ -16,7 +16,6 @@ import {
   keyOf,
   type Outcome,
   type Replay,
-  type ReplayOptions,
   type Replays,
   type ShrinkCase,
 } from './replays.ts';
@@ -231,12 +230,17 @@ export class Search {
   /**
    * Returns a candidate's result. While this thread runs it, the other threads run those that are `ahead`.
    */
-  private run(candidate: ShrinkCase, ahead: readonly ShrinkCase[], options?: ReplayOptions): CandidateResult {
+  private run(candidate: ShrinkCase, ahead: readonly ShrinkCase[] = []): CandidateResult {
     const { replays, parallel } = this;
+    // If one fault remains, the last run without faults is the explanation's passing run.
+    const isRecorded = this.options.isExplained === true && candidate.faultSchedule.length === 0;
     let result = parallel?.take(candidate);
     if (result === undefined) {
       parallel?.start(ahead.filter((each) => replays.known(each) === undefined));
-      result = candidateResultOf(replays.run(candidate, options), this.target);
+      result = candidateResultOf(
+        replays.run(candidate, isRecorded ? { capture: 'messages' } : {}),
+        this.target,
+      );
     }
     replays.remember(candidate, result.outcome);
     this.eventsLeft -= result.outcome.events;
@@ -267,9 +271,7 @@ export class Search {
   /** Returns the violations that a case has without its faults, or null if that run has no verdict. */
   controlOf(from: ShrinkCase): readonly Violation[] | null {
     const control = withoutFaults(from);
-    // If one fault remains, the last control run is the explanation's passing run.
-    const options: ReplayOptions = this.options.isExplained === true ? { capture: 'messages' } : {};
-    const { verdict } = this.replays.known(control) ?? this.run(control, [], options).outcome;
+    const { verdict } = this.replays.known(control) ?? this.run(control).outcome;
     return verdict?.violations ?? null;
   }
 

@@ -98,6 +98,9 @@ const growthMax = 4;
 /** The limit is never lower than this, because a run that hangs has far fewer events than a healthy one. */
 const eventsMaxFloor = 250_000;
 
+/** Each source line takes a stack trace, which can cost ten times as much as the event itself. */
+const eventsWithSourcesMax = 250_000;
+
 /** The replays of one failing run. */
 export class Replays {
   /** A replay with more events than this is abandoned. */
@@ -122,6 +125,13 @@ export class Replays {
   /** Records the outcome of a case that ran elsewhere. */
   remember(from: ShrinkCase, outcome: Outcome): void {
     this.outcomes.set(keyOf(from), outcome);
+  }
+
+  /** Repeats a run with a recorder for its explanation. A very long run is recorded without source lines. */
+  record({ info }: RunFile): Replay {
+    return this.run(caseOf(info), {
+      capture: eventsOf(info) > eventsWithSourcesMax ? 'messages' : 'sources',
+    });
   }
 
   /** Simulates a case, unless the recording that is asked for was kept. Throws DeterminismError. */

@@ -38,7 +38,7 @@ import {
   withLoad,
 } from './candidates.ts';
 import { mayDependOnOutcomes } from './outcomes.ts';
-import { caseOf, type Replay, Replays, type ShrinkCase } from './replays.ts';
+import { type Replay, Replays, type ShrinkCase } from './replays.ts';
 import { isRepair, isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
 import { shrinkInput, withSimplestInput } from './shrink_input.ts';
 import type { KeptPart } from './shrunk_steps.ts';
@@ -109,10 +109,11 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   if (kept.has('operations') || counts.every((count) => count <= 1)) kept.delete('earlierOperations');
   if (counts.every((count) => count === 0)) kept.delete('operations');
   const file = search.best;
-  const repeats = (replay: Replay): boolean => replay.file?.info.digest === file.info.digest;
+  // A recording that was kept may be the very run that is being checked.
+  const repeats = ({ file: other }: Replay): boolean =>
+    other?.info.digest === file.info.digest && other.trace !== file.trace;
   // The explanation's recording doubles as the check of determinism.
-  const isRecorded =
-    options.isExplained === true && repeats(replays.run(caseOf(file.info), { capture: 'sources' }));
+  const isRecorded = options.isExplained === true && repeats(replays.record(file));
   if (!isRecorded && !repeats(replays.run(after)))
     throw new ShrinkError(
       'the run is not deterministic: does the scenario keep state in a variable outside its programs?',
