@@ -17,6 +17,9 @@ import { runSimTest } from '../../sim/testing/running_test.ts';
 import { project } from '../runtimes/node/project.ts';
 import { itLong } from '../runs.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
+import { hideFailureNotices } from '../testing/quiet_notices.ts';
+
+hideFailureNotices();
 
 const program = () => node(join(project({ 'main.cjs': 'setInterval(() => {}, 1000);' }), 'main.cjs'));
 

@@ -49,7 +49,7 @@ it('the documents and the start page show a replay of the stored run', () => {
   const test = example.read('billing.test.ts');
   for (const path of ['README.md', 'docs/tutorials/test-your-service.md']) {
     expect(read(path)).toContain(`\`\`\`ts\n${test}\`\`\``);
-    const shown = /^SimTestError: billing[^]*?(?=^```)/m.exec(read(path))?.[0] ?? expect.unreachable(path);
+    const shown = /^FAILED {2}billing[^]*?(?=^```)/m.exec(read(path))?.[0] ?? expect.unreachable(path);
     expect(missingLines(shown.split('\n'), example.output), `${path}\n${example.output}`).toEqual([]);
   }
 

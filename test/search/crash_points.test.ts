@@ -14,6 +14,9 @@ import {
 } from '../../sim/api/library.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
+import { hideFailureNotices } from '../testing/quiet_notices.ts';
+
+hideFailureNotices();
 
 const pathOf = (name: string): string =>
   fileURLToPath(new URL(`../faults/testdata/${name}`, import.meta.url));

@@ -9,6 +9,9 @@ import { corpusPath, planRegression, readCorpus, type Regression } from '../../s
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import { simTestOf } from '../../sim/testing/sim_test.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
+import { hideFailureNotices } from './quiet_notices.ts';
+
+hideFailureNotices();
 
 /** With the bug, a restart of the second machine fails the check. */
 function service({

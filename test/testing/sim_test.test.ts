@@ -9,6 +9,9 @@ import type { SimTestOptions } from '../../sim/testing/options.ts';
 import { simTest } from '../../sim/api/vitest.ts';
 import { callback, type Scenario, scenario } from '../../sim/api/library.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
+import { hideFailureNotices } from './quiet_notices.ts';
+
+hideFailureNotices();
 
 /** The seeds that were run, in order. A seed that is run twice in a row is listed once. */
 const started: string[] = [];

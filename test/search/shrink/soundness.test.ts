@@ -21,6 +21,9 @@ import { shrink, ShrinkError, type ShrinkOptions } from '../../../sim/search/shr
 import { project, scenarioOf } from '../../runtimes/node/project.ts';
 import { itLong } from '../../runs.ts';
 import { loader } from '../../../cli/shared/run_selection.ts';
+import { hideFailureNotices } from '../../testing/quiet_notices.ts';
+
+hideFailureNotices();
 
 /** Works forever. With the bug, it stops once it finds the mark of an earlier start. */
 const worker = (hasBug: boolean) =>
