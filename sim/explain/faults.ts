@@ -158,7 +158,9 @@ export function withoutFaultGroup(
   schedule: readonly ScheduledFault[],
   faultGroup: FaultGroup,
 ): ScheduledFault[] {
-  return schedule.filter((entry) => !faultGroup.entries.includes(entry));
+  const rest = schedule.filter((entry) => !faultGroup.entries.includes(entry));
+  // With no other fault, this is the shrinker's control run, which need not be repeated.
+  return rest.every((entry) => faultGroup.repairs.includes(entry)) ? [] : rest;
 }
 
 /**

@@ -62,9 +62,7 @@ export class Replayer {
     const edited = { ...caseOf(this.failing.info), faultSchedule };
     const known = this.replays.known(edited);
     const needsRun = known === undefined || (options.capture !== undefined && known.verdict?.passed === true);
-    // Faults that had no effect, such as the restart of a crash that was removed, do not make it another run.
-    const effective = { ...edited, faultSchedule: known?.faultSchedule ?? faultSchedule };
-    const replay = needsRun ? this.attempt(() => this.replays.run(effective, options)) : { outcome: known };
+    const replay = needsRun ? this.attempt(() => this.replays.run(edited, options)) : { outcome: known };
     this.events += replay?.outcome.events ?? 0;
     this.left = this.events < eventsMax ? this.left - 1 : 0;
     return replay;

@@ -47,7 +47,7 @@ export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
   return { trace, report: page === null ? null : replaceFile(directory, reportFileName, page) };
 }
 
-/** Like `writeRunFiles`, but without the report, whose viewer may have to be built first. Returns the path. */
+/** Like `writeRunFiles`, but without the report, which may need a build first. Returns the path. */
 export function writeTrace(directory: string, file: RunFile): string {
   return replaceTrace(directory, compress(file));
 }

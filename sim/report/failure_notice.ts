@@ -6,8 +6,8 @@
  *       trace: runs/billing.test.ts/an-invoice-is-charged-once-11/trace.detcd
  *
  * That work blocks the thread, so no handler of SIGINT could run. Instead the notice names the trace in
- * advance, and each better run replaces it atomically. The notice goes to stderr, like progress, so stdout has
- * only the final report.
+ * advance, and each better run replaces it atomically. The notice goes to stderr, like progress, so stdout
+ * has only the final report.
  */
 import { writeSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
@@ -30,7 +30,7 @@ export interface NoticeOptions {
   readonly isShrunk?: boolean;
 }
 
-/** Writes a run's trace and prints its first violation, both without credentials. Ignores a run without one. */
+/** Writes a run's trace and prints its first violation, if it has one. Both are redacted. */
 export function reportAtOnce(
   request: Pick<RunRequest, 'scenario'>,
   original: RunFile,
@@ -68,8 +68,8 @@ function tryWriting(directory: NoticeOptions['directory'], file: RunFile): strin
 }
 
 /**
- * Prints to stderr even if the thread blocks afterwards. A test runner may run tests in a worker thread, whose
- * `process.stderr` holds back its output until the thread's event loop turns.
+ * Prints to stderr even if the thread blocks afterwards. A test runner may run tests in a worker thread,
+ * whose `process.stderr` holds back its output until the thread's event loop turns.
  */
 export function printUnbuffered(text: string): void {
   const bytes = Buffer.from(escapeForTerminal(text));

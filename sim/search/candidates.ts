@@ -90,8 +90,8 @@ function isSameViolation(a: Violation, b: Violation): boolean {
 
 export interface SearchOptions {
   /**
-   * The most candidates to try. Control runs do not count. Each attempt also adds to a budget of events, which
-   * ends the search sooner if its runs are very long.
+   * The most candidates to try. Control runs do not count. Each attempt also adds to a budget of events,
+   * which ends the search sooner if its runs are very long.
    */
   readonly attempts: number;
   /** Whether an explanation follows. The runs that it can reuse are then recorded (default false). */
@@ -165,7 +165,7 @@ export class Search {
     this.noteControl(this.current);
   }
 
-  /** The smallest run so far. Its first violation is the target, because reports and the viewer lead with it. */
+  /** The smallest run so far. The target comes first, because reports lead with the first violation. */
   get best(): RunFile {
     const { info, trace } = this.file;
     const violations = [...new Set([this.violation, ...info.verdict.violations])];

@@ -1,6 +1,6 @@
 /**
- * The runs that the shrinker and the explanation make of one failure. Each replays the failing run with edited
- * inputs, which are called a case.
+ * The runs that the shrinker and the explanation make of one failure. Each replays the failing run with
+ * edited inputs, which are called a case.
  *
  * - **They are shared.** The outcome of each case is remembered. A case runs again only if the caller needs a
  *   trace or a recording that was not kept.
