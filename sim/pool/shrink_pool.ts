@@ -27,7 +27,7 @@ const slownessMax = 3;
 export class ShrinkThreads implements ParallelRunner {
   readonly width: number;
   private readonly slots: readonly Slot[];
-  private readonly task: Omit<CandidateTask, 'candidate'>;
+  private readonly taskOf: (candidate: ShrinkCase) => CandidateTask;
   private readonly digest: string;
   private startedMs = 0;
   private deadlineMs: number | null = null;
@@ -36,13 +36,14 @@ export class ShrinkThreads implements ParallelRunner {
   constructor(
     threads: readonly PoolThread[],
     { scenario, ...base }: LoadedRequest,
-    { current, file, target, replays: { eventsMax } }: Search,
+    { current, file, target, replays }: Search,
   ) {
     this.width = threads.length;
-    this.task = { kind: 'candidate', scenario: scenario.origin.reference(), base, target, eventsMax };
+    const shared = { kind: 'candidate', scenario: scenario.origin.reference(), base, target } as const;
+    this.taskOf = (candidate) => ({ ...shared, candidate, eventsMax: replays.eventsMaxOf(candidate) });
     this.digest = file.info.digest;
     this.slots = threads.map((thread) => {
-      thread.startCandidate({ ...this.task, candidate: current });
+      thread.startCandidate(this.taskOf(current));
       return { thread, state: 'verifying', key: null };
     });
   }
@@ -57,7 +58,7 @@ export class ShrinkThreads implements ParallelRunner {
       if (free.includes(slot)) free.splice(free.indexOf(slot), 1);
       if (slot === known) continue;
       slot.key = key;
-      slot.thread.startCandidate({ ...this.task, candidate });
+      slot.thread.startCandidate(this.taskOf(candidate));
     }
     this.startedMs = performance.now();
     this.deadlineMs = null;

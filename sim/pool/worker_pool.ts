@@ -68,7 +68,7 @@ export interface CandidateTask {
   readonly candidate: ShrinkCase;
   /** The `violationKey` of the violation that is being shrunk. */
   readonly target: string;
-  /** See `Replays.eventsMax`. */
+  /** See `Replays.eventsMaxOf`. */
   readonly eventsMax: number;
 }
 

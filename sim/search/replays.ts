@@ -97,15 +97,16 @@ export interface ReplayOptions extends Pick<RunRequest, 'capture'> {
 const growthMax = 4;
 /** The limit is never lower than this, because a run that hangs has far fewer events than a healthy one. */
 const eventsMaxFloor = 250_000;
+/** The floor without faults. Nothing can be shrunk unless a control run reaches its end. */
+const controlEventsMaxFloor = 1_000_000;
 
 /** Each source line takes a stack trace, which can cost ten times as much as the event itself. */
 const eventsWithSourcesMax = 250_000;
 
 /** The replays of one failing run. */
 export class Replays {
-  /** A replay with more events than this is abandoned. */
-  readonly eventsMax: number;
-  readonly request: RunRequest;
+  private readonly request: RunRequest;
+  private readonly originalEvents: number;
   private readonly outcomes = new Map<string, Outcome>();
   /** Only the last recording of each kind is kept, because it holds a whole world. */
   private readonly recordings = new Map<RunRequest['capture'], { key: string; replay: Replay }>();
@@ -113,8 +114,14 @@ export class Replays {
   /** `original` is the run of `request`. */
   constructor(request: RunRequest, { info }: RunFile) {
     this.request = request;
-    this.eventsMax = Math.max(eventsMaxFloor, growthMax * eventsOf(info));
+    this.originalEvents = eventsOf(info);
     this.remember(caseOf(info), outcomeOf(info));
+  }
+
+  /** Returns the number of events after which the replay of a case is abandoned. */
+  eventsMaxOf({ faultSchedule }: ShrinkCase): number {
+    const floor = faultSchedule.length === 0 ? controlEventsMaxFloor : eventsMaxFloor;
+    return Math.max(floor, growthMax * this.originalEvents);
   }
 
   /** Returns the outcome of a case that has run. */
@@ -139,7 +146,7 @@ export class Replays {
     const [key, { capture, isDecided }] = [keyOf(from), options];
     const kept = this.recordings.get(capture);
     if (kept?.key === key) return kept.replay;
-    const replay = simulate(this.request, from, this.eventsMax, options);
+    const replay = simulate(this.request, from, this.eventsMaxOf(from), options);
     if (replay.file !== undefined || isDecided === undefined) this.remember(from, replay.outcome);
     if (replay.file !== undefined && capture !== undefined) this.recordings.set(capture, { key, replay });
     return replay;

@@ -103,13 +103,18 @@ describe('an event storm', () => {
     },
     { count: 1 },
   );
-  const stormy = requestOf({ ...neverRestarts, machines: { app } });
+  const stormy = requestOf({ machines: { app }, check: ({ logs }) => logs('restarted').length === 0 });
 
-  itLong('ends a replay without a verdict', () => {
+  itLong('ends a replay without a verdict, and one without faults later', () => {
     const file = runScenario(stormy);
     const replays = new Replays(stormy, file);
-    const { outcome } = replays.run({ ...caseOf(file.info), faultSchedule: [] });
-    expect(outcome).toMatchObject({ verdict: null, events: replays.eventsMax + 1 });
+    const late = file.info.faultSchedule.map((each) => ({ ...each, atNs: each.atNs + 1e9 }));
+    expect(
+      [late, []].map((faultSchedule) => replays.run({ ...caseOf(file.info), faultSchedule }).outcome),
+    ).toMatchObject([
+      { verdict: null, events: 250_001 },
+      { verdict: null, events: 1_000_001 },
+    ]);
   });
 
   itLong('in the candidates ends the search at the same attempt, with or without threads', () => {
@@ -121,7 +126,7 @@ describe('an event storm', () => {
           for (const each of candidates)
             results.set(
               JSON.stringify(each),
-              candidateResultOf(simulate(stormy, each, replays.eventsMax), target),
+              candidateResultOf(simulate(stormy, each, replays.eventsMaxOf(each)), target),
             );
         },
         take: (candidate) => results.get(JSON.stringify(candidate)),

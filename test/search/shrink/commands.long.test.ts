@@ -32,7 +32,10 @@ describe('detcd shrink', () => {
     const failingTrace = join(folder, 'failing.detcd');
     const out = join(folder, 'small');
     const shrunk = detcdHere('shrink', failingTrace, '--attempts', '40', '--out', out);
-    expect(shrunk).toMatchObject({ code: 0, err: '' });
+    expect(shrunk.code).toBe(0);
+    expect(shrunk.err).toMatch(
+      /^FAILED .*\n {2}reproduce: .*\n {2}trace: .*\n {2}Shrinking now.*\n((shrink|explain) .*\n)*$/,
+    );
     expect(shrunk.out).toMatch(/before {2}13 faults, 3 members, 2 clients, 3 s/);
     expect(shrunk.out).toMatch(/tried {3}[\d,]+ runs? in [\d.]+ s, [\d,]+ of them with the same violation/);
     expect(shrunk.out).toMatch(/(Nothing more|attempts ran out)/);

@@ -22,7 +22,10 @@ function backwards(width: number, { target, replays }: Search, batches: number[]
       batches.push(batch.length);
       results.clear();
       for (const each of batch.toReversed())
-        results.set(JSON.stringify(each), candidateResultOf(simulate(base, each, replays.eventsMax), target));
+        results.set(
+          JSON.stringify(each),
+          candidateResultOf(simulate(base, each, replays.eventsMaxOf(each)), target),
+        );
     },
     take: (candidate) => results.get(JSON.stringify(candidate)),
   };

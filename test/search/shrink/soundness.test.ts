@@ -145,7 +145,7 @@ itLong('gives one result for each budget, however many candidates run in paralle
         for (const each of candidates)
           results.set(
             JSON.stringify(each),
-            candidateResultOf(simulate(requestOf(given), each, replays.eventsMax), target),
+            candidateResultOf(simulate(requestOf(given), each, replays.eventsMaxOf(each)), target),
           );
       },
       take: (candidate) => results.get(JSON.stringify(candidate)),
