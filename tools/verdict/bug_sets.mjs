@@ -68,6 +68,8 @@ async function buildMutant(checkout, name) {
   );
   const vite = join(checkout, 'node_modules/vite/bin/vite.js');
   await promisify(execFile)(process.execPath, [vite, 'build', '--config', config], { cwd: copy });
+  // With the build's scripts, the command would take the copy for a clone and build it again.
+  rmSync(join(copy, 'tools'), { recursive: true });
   return copy;
 }
 
