@@ -16,6 +16,7 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import { type CrashPointFault, crashPointFaults, CrashPointSearch } from '../../sim/search/crash_points.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
+  directoryOfRun,
   integer,
   type OutputFlags,
   outputOptions,
@@ -24,6 +25,8 @@ import {
   saveRun,
 } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
+import { withExplainProgress } from '../shared/step_progress.ts';
+import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 
 interface CrashPointFlags extends RunFlags, OutputFlags {
@@ -73,16 +76,24 @@ function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
   const search = new CrashPointSearch(request, options);
   while (search.advance()) progress.show(`${search.pointsTried} of ${plural(search.points, 'crash point')}`);
   progress.clear();
-  const failures = search.failures.map((group, i) => {
+  const placed = search.failures.map((group, i) => ({
+    group,
+    name: [request.scenario.name, request.seed, 'crash-point', String(i + 1)],
+    output: typeof out === 'string' ? { out: join(out, String(i + 1)) } : flags,
+  }));
+  // Without files nothing is explained, so the summary follows at once.
+  for (const { group, name, output } of out === false ? [] : placed)
+    reportAtOnce(request, group.file, {
+      directory: () => directoryOfRun(group.file, output, name, scenario),
+      reproduce: (trace) => trace && replayCommand(trace, group.file.info, { scenario }),
+    });
+  const failures = placed.map(({ group, name, output }) => {
     const [violation = null] = group.file.info.verdict.violations;
-    const name = [request.scenario.name, request.seed, 'crash-point', String(i + 1)];
-    const files = saveRun(
-      out === false ? group.file : explained(request, group.file),
-      typeof out === 'string' ? { out: join(out, String(i + 1)) } : flags,
-      name,
-      scenario,
-    );
-    return { group, violation, files };
+    const file =
+      out === false
+        ? group.file
+        : withExplainProgress((explaining) => explained(request, group.file, explaining));
+    return { group, violation, files: saveRun(file, output, name, scenario) };
   });
   const verdict = verdictOfSearch(search);
   const { points, runs, inconclusive } = search;

@@ -9,6 +9,7 @@ import { firstDifference } from '../../sim/trace/trace.ts';
 import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
+  directoryOfRun,
   type OutputFlags,
   outputOptions,
   parseTimeNs,
@@ -22,6 +23,8 @@ import {
   verboseOption,
 } from '../shared/flags.ts';
 import { userPaths, resolveRun } from '../shared/run_selection.ts';
+import { withExplainProgress } from '../shared/step_progress.ts';
+import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { formatEvent, formatScheduledFault } from '../../sim/report/events_text.ts';
 import { seconds, styleFor } from '../../sim/report/format.ts';
@@ -81,8 +84,18 @@ function runFork(run: string, flags: ForkFlags): number {
   const request = resolveRun('fork', run, flags);
   const faultSchedule = parseFaults(inject, request, atNs);
   const original = runScenario(request);
-  const file = explained(request, forked(request, original.info, { atNs, rest, faultSchedule }));
-  return finish(flags, userPaths(run, flags), original, file, { atNs, name, given: faultSchedule });
+  const fork = forked(request, original.info, { atNs, rest, faultSchedule });
+  const named = userPaths(run, flags);
+  reportAtOnce(request, fork, {
+    directory: () => directoryOfRun(fork, flags, folderOf(fork, name), named.scenario),
+    reproduce: (trace) => trace && replayCommand(trace, fork.info, named),
+  });
+  const file = withExplainProgress((explaining) => explained(request, fork, explaining));
+  return finish(flags, named, original, file, { atNs, name, given: faultSchedule });
+}
+
+function folderOf({ info: { scenario, seed, options } }: RunFile, name: string): string[] {
+  return [scenario, seed, ...options.bugs, name];
 }
 
 function parseForkTime(text: string): ForkFlags['at'] {
@@ -218,8 +231,7 @@ function finish(
     given,
   }: { readonly atNs: number; readonly name: string; readonly given: readonly ScheduledFault[] },
 ): number {
-  const { scenario, seed, options, verdict } = file.info;
-  const written = saveRun(file, flags, [scenario, seed, ...options.bugs, name], named.scenario);
+  const written = saveRun(file, flags, folderOf(file, name), named.scenario);
   const at = firstDifference(original.trace, file.trace);
   const same = at === file.trace.length && at === original.trace.length;
   const forkOf = { digest: original.info.digest, atNs, name };
@@ -246,5 +258,5 @@ function finish(
     const footer = formatFooter(written && replayCommand(written.trace, file.info, named), written);
     print(formatRunReport(file.info, { verbose: flags.verbose, rows, footer }, styleFor(process.stdout)));
   }
-  return runExitCode(verdict);
+  return runExitCode(file.info.verdict);
 }

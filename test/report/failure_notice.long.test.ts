@@ -110,6 +110,15 @@ describe.skipIf(process.platform === 'win32')('after Ctrl+C', () => {
     expect(output).toContain('reproduce: npx detcd run fragile.mjs --seed 1');
     expect(trace).toBe(path);
   });
+
+  it.each([
+    ['fork', ['--at', '100ms'], 'out/trace.detcd'],
+    ['crash-points', ['--max-points', '2'], 'out/1/trace.detcd'],
+  ])('`detcd %s` has shown the failure before its first replay', async (command, flags, path) => {
+    const args = [bin, command, 'fragile.mjs', '--seed', '1', ...flags, '--out', 'out'];
+    const { output } = await interrupt(project(), args, path);
+    expect(output).toContain(`reproduce: npx detcd replay ${path} --scenario fragile.mjs`);
+  });
 });
 
 it.each(['run', 'shrink', 'swarm'])(
