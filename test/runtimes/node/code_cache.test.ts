@@ -62,3 +62,18 @@ it('an edit that keeps the length of a chunk takes effect, although V8 compares 
   });
   expect(results).toEqual([11, 12]);
 });
+
+it("loading detcd changes V8's flags only in Node 20, and only if the user has set none for inlining", () => {
+  const folder = project({
+    'main.mjs': `import { cachedDataVersionTag } from 'node:v8';
+      const before = cachedDataVersionTag();
+      await import('detcd/checkers');
+      console.log(cachedDataVersionTag() !== before);`,
+  });
+  const changesFlags = (...flags: string[]): unknown =>
+    JSON.parse(execFileSync(process.execPath, [...flags, 'main.mjs'], { cwd: folder, encoding: 'utf8' }));
+  expect([changesFlags(), changesFlags('--turbo-inlining')]).toEqual([
+    process.version.startsWith('v20.'),
+    false,
+  ]);
+});
