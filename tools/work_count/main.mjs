@@ -61,9 +61,10 @@ function parseOptions() {
 
 /**
  * Returns why a run cannot be measured on this machine, or null.
- * @param {import('./runs.mjs').FixedRun | undefined} run
+ * @param {string} name
  */
-async function missingTool({ needs } = {}) {
+async function missingTool(name) {
+  const needs = fixedRuns[name]?.needs;
   /** @param {string} path */
   const load = (path) => import(pathToFileURL(join(root, 'dist/sim/runtimes', path)).href);
   if (needs === 'go' && !(await load('go/toolchain.js')).hasGo()) return 'it needs Go';
@@ -82,7 +83,7 @@ async function checkRecord() {
   const problems = [];
   printRow('RUN', ['tokens', 'to record', 'bytes', 'to record']);
   for (const name of options.names) {
-    const missing = await missingTool(fixedRuns[name]);
+    const missing = await missingTool(name);
     if (missing !== null) {
       print(`${name}: SKIPPED, because ${missing}`);
       continue;
@@ -121,11 +122,13 @@ async function checkRecord() {
   process.exitCode = 1;
 }
 
-/** Scenarios whose cost differs by a factor of about fifty. */
+/** Catalogue scenarios with little and with much work, and the fixed runs of real programs. */
 const calibrated = [
   'swim-death',
   'zookeeper',
   'calm-days',
+  'lease-holders',
+  'compaction-storm',
   'power-failure',
   'leader-isolated',
   'everything-at-once',
@@ -138,7 +141,7 @@ async function calibrate() {
   printRow('SCENARIO', ['CPU ms', 'tokens', 'ns/token', 'bytes', 'ns/byte']);
   const start = countWork([...simulate, 'start'], program);
   for (const name of calibrated) {
-    if ((await missingTool(fixedRuns[name])) !== null) continue;
+    if ((await missingTool(name)) !== null) continue;
     const cpuNs = 1e9 * Number(execFileSync(process.execPath, [...simulate, name, 'time']));
     const work = countWork([...simulate, name], program);
     // The CPU time does not include loading detcd.

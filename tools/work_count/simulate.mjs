@@ -1,5 +1,6 @@
 // The process whose work is counted: `node simulate.mjs PROGRAM NAME [MODE]`. PROGRAM is the directory of detcd's
-// bundle. NAME is a fixed run, or a catalogue scenario, of which it runs one seed. The modes are:
+// bundle. NAME is a fixed run, or a catalogue scenario, of which it runs one seed for 30 s.
+// The modes are:
 //
 //     prepare   only fill the caches of compilers and database setups
 //     time      print the CPU seconds of the run once V8 has optimized it
@@ -10,7 +11,11 @@ import { fixedRuns } from './runs.mjs';
 const [program = '', name = '', mode] = process.argv.slice(2);
 /** @type {import('./runs.mjs').Detcd} */
 const detcd = await import(pathToFileURL(join(program, 'library.js')).href);
-const { scenario, seeds, durationMs } = fixedRuns[name] ?? { scenario: () => name, seeds: [1] };
+const { scenario, seeds, durationMs } = fixedRuns[name] ?? {
+  scenario: () => name,
+  seeds: [1],
+  durationMs: 30_000,
+};
 
 /** Returns the CPU seconds that the runs took. */
 function simulate(options = { durationMs }) {
