@@ -116,12 +116,13 @@ function save(file: RunFile, flags: ShrinkFlags, named: CommandPaths): ReturnTyp
 }
 
 function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, wallMs: number): number {
-  const { file, tried, accepted, exhausted, kept, before, after, violation, withoutFaults } = shrunk;
+  const { file, tried, accepted, abandoned, exhausted, kept, before, after, violation, withoutFaults } =
+    shrunk;
   const { scenario, seed } = file.info;
   const written = save(file, flags, named);
   const left = describeShrunkRun(file, after, violation);
   if (flags.json === true) {
-    const search = { tried, accepted, exhausted, kept, wallMs: Math.round(wallMs) };
+    const search = { tried, accepted, abandoned, exhausted, kept, wallMs: Math.round(wallMs) };
     printJson({
       ...search,
       before: sizes(before),
@@ -162,7 +163,8 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
 }
 
 /** Describes why shrinking ended: nothing more could be removed, or the budget ran out. */
-function outcomeText({ exhausted, accepted, kept }: ShrinkResult): string {
+function outcomeText({ exhausted, accepted, abandoned, kept }: ShrinkResult): string {
+  if (exhausted && abandoned > 0) return 'There is nothing left to try.';
   if (exhausted && kept.length > 0) return `Nothing ${accepted === 0 ? '' : 'more '}can be removed safely.`;
   if (exhausted && accepted === 0)
     return 'The run was already minimal: removing any single part loses the violation.';

@@ -8,6 +8,7 @@ import { faultsOf } from '../faults/registry.ts';
 import { countFaultGroups } from '../explain/faults.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { withoutCredentials } from '../files/run_files.ts';
+import { plural } from './format.ts';
 import { formatKnobs } from '../base/format_values.ts';
 import { describeControlRun } from '../search/shrunk_steps.ts';
 import type { RunInfo } from '../trace/run_info.ts';
@@ -39,7 +40,7 @@ export function explainedShrunk(
   const { scenario } = request;
   const faultsBefore = countFaultGroups(shrunk.before.faultSchedule, faultsOf(scenario), scenario);
   return explained(request, shrunk.file, {
-    shrunk: { faultsBefore, isMinimal: shrunk.exhausted },
+    shrunk: { faultsBefore, isMinimal: shrunk.exhausted && shrunk.abandoned === 0 },
     earlier: shrunk.replays,
     ...options,
   });
@@ -54,5 +55,10 @@ export function describeShrinking({ input, options, explanation }: RunInfo, shru
     ...(input === undefined ? [] : [`Input: ${input}`]),
     ...(knobs === '' ? [] : [`Knobs: ${knobs}`]),
     ...(isKnown ? [] : [describeControlRun(shrunk)]),
+    ...(shrunk.abandoned === 0
+      ? []
+      : [
+          `The shrinker abandoned ${plural(shrunk.abandoned, 'run')} with too many events, so a smaller run may exist.`,
+        ]),
   ];
 }

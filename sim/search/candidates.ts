@@ -143,6 +143,8 @@ export class Search {
   /** The number of candidates that ran. `accepted` counts those that reproduced the violation. */
   tried = 0;
   accepted = 0;
+  /** The number of runs that were abandoned because they had too many events. */
+  abandoned = 0;
   /** The name of the current pass. */
   pass = '';
   readonly replays: Replays;
@@ -243,7 +245,9 @@ export class Search {
       );
     }
     replays.remember(candidate, result.outcome);
-    this.eventsLeft -= result.outcome.events;
+    const { verdict, events } = result.outcome;
+    if (verdict === null && events > replays.eventsMaxOf(candidate)) this.abandoned++;
+    this.eventsLeft -= events;
     return result;
   }
 

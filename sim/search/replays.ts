@@ -98,7 +98,7 @@ const growthMax = 4;
 /** The limit is never lower than this, because a run that hangs has far fewer events than a healthy one. */
 const eventsMaxFloor = 250_000;
 /** The floor without faults. Nothing can be shrunk unless a control run reaches its end. */
-const controlEventsMaxFloor = 1_000_000;
+const controlEventsMaxFloor = 5_000_000;
 
 /** Each source line takes a stack trace, which can cost ten times as much as the event itself. */
 const eventsWithSourcesMax = 250_000;

@@ -66,8 +66,11 @@ export interface ShrinkResult {
   /** The smallest failing run found. It can be replayed like any other. `violation` is its first one. */
   readonly file: RunFile;
   readonly violation: Violation;
-  /** The violations that `file` has without its faults. Empty if it has no faults. */
-  readonly withoutFaults: readonly Violation[];
+  /**
+   * The violations that `file` has without its faults. Empty if it has no faults, and null if that run threw
+   * or was abandoned.
+   */
+  readonly withoutFaults: readonly Violation[] | null;
   readonly before: ShrinkCase;
   readonly after: ShrinkCase;
   /** The number of candidates that ran. `accepted` counts those that reproduced the violation. */
@@ -75,6 +78,8 @@ export interface ShrinkResult {
   readonly accepted: number;
   /** True if a whole round made no progress, so more attempts would not help. */
   readonly exhausted: boolean;
+  /** The number of runs that had too many events to be finished. One of them may hide a smaller run. */
+  readonly abandoned: number;
   /**
    * The parts that the shrinker did not try to reduce, because the smaller run could fail without the bug.
    */
@@ -118,7 +123,7 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
     throw new ShrinkError(
       'the run is not deterministic: does the scenario keep state in a variable outside its programs?',
     );
-  const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : (search.controlOf(after) ?? []);
+  const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : search.controlOf(after);
   return {
     file,
     violation,
@@ -128,6 +133,7 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
     tried,
     accepted,
     exhausted,
+    abandoned: search.abandoned,
     kept: [...kept],
     replays,
   };

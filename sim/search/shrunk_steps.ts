@@ -65,9 +65,11 @@ export function describeControlRun({
 }: {
   readonly after: ShrinkCase;
   readonly violation: Violation;
-  readonly withoutFaults: readonly Violation[];
+  readonly withoutFaults: readonly Violation[] | null;
 }): string {
   if (after.faultSchedule.every(isAnnotation)) return 'It reproduces without any fault.';
+  if (withoutFaults === null)
+    return 'Without these faults, the run did not finish, so they may be unnecessary.';
   if (withoutFaults.length === 0) return 'Without these faults, the run has no violation.';
   const other =
     withoutFaults.find((each) => violationKey(each) === violationKey(violation)) ?? withoutFaults[0];

@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { callback, type Nemesis, type Scenario, type Script } from '../../sim/api/library.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
-import { explained, explainedShrunk } from '../../sim/report/explained_run.ts';
+import { describeShrinking, explained, explainedShrunk } from '../../sim/report/explained_run.ts';
 import { Run, runScenario } from '../../sim/run/run.ts';
 import { candidateResultOf, type CandidateResult } from '../../sim/search/candidates.ts';
 import { caseOf, eventsOf, Replays, simulate } from '../../sim/search/replays.ts';
@@ -113,7 +113,7 @@ describe('an event storm', () => {
       [late, []].map((faultSchedule) => replays.run({ ...caseOf(file.info), faultSchedule }).outcome),
     ).toMatchObject([
       { verdict: null, events: 250_001 },
-      { verdict: null, events: 1_000_001 },
+      { verdict: null, events: 5_000_001 },
     ]);
   });
 
@@ -139,6 +139,17 @@ describe('an event storm', () => {
     expect(one?.tried).toBeLessThan(5);
     expect(one?.exhausted).toBe(false);
     expect(three).toEqual(one);
+  });
+
+  itLong('in the control run is reported, and is not taken for a pass', () => {
+    const shrunk = shrink(stormy, { attempts: Infinity });
+    expect(shrunk).toMatchObject({ exhausted: true, withoutFaults: null });
+    const { info } = explainedShrunk(stormy, shrunk);
+    expect(info.explanation?.shrunk?.isMinimal).toBe(false);
+    expect(describeShrinking(info, shrunk)).toEqual([
+      expect.stringContaining('the run did not finish'),
+      expect.stringContaining('a smaller run may exist'),
+    ]);
   });
 
   itLong('in the failing run gets few attempts, and no explanation', () => {
