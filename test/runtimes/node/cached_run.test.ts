@@ -149,6 +149,19 @@ const edits: [input: string, files: Files, edit: Files][] = [
     { 'base.json': aliasTo('./lib/2.js') },
   ],
   [
+    'the directory to which the same `paths` are relative',
+    {
+      ...importing('./n.ts'),
+      'n.ts': `export { default } from 'n'`,
+      'tsconfig.json': '{"extends":"./a/base.json"}',
+      'a/base.json': aliasTo('./n.js'),
+      'a/n.js': 'module.exports = 1',
+      'b/base.json': aliasTo('./n.js'),
+      'b/n.js': 'module.exports = 2',
+    },
+    { 'tsconfig.json': '{"extends":"./b/base.json"}' },
+  ],
+  [
     'the target of a linked module',
     { ...importing('./n.js'), ...choices('lib'), 'n.js': '-> lib/1.js' },
     { 'n.js': '-> lib/2.js' },

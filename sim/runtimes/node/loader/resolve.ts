@@ -128,6 +128,15 @@ const resolvePackage = tracked('package', (request: string, from: string, kind: 
   return null;
 });
 
+/**
+ * Returns the paths to which a tsconfig.json maps a request. They depend on which file declared `paths`, and
+ * the record of `tsconfigOf` does not show that.
+ */
+const aliasesOf = tracked('aliases', (request: string, from: string) => {
+  const tsconfig = tsconfigOf(from);
+  return (tsconfig && createPathsMatcher(tsconfig)?.(request)) ?? [];
+});
+
 function resolveOnRealDisk(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
   const find = (path: string): string | null => {
     const found = probe(realDisk, path, extensions);
@@ -135,12 +144,7 @@ function resolveOnRealDisk(request: string, from: string, kind: RequestKind, ext
   };
   if (isRelative(request) || isAbsolute(request))
     return find(absolute(dirname(from), request) + (/(?:^|\/)\.{0,2}$/.test(request) ? '/' : ''));
-  const aliases = !needsSwc(from)
-    ? []
-    : outsideProcesses(() => {
-        const tsconfig = tsconfigOf(from);
-        return (tsconfig && createPathsMatcher(tsconfig)?.(request)) ?? [];
-      });
+  const aliases = !needsSwc(from) ? [] : outsideProcesses(() => aliasesOf(request, from));
   return aliases.map(find).find((each) => each !== null) ?? resolvePackage(request, from, kind);
 }
 
