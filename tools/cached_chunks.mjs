@@ -7,7 +7,9 @@
 //     NAME.cjs   module.exports = function (url, a) { ...the chunk's code...; return [b]; };
 //
 // In Node, package.json maps `#chunk/*` to sim/runtimes/node/code_cache.ts, which loads the script. A bundler
-// for browsers gets the script itself. Imports and exports are copied once, so none may be reassigned.
+// gets the script itself, even one for Node: bundlers match the condition `node`, but not `node-addons`.
+//
+// Imports and exports are copied once, so none may be reassigned.
 import { existsSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 

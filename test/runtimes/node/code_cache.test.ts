@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { build } from 'rolldown';
 import { expect, it } from 'vitest';
 import { evaluateChunk, saveCodeCache } from '../../../sim/runtimes/node/code_cache.ts';
 import { writeEntry } from '../../../sim/runtimes/node/disk_cache.ts';
@@ -61,6 +62,15 @@ it('an edit that keeps the length of a chunk takes effect, although V8 compares 
     return result;
   });
   expect(results).toEqual([11, 12]);
+});
+
+itLong('a program that uses the checkers can be bundled for Node', async () => {
+  const folder = project({
+    'main.mjs': `import { registerModel } from 'detcd/checkers'; console.log(typeof registerModel);`,
+  });
+  const file = join(folder, 'out/main.mjs');
+  await build({ input: join(folder, 'main.mjs'), platform: 'node', logLevel: 'silent', output: { file } });
+  expect(execFileSync(process.execPath, [file], { encoding: 'utf8' })).toBe('function\n');
 });
 
 it("loading detcd changes V8's flags only in Node 20, and only if the user has set none for inlining", () => {
