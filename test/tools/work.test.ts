@@ -25,7 +25,8 @@ describe('the comparison with a record', () => {
     ['accepts a rise of less than a tenth', { 'large.ts': 10_600 }, []],
     ['accepts a doubled file with little work', { 'cold.ts': 40 }, []],
     ['rejects a rise of a tenth', { 'large.ts': 10_900 }, ['total', 'large.ts']],
-    ['rejects a fall of a tenth', { 'large.ts': 8500 }, ['total']],
+    ['rejects a fall of a tenth', { 'large.ts': 8500 }, ['total', 'large.ts']],
+    ['rejects a record that would let a file double', { 'hot.ts': 90 }, ['hot.ts']],
     ['rejects a doubled file that hardly moves the total', { 'hot.ts': 400 }, ['hot.ts']],
     ['rejects a file that has become hot', { 'new.ts': 200 }, ['new.ts']],
   ])('%s', (_, edits, expected) => {
@@ -74,6 +75,14 @@ describe('the work of a real run', () => {
       'JSON.stringify(Object.entries(message));',
     );
     expect(changed(copying.bytes, first.bytes)).toEqual(['sim/services/etcd/builtin/member/transport.ts']);
+  });
+
+  itLong('shows the copying of typed arrays, which has no tokens and is not on the heap', () => {
+    const [plain, copying] = [
+      countEdited('etcd'),
+      countEdited('etcd', 'sendMessage(from, cause, message) {', 'this.world.trace.kinds.slice();'),
+    ];
+    expect(changed(copying.buffers, plain.buffers)).toEqual(['total']);
   });
 
   itLong("includes the thread that runs Node's programs", () => {

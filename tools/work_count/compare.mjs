@@ -7,13 +7,13 @@
 /** @typedef {import('./count.mjs').Count} Count */
 
 const changeMax = 0.1;
-/** A file must also rise by this share of the total. */
-const fileRiseMin = 0.01;
+/** A file must also change by this share of the total. */
+const fileChangeMin = 0.01;
 /** Smaller files are not recorded, and count as if they had this share. */
-const fileShareMin = fileRiseMin / 2;
+const fileShareMin = fileChangeMin / 2;
 
 /** @param {number} count */
-const rounded = (count) => Number(count.toPrecision(3));
+const rounded = (count) => Number(count.toPrecision(4));
 
 /**
  * Returns the part of a count that the record keeps.
@@ -45,10 +45,11 @@ export function differences({ total, byFile }, recorded) {
   const lines = [];
   if (Math.abs(total / recorded.total - 1) > changeMax)
     lines.push(`total: ${formatChange(total, recorded.total)}`);
-  for (const [file, count] of Object.entries(byFile)) {
-    const known = recorded.byFile[file];
-    const before = known ?? recorded.total * fileShareMin;
-    if (count - before <= Math.max(recorded.total * fileRiseMin, before * changeMax)) continue;
+  const unlisted = recorded.total * fileShareMin;
+  for (const file of Object.keys({ ...recorded.byFile, ...byFile })) {
+    const [count = 0, known] = [byFile[file], recorded.byFile[file]];
+    const before = known ?? unlisted;
+    if (Math.abs(count - before) <= Math.max(recorded.total * fileChangeMin, before * changeMax)) continue;
     const share = `${((100 * count) / total).toFixed(1)} % of the total`;
     lines.push(`${file}: ${known === undefined ? 'newly hot' : formatChange(count, known)}, now ${share}`);
   }

@@ -5,10 +5,12 @@
 //     bytes    the bytes allocated on the JavaScript heap, by any code. This also covers the programs under test, and
 //              built-in functions such as `JSON.stringify`, whose work has no tokens
 //
-// Each count has a total for all threads, and a share for each of detcd's source files. The files' bytes are those of
-// the main thread, and include the functions outside detcd that the file calls.
+// Both have a total for all threads, and a share for each of detcd's source files. The files' bytes are those of
+// the main thread, and include the functions outside detcd that the file calls. A third count has only a total:
 //
-// Neither count sees the inside of WebAssembly, or a built-in function that allocates nothing on the heap.
+//     buffers  the bytes of typed arrays and of WebAssembly memory that the main thread allocated, outside the heap
+//
+// No count sees the inside of WebAssembly, a built-in function that allocates nothing, or V8's compilers.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { SourceMap } from 'node:module';
@@ -17,7 +19,7 @@ import { isAbsolute, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /** @typedef {{ total: number, byFile: Record<string, number> }} Count */
-/** @typedef {{ tokens: Count, bytes: Count }} Work */
+/** @typedef {{ tokens: Count, bytes: Count, buffers: Count }} Work */
 /** @typedef {{ startOffset: number, endOffset: number, count: number }} Block */
 /** @typedef {{ url: string, functions: { ranges: Block[] }[] }} ScriptCoverage */
 /** @typedef {import('node:inspector').HeapProfiler.SamplingHeapProfileNode} HeapNode */
@@ -52,19 +54,24 @@ export function countWork(args, bundle) {
   const read = (name) => JSON.parse(readFileSync(join(out, name), 'utf8'));
   try {
     const { status, stdout, stderr } = spawnSync(process.execPath, [...nodeOptions, ...args], {
-      env: { ...process.env, NODE_V8_COVERAGE: out },
+      env: { ...process.env, NODE_OPTIONS: '', NODE_V8_COVERAGE: out },
       maxBuffer: Infinity,
       encoding: 'utf8',
     });
     if (status !== 0) throw new Error(`node ${args.join(' ')} failed:\n${stderr}`);
     const sourceAt = sourceLookup(bundle);
+    const { head, bufferBytes } = read('heap.json');
     /** @type {Work} */
-    const work = { tokens: { total: 0, byFile: {} }, bytes: { total: 0, byFile: {} } };
+    const work = {
+      tokens: { total: 0, byFile: {} },
+      bytes: { total: 0, byFile: {} },
+      buffers: { total: bufferBytes, byFile: {} },
+    };
     // Each thread writes a file.
     for (const name of readdirSync(out).filter((each) => each.startsWith('coverage')))
       for (const script of read(name).result) addTokens(script, sourceAt, work.tokens.byFile);
     work.tokens.total = sum(Object.values(work.tokens.byFile));
-    addBytes(read('heap.json'), undefined, sourceAt, work.bytes.byFile);
+    addBytes(head, undefined, sourceAt, work.bytes.byFile);
     // A count can be negative, which V8 prints as unsigned.
     for (const [, bytes = ''] of stdout.matchAll(/\ballocated"?[=:] ?(\d+)/g))
       work.bytes.total += Number(BigInt.asIntN(64, BigInt(bytes)));

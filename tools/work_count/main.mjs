@@ -12,12 +12,18 @@ import { fixedRuns } from './runs.mjs';
 
 const usage = `usage: npm run bench -- work [RUN...] [OPTIONS]
 
-Counts the executed tokens and the allocated bytes of fixed runs, and fails if they differ from
-tools/work_count/record.json. The counts do not depend on the machine or its load.
+Counts the work of fixed runs, within 1 % on any machine and under any load:
+
+  tokens    the names, literals and operators of detcd's source that were executed
+  bytes     the bytes allocated on the JavaScript heap
+  buffers   the bytes of typed arrays and of WebAssembly memory
+
+It fails if a total is a tenth above or below tools/work_count/record.json. It also fails if one source
+file's count has changed by a tenth, and by 1 % of the total.
 
 The runs are ${Object.keys(fixedRuns).join(', ')}.
 
-  --update REASON  record the new counts, with the reason for the change
+  --update REASON  record the runs that differ, with the reason for the change
   --repeat N       count each run N times, and print the spread
   --calibrate      compare the counts with CPU time, for catalogue scenarios`;
 
@@ -27,12 +33,12 @@ The runs are ${Object.keys(fixedRuns).join(', ')}.
 const recordPath = join(root, 'tools/work_count/record.json');
 const program = join(root, 'dist/program');
 const simulate = [join(root, 'tools/work_count/simulate.mjs'), program];
-const units = /** @type {const} */ (['tokens', 'bytes']);
+const units = /** @type {const} */ (['tokens', 'bytes', 'buffers']);
 const nodeMajor = Number.parseInt(process.versions.node, 10);
 
 const print = (line = '') => process.stdout.write(`${line}\n`);
 /** @type {(name: string, cells: string[]) => void} */
-const printRow = (name, cells) => print(name.padEnd(24) + cells.map((cell) => cell.padStart(12)).join(''));
+const printRow = (name, cells) => print(name.padEnd(20) + cells.map((cell) => cell.padStart(11)).join(''));
 /** @param {number} count */
 const millions = (count) => `${(count / 1e6).toFixed(1)} M`;
 
@@ -76,49 +82,62 @@ async function missingTool(name) {
 /** @param {number[]} counts */
 const spreadOf = (counts) => `${((100 * Math.max(...counts)) / Math.min(...counts) - 100).toFixed(2)} %`;
 
-/** Counts the chosen runs, and then checks or updates their records. */
+/**
+ * Counts a run, and prints its row. Returns its work, and how that differs from the record.
+ * @param {string} name
+ * @param {RecordedWork | undefined} recorded
+ */
+function measure(name, recorded) {
+  execFileSync(process.execPath, [...simulate, name, 'prepare']);
+  const all = Array.from({ length: options.repeat }, () => countWork([...simulate, name], program));
+  const work = /** @type {Work} */ (all[0]);
+  const problems = recorded === undefined ? ['it has no record'] : [];
+  const cells = [];
+  for (const unit of units) {
+    // Allocations depend on the version of V8.
+    const known = unit === 'tokens' || recorded?.node === nodeMajor ? recorded?.[unit] : undefined;
+    cells.push(millions(work[unit].total), known ? formatChange(work[unit].total, known.total) : 'none');
+    if (known) problems.push(...differences(work[unit], known).map((line) => `${unit}, ${line}`));
+  }
+  printRow(name, cells);
+  if (all.length > 1)
+    printRow(
+      `  spread of ${all.length}`,
+      units.flatMap((unit) => [spreadOf(all.map((each) => each[unit].total)), '']),
+    );
+  return { work, problems };
+}
+
+/** Counts the chosen runs, and reports or records those that differ from their records. */
 async function checkRecord() {
   /** @type {Record<string, RecordedWork>} */
   const record = JSON.parse(readFileSync(recordPath, 'utf8'));
-  const problems = [];
-  printRow('RUN', ['tokens', 'to record', 'bytes', 'to record']);
+  const [changed, lines] = [/** @type {string[]} */ ([]), /** @type {string[]} */ ([])];
+  printRow(
+    'RUN',
+    units.flatMap((unit) => [unit, 'to record']),
+  );
   for (const name of options.names) {
     const missing = await missingTool(name);
     if (missing !== null) {
       print(`${name}: SKIPPED, because ${missing}`);
       continue;
     }
-    execFileSync(process.execPath, [...simulate, name, 'prepare']);
-    const all = Array.from({ length: options.repeat }, () => countWork([...simulate, name], program));
-    const work = /** @type {Work} */ (all[0]);
-    const recorded = record[name];
-    const cells = [];
-    for (const unit of units) {
-      // Allocations depend on the version of V8.
-      const known = unit === 'tokens' || recorded?.node === nodeMajor ? recorded?.[unit] : undefined;
-      cells.push(millions(work[unit].total), known ? formatChange(work[unit].total, known.total) : 'none');
-      if (known)
-        problems.push(...differences(work[unit], known).map((line) => `  ${name}, ${unit}, ${line}`));
-    }
-    printRow(name, cells);
-    if (all.length > 1)
-      printRow(
-        `  spread of ${all.length}`,
-        units.flatMap((unit) => [spreadOf(all.map((each) => each[unit].total)), '']),
-      );
-    if (options.update !== undefined)
-      record[name] = {
-        reason: options.update,
-        node: nodeMajor,
-        tokens: recordOf(work.tokens),
-        bytes: recordOf(work.bytes),
-      };
-    else if (recorded === undefined) problems.push(`  ${name}: it has no record`);
+    const { work, problems } = measure(name, record[name]);
+    if (problems.length === 0) continue;
+    changed.push(name);
+    lines.push(...problems.map((line) => `  ${name}: ${line}`));
+    const { tokens, bytes, buffers } = work;
+    const counts = { tokens: recordOf(tokens), bytes: recordOf(bytes), buffers: recordOf(buffers) };
+    record[name] = { reason: options.update ?? '', node: nodeMajor, ...counts };
   }
-  if (options.update !== undefined) return writeFileSync(recordPath, `${JSON.stringify(record, null, 2)}\n`);
-  if (problems.length === 0) return;
-  print(`\nThe work differs from tools/work_count/record.json:\n${problems.join('\n')}`);
-  print('If that is intended, run `npm run bench -- work --update "THE REASON"` and commit the record.');
+  if (changed.length === 0) return print('\nThe work agrees with its record.');
+  print(`\nThe work differs from tools/work_count/record.json:\n${lines.join('\n')}`);
+  if (options.update !== undefined) {
+    writeFileSync(recordPath, `${JSON.stringify(record, null, 2)}\n`);
+    return print(`Recorded ${changed.join(', ')}. Commit that file.`);
+  }
+  print(`If that is intended, record it: npm run bench -- work ${changed.join(' ')} --update "THE REASON"`);
   process.exitCode = 1;
 }
 
@@ -145,7 +164,7 @@ async function calibrate() {
     const cpuNs = 1e9 * Number(execFileSync(process.execPath, [...simulate, name, 'time']));
     const work = countWork([...simulate, name], program);
     // The CPU time does not include loading detcd.
-    const counts = units.map((unit) => work[unit].total - start[unit].total);
+    const counts = [work.tokens.total - start.tokens.total, work.bytes.total - start.bytes.total];
     printRow(name, [
       (cpuNs / 1e6).toFixed(0),
       ...counts.flatMap((count) => [millions(count), (cpuNs / count).toFixed(1)]),

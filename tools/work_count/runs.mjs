@@ -19,7 +19,7 @@ export const fixedRuns = {
   // Only loads the library.
   start: { scenario: () => 'calm-days', seeds: [], durationMs: 1000 },
   etcd: { scenario: () => 'leader-isolated', seeds: [1, 2, 3], durationMs: 6000 },
-  'etcd with all faults': { scenario: () => 'everything-at-once', seeds: [3], durationMs: 10_000 },
+  'etcd-faults': { scenario: () => 'everything-at-once', seeds: [3], durationMs: 10_000 },
   callback: { scenario: () => 'zookeeper', seeds: [1], durationMs: 10_000 },
   node: {
     scenario: ({ etcd, node }) => ({

@@ -2,7 +2,7 @@
 // directory of the coverage files.
 import { writeFileSync } from 'node:fs';
 import { Session } from 'node:inspector';
-import { setFlagsFromString } from 'node:v8';
+import { GCProfiler, setFlagsFromString } from 'node:v8';
 import { isMainThread } from 'node:worker_threads';
 
 if (isMainThread) {
@@ -11,14 +11,25 @@ if (isMainThread) {
   const collected = { includeObjectsCollectedByMajorGC: true, includeObjectsCollectedByMinorGC: true };
   // At this interval, the sampling error of a file is a seventh of the rise that compare.mjs rejects.
   session.post('HeapProfiler.startSampling', { samplingInterval: 4096, ...collected });
+  const collections = new GCProfiler();
+  collections.start();
   process.on('exit', () => {
     // Only a collection reports the bytes that were allocated since the last one.
     globalThis.gc?.();
     // Writing the profile is not part of the work.
     setFlagsFromString('--no-trace-gc-nvp');
+    // Only a collection frees a buffer, so all growth between two of them is allocation.
+    let [bufferBytes, keptBytes] = [0, 0];
+    for (const { beforeGC, afterGC } of collections.stop().statistics) {
+      bufferBytes += Math.max(0, beforeGC.heapStatistics.externalMemory - keptBytes);
+      keptBytes = afterGC.heapStatistics.externalMemory;
+    }
     session.post('HeapProfiler.stopSampling', (error, result) => {
       if (error !== null) throw error;
-      writeFileSync(`${process.env.NODE_V8_COVERAGE}/heap.json`, JSON.stringify(result.profile.head));
+      writeFileSync(
+        `${process.env.NODE_V8_COVERAGE}/heap.json`,
+        JSON.stringify({ head: result.profile.head, bufferBytes }),
+      );
     });
   });
 }
