@@ -12,7 +12,7 @@
 import { writeSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
 import { printable } from '../../core/base/bytes.ts';
-import { escapeForTerminal, printError } from '../../core/host/printing.ts';
+import { escapeForTerminal, printError, shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { writeTrace } from '../files/run_files.ts';
@@ -50,7 +50,7 @@ export function reportAtOnce(
     ...(command === null ? [] : [`  reproduce: ${command}`]),
     ...(trace === null ? [] : [`  trace: ${trace}`]),
     ...(trace !== null && isShrunk
-      ? ['  Shrinking now. After Ctrl+C, that trace has the smallest run so far.']
+      ? [`  Shrinking now. After Ctrl+C, open the smallest run so far: npx detcd view ${shellQuote(trace)}`]
       : []),
   ];
   printUnbuffered(lines.map((line) => `${printable(line)}\n`).join(''));

@@ -131,6 +131,7 @@ class RunningTest {
   private readonly seeds: TestSeeds;
   private readonly progress: TestProgress;
   private readonly results: TestResults | undefined;
+  private hasFailure = false;
   private finishedCount: number;
   private readonly workers: TestWorkers;
   private readonly local: LocalRunner;
@@ -290,7 +291,10 @@ class RunningTest {
       results?.add({ ...result, missed, endedMs: Math.round(progress.elapsedMs) });
       this.finishedCount++;
     }
-    if (!result.passed) return progress.isLong ? progress.print(`seed ${result.seed} failed`) : undefined;
+    if (!result.passed && progress.isLong) progress.print(`seed ${result.seed} failed`);
+    // Only lower seeds still run after a failure, so an estimate for all seeds would mislead.
+    this.hasFailure ||= !result.passed;
+    if (this.hasFailure) return;
     const text = progress.countSeeds(this.finishedCount, this.workers.jobs);
     if (text !== undefined)
       this.context.onProgress(
