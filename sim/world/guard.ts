@@ -33,6 +33,19 @@ function holderOf(name: string): Holder {
     : ((globalThis as unknown as Holder)[name] as Holder);
 }
 
+let isSuspended = false;
+
+/** Runs `work` with the guard off. It is for detcd's own calls of host functions, which may be patched. */
+export function withoutGuard<Result>(work: () => Result): Result {
+  const wasSuspended = isSuspended;
+  isSuspended = true;
+  try {
+    return work();
+  } finally {
+    isSuspended = wasSuspended;
+  }
+}
+
 /** Runs `work` with the forbidden functions replaced by ones that throw, and restores them afterwards. */
 export function deterministic<Result>(work: () => Result): Result {
   const replaced: (() => void)[] = [];
@@ -48,8 +61,10 @@ export function deterministic<Result>(work: () => Result): Result {
     };
     // `new Date(time)` does not read the clock, so it is allowed.
     const construct = (target: typeof original, args: unknown[]): object =>
-      args.length === 0 ? refuse() : (Reflect.construct(target, args) as object);
-    holder[name] = new Proxy(original, { apply: refuse, construct });
+      args.length === 0 && !isSuspended ? refuse() : (Reflect.construct(target, args) as object);
+    const apply = (target: typeof original, self: unknown, args: unknown[]): unknown =>
+      isSuspended ? Reflect.apply(target, self, args) : refuse();
+    holder[name] = new Proxy(original, { apply, construct });
     replaced.push(() => (holder[name] = original));
   }
   try {

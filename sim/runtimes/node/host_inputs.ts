@@ -11,6 +11,7 @@
  */
 import real from 'node:fs';
 import { dirname, join } from 'node:path';
+import { withoutGuard } from '../../world/guard.ts';
 import { contentHash } from './disk_cache.ts';
 
 /** A call of a `tracked` function, by its name and arguments, and the hash of its result. */
@@ -97,7 +98,8 @@ export const hostFiles = {
     }
   }),
   names: tracked('names', (path: string) => real.readdirSync(path)),
-  bytes: tracked('bytes', (path: string): Uint8Array => real.readFileSync(path)),
+  // graceful-fs, which Jest and Playwright load, reads the clock whenever a file is closed.
+  bytes: tracked('bytes', (path: string): Uint8Array => withoutGuard(() => real.readFileSync(path))),
   text: tracked('text', (path: string) => real.readFileSync(path, 'utf8')),
   realPath: tracked('realPath', (path: string) => real.realpathSync(path)),
   /** Returns the nearest directory above a file that has a package.json, or else the file's own directory. */

@@ -1,9 +1,9 @@
 /** Checks that a program's observations depend on the seed, and not on the host or on earlier runs. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import fs, { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { stripVTControlCharacters } from 'node:util';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { differenceLines } from '../../../sim/report/events_text.ts';
 import { simulated } from './project.ts';
 import { itLong } from '../../runs.ts';
@@ -91,4 +91,14 @@ it('a call that cannot be seeded gets a warning, which a divergence lists', () =
     { messageId: 'node/unseeded', fields: { api: 'crypto.generateKeyPair' } },
   ]);
   expect(differenceLines(run, run).slice(3)).toEqual([expect.stringContaining('a.js:1')]);
+});
+
+it("a program can read its project's files although the host's `fs` is patched, as by graceful-fs", () => {
+  const { closeSync } = fs;
+  const patched = vi
+    .spyOn(fs, 'closeSync')
+    .mockImplementation((descriptor) => (Date.now(), closeSync(descriptor)));
+  onTestFinished(() => patched.mockRestore());
+  const app = `console.log(require('node:fs').readFileSync(__filename).length > 0);`;
+  expect(simulated({ 'app.cjs': app }).lines).toEqual(['true']);
 });
