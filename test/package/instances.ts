@@ -97,7 +97,6 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run translations': 'the long suite runs the same file',
   ...Object.fromEntries(realBugCommands),
   'npm run bench -- bugs': 'takes long, and test/long/bug_benchmark.test.ts runs its cases',
-  'npm run bench -- work': 'the merge gate runs it',
   'npm run bench -- work --update REASON': 'rewrites the committed record',
   'npm run bench -- work --calibrate': 'takes minutes',
   'npm run bench -- cluster': 'takes over a minute, and test/bench/cluster.oracle.test.ts runs a short one',
