@@ -59,7 +59,7 @@ function compress(file: RunFile): Uint8Array {
 function replaceTrace(directory: string, bytes: Uint8Array): string {
   writingIn(directory, () => {
     mkdirSync(directory, { recursive: true });
-    // The report of an earlier run must not stay beside the new trace.
+    // The report of an earlier run must not stay next to the new trace.
     rmSync(join(directory, reportFileName), { force: true });
   });
   return replaceFile(directory, traceFileName, bytes);

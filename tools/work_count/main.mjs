@@ -131,11 +131,15 @@ async function checkRecord() {
     const counts = { tokens: recordOf(tokens), bytes: recordOf(bytes), buffers: recordOf(buffers) };
     record[name] = { reason: options.update ?? '', node: nodeMajor, ...counts };
   }
-  if (changed.length === 0) return print('\nThe work agrees with its record.');
+  if (changed.length === 0) {
+    print('\nThe work agrees with its record.');
+    return;
+  }
   print(`\nThe work differs from tools/work_count/record.json:\n${lines.join('\n')}`);
   if (options.update !== undefined) {
     writeFileSync(recordPath, `${JSON.stringify(record, null, 2)}\n`);
-    return print(`Recorded ${changed.join(', ')}. Commit that file.`);
+    print(`Recorded ${changed.join(', ')}. Commit that file.`);
+    return;
   }
   print(`If that is intended, record it: npm run bench -- work ${changed.join(' ')} --update "THE REASON"`);
   process.exitCode = 1;
