@@ -210,7 +210,7 @@ export class EtcdProcess {
     return names.toSorted((a, b) => (a < b ? -1 : 1));
   }
 
-  /** Reads the database file. Call `stop` first. */
+  /** Reads the database file. Call `stop` first, unless a torn or outdated copy is acceptable. */
   database(): Uint8Array {
     return this.file('member/snap/db');
   }

@@ -183,10 +183,13 @@ it.runIf(hasEtcd)(
       expect(theirs).toEqual(wanted);
       await expect(etcd.call('kv/range', { ...all, revision: '61' })).rejects.toThrow('has been compacted');
       await etcd.call('kv/put', { key: btoa('k9'), value: btoa('theirs') });
-      // etcd compacts in the background, and records the duration when it has finished.
-      await expect
-        .poll(async () => (await etcd.request('GET', '/metrics')).body)
-        .toMatch(/^etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count [1-9]/m);
+      // etcd compacts in the background. Its metrics would miss a compaction that `etcdctl snapshot restore`
+      // has already finished, so read the file. If that catches a commit halfway, the poll tries again.
+      const finishedRevision = (): number => {
+        bench.bench.install(etcd.database());
+        return MvccStore.open(bench.bench.backend()).finishedCompactRevision;
+      };
+      await expect.poll(finishedRevision).toBe(62);
       await etcd.stop();
       return etcd.database();
     });
