@@ -5,18 +5,17 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
 import { expect, it } from 'vitest';
-import { evaluateChunk, saveCodeCache } from '../../../sim/runtimes/node/code_cache.ts';
 import { writeEntry } from '../../../sim/runtimes/node/disk_cache.ts';
 import { itLong } from '../../runs.ts';
+import { root } from '../../tidy/sources.ts';
 import { project } from './project.ts';
 
-/** Returns a function that runs a Node program in a new process, and the entries of its own cache. */
-function cachingProject() {
-  const folder = project({
-    'app.cjs': '',
-    'main.mjs': `import { node, run } from 'detcd';
-      console.log(run({ machines: { app: node('./app.cjs') }, nemesis: { faults: [] } }).digest);`,
-  });
+const simulation = `import { node, run } from 'detcd';
+  console.log(run({ machines: { app: node('./app.cjs') }, nemesis: { faults: [] } }).digest);`;
+
+/** Returns a function that runs the script `main` in a new process, and the entries of its own cache. */
+function cachingProject(main = simulation) {
+  const folder = project({ 'app.cjs': '', 'main.mjs': main });
   const cache = join(folder, 'cache');
   const run = (more: NodeJS.ProcessEnv = {}): string => {
     const env = { PATH: process.env['PATH'], DETCD_CACHE_DIR: cache, ...more };
@@ -54,13 +53,16 @@ itLong("the cache is off under Node's coverage, or if Node's compile cache is di
 });
 
 it('an edit that keeps the length of a chunk takes effect, although V8 compares only the length', () => {
-  const folder = project({});
+  // An earlier test may have enabled source maps in this process, which turns the cache off.
+  const { folder, run, entries } = cachingProject(`
+    import { evaluateChunk, saveCodeCache } from '${pathToFileURL(join(root, 'dist/sim/runtimes/node/code_cache.js')).href}';
+    console.log(...evaluateChunk(new URL('chunk.js', import.meta.url).href, 10));
+    saveCodeCache();`);
   const results = [1, 2].map((n) => {
     writeFileSync(join(folder, 'chunk.cjs'), `module.exports = (function (url, a) { return [a + ${n}]; });`);
-    const [result] = evaluateChunk(pathToFileURL(join(folder, 'chunk.js')).href, 10);
-    saveCodeCache();
-    return result;
+    return Number(run());
   });
+  expect(entries()).toHaveLength(2);
   expect(results).toEqual([11, 12]);
 });
 
