@@ -2,7 +2,7 @@
 import { printError } from '../../core/host/printing.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients } from '../../sim/search/candidates.ts';
-import type { ShrinkCase } from '../../sim/search/replays.ts';
+import type { RunCase } from '../../sim/search/replays.ts';
 import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
 import { describeShrunkRun, keptReasons, loadCalls } from '../../sim/search/shrunk_steps.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
@@ -174,13 +174,13 @@ function outcomeText({ exhausted, accepted, abandoned, kept }: ShrinkResult): st
     : 'The attempts ran out. More --attempts may shrink the run further.';
 }
 
-function sizes(from: ShrinkCase) {
+function sizes(from: RunCase) {
   const faults = from.faultSchedule.filter((each) => !isAnnotation(each)).length;
   const { members, durationMs } = from;
   return { members, clients: activeClients(from).length, durationMs, faults };
 }
 
-function sizeText(from: ShrinkCase): string {
+function sizeText(from: RunCase): string {
   const { members, clients, durationMs, faults } = sizes(from);
   const world = `${plural(members, 'member')}, ${plural(clients, 'client')}`;
   return `${plural(faults, 'fault')}, ${world}, ${durationMs / 1000} s`;

@@ -43,6 +43,23 @@ export function printError(text: string): void {
   process.stderr.write(escapeForTerminal(text));
 }
 
+/**
+ * Prints to stderr even if the thread blocks afterwards. A test runner may run tests in a worker thread,
+ * whose `process.stderr` holds back its output until the thread's event loop turns.
+ */
+export function printUnbuffered(text: string): void {
+  // Not imports, because the viewer loads this module.
+  if (process.getBuiltinModule('node:worker_threads').isMainThread) return printError(text);
+  const bytes = Buffer.from(escapeForTerminal(text));
+  let written = 0;
+  try {
+    written = process.getBuiltinModule('node:fs').writeSync(2, bytes);
+  } catch {
+    // The pipe is full, so the text has to wait.
+  }
+  if (written < bytes.length) printError(bytes.subarray(written).toString());
+}
+
 /** Overwrites the last line of stderr, which must be a terminal. An empty string clears the line. */
 export function rewriteLine(text: string): void {
   process.stderr.write(`\r\u001b[2K${printable(text)}`);

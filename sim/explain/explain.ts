@@ -20,14 +20,14 @@ import { type SourceFile, type SourceLine, type Violation, violationKey } from '
 import { type Action, type Capture, lanesOf, momentOf } from './action.ts';
 import { align, counterparts, describeDifference, type Difference, firstDifference } from './compare.ts';
 import { type FaultGroup, faultGroupsOf, withFaultGroupMoved, withoutFaultGroup } from './faults.ts';
-import { Replayer, type ReplayerOptions } from './replayer.ts';
+import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
 import { select, type Selection } from './select.ts';
 import { Columns, fateOf, type Layout, layOut, type PlacedStep } from './steps.ts';
 import { findWindow } from './window.ts';
 
 /** Options of `explainRun`. */
-export interface ExplainOptions extends Pick<Explanation, 'shrunk'>, ReplayerOptions {
+export interface ExplainOptions extends Pick<Explanation, 'shrunk'>, ReplayBudgetOptions {
   /** The name of the test (default: the scenario's). */
   readonly test?: string;
   /** Returns the text of a source file, or undefined (default: no excerpts). */
@@ -55,8 +55,8 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const { info } = file;
   const [violation] = info.verdict.violations;
   if (violation === undefined || eventsOf(info) > explainedEventsMax) return file;
-  const replayer = new Replayer(options.earlier ?? new Replays(request, file), file, options);
-  const capture = replayer.recordFailing();
+  const budget = new ReplayBudget(options.earlier ?? new Replays(request, file), file, options);
+  const capture = budget.recordFailing();
   if (capture?.info.digest !== info.digest) return file;
   const run = new RunActions(capture);
   const faultGroups = faultGroupsOf(file, faultsOf(request.scenario), request.scenario);
@@ -64,7 +64,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const input = { run, violation, faultGroups, given };
   const draft = select(input);
   const passing = findPassing(draft, run, (faultGroup) =>
-    replayer.recordIfPassing(withoutFaultGroup(info.faultSchedule, faultGroup)),
+    budget.recordIfPassing(withoutFaultGroup(info.faultSchedule, faultGroup)),
   );
   const selection = passing
     ? select({ ...input, passing: { ...passing, differing: passing.difference?.failing } })
@@ -89,13 +89,13 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
       faultGroups.indexOf(passing.faultGroup),
       passing.faultGroup.atNs,
       info.options.durationMs * nsPerMs,
-      Math.min(replayer.left, movesMax),
+      Math.min(budget.left, movesMax),
       (atNs) => {
         const { faultGroup } = passing;
         const isInjected = ({ faultSchedule }: Outcome): boolean =>
           faultSchedule.some((entry) => entry.atNs === atNs && !isAnnotation(entry));
         const fails = (outcome: Outcome): boolean => isInjected(outcome) && hasViolation(outcome, violation);
-        const moved = replayer.outcomeOf(
+        const moved = budget.outcomeOf(
           withFaultGroupMoved(info.faultSchedule, faultGroup, faultGroups, atNs - faultGroup.atNs),
           fails,
         );

@@ -5,7 +5,7 @@
  */
 import type { LoadedRequest } from '../load/loader.ts';
 import type { CandidateResult, ParallelRunner, Search } from '../search/candidates.ts';
-import type { ShrinkCase } from '../search/replays.ts';
+import type { RunCase } from '../search/replays.ts';
 import { decodeRunFile } from '../trace/codec.ts';
 import type { CandidateTask, PoolThread } from './worker_pool.ts';
 
@@ -27,7 +27,7 @@ const slownessMax = 3;
 export class ShrinkThreads implements ParallelRunner {
   readonly width: number;
   private readonly slots: readonly Slot[];
-  private readonly taskOf: (candidate: ShrinkCase) => CandidateTask;
+  private readonly taskOf: (candidate: RunCase) => CandidateTask;
   private readonly digest: string;
   private startedMs = 0;
   private deadlineMs: number | null = null;
@@ -48,7 +48,7 @@ export class ShrinkThreads implements ParallelRunner {
     });
   }
 
-  start(candidates: readonly ShrinkCase[]): void {
+  start(candidates: readonly RunCase[]): void {
     const free = this.slots.filter((slot) => this.isFree(slot));
     for (const candidate of candidates) {
       const key = JSON.stringify(candidate);
@@ -64,7 +64,7 @@ export class ShrinkThreads implements ParallelRunner {
     this.deadlineMs = null;
   }
 
-  take(candidate: ShrinkCase): CandidateResult | undefined {
+  take(candidate: RunCase): CandidateResult | undefined {
     const key = JSON.stringify(candidate);
     const slot = this.slots.find((each) => each.key === key);
     if (slot === undefined) return undefined;

@@ -12,7 +12,7 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } f
 import { startThread } from '../../core/host/threads.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { RunRequest } from '../run/run.ts';
-import type { Outcome, ShrinkCase } from '../search/replays.ts';
+import type { Outcome, RunCase } from '../search/replays.ts';
 import type { SwarmResult, SwarmRun } from '../search/swarm.ts';
 import { createViolation, type Violation } from '../trace/violation.ts';
 import type { LoadedScenario, ScenarioReference } from '../load/loader.ts';
@@ -65,7 +65,7 @@ export interface CandidateTask {
   readonly scenario: ScenarioReference;
   /** The part of the request that is the same for all candidates. */
   readonly base: Omit<RunRequest, 'scenario'>;
-  readonly candidate: ShrinkCase;
+  readonly candidate: RunCase;
   /** The `violationKey` of the violation that is being shrunk. */
   readonly target: string;
   /** See `Replays.eventsMaxOf`. */

@@ -9,12 +9,9 @@
  * advance, and each better run replaces it atomically. The notice goes to stderr, like progress, so stdout
  * has only the final report.
  */
-import { writeSync } from 'node:fs';
-import { isMainThread } from 'node:worker_threads';
 import { printable } from '../../core/base/bytes.ts';
-import { escapeForTerminal, printError, shellQuote } from '../../core/host/printing.ts';
+import { printUnbuffered, shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
-import { ignoringErrors } from '../files/leftovers.ts';
 import { writeTrace } from '../files/run_files.ts';
 import type { RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -65,15 +62,4 @@ function tryWriting(directory: NoticeOptions['directory'], file: RunFile): strin
     if (error instanceof UsageError) return null;
     throw error;
   }
-}
-
-/**
- * Prints to stderr even if the thread blocks afterwards. A test runner may run tests in a worker thread,
- * whose `process.stderr` holds back its output until the thread's event loop turns.
- */
-export function printUnbuffered(text: string): void {
-  const bytes = Buffer.from(escapeForTerminal(text));
-  const written = isMainThread ? undefined : ignoringErrors(() => writeSync(2, bytes));
-  if (written === undefined) printError(text);
-  else if (written < bytes.length) printError(bytes.subarray(written).toString());
 }

@@ -10,33 +10,25 @@ import { isAnnotation } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { ClientLoad, RunInfo } from '../trace/run_info.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
-import {
-  caseOf,
-  eventsOf,
-  keyOf,
-  type Outcome,
-  type Replay,
-  type Replays,
-  type ShrinkCase,
-} from './replays.ts';
+import { caseOf, eventsOf, keyOf, type Outcome, type Replay, type Replays, type RunCase } from './replays.ts';
 
 /** Returns the client's kept operation ranges, or null if it runs its whole script. */
-export function loadOf({ load }: ShrinkCase, client: number): ClientLoad['operations'] | null {
+export function loadOf({ load }: RunCase, client: number): ClientLoad['operations'] | null {
   return load.find((each) => each.client === client)?.operations ?? null;
 }
 
-export function withLoad(from: ShrinkCase, client: number, operations: ClientLoad['operations']): ShrinkCase {
+export function withLoad(from: RunCase, client: number, operations: ClientLoad['operations']): RunCase {
   const others = from.load.filter((each) => each.client !== client);
   const load = [...others, { client, operations }].sort((a, b) => a.client - b.client);
   return { ...from, load };
 }
 
 /** Whether the client has any operations left. */
-export function isActive(from: ShrinkCase, client: number): boolean {
+export function isActive(from: RunCase, client: number): boolean {
   return loadOf(from, client)?.length !== 0;
 }
 
-export function activeClients(from: ShrinkCase): number[] {
+export function activeClients(from: RunCase): number[] {
   return Array.from({ length: from.clients }, (_, i) => i + 1).filter((client) => isActive(from, client));
 }
 
@@ -121,9 +113,9 @@ export interface ParallelRunner {
   /** The most candidates that it can run at the same time. */
   readonly width: number;
   /** Starts as many of these candidates as it can, in order. */
-  start(candidates: readonly ShrinkCase[]): void;
+  start(candidates: readonly RunCase[]): void;
   /** Returns the result of a candidate that it has started, or undefined if the search must run it. */
-  take(candidate: ShrinkCase): CandidateResult | undefined;
+  take(candidate: RunCase): CandidateResult | undefined;
 }
 
 /**
@@ -137,7 +129,7 @@ function eventsPerAttempt(original: RunInfo): number {
 /** Holds the smallest failing run so far, and tries candidates to replace it. */
 export class Search {
   readonly target: string;
-  current: ShrinkCase;
+  current: RunCase;
   file: RunFile;
   violation: Violation;
   /** The number of candidates that ran. `accepted` counts those that reproduced the violation. */
@@ -153,7 +145,7 @@ export class Search {
   private eventsLeft: number;
   /** The key of each rejected candidate. */
   private readonly rejected = new Set<string>();
-  private readonly original: { readonly case: ShrinkCase; readonly violation: Violation };
+  private readonly original: { readonly case: RunCase; readonly violation: Violation };
 
   constructor(replays: Replays, file: RunFile, violation: Violation, options: SearchOptions) {
     this.replays = replays;
@@ -182,7 +174,7 @@ export class Search {
   /**
    * Runs a candidate, and makes it the current case if it reproduces the violation. Returns whether it did.
    */
-  attempt(candidate: ShrinkCase): boolean {
+  attempt(candidate: RunCase): boolean {
     return this.attemptFirst([candidate]) === 0;
   }
 
@@ -191,7 +183,7 @@ export class Search {
    * its position, or -1 if none does. The result does not depend on the degree of parallelism. `allows` can
    * reject a run that reproduces the violation.
    */
-  attemptFirst(candidates: Iterable<ShrinkCase>, allows: RunFilter = () => true): number {
+  attemptFirst(candidates: Iterable<RunCase>, allows: RunFilter = () => true): number {
     const untried = this.untried(candidates);
     const queue: Candidate[] = [];
     while (!this.over) {
@@ -217,7 +209,7 @@ export class Search {
     return -1;
   }
 
-  private *untried(candidates: Iterable<ShrinkCase>): Generator<Candidate, void, undefined> {
+  private *untried(candidates: Iterable<RunCase>): Generator<Candidate, void, undefined> {
     const seen = new Set([keyOf(this.current)]);
     let position = -1;
     for (const candidate of candidates) {
@@ -232,7 +224,7 @@ export class Search {
   /**
    * Returns a candidate's result. While this thread runs it, the other threads run those that are `ahead`.
    */
-  private run(candidate: ShrinkCase, ahead: readonly ShrinkCase[] = []): CandidateResult {
+  private run(candidate: RunCase, ahead: readonly RunCase[] = []): CandidateResult {
     const { replays, parallel } = this;
     // If one fault remains, the last run without faults is the explanation's passing run.
     const isRecorded = this.options.isExplained === true && candidate.faultSchedule.length === 0;
@@ -255,7 +247,7 @@ export class Search {
    * A property can fail for a new reason in a smaller run: "all 3 nodes finish" fails with 2 nodes. The
    * candidate's control run then fails too, in a way that the original's control run does not.
    */
-  private isSameFailure(candidate: ShrinkCase, { info }: RunFile): boolean {
+  private isSameFailure(candidate: RunCase, { info }: RunFile): boolean {
     const { original } = this;
     const found = findViolation(info, this.target);
     if (found === undefined || !isSameViolation(found, original.violation)) return false;
@@ -266,20 +258,20 @@ export class Search {
   }
 
   /** If no fault was injected in a case's run, records it as its own control run. */
-  private noteControl(from: ShrinkCase): void {
+  private noteControl(from: RunCase): void {
     const outcome = this.replays.known(from);
     if (outcome?.faultSchedule.every(isAnnotation) === true)
       this.replays.remember(withoutFaults(from), outcome);
   }
 
   /** Returns the violations that a case has without its faults, or null if that run has no verdict. */
-  controlOf(from: ShrinkCase): readonly Violation[] | null {
+  controlOf(from: RunCase): readonly Violation[] | null {
     const control = withoutFaults(from);
     const { verdict } = this.replays.known(control) ?? this.run(control).outcome;
     return verdict?.violations ?? null;
   }
 
-  private accept(candidate: ShrinkCase, file: RunFile): void {
+  private accept(candidate: RunCase, file: RunFile): void {
     const violation = findViolation(file.info, this.target);
     assert(violation !== undefined, 'an accepted run must have the target violation');
     // Use the recorded fault schedule, not the candidate's, because it omits faults that had no effect.
@@ -291,12 +283,12 @@ export class Search {
   }
 }
 
-const withoutFaults = (from: ShrinkCase): ShrinkCase => ({ ...from, faultSchedule: [] });
+const withoutFaults = (from: RunCase): RunCase => ({ ...from, faultSchedule: [] });
 
 type RunFilter = (file: RunFile) => boolean;
 
 interface Candidate {
-  readonly candidate: ShrinkCase;
+  readonly candidate: RunCase;
   readonly key: string;
   /** The index in the list of candidates. */
   readonly position: number;
@@ -308,6 +300,6 @@ export function candidateResultOf({ outcome, file }: Replay, target: string): Ca
   return { outcome, file: isKept ? { info: file.info, trace: file.trace } : null };
 }
 
-function effective(candidate: ShrinkCase, info: RunInfo): ShrinkCase {
+function effective(candidate: RunCase, info: RunInfo): RunCase {
   return { ...candidate, faultSchedule: info.faultSchedule };
 }

@@ -20,9 +20,9 @@ import type { ClientLoad, Knobs, RunInfo, Verdict } from '../trace/run_info.ts';
 import { DeterminismError } from '../world/guard.ts';
 
 /**
- * The parts of a run that the shrinker may change. The scenario, the seed and the injected bugs are fixed.
+ * The parts of a run that a replay may change. The scenario, the seed and the injected bugs are fixed.
  */
-export interface ShrinkCase {
+export interface RunCase {
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
@@ -35,7 +35,7 @@ export interface ShrinkCase {
   readonly inputPath?: readonly number[];
 }
 
-export function caseOf({ options, faultSchedule }: RunInfo): ShrinkCase {
+export function caseOf({ options, faultSchedule }: RunInfo): RunCase {
   const { members, clients, durationMs, load, knobs, inputPath } = options;
   return {
     members,
@@ -49,14 +49,14 @@ export function caseOf({ options, faultSchedule }: RunInfo): ShrinkCase {
 }
 
 /** Builds the request that runs a case, with the scenario and seed of `base`. */
-export function requestOfCase(base: RunRequest, { load, ...sizes }: ShrinkCase): RunRequest {
+export function requestOfCase(base: RunRequest, { load, ...sizes }: RunCase): RunRequest {
   const { load: before, ...rest } = base;
   const left = load.length === 0 ? {} : { load };
   return before === undefined && load.length === 0 ? { ...rest, ...sizes } : { ...rest, ...sizes, ...left };
 }
 
 /** Identifies a case, whatever the order of its fields is. */
-export function keyOf(from: ShrinkCase): string {
+export function keyOf(from: RunCase): string {
   const { members, clients, durationMs, faultSchedule, load, knobs, inputPath = [] } = from;
   return JSON.stringify([members, clients, durationMs, faultSchedule, load, knobs, inputPath]);
 }
@@ -119,18 +119,18 @@ export class Replays {
   }
 
   /** Returns the number of events after which the replay of a case is abandoned. */
-  eventsMaxOf({ faultSchedule }: ShrinkCase): number {
+  eventsMaxOf({ faultSchedule }: RunCase): number {
     const floor = faultSchedule.length === 0 ? controlEventsMaxFloor : eventsMaxFloor;
     return Math.max(floor, growthMax * this.originalEvents);
   }
 
   /** Returns the outcome of a case that has run. */
-  known(from: ShrinkCase): Outcome | undefined {
+  known(from: RunCase): Outcome | undefined {
     return this.outcomes.get(keyOf(from));
   }
 
   /** Records the outcome of a case that ran elsewhere. */
-  remember(from: ShrinkCase, outcome: Outcome): void {
+  remember(from: RunCase, outcome: Outcome): void {
     this.outcomes.set(keyOf(from), outcome);
   }
 
@@ -142,7 +142,7 @@ export class Replays {
   }
 
   /** Simulates a case, unless the recording that is asked for was kept. Throws DeterminismError. */
-  run(from: ShrinkCase, options: ReplayOptions = {}): Replay {
+  run(from: RunCase, options: ReplayOptions = {}): Replay {
     const [key, { capture, isDecided }] = [keyOf(from), options];
     const kept = this.recordings.get(capture);
     if (kept?.key === key) return kept.replay;
@@ -167,7 +167,7 @@ class RunStopped extends Error {}
  */
 export function simulate(
   base: RunRequest,
-  from: ShrinkCase,
+  from: RunCase,
   eventsMax: number,
   { capture, isDecided }: ReplayOptions = {},
 ): Replay {

@@ -38,7 +38,7 @@ import {
   withLoad,
 } from './candidates.ts';
 import { mayDependOnOutcomes } from './outcomes.ts';
-import { type Replay, Replays, type ShrinkCase } from './replays.ts';
+import { type Replay, Replays, type RunCase } from './replays.ts';
 import { isRepair, isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
 import { shrinkInput, withSimplestInput } from './shrink_input.ts';
 import type { KeptPart } from './shrunk_steps.ts';
@@ -71,8 +71,8 @@ export interface ShrinkResult {
    * or was abandoned.
    */
   readonly withoutFaults: readonly Violation[] | null;
-  readonly before: ShrinkCase;
-  readonly after: ShrinkCase;
+  readonly before: RunCase;
+  readonly after: RunCase;
   /** The number of candidates that ran. `accepted` counts those that reproduced the violation. */
   readonly tried: number;
   readonly accepted: number;
@@ -233,7 +233,7 @@ function shrinkKeepingTime(
   ];
   if (!runPasses(search, faultPasses, kept)) return false;
   const { current } = search;
-  const holdsWithoutFaults = (from: ShrinkCase): boolean =>
+  const holdsWithoutFaults = (from: RunCase): boolean =>
     search.controlOf(from)?.some((each) => violationKey(each) === search.target) === false;
   const idle = activeClients(current).reduce((from, client) => withLoad(from, client, []), current);
   // Leave the operations alone if idle clients violate the property even without faults. A smaller workload
@@ -457,7 +457,7 @@ function shortenRun(search: Search): void {
   }
 }
 
-function endingAt(from: ShrinkCase, durationMs: number): ShrinkCase {
+function endingAt(from: RunCase, durationMs: number): RunCase {
   const faultSchedule = from.faultSchedule.filter(({ atNs }) => atNs <= durationMs * nsPerMs);
   return { ...from, durationMs, faultSchedule };
 }
@@ -488,19 +488,19 @@ const gapsLeft = [
 const gapMinNs = 20 * nsPerMs;
 
 /** Returns the distinct start times of a case's faults and operation ranges, in ascending order. */
-function timesOf({ faultSchedule, load }: ShrinkCase): number[] {
+function timesOf({ faultSchedule, load }: RunCase): number[] {
   const times = new Set(faultSchedule.map(({ atNs }) => atNs));
   for (const { operations } of load) for (const { atNs } of operations) times.add(atNs);
   return [...times].sort((a, b) => a - b);
 }
 
 /** Moves everything at or after `fromNs`, and the end of the run, earlier by `byNs`. */
-function earlierFrom(from: ShrinkCase, fromNs: number, byNs: number): ShrinkCase {
+function earlierFrom(from: RunCase, fromNs: number, byNs: number): RunCase {
   const moved = movedTimes(from, (atNs) => (atNs < fromNs ? atNs : atNs - byNs));
   return { ...moved, durationMs: Math.max(1, from.durationMs - Math.floor(byNs / nsPerMs)) };
 }
 
-function movedTimes(from: ShrinkCase, move: (atNs: number) => number): ShrinkCase {
+function movedTimes(from: RunCase, move: (atNs: number) => number): RunCase {
   const load = from.load.map(({ client, operations }) => ({
     client,
     operations: operations.map((range) => ({ ...range, atNs: move(range.atNs) })),
@@ -556,7 +556,7 @@ function removeClients(search: Search): void {
 function tryCases<Item>(
   search: Search,
   rests: Iterable<readonly Item[]>,
-  caseWith: (rest: readonly Item[]) => ShrinkCase,
+  caseWith: (rest: readonly Item[]) => RunCase,
 ): AcceptedRemoval<Item> | null {
   const all = [...rests];
   const position = search.attemptFirst(mapped(all, caseWith));
@@ -623,7 +623,7 @@ function removeMembers(search: Search, machines: Machines): void {
   }
 }
 
-function withoutMember(from: ShrinkCase, member: number, { others, faults }: Machines): ShrinkCase {
+function withoutMember(from: RunCase, member: number, { others, faults }: Machines): RunCase {
   const gone = new Map<number, number>();
   const endpoints = from.members + others + from.clients;
   for (let endpoint = 1; endpoint <= endpoints; endpoint++) {
@@ -643,7 +643,7 @@ function removeIdleClients(search: Search, machines: Machines): void {
   }
 }
 
-function withoutClient(from: ShrinkCase, client: number, { others, faults }: Machines): ShrinkCase {
+function withoutClient(from: RunCase, client: number, { others, faults }: Machines): RunCase {
   const endpoint = from.members + others + client;
   const moved = new Map<number, number>();
   for (let each = 1; each <= from.members + others + from.clients; each++) {
@@ -653,7 +653,7 @@ function withoutClient(from: ShrinkCase, client: number, { others, faults }: Mac
   for (let each = 1; each <= from.clients; each++) {
     if (each !== client) clients.set(each, each > client ? each - 1 : each);
   }
-  let next: ShrinkCase = {
+  let next: RunCase = {
     ...from,
     clients: from.clients - 1,
     faultSchedule: faults.renumbered(from.faultSchedule, moved, clients),

@@ -11,7 +11,7 @@ import { DrawnInput } from '../run/workload/input.ts';
 import { type RunRequest, worldSeedOf } from '../run/run.ts';
 import { rootStream } from '../run/world/world.ts';
 import type { Search } from './candidates.ts';
-import type { ShrinkCase } from './replays.ts';
+import type { RunCase } from './replays.ts';
 import { loadCalls } from './shrunk_steps.ts';
 
 /**
@@ -33,7 +33,7 @@ export function shrinkInput(search: Search, request: RunRequest, movesFaults: bo
 const depthMax = 1000;
 
 /** Returns the case with the simplest input, or null if it has no input or there is no simpler one. */
-export function withSimplestInput(from: ShrinkCase, request: RunRequest): ShrinkCase | null {
+export function withSimplestInput(from: RunCase, request: RunRequest): RunCase | null {
   const { input: arbitrary } = request.scenario;
   if (arbitrary === undefined) return null;
   const root = rootStream(worldSeedOf(request));
@@ -48,11 +48,7 @@ export function withSimplestInput(from: ShrinkCase, request: RunRequest): Shrink
   return isSame ? null : { ...from, inputPath: input.path };
 }
 
-function* casesFrom(
-  current: ShrinkCase,
-  input: DrawnInput,
-  shiftsNs: readonly number[],
-): Generator<ShrinkCase> {
+function* casesFrom(current: RunCase, input: DrawnInput, shiftsNs: readonly number[]): Generator<RunCase> {
   const size = countValues(input.copy());
   for (const candidate of input.candidates()) {
     const simpler = { ...current, inputPath: candidate.path };

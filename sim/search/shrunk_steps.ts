@@ -7,7 +7,7 @@ import type { RunFile } from '../trace/codec.ts';
 import { argument, type KindName } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import { formatKnobs } from '../base/format_values.ts';
-import type { ShrinkCase } from './replays.ts';
+import type { RunCase } from './replays.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { FaultRegistry } from '../faults/registry.ts';
 
@@ -17,7 +17,7 @@ const callsShownMax = 12;
 /** `violation` is the one that the shrinker preserved (default: the run's first). */
 export function describeShrunkRun(
   file: RunFile,
-  { faultSchedule, knobs }: ShrinkCase,
+  { faultSchedule, knobs }: RunCase,
   violation: Violation | undefined = file.info.verdict.violations[0],
 ): string[] {
   const registry = new FaultRegistry();
@@ -63,7 +63,7 @@ export function describeControlRun({
   violation,
   withoutFaults,
 }: {
-  readonly after: ShrinkCase;
+  readonly after: RunCase;
   readonly violation: Violation;
   readonly withoutFaults: readonly Violation[] | null;
 }): string {

@@ -3,7 +3,7 @@
  * A test that ends within seconds prints nothing.
  */
 import { grouped } from '../base/format_values.ts';
-import { printUnbuffered } from '../report/failure_notice.ts';
+import { printUnbuffered } from '../../core/host/printing.ts';
 import { formatElapsed, plural } from '../report/format.ts';
 
 export interface TestProgressOptions {

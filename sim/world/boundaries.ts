@@ -72,8 +72,9 @@ export function firstWordOf(text: string): string {
  * those with the same kind, target and first word of text, apart from numbers.
  */
 export function siteOf({ machine, kind, target, text }: Boundary): string {
-  if (target === '' && text === '') return `${machine} ${kind}  `;
-  return `${machine} ${kind} ${`${target} ${firstWordOf(text)}`.replace(variablePart, '#')}`;
+  // etcd's members pass many boundaries that have neither, and the two patterns are costly.
+  const isBare = target === '' && text === '';
+  return `${machine} ${kind} ${isBare ? ' ' : `${target} ${firstWordOf(text)}`.replace(variablePart, '#')}`;
 }
 
 /** A boundary at the moment at which it is passed. */

@@ -12,7 +12,7 @@ import { fixedRuns } from './runs.mjs';
 
 const usage = `usage: npm run bench -- work [RUN...] [OPTIONS]
 
-Counts the work of fixed runs, within 1 % on any machine and under any load:
+Counts the work of fixed runs, within 1 % under any load:
 
   tokens    the names, literals and operators of detcd's source that were executed
   bytes     the bytes allocated on the JavaScript heap

@@ -1,3 +1,4 @@
+import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import {
   closeSync,
@@ -9,8 +10,9 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import {
   cachedOnDisk,
@@ -20,6 +22,7 @@ import {
   readEntry,
   writeEntry,
 } from '../../../sim/runtimes/node/disk_cache.ts';
+import { root } from '../../tidy/sources.ts';
 import { project } from './project.ts';
 
 it('the cache drops old entries, then the oldest beyond its size, and no other file', () => {
@@ -77,6 +80,23 @@ describe('an entry', () => {
     onTestFinished(() => closeSync(descriptor));
     writeEntry(file, Buffer.from('another result'));
     expect(readFileSync(descriptor)).toEqual(whole);
+  });
+
+  it('is always one whole result while several processes write it', async () => {
+    const file = entryIn(project({}));
+    const cache = pathToFileURL(join(root, 'dist/sim/runtimes/node/disk_cache.js'));
+    // Each writer fills its result with its own number, and reads the entry after each write.
+    const writer = `import { readEntry, writeEntry } from '${cache}';
+      const [file, number] = process.argv.slice(1);
+      for (let i = 0; i < 100; i++) {
+        writeEntry(file, Buffer.alloc(number * 50_000, Number(number)));
+        const read = readEntry(file);
+        if (!read?.equals(Buffer.alloc(read[0] * 50_000, read[0]))) throw new Error('a missing or mixed entry');
+      }`;
+    const write = (number: string) =>
+      promisify(execFile)(process.execPath, ['--input-type=module', '--eval', writer, file, number]);
+    await Promise.all(['1', '2', '3'].map(write));
+    expect(readdirSync(dirname(file))).toEqual([basename(file)]);
   });
 
   it('leaves no file and throws no error if it cannot be written', () => {

@@ -10,7 +10,7 @@ import type { RunFile } from '../trace/codec.ts';
 import { DeterminismError } from '../world/guard.ts';
 import type { Capture } from './action.ts';
 
-export interface ReplayerOptions {
+export interface ReplayBudgetOptions {
   /** The most replays besides the first (default: up to 9, fewer for a long run). */
   readonly replays?: number;
   /** Called before each replay, with its number from 1. */
@@ -22,16 +22,16 @@ const plannedTraceEvents = 200_000;
 /** If the optional replays are much longer than planned, none starts after this total of events. */
 const eventsMax = 750_000;
 
-export class Replayer {
+export class ReplayBudget {
   /** The number of optional replays that may still start. */
   left: number;
   private readonly replays: Replays;
   private readonly failing: RunFile;
-  private readonly onReplay: ReplayerOptions['onReplay'];
+  private readonly onReplay: ReplayBudgetOptions['onReplay'];
   private count = 0;
   private events = 0;
 
-  constructor(replays: Replays, failing: RunFile, options: ReplayerOptions) {
+  constructor(replays: Replays, failing: RunFile, options: ReplayBudgetOptions) {
     this.replays = replays;
     this.failing = failing;
     this.left = options.replays ?? Math.floor(plannedTraceEvents / (failing.trace.length + 1));
