@@ -17,8 +17,8 @@ import type { RunSettings } from './worker_pool.ts';
 export interface LocalRunnerOptions {
   readonly scenario: LoadedScenario;
   readonly settings: RunSettings;
-  /** By stored seed: turns the run of that seed into the one that replays its stored failure. */
-  readonly stored: ReadonlyMap<string, (seeded: LoadedRequest) => LoadedRequest>;
+  /** Replays the stored failures of a seed that has passed, and returns the first run that fails. */
+  readonly replayStored: (seeded: LoadedRequest) => RunRequest | undefined;
   /** Unless this is null, each seed tries all of its crash points in place of the nemesis. */
   readonly crashPoints: CrashPointOptions | null;
   /** Selects the failure to report if a seed has several failing crash points. */
@@ -29,6 +29,8 @@ export interface LocalRunnerOptions {
 
 /** A seed that did not pass. */
 export type FailedSeed = CheckedRun & {
+  /** The test's seed. The run has another one if it is a neighbour of a stored failure. */
+  readonly seed: string;
   readonly request: LoadedRequest;
   readonly search: CrashPointSearch | null;
 };
@@ -52,14 +54,16 @@ export class LocalRunner {
   }
 
   async run(seed: string): Promise<SeedOutcome> {
-    const { scenario, settings, stored, crashPoints } = this.options;
+    const { scenario, settings, replayStored, crashPoints } = this.options;
     const startMs = performance.now();
     const seeded = { ...settings, scenario, seed };
     const search = crashPoints && (await this.searchCrashPoints(seeded, crashPoints));
-    const request =
-      search === null ? (stored.get(seed)?.(seeded) ?? seeded) : this.runToReport(search, seeded);
-    const run = this.runChecked(request);
-    const failure = { ...run, request, search };
+    let request = search === null ? seeded : this.runToReport(search, seeded);
+    let run = this.runChecked(request);
+    const hasPassed = search === null && run.problem === null && run.file.info.verdict.passed;
+    const recurrence = hasPassed ? replayStored(seeded) : undefined;
+    if (recurrence !== undefined) run = this.runChecked((request = { ...recurrence, scenario }));
+    const failure = { ...run, seed, request, search };
     const timing = { wallMs: Math.round(performance.now() - startMs), endedMs: 0 };
     saveCodeCache();
     if (run.problem !== null) {
@@ -71,7 +75,7 @@ export class LocalRunner {
         failure,
       };
     }
-    const result = resultOf(run.file, false, timing);
+    const result = { ...resultOf(run.file, false, timing), seed };
     return result.passed ? { result } : { result, failure };
   }
 

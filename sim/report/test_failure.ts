@@ -66,7 +66,10 @@ function shrinkFailure(
       ...shrinking,
       original,
       isExplained: true,
-      onShrunk: (best) => writeRunFiles(directory, redacted(request, best)),
+      onShrunk(best) {
+        writeRunFiles(directory, redacted(request, best));
+        shrinking.onShrunk?.(best);
+      },
     });
     const file = explainedShrunk(request, shrunk, explaining);
     const lines = describeShrinking(file.info, shrunk);

@@ -256,6 +256,11 @@ export class Run {
     return this.world.scheduler.nextNs;
   }
 
+  /** Whether the boot and setup phases have yet to finish. */
+  get isBooting(): boolean {
+    return this.awaited !== null;
+  }
+
   /** Whether a setup has yet to finish. Faults must not disturb it. */
   get isSettingUp(): boolean {
     const hasSetup =

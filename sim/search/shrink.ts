@@ -56,6 +56,8 @@ export class ShrinkError extends Error {
 export interface ShrinkOptions extends SearchOptions {
   /** The id of the property whose violation to preserve (default: the run's first violation). */
   readonly check?: string;
+  /** Whether to shrink only the faults, the knobs and the duration (default false). */
+  readonly onlyFaults?: boolean;
   /** The run of the request, if the caller has it. */
   readonly original?: RunFile;
   /** Called before the first attempt with the original run, whose first violation is the one to preserve. */
@@ -105,9 +107,14 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const faults = faultsOf(request.scenario);
   const kept = new Set<KeptPart>();
   if (mayDependOnOutcomes(original.violation, original.file, request.scenario)) kept.add('earlierOperations');
+  const { onlyFaults = false } = options;
+  const passes = passesFor(request, faults, layoutOf(request.scenario, request)).filter(
+    ({ name }) => !onlyFaults || !workloadPassNames.has(name),
+  );
   const exhausted = mayBeLackOfProgress(original.violation, request.scenario, before.durationMs)
-    ? shrinkKeepingTime(search, request, faults, kept)
-    : shrinkEverything(search, passesFor(request, faults, layoutOf(request.scenario, request)), kept);
+    ? shrinkFaultsKeepingTime(search, request, faults, kept) &&
+      (onlyFaults || shrinkWorkloadKeepingTime(search, request, kept))
+    : shrinkEverything(search, passes, kept);
   const { tried, accepted, current: after, violation } = search;
   // Report only what the run still has.
   const counts = activeClients(after).map((client) => keptOperations(search, client).length);
@@ -160,6 +167,8 @@ interface Pass {
   readonly reduces?: KeptPart;
 }
 
+const workloadPassNames = new Set(['members', 'input', 'clients', 'operations']);
+
 function passesFor(
   request: RunRequest,
   faults: FaultRegistry,
@@ -204,11 +213,10 @@ function shrinkEverything(search: Search, passes: readonly Pass[], kept: Readonl
 }
 
 /**
- * Shrinks a run without changing its length, moving a fault or making one last longer. The workload is shrunk
- * last. Otherwise a run that fails from too little work could make a fault look unnecessary. Adds the parts
- * that it leaves alone to `kept`. Returns false if the budget ran out.
+ * Shrinks a run's faults without changing its length, moving a fault or making one last longer. Returns false
+ * if the budget ran out.
  */
-function shrinkKeepingTime(
+function shrinkFaultsKeepingTime(
   search: Search,
   request: RunRequest,
   faults: FaultRegistry,
@@ -231,7 +239,14 @@ function shrinkKeepingTime(
     { name: 'lines', run: removeStalledLines },
     { name: 'parameters', run: () => simplifyActions(search, faults, isFault) },
   ];
-  if (!runPasses(search, faultPasses, kept)) return false;
+  return runPasses(search, faultPasses, kept);
+}
+
+/**
+ * Shrinks the workload, after the faults. Otherwise a run that fails from too little work could make a fault
+ * look unnecessary. Adds the parts that it leaves alone to `kept`. Returns false if the budget ran out.
+ */
+function shrinkWorkloadKeepingTime(search: Search, request: RunRequest, kept: Set<KeptPart>): boolean {
   const { current } = search;
   const holdsWithoutFaults = (from: RunCase): boolean =>
     search.controlOf(from)?.some((each) => violationKey(each) === search.target) === false;

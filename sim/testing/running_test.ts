@@ -21,14 +21,8 @@ import { describeFailures, summarizeSearch } from '../report/crash_point_report.
 import { formatElapsed, plural, slugOf } from '../report/format.ts';
 import { summarizePass } from '../report/pass_summary.ts';
 import { warningLines } from '../report/warnings.ts';
-import {
-  corpusPath,
-  entriesOf,
-  readCorpus,
-  saveRegression,
-  seedOf,
-  withStoredFaults,
-} from './regressions.ts';
+import { StoredFailures } from './stored_failures.ts';
+import { hasSameWorkload } from '../search/storable_failure.ts';
 import { claimDirectory, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
 import { sourceOf } from '../load/scenario_file.ts';
@@ -126,8 +120,7 @@ class RunningTest {
   private readonly context: TestContext;
   private readonly scenarioFile: string | undefined;
   private readonly scenario: LoadedScenario;
-  private readonly corpusFile: string;
-  private readonly corpus: ReturnType<typeof readCorpus>;
+  private readonly stored: StoredFailures;
   private readonly seeds: TestSeeds;
   private readonly progress: TestProgress;
   private readonly results: TestResults | undefined;
@@ -148,11 +141,9 @@ class RunningTest {
     const { file, seeds = Infinity, from = 1, timeMs = Infinity, finds, crashPoints = false } = options;
     const scenarioFile = (this.scenarioFile =
       file === undefined ? undefined : findScenarioFile(file, testPath));
-    this.corpusFile = corpusPath(testPath);
-    this.corpus = readCorpus(this.corpusFile);
-    const storedSeeds = entriesOf(this.corpus, context.fullName).map(seedOf);
+    this.stored = new StoredFailures(testPath, context.fullName);
     // A part of the seeds need not find a known bug.
-    this.seeds = seedsOfTest(storedSeeds, from, seeds, finds === undefined);
+    this.seeds = seedsOfTest(this.stored.seeds, from, seeds, finds === undefined);
     // Jest's `require` cannot load ES modules, which a reload needs.
     const loadedFile = context.runner === 'jest' ? undefined : scenarioFile;
     this.scenario =
@@ -178,14 +169,10 @@ class RunningTest {
       onUnusable: (reason) =>
         this.progress.print(textWithoutCredentials(`using one core, because ${reason}`)),
     });
-    const withStored = (seeded: LoadedRequest): LoadedRequest => ({
-      ...withStoredFaults(seeded, this.corpusFile, context.fullName, this.corpus),
-      scenario: this.scenario,
-    });
     this.local = new LocalRunner({
       scenario: this.scenario,
       settings: this.settings,
-      stored: new Map(storedSeeds.map((seed) => [seed, withStored])),
+      replayStored: (seeded) => this.stored.replay(seeded, ({ verdict }) => verdict.violations.length > 0),
       crashPoints: crashPoints === true ? {} : crashPoints || null,
       isSought: (verdict) => isSought(verdict, options),
       onRun: (wallMs) => this.workers.noteRun(wallMs),
@@ -195,12 +182,9 @@ class RunningTest {
   async run(): Promise<string> {
     const { name, seeds, options, workers } = this;
     if (this.seedCount === 0) {
-      if (
-        seeds.shard.count === 1 ||
-        (options.seeds === 0 && entriesOf(this.corpus, this.context.fullName).length === 0)
-      )
+      if (seeds.shard.count === 1 || (options.seeds === 0 && this.stored.seeds.length === 0))
         throw new SimTestError(
-          `there is nothing to run: \`seeds\` is 0, and ${this.corpusFile} has no seeds for this test`,
+          `there is nothing to run: \`seeds\` is 0, and ${this.stored.path} has no seeds for this test`,
         );
       printOut(`SKIPPED ${name}: other shards have all of its seeds\n`);
       return 'Other shards have all of its seeds.';
@@ -220,7 +204,7 @@ class RunningTest {
       );
     if (failure === undefined) return this.confirmPass(passes);
     if (failure.problem === null && isSought(failure.file.info.verdict, options))
-      return `Seed ${failure.request.seed} found the known bug.`;
+      return `Seed ${failure.seed} found the known bug.`;
     throw this.errorFor(failure);
   }
 
@@ -303,10 +287,10 @@ class RunningTest {
   }
 
   /** Saves, shrinks and explains a failing seed. */
-  private errorFor({ request, search, file, problem }: FailedSeed): SimTestError {
-    const { name, scenario, corpusFile, context } = this;
-    const { seed } = request;
-    if (search === null) saveRegression(corpusFile, context.fullName, seed, file?.info);
+  private errorFor({ seed, request, search, file, problem }: FailedSeed): SimTestError {
+    const { name, scenario, stored, context } = this;
+    if (search === null) stored.addRecorded(seed, file?.info);
+    let smallest = file;
     // Test runners treat the name filter as a regular expression.
     const pattern = quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
     const directory = problem === null ? directoryFor(this.testPath, name, seed) : '';
@@ -317,18 +301,25 @@ class RunningTest {
         ? explainFailure(request, file, {
             directory,
             reproduce,
-            shrinking: this.shrinkOptions(request),
+            shrinking: {
+              ...this.shrinkOptions(request),
+              onShrunk: (best) => void (hasSameWorkload(best.info, file.info) && (smallest = best)),
+            },
             explaining: {
               test: context.fullName,
               onReplay: (number) => this.progress.update(`explaining seed ${seed}, replay ${number}`),
             },
           })
         : problem;
+    if (search === null && problem === null && this.options.shrinkAttempts !== 0 && !isDebugging())
+      stored.addSteps(seed, request, { original: file, smallest: smallest ?? file }, ({ tried }) =>
+        this.progress.update(`shrinking the stored failure of seed ${seed}, attempt ${tried}`),
+      );
     const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
     if (search !== null) lines.push(...describeFailures(search).map(textWithoutCredentials), '');
     else if (request.faultSchedule !== undefined)
       lines.push(
-        `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${context.fullName}" in that file.`,
+        `The stored failure of seed ${seed} has recurred. These faults come from ${relative('.', stored.path)}, not from the nemesis.`,
       );
     if (problem === null) lines.push(...warningLines(file.info));
     lines.push(`reproduce: ${reproduce}`);
@@ -393,7 +384,7 @@ class RunningTest {
       ...(resumedCount > 0 ? [`${resumedCount} of them from an earlier run`] : []),
       searches.length > 0 ? summarizeSearch(...searches) : summarizePass(passes),
     ].join(', ');
-    const warnings = new Set(passes.flatMap(warningLines));
+    const warnings = new Set([...this.stored.describeReplays(), ...passes.flatMap(warningLines)]);
     printOut(`PASSED  ${name}: ${summary}\n${[...warnings].map((line) => `  ${line}\n`).join('')}`);
     return summary;
   }

@@ -212,6 +212,34 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     for (const { faults, hooks } of this.services) heal(faults, hooks.faultContext);
   }
 
+  /** Returns the repairs that would end the active faults now, without applying them. */
+  pendingRepairs(): AnyAction[] {
+    const named = new Set(
+      this.record.flatMap((fault) => this.referencesOf(fault).map(({ number }) => number)),
+    );
+    const machines = this.world.endpoints.filter(
+      (each): each is VirtualMachine => each instanceof VirtualMachine && named.has(each.number),
+    );
+    const ofMachine = (machine: VirtualMachine): FaultAction[] => {
+      const { number: member, processNames, children, paused, canStart, incarnation, isFinished } = machine;
+      const pausedAlone = [...processNames, ...children.keys()].filter((name) => machine.target(name).paused);
+      return [
+        ...genericFaults.flatMap((each): readonly FaultAction[] => each.restoresMachine?.(machine) ?? []),
+        ...(paused ? [{}] : pausedAlone.map((process) => ({ process }))).map(
+          (target) => ({ kind: 'resume', member, ...target }) as const,
+        ),
+        ...(canStart && incarnation > 0 && !isFinished ? [{ kind: 'restart', member } as const] : []),
+      ];
+    };
+    return [
+      ...genericFaults.flatMap((each): readonly AnyAction[] => each.restores?.(this) ?? []),
+      ...this.services.flatMap(({ faults, hooks }) =>
+        faults.flatMap((each) => each.restores?.(hooks.faultContext) ?? []),
+      ),
+      ...machines.flatMap(ofMachine),
+    ];
+  }
+
   /** Heals a machine's clock and disk. What the disk has lost stays lost. */
   restoreMachine(member: number): void {
     const machine = this.machine(member);

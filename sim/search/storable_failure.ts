@@ -1,0 +1,70 @@
+/**
+ * Turns a failing run into a stored failure. That keeps the scenario's own workload and machines, because a
+ * neighbour of a run with three operations would rarely meet the bug. So it starts from a run in which only
+ * the faults, the knobs and the duration were shrunk.
+ */
+import { isAnnotation } from '../faults/schedule.ts';
+import { openRun, type RunRequest } from '../run/run.ts';
+import type { RunFile } from '../trace/codec.ts';
+import type { RunInfo } from '../trace/run_info.ts';
+import { violationKey } from '../trace/violation.ts';
+import { anchorFaults, withRoundSleeps } from './anchors.ts';
+import { replayFailure, type StoredFailure } from './neighbourhood.ts';
+import { caseOf, requestOfCase } from './replays.ts';
+import { shrink, type ShrinkOptions } from './shrink.ts';
+
+/** A schedule with more entries is shrunk further, even if the budget for its report has run out. */
+const reviewableLength = 6;
+/** The budget for that. It is spent once, and the result is kept for years. */
+const attempts = 100;
+
+/** Whether a shrunk run still has the machines, the workload and the input of the run that it came from. */
+export function hasSameWorkload({ options }: RunInfo, { options: original }: RunInfo): boolean {
+  const [one, other] = [options, original].map(({ members, clients, load, inputPath }) =>
+    JSON.stringify([members, clients, load, inputPath]),
+  );
+  return one === other;
+}
+
+/**
+ * Returns steps whose stored run has the first violation of `smallest`, or null if there are none. `original`
+ * is the run of `request`, and `smallest` is the same run or a shrunk one with the same workload.
+ */
+export function storableFailure(
+  request: RunRequest,
+  original: RunFile,
+  smallest: RunFile,
+  onRun?: ShrinkOptions['onRun'],
+): StoredFailure | null {
+  const isShort =
+    smallest.info.faultSchedule.filter((each) => !isAnnotation(each)).length <= reviewableLength;
+  const options = { attempts, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
+  const shrunk = isShort ? smallest : shrink(requestOfCase(request, caseOf(smallest.info)), options).file;
+  // A violation may depend on the early end of the shrunk run.
+  for (const { info } of new Set([shrunk, smallest, original])) {
+    const exact = anchoredFailure(request, info);
+    const keys = new Set(smallest.info.verdict.violations.slice(0, 1).map(violationKey));
+    const isFailure = ({ verdict }: RunInfo): boolean =>
+      verdict.violations.some((each) => keys.has(violationKey(each)));
+    const stored = [{ ...exact, steps: withRoundSleeps(exact.steps) }, exact].find(
+      (each) => replayFailure(request, each, { isFailure, last: 1 }).failing !== undefined,
+    );
+    if (stored !== undefined) return stored;
+  }
+  return null;
+}
+
+/** Returns the faults of a failing run as steps. `request` has the run's scenario, seed and injected bugs. */
+export function anchoredFailure(request: RunRequest, info: RunInfo): StoredFailure {
+  const { seed, input, options, verdict } = info;
+  const run = openRun(requestOfCase(request, caseOf(info)));
+  const steps = anchorFaults(run);
+  run.dispose();
+  return {
+    violation: verdict.violations[0]?.id ?? '',
+    seed,
+    ...(input !== undefined && { input }),
+    ...(options.knobs && { knobs: options.knobs }),
+    steps,
+  };
+}

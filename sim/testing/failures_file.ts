@@ -1,0 +1,115 @@
+/**
+ * The file in which `simTest` keeps its failures, by test name. Users commit it. An entry has one of three
+ * forms, each of which is replaced by the next as soon as that is available:
+ *
+ *     "11"                             a seed whose run threw, or had no faults
+ *     { seed, machines, faults }       the fault schedule of a run that has not been shrunk yet
+ *     { violation, seed, steps }       the shrunk faults, anchored to events
+ */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import * as z from 'zod';
+import { checkInput, UsageError } from '../base/input.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
+import { stepSchema } from '../faults/steps.ts';
+import type { StoredFailure } from '../search/neighbourhood.ts';
+
+/** A failing run that has not been shrunk. */
+export interface RecordedFailure {
+  readonly seed: string;
+  /** The run's machines and clients, in the order in which its faults number them. */
+  readonly machines: readonly string[];
+  readonly faults: readonly ScheduledFault[];
+  /** The text of the input that the seed drew, if the scenario has an `input`. */
+  readonly input?: string;
+}
+
+export type FailureEntry = string | RecordedFailure | StoredFailure;
+
+const seedSchema = z.string('a string of digits').regex(/^\d+$/, 'a string of digits');
+const recordedSchema = z.strictObject({
+  seed: seedSchema,
+  machines: z.array(z.string()),
+  // The run validates the rest, because its services define the kinds of fault.
+  faults: z.array(z.looseObject({ atNs: z.number(), kind: z.string() })),
+  input: z.string().optional(),
+});
+const storedSchema = z.strictObject({
+  violation: z.string(),
+  message: z.string().optional(),
+  seed: seedSchema,
+  input: z.string().optional(),
+  knobs: z.record(z.string(), z.unknown()).optional(),
+  steps: z.array(stepSchema),
+});
+
+/** `a/b.test.ts` keeps its failures in `a/testdata/b.seeds.json`. */
+export function failuresPathOf(testPath: string): string {
+  const base = basename(testPath).replace(/(?:\.(?:test|spec))?\.[cm]?[jt]sx?$/, '');
+  return join(dirname(testPath), 'testdata', `${base}.seeds.json`);
+}
+
+/** Returns the entries by test name, and none if the file is missing. Throws UsageError if it is invalid. */
+export function readFailures(path: string): Map<string, readonly FailureEntry[]> {
+  if (!existsSync(path)) return new Map();
+  let value: unknown;
+  try {
+    value = JSON.parse(readFileSync(path, 'utf8'));
+  } catch (error) {
+    throw new UsageError(`${path}: expected JSON: ${String(error)}`);
+  }
+  checkInput(z.record(z.string(), z.array(z.unknown())), value, path);
+  const tests = Object.entries(value as Record<string, unknown[]>);
+  // The form is chosen first, because the error of a union would not name the field.
+  for (const [test, entries] of tests)
+    checkInput(
+      z.object({ [test]: z.tuple(entries.map(schemaFor) as [z.ZodType]) }),
+      { [test]: entries },
+      path,
+    );
+  return new Map(tests as [string, FailureEntry[]][]);
+}
+
+function schemaFor(entry: unknown): z.ZodType {
+  if (typeof entry !== 'object' || entry === null) return seedSchema;
+  return 'faults' in entry ? recordedSchema : storedSchema;
+}
+
+/** Changes the entries of one test. It reads the file again, because another test may have written to it. */
+export function updateFailures(
+  path: string,
+  test: string,
+  update: (entries: readonly FailureEntry[]) => readonly FailureEntry[],
+): void {
+  const tests = readFailures(path);
+  tests.set(test, update(tests.get(test) ?? []));
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, `${formatJson(Object.fromEntries(tests), 0)}\n`);
+}
+
+/** Returns the seed of an entry. */
+export function seedOf(entry: FailureEntry): string {
+  return typeof entry === 'string' ? entry : entry.seed;
+}
+
+/** Whether an entry has its final form. */
+export function hasSteps(entry: FailureEntry): entry is StoredFailure {
+  return typeof entry !== 'string' && 'steps' in entry;
+}
+
+/** The nesting of a step or a fault: in the file, a test, an entry and its list. */
+const lineDepth = 4;
+
+/** Indents JSON, but keeps each step on one line, so that the file stays readable in a review. */
+function formatJson(value: unknown, depth: number): string {
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
+  const isList = Array.isArray(value);
+  const items = Object.entries(value).map(
+    ([key, each]) => `${isList ? '' : `${JSON.stringify(key)}: `}${formatJson(each, depth + 1)}`,
+  );
+  const isFlat = depth === lineDepth - 1 && Object.values(value).every((each) => typeof each !== 'object');
+  if (depth >= lineDepth || isFlat || items.length === 0)
+    return isList ? `[${items.join(', ')}]` : `{ ${items.join(', ')} }`.replace('{  }', '{}');
+  const indent = '  '.repeat(depth);
+  return `${isList ? '[' : '{'}\n${items.map((item) => `${indent}  ${item}`).join(',\n')}\n${indent}${isList ? ']' : '}'}`;
+}
