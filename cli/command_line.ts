@@ -97,6 +97,11 @@ const groups: Readonly<Record<string, readonly CommandEntry[]>> = {
       load: async () => (await import('./commands/convert.ts')).defineConvert,
     },
     {
+      name: 'export-test',
+      summary: 'write a failure as a test with a nemesis script',
+      load: async () => (await import('./commands/export_test.ts')).defineExportTest,
+    },
+    {
       name: 'check',
       summary: 'check recorded histories, or check that a scenario is deterministic',
       load: async () => (await import('./commands/check.ts')).defineCheck,

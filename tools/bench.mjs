@@ -52,6 +52,11 @@ const benchmarks = {
     targets: ['program', 'report'],
     entry: 'tools/bugs/main.mjs',
   },
+  regressions: {
+    purpose: 'share of stored failures that survive harmless edits to each buggy program',
+    targets: ['program', 'report'],
+    entry: 'tools/bugs/regressions.mjs',
+  },
   hunt: {
     purpose: "runs until a random search finds each of etcd's known bugs; updates the record",
     targets: ['modules', 'program'],
@@ -77,7 +82,7 @@ const benchmarks = {
 const usage = `usage: npm run bench -- NAME [OPTIONS]
 
 ${Object.entries(benchmarks)
-  .map(([name, { purpose }]) => `  ${name.padEnd(11)}${purpose}`)
+  .map(([name, { purpose }]) => `  ${name.padEnd(13)}${purpose}`)
   .join('\n')}
 
 \`npm run bench -- NAME --help\` lists the options of a benchmark.`;

@@ -4,7 +4,8 @@ import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { literal, scenarioFile, nemesisLine, testFile } from '../../viz/live/scenario_file.ts';
+import { literal } from '../../sim/base/literal.ts';
+import { scenarioFile, nemesisLine, testFile } from '../../viz/live/scenario_file.ts';
 import { entryOf } from '../../viz/worker/requests.ts';
 import { known, savedRun, scenarioIn } from './scenario_file.ts';
 

@@ -1,10 +1,11 @@
 // The bug-finding benchmark: `npm run bench -- bugs`. Once detcd is built, `node tools/bugs/main.mjs` is the
 // same without the build. shared.mjs describes the cases.
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { fail, install } from '../setup.mjs';
+import { caseNames } from './cases.mjs';
 
 /** @import { Run, Scenario, Violation } from 'detcd' */
 /** @typedef {ReturnType<typeof parseOptions>} Options */
@@ -21,7 +22,6 @@ import { fail, install } from '../setup.mjs';
  */
 
 const here = dirname(fileURLToPath(import.meta.url));
-const sets = ['classic', 'libraries', 'systems', 'unseen'];
 
 /** The kinds of schedule entry that only end a fault or annotate the run. */
 const notFaults = new Set([
@@ -178,11 +178,7 @@ function printResult(result, { rate }) {
 }
 
 const options = parseOptions();
-const all = sets
-  .filter((set) => existsSync(join(here, set)))
-  .flatMap((set) => readdirSync(join(here, set)).map((name) => `${set}/${name}`))
-  .filter((name) => existsSync(join(here, name, 'buggy.mjs')));
-const names = all.filter((name) => options.pattern.test(name));
+const names = caseNames.filter((name) => options.pattern.test(name));
 if (options.help || options.list) {
   print(options.help ? usage : names.join('\n'));
   process.exit(0);

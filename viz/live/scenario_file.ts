@@ -1,4 +1,5 @@
 /** Exports a run's fault schedule as a scenario file or a Vitest test. Loaded on first use. */
+import { literal } from '../../sim/base/literal.ts';
 import { type ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { t } from '../model/text.ts';
@@ -199,22 +200,4 @@ export function nemesisLine(fault: ScheduledFault): string | null {
   if (trigger !== undefined) return null;
   const done = builtInFaults.find(action)?.line?.(action, literal) ?? null;
   return done === null ? null : `nemesis.${done};`;
-}
-
-/** Formats plain data as a TypeScript literal with single quotes. Omits undefined fields. */
-export function literal(value: unknown): string {
-  if (typeof value === 'string') return quoted(value);
-  if (Array.isArray(value)) return `[${value.map(literal).join(', ')}]`;
-  if (typeof value !== 'object' || value === null) return String(value);
-  const fields = Object.entries(value).filter(([, field]) => field !== undefined);
-  if (fields.length === 0) return '{}';
-  const named = fields.map(
-    ([name, field]) => `${/^[A-Za-z_]\w*$/.test(name) ? name : quoted(name)}: ${literal(field)}`,
-  );
-  return `{ ${named.join(', ')} }`;
-}
-
-function quoted(text: string): string {
-  const escaped = JSON.stringify(text).slice(1, -1).replaceAll('\\"', '"').replaceAll("'", "\\'");
-  return `'${escaped.replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029')}'`;
 }

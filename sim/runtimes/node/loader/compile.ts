@@ -6,16 +6,14 @@
  * output of the two transforms is also cached on disk.
  */
 import { createRequire, SourceMap, type SourceMapPayload } from 'node:module';
-import { fileURLToPath } from 'node:url';
 import { compileFunction } from 'node:vm';
-import type * as Babel from '@babel/parser';
 import type * as Swc from '@swc/wasm';
 import { getTsconfig, type TsConfigJson, type TsConfigResult } from 'get-tsconfig';
-import { packageRoot } from '../../../../core/host/package_root.ts';
 import { cachedOnDisk } from '../disk_cache.ts';
 import { tracked } from '../host_inputs.ts';
 import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
 import { type Callback, sendHeartbeat } from '../process.ts';
+import { babelParser, parserDirectory } from './babel_parser.ts';
 import { EsmTransform, type ModuleRecord } from './esm_transform.ts';
 
 /** A module's text and what determines its meaning. */
@@ -194,12 +192,8 @@ function runSwc({ filename, text }: Source, options: TsConfigJson.CompilerOption
   }
 }
 
-/** The build's copy of @babel/parser. As a dependency, it would install 5 MB more that it never loads. */
-const parserDirectory = fileURLToPath(new URL('dist/program/babel_parser', packageRoot));
-
 function transformEsm(filename: string, text: string): ModuleRecord {
-  // An `import` would make every run load the parser, and Node would first scan it for its export names.
-  const { parse } = requireReal(`${parserDirectory}/index.cjs`) as typeof Babel;
+  const { parse } = babelParser(requireReal);
   try {
     const { program } = parse(text, {
       sourceType: 'module',

@@ -1,0 +1,266 @@
+/**
+ * `detcd export-test` writes a failure as a `simTest` with a nemesis script. It runs what it has written, and
+ * keeps the first of these scripts that shows the violation:
+ *
+ *     general    selects replicas by role, and repeats its faults if the scenario has the default nemesis
+ *     exact      names the machines, and injects each fault once
+ */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { basename, dirname, extname, join, relative, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { nsPerMs } from '../../core/limits.ts';
+import { fieldsOf, literal } from '../../sim/base/literal.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import { faultsOf } from '../../sim/faults/registry.ts';
+import type { FaultStep } from '../../sim/faults/steps.ts';
+import { ignoringErrors } from '../../sim/files/leftovers.ts';
+import { createExclusively } from '../../sim/files/run_files.ts';
+import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/load/test_file.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { openRun, runScenario } from '../../sim/run/run.ts';
+import { layoutOf } from '../../sim/run/scenario/layout.ts';
+import { replayFailure } from '../../sim/search/neighbourhood.ts';
+import type { EtcdService } from '../../sim/services/etcd/service.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { type FailureSource, findFailure } from '../export_test/failure_source.ts';
+import { nemesisScript } from '../export_test/nemesis_script.ts';
+import { testCall, type TestParts, withOnlyTest } from '../export_test/test_source.ts';
+import { type CliCommand, print } from '../shared/command.ts';
+import { type RunFlags, runOptions, type TraceFlags, traceOptions } from '../shared/flags.ts';
+import { loader } from '../shared/run_selection.ts';
+import { StepProgress } from '../shared/step_progress.ts';
+
+/** The number of seeds of an exported test. */
+const seedCount = 10;
+/** If none of those fails, the general script is tried with this many. */
+const searchedSeedCount = 100;
+
+interface ExportTestFlags extends RunFlags, TraceFlags {
+  readonly out?: string;
+}
+
+/** Defines `detcd export-test`. */
+export function defineExportTest(command: CliCommand): void {
+  command
+    .explain(
+      'Writes a failure as a simTest whose nemesis script injects only the faults that the violation needs, and checks that the new test fails. It never overwrites a file.',
+    )
+    .argument(
+      '<FAILURE>',
+      'a test with a stored failure (FILE or FILE#TEST), a trace, or a scenario with the flags of `detcd run`',
+    )
+    .option('--out <FILE>', 'the test file to write (default: NAME.seed-N.test.ts, next to the scenario)')
+    .addOptions([...runOptions(), ...traceOptions().filter((option) => option.name() === 'scenario')])
+    .exitCodes('0 written, 1 written, but the test misses a failure that still occurs, 2 usage error')
+    .runs(exportTest);
+}
+
+/** A script, and the seeds on which to try it. */
+interface Draft {
+  readonly script: readonly string[];
+  readonly seeds: number;
+}
+
+async function exportTest(name: string, flags: ExportTestFlags): Promise<number> {
+  const progress = new StepProgress('export-test');
+  const failure = findFailure(name, flags, ({ tried }) => progress.show(`shrinking, attempt ${tried}`));
+  const { base, stored } = failure;
+  const path = flags.out ?? defaultPath(failure);
+  checkPath(path, failure);
+  const isFailure = ({ verdict }: RunInfo): boolean =>
+    verdict.violations.some(({ id }) => id === stored.violation);
+  const recurs = replayFailure(base, stored, { isFailure }).failing !== undefined;
+  const [general, ...others] = draftsFor(failure);
+  const first = Number(stored.seed);
+  const write = async ({ script }: Draft, from: number): Promise<void> =>
+    writeFileSync(path, await formatted(path, sourceOf(failure, path, script, from)));
+  if (!createExclusively(path, ''))
+    throw new UsageError(`${path} exists already. Delete it, or name another file with --out.`);
+  let failingSeed: number | undefined;
+  try {
+    for (const draft of recurs ? [general, ...others] : []) {
+      await write(draft, first); // oxlint-disable-line no-await-in-loop
+      const scenario = loader.load(path);
+      failingSeed = Array.from({ length: draft.seeds }, (_, i) => first + i).find((seed) => {
+        progress.show(`checking the test, seed ${seed}`);
+        return isFailure(runScenario({ ...base, scenario, seed: String(seed) }).info);
+      });
+      if (failingSeed === undefined) continue;
+      if (failingSeed >= first + seedCount) await write(draft, failingSeed); // oxlint-disable-line no-await-in-loop
+      break;
+    }
+    if (failingSeed === undefined) await write(general, first);
+  } catch (error) {
+    rmSync(path);
+    throw error;
+  } finally {
+    progress.clear();
+  }
+  print(`wrote ${path}`);
+  if (failingSeed !== undefined) print(`Its seed ${failingSeed} violates ${stored.violation}.`);
+  else if (recurs)
+    print(
+      `None of ${searchedSeedCount} seeds violates ${stored.violation}, so it does not guard against the bug yet. Edit its script, and keep the stored failure.`,
+    );
+  else
+    print(
+      'The failure no longer occurs, so the test could not be checked. To check it, undo the fix and run it.',
+    );
+  return failingSeed === undefined && recurs ? exitCodes.failed : exitCodes.passed;
+}
+
+function draftsFor({ base, stored: { steps } }: FailureSource): [Draft, ...Draft[]] {
+  const { scenario } = base;
+  const faults = faultsOf(scenario);
+  const { primary, lanes } = layoutOf(scenario, base);
+  // A membership change names its members by number.
+  const hasRequests = steps.some((step) => 'inject' in step && faults.find(step.inject)?.isRequest === true);
+  const replicas = hasRequests ? null : lanes.filter(({ id }) => primary.members.includes(id));
+  const repeats = typeof scenario.nemesis !== 'function' && steps.length > 0;
+  const own = fromNemesisStart(base, steps);
+  const general = nemesisScript(own, { faults, replicas, repeats });
+  const exact = nemesisScript(own, { faults, replicas: null, repeats: false });
+  return [
+    { script: general, seeds: seedCount },
+    { script: exact, seeds: seedCount },
+    { script: general, seeds: searchedSeedCount },
+  ];
+}
+
+/** Stored steps start with the run, but a script starts after the boot and setup phases. */
+function fromNemesisStart(base: FailureSource['base'], steps: readonly FaultStep[]): readonly FaultStep[] {
+  const [lead, ...rest] = steps;
+  if (lead === undefined || !('sleepMs' in lead)) return steps;
+  const run = openRun({ ...base, faultSchedule: [] });
+  while (run.isBooting && run.nextNs < run.world.faultsEndNs)
+    run.runUntil(Math.max(run.nextNs, run.nowNs + 1));
+  // See `startNemesis` in sim/run/run.ts.
+  const leftNs = Math.round(lead.sleepMs * nsPerMs) - (run.nowNs === 0 ? 0 : run.nowNs + 1);
+  run.dispose();
+  const sleepMs = Number.isInteger(lead.sleepMs) ? Math.round(leftNs / nsPerMs) : leftNs / nsPerMs;
+  return sleepMs > 0 ? [{ sleepMs }, ...rest] : rest;
+}
+
+function usesVitest(path: string): boolean {
+  return ignoringErrors(() => createRequire(resolve(path)).resolve('vitest/package.json')) !== undefined;
+}
+
+function defaultPath({ address, base, stored }: FailureSource): string {
+  const suffix = `seed-${stored.seed}`;
+  if (address === undefined)
+    return `${base.scenario.name}.${suffix}.test.${usesVitest('package.json') ? 'ts' : 'mjs'}`;
+  const { file } = parseTestPath(address);
+  const [, stem, kind = '.test'] = /^(.*?)(\.(?:test|spec))?\.\w+$/.exec(basename(file)) ?? [];
+  return join(dirname(file), `${stem}.${suffix}${kind}${extname(file)}`);
+}
+
+function checkPath(path: string, { address }: FailureSource): void {
+  if (!namesTestFile(path) || parseTestPath(path).test !== undefined)
+    throw new UsageError(
+      `--out: expected the name of a test file, such as lost_write.test.ts, got "${path}".`,
+    );
+  if (address === undefined || !namesTestFile(address)) return;
+  const directory = dirname(parseTestPath(address).file);
+  if (resolve(dirname(path)) !== resolve(directory))
+    throw new UsageError(
+      `--out: ${path} must be in ${directory}, because it copies the test's relative paths.`,
+    );
+}
+
+function sourceOf(failure: FailureSource, path: string, script: readonly string[], from: number): string {
+  const { address, base, stored } = failure;
+  const { scenario } = base;
+  const test =
+    address !== undefined && namesTestFile(address) ? selectTest(address, testsIn(address)) : undefined;
+  const settings = {
+    members: base.members === layoutOf(scenario).primary.members.length ? undefined : base.members,
+    clients: base.clients === scenario.clients ? undefined : base.clients,
+    durationMs: base.durationMs === scenario.durationMs ? undefined : base.durationMs,
+    bugs: base.bugs?.length === 0 ? undefined : base.bugs,
+    etcd: base.etcd,
+  };
+  // A setting that the copied test has already keeps its source.
+  const added = Object.entries(settings).filter(
+    ([key, value]) => literal(value) !== literal(test?.options[key]),
+  );
+  const hasGoals = Object.keys(scenario.sometimes ?? {}).length > 0;
+  const parts: TestParts = {
+    name: `${test?.name ?? scenario.name}, with the faults of seed ${stored.seed}`,
+    comment: [`These faults violated ${stored.violation}${stored.message === undefined ? '.' : ':'}`].concat(
+      stored.message?.match(/\S.{0,90}(?=\s|$)|\S+/g) ?? [],
+    ),
+    fields: fieldsOf({
+      ...Object.fromEntries(added),
+      seeds: seedCount,
+      from,
+      goals: hasGoals ? false : undefined,
+    }),
+    script,
+  };
+  if (address !== undefined && test !== undefined) {
+    const { file } = parseTestPath(address);
+    const tests = testsIn(address);
+    const original = {
+      path: file,
+      source: readFileSync(file, 'utf8'),
+      name: test.name,
+      isOnlyTest: tests.length === 1,
+    };
+    return withOnlyTest(original, parts, tests.filter(({ name }) => name === test.name).indexOf(test));
+  }
+  const machines = scriptedEtcd(failure);
+  const fromDetcd = [...(machines === undefined ? [] : ['etcd']), ...(usesVitest(path) ? [] : ['simTest'])];
+  const imported =
+    address &&
+    relative(dirname(path), address)
+      .replaceAll('\\', '/')
+      .replace(/^(?!\.\.\/)/, './');
+  return [
+    ...(fromDetcd.length === 0 ? [] : [`import { ${fromDetcd.join(', ')} } from 'detcd';`]),
+    ...(imported === undefined ? [`import { findScenario } from 'detcd/scenario';`] : []),
+    ...(usesVitest(path) ? [`import { simTest } from 'detcd/vitest';`] : []),
+    ...(imported === undefined ? [] : [`import original from ${literal(imported)};`]),
+    '',
+    testCall(
+      [
+        imported === undefined ? `...findScenario(${literal(scenario.name)})` : '...original',
+        ...(machines ?? []),
+      ],
+      parts,
+    ),
+    '',
+  ].join('\n');
+}
+
+/**
+ * Returns the field `machines` with an etcd that injects no faults of its own and has the failure's knobs, if
+ * the scenario's etcd differs from that.
+ */
+function scriptedEtcd({ address, base: { scenario }, stored }: FailureSource): string[] | undefined {
+  const entries = Object.entries(scenario.machines);
+  const [name, service] = entries.find(([, { kind }]) => kind === 'etcd') ?? [];
+  const {
+    triggeredFaults = false,
+    knobs = {},
+    ...options
+  } = (service as EtcdService | undefined)?.options ?? {};
+  if (name === undefined || (address === undefined && entries.length > 1)) return undefined;
+  if (!triggeredFaults && literal(knobs) === literal(stored.knobs ?? {})) return undefined;
+  const call = `${fieldsOf({ [name]: 0 })[0]?.slice(0, -1)}etcd(${literal({ ...options, knobs: stored.knobs })})`;
+  return [`machines: { ${entries.length > 1 ? '...original.machines, ' : ''}${call} }`];
+}
+
+/** Applies the project's Prettier, if it has one. The source is readable without it. */
+async function formatted(path: string, source: string): Promise<string> {
+  const entry = ignoringErrors(() => createRequire(resolve(path)).resolve('prettier'));
+  if (entry === undefined) return source;
+  try {
+    const { default: prettier } = (await import(pathToFileURL(entry).href)) as {
+      default: typeof import('prettier');
+    };
+    return await prettier.format(source, { ...(await prettier.resolveConfig(path)), filepath: path });
+  } catch {
+    return source;
+  }
+}

@@ -1,0 +1,113 @@
+/** Finds the failure that `detcd export-test` was given, and turns it into fault steps. */
+import { UsageError } from '../../sim/base/usage_error.ts';
+import type { LoadedRequest } from '../../sim/load/loader.ts';
+import { overridesSchema, type RunOverrides } from '../../sim/load/run_overrides.ts';
+import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/load/test_file.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { layoutOf } from '../../sim/run/scenario/layout.ts';
+import type { StoredFailure } from '../../sim/search/neighbourhood.ts';
+import type { ShrinkOptions } from '../../sim/search/shrink.ts';
+import { anchoredFailure, storableFailure } from '../../sim/search/storable_failure.ts';
+import { failuresPathOf, hasSteps, readFailures, seedOf } from '../../sim/testing/failures_file.ts';
+import { requestOfRecorded } from '../../sim/testing/stored_failures.ts';
+import { runFlagNames, type RunFlags, type TraceFlags } from '../shared/flags.ts';
+import { loader, resolveRun, userPaths } from '../shared/run_selection.ts';
+
+/** A failure with everything that a test for it needs. */
+export interface FailureSource {
+  /** The scenario's file or test as the user named it. Absent for a built-in scenario. */
+  readonly address?: string;
+  /** The scenario and the settings with which the steps run. */
+  readonly base: LoadedRequest;
+  readonly stored: StoredFailure;
+}
+
+/** Throws UsageError if `name` and the flags do not select exactly one failure. */
+export function findFailure(
+  name: string,
+  flags: RunFlags & TraceFlags,
+  onRun: ShrinkOptions['onRun'],
+): FailureSource {
+  const hasOwnSettings = runFlagNames.some((flag) => flag !== 'seed' && flag in flags);
+  const stored = namesTestFile(name) && !hasOwnSettings ? findStored(name, flags.seed, onRun) : undefined;
+  if (stored !== undefined) return stored;
+  const { scenario: address } = userPaths(name, flags);
+  return {
+    ...(address !== undefined && { address }),
+    ...failureOfRun(name, resolveRun('export-test', name, flags), onRun),
+  };
+}
+
+/** Returns undefined if `seed` is given and is not stored, so that the seed itself runs. */
+function findStored(
+  address: string,
+  seed: number | undefined,
+  onRun: ShrinkOptions['onRun'],
+): FailureSource | undefined {
+  const { fullName, options } = selectTest(address, testsIn(address));
+  const path = failuresPathOf(parseTestPath(address).file);
+  const tests = readFailures(path);
+  // Jest joins the names of suites with spaces.
+  const all = tests.get(fullName) ?? tests.get(fullName.replaceAll(' > ', ' ')) ?? [];
+  const [entry, ...others] = all.filter((each) => seed === undefined || seedOf(each) === String(seed));
+  if (entry === undefined) {
+    if (seed !== undefined) return undefined;
+    throw new UsageError(
+      `${path} has no failure of "${fullName}". Run the test first, or name a failing seed with --seed.`,
+    );
+  }
+  if (seed === undefined && others.length > 0)
+    throw new UsageError(
+      `${path} has several failures of "${fullName}". Select one with --seed: ${all.map(seedOf).join(', ')}.`,
+    );
+  const settings = Object.entries(options).filter(
+    ([key, value]) => key in overridesSchema.shape && value !== undefined,
+  );
+  const base = {
+    ...(Object.fromEntries(settings) as RunOverrides),
+    scenario: loader.load(address),
+    seed: seedOf(entry),
+  };
+  if (hasSteps(entry)) return { address, base, stored: entry };
+  const request =
+    typeof entry === 'string'
+      ? base
+      : { ...base, ...requestOfRecorded(base, entry), scenario: base.scenario };
+  return { address, ...failureOfRun(`seed ${base.seed} of ${path}`, request, onRun) };
+}
+
+/**
+ * A shrunk run may have fewer machines and operations than a test can ask for. The seed's own run is then
+ * shrunk again.
+ */
+function failureOfRun(
+  name: string,
+  request: LoadedRequest,
+  onRun: ShrinkOptions['onRun'],
+): Omit<FailureSource, 'address'> {
+  const { scenario, seed, bugs, etcd, members, clients, durationMs = 0, load, inputPath } = request;
+  const file = runScenario(request);
+  const [violation] = file.info.verdict.violations;
+  if (violation === undefined)
+    throw new UsageError(
+      `${name}: the run has no violation. Export a failure before you fix its bug, or once a test has stored it.`,
+    );
+  const own = { scenario, seed, ...(bugs && { bugs }), ...(etcd !== undefined && { etcd }) };
+  const isShrunk =
+    load !== undefined ||
+    inputPath !== undefined ||
+    (members ?? Infinity) < (layoutOf(scenario).primary.service.membersMin ?? 1);
+  const seeded = isShrunk ? runScenario(own) : undefined;
+  const original = seeded?.info.verdict.violations[0]?.id === violation.id ? seeded : file;
+  const base =
+    original === seeded
+      ? own
+      : {
+          ...own,
+          ...(members !== undefined && { members }),
+          ...(clients !== undefined && { clients }),
+          ...(durationMs > scenario.durationMs && { durationMs }),
+        };
+  const stored = storableFailure(base, original, original, onRun) ?? anchoredFailure(base, original.info);
+  return { base, stored };
+}

@@ -1,0 +1,165 @@
+/**
+ * Writes fault steps as the body of a nemesis script:
+ *
+ *     const leader = yield* nemesis.untilLeader();
+ *     if (leader === 0) return;
+ *     yield* nemesis.untilBoundary({ machine: leader, kind: 'sync', target: 'wal' }, 5000);
+ *     nemesis.partition([leader], nemesis.peers(leader));
+ */
+import type { Lane } from '../../sim/base/lane.ts';
+import { Expression, fieldsOf, literal } from '../../sim/base/literal.ts';
+import type { AnyAction } from '../../sim/faults/fault.ts';
+import type { FaultRegistry } from '../../sim/faults/registry.ts';
+import {
+  type Anchor,
+  anchorTimeoutMs,
+  type FaultStep,
+  type NamedAction,
+  replaceMachines,
+  stemOf,
+  targetsPeer,
+} from '../../sim/faults/steps.ts';
+
+/** Options of `nemesisScript`. */
+export interface ScriptOptions {
+  readonly faults: FaultRegistry;
+  /** The primary service's members, if the script should select them by role. Otherwise it names them. */
+  readonly replicas: readonly Lane[] | null;
+  /** Whether the script repeats until the fault phase ends. */
+  readonly repeats: boolean;
+}
+
+/** A longer statement is broken at its object literal. It leaves room for the indentation. */
+const widthMax = 90;
+
+/** Returns the script's lines, without the indentation of its function. */
+export function nemesisScript(steps: readonly FaultStep[], options: ScriptOptions): string[] {
+  const writer = new ScriptWriter(options);
+  const [lead] = steps;
+  const body = options.repeats && lead !== undefined && 'sleepMs' in lead ? steps.slice(1) : steps;
+  for (const [index, step] of body.entries()) writer.add(step, body[index - 1], body[index + 1]);
+  if (!options.repeats) return writer.lines;
+  return [
+    '// The faults repeat, so that one of the attempts meets the bug even after the program has changed.',
+    'for (;;) {',
+    ...[...writer.lines, 'yield* nemesis.sleepBetween(1, 1000);'].map((line) => `  ${line}`),
+    '}',
+  ];
+}
+
+class ScriptWriter {
+  readonly lines: string[] = [];
+  private readonly options: ScriptOptions;
+  /** By machine name: the variable that holds the replica in its role. */
+  private readonly variables = new Map<string, string>();
+  private leader: string | undefined;
+
+  constructor(options: ScriptOptions) {
+    this.options = options;
+  }
+
+  add(step: FaultStep, previous: FaultStep | undefined, next: FaultStep | undefined): void {
+    if ('sleepMs' in step) this.lines.push(`yield* nemesis.sleep(${step.sleepMs});`);
+    else if ('until' in step) this.addWait(step.until);
+    else if ('leader' in step) this.addLeader(step.leader);
+    else if (areOppositePartitions(step, next))
+      this.addCall(`partition(${this.list(step.inject['from'])}, ${this.list(step.inject['to'])})`);
+    else if (!areOppositePartitions(step, previous)) this.addFault(step.inject);
+  }
+
+  private addLeader(name: string): void {
+    if (this.options.replicas === null || this.variables.has(name)) return;
+    const call = `nemesis.untilLeader(${this.leader === undefined ? '' : `10_000, ${this.leader}`})`;
+    this.leader = this.declare(name, 'leader', `yield* ${call}`);
+    this.lines.push(`if (${this.leader} === 0) return;`);
+  }
+
+  private addWait({ machine, kind, target, text, nth = 1, timeoutMs = anchorTimeoutMs }: Anchor): void {
+    const isAnyPeer = this.options.repeats || this.options.replicas !== null;
+    const filter = {
+      machine: this.machine(machine),
+      kind,
+      target: target !== undefined && targetsPeer(kind) && isAnyPeer ? this.peerPattern(target) : target,
+      // A message's type must match as a whole, or `append` would select `appended`, too.
+      text:
+        text === undefined || kind === 'log'
+          ? text
+          : new Expression(`/^${text.replaceAll(/[^\w\s-]/g, '\\$&')}$/`),
+    };
+    const wait = `yield* nemesis.untilBoundary(${literal(filter)}, ${timeoutMs});`;
+    const lines =
+      wait.length <= widthMax
+        ? [wait]
+        : ['yield* nemesis.untilBoundary(', `  ${literal(filter)},`, `  ${timeoutMs},`, ');'];
+    if (nth === 1) this.lines.push(...lines);
+    else this.lines.push(`for (let i = 0; i < ${nth}; i++) {`, ...lines.map((line) => `  ${line}`), '}');
+  }
+
+  private peerPattern(name: string): string | Expression {
+    const stem = stemOf(name);
+    return stem === name ? name : new Expression(`/^${stem.replaceAll('.', '\\.')}\\d/`);
+  }
+
+  private addFault(action: NamedAction): void {
+    const { faults } = this.options;
+    const lists = Object.entries(action).filter(
+      ([name, value]) => Array.isArray(value) && ['from', 'to'].includes(name),
+    );
+    const withLists = { ...action, ...Object.fromEntries(lists.map(([name]) => [name, undefined])) };
+    const named = {
+      ...replaceMachines<string>(withLists, faults, (name) => this.machine(name)),
+      ...Object.fromEntries(lists.map(([name, value]) => [name, this.list(value)])),
+    } as AnyAction;
+    const call = faults.find(action)?.line?.(named, literal) ?? `inject(${literal(named)})`;
+    if (call.startsWith('inject(') && call.length > widthMax)
+      this.lines.push('nemesis.inject({', ...fieldsOf(named).map((field) => `  ${field},`), '});');
+    else this.addCall(call);
+  }
+
+  private addCall(call: string): void {
+    this.lines.push(`nemesis.${call};`);
+  }
+
+  private isReplica(name: string): boolean {
+    return this.leader !== undefined && this.options.replicas?.some((each) => each.name === name) === true;
+  }
+
+  /** Returns the expression for a machine. A replica that has no role yet is drawn from the followers. */
+  private machine(name: string): Expression {
+    if (!this.isReplica(name)) return new Expression(literal(name));
+    const taken = [...this.variables.values()].join(', ');
+    return new Expression(
+      this.variables.get(name) ??
+        this.declare(name, 'follower', `nemesis.random.pick(nemesis.peers(${taken}))`),
+    );
+  }
+
+  /** Returns the expression for a list. One with several remaining replicas is written as their complement. */
+  private list(given: unknown): Expression {
+    const names = given as readonly string[];
+    const absent = (this.options.replicas ?? [])
+      .map(({ name }) => name)
+      .filter((name) => !names.includes(name));
+    const replicas = names.filter((name) => this.isReplica(name));
+    if (replicas.length < 2 || !absent.every((name) => this.variables.has(name)))
+      return new Expression(literal(names.map((name) => this.machine(name))));
+    const peers = `nemesis.peers(${absent.map((name) => this.variables.get(name)).join(', ')})`;
+    const others = names.filter((name) => !replicas.includes(name)).map(literal);
+    return new Expression(others.length === 0 ? peers : `[...${[peers, ...others].join(', ')}]`);
+  }
+
+  private declare(machine: string, role: string, value: string): string {
+    const count = [...this.variables.values()].filter((each) => each.startsWith(role)).length;
+    const variable = count === 0 ? role : `${role}${count + 1}`;
+    this.variables.set(machine, variable);
+    this.lines.push(`const ${variable} = ${value};`);
+    return variable;
+  }
+}
+
+/** Whether two steps are the two directions of one partition. */
+function areOppositePartitions({ inject }: { inject: NamedAction }, other: FaultStep | undefined): boolean {
+  const reverse = { kind: 'partition', from: inject['to'], to: inject['from'] };
+  const isPlain = inject.kind === 'partition' && inject['only'] === undefined;
+  return isPlain && other !== undefined && 'inject' in other && literal(other.inject) === literal(reverse);
+}

@@ -1,0 +1,210 @@
+/**
+ * The source of an exported test. A scenario that is written inside a test cannot be imported, so its file is
+ * copied: the other tests are removed, and this one gets a new name and new fields.
+ */
+import type * as Babel from '@babel/parser';
+import { literal } from '../../sim/base/literal.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import { ownFileHint } from '../../sim/load/test_file.ts';
+import { babelParser } from '../../sim/runtimes/node/loader/babel_parser.ts';
+
+/** The parts of an exported test that do not come from its scenario. */
+export interface TestParts {
+  readonly name: string;
+  readonly comment: readonly string[];
+  /** The source of further fields, such as `seeds: 10`. */
+  readonly fields: readonly string[];
+  /** The lines of the nemesis script. */
+  readonly script: readonly string[];
+}
+
+type Program = ReturnType<typeof Babel.parse>['program'];
+type Expression = ReturnType<typeof Babel.parseExpression>;
+type Call = Extract<Expression, { type: 'CallExpression' }>;
+
+interface SyntaxNode {
+  readonly type: string;
+  readonly start?: number | null;
+  readonly end?: number | null;
+  readonly leadingComments?: readonly SyntaxNode[] | null;
+}
+
+type Edit = readonly [start: number, end: number, text: string];
+
+/** The options that belong to the original test's search. */
+const searchFields = [
+  'nemesis',
+  'seeds',
+  'from',
+  'timeMs',
+  'timeoutMs',
+  'goals',
+  'finds',
+  'crashPoints',
+  'file',
+];
+
+/** Returns the call of `simTest`, with `inherited` fields before those of `parts`. */
+export function testCall(
+  inherited: readonly string[],
+  parts: TestParts,
+  indent = '',
+  callee = 'simTest',
+): string {
+  const script =
+    parts.script.length === 0
+      ? ['*nemesis() {},']
+      : ['*nemesis(nemesis) {', ...parts.script.map((line) => `  ${line}`), '},'];
+  const fields = [...[...inherited, ...parts.fields].map((field) => `${field},`), ...script];
+  return [
+    ...parts.comment.map((line) => `// ${line}`),
+    `${callee}(${literal(parts.name)}, {`,
+    ...fields.map((line) => `  ${line}`),
+    '});',
+  ].join(`\n${indent}`);
+}
+
+/**
+ * Returns a test file with only the test called `name`, changed by `parts`. `isOnlyTest` allows a name that
+ * the file computes. Throws UsageError if the test's call cannot be found.
+ */
+export function withOnlyTest(
+  { path, source, name, isOnlyTest }: { path: string; source: string; name: string; isOnlyTest: boolean },
+  parts: TestParts,
+  position = 0,
+): string {
+  const program = parse(path, source);
+  const calls = descendantsOf(program)
+    .filter(isTestCall)
+    .filter((call) => rootNameOf(call.callee) === 'simTest');
+  const named = calls.filter(
+    ({ arguments: [title] }) => title?.type === 'StringLiteral' && title.value === name,
+  );
+  const call = named[position] ?? (isOnlyTest && calls.length === 1 ? calls[0] : undefined);
+  const statement = descendantsOf(program).find(
+    (node) => node.type === 'ExpressionStatement' && Reflect.get(node, 'expression') === call,
+  );
+  if (call === undefined || statement === undefined)
+    throw new UsageError(
+      `${path}: found no statement simTest(${literal(name)}, ...) to copy. Write the test's name as a plain string. Otherwise: ${ownFileHint}`,
+    );
+  const [start, end] = rangeOf(statement);
+  const indent = indentAt(source, start);
+  const replaced = [...searchFields, ...parts.fields.map((field) => field.split(':', 1)[0])];
+  const inherited = fieldsIn(call, source, `${indent}  `).filter(({ key }) => !replaced.includes(key));
+  const unique = inherited.filter(
+    ({ key }, i) => key === undefined || inherited.findLastIndex((each) => each.key === key) === i,
+  );
+  const text = testCall(
+    unique.map((field) => field.text),
+    parts,
+    indent,
+  );
+  const edits: Edit[] = [
+    [start, end, text],
+    ...otherTestsIn(program, call).map((node) => removalOf(node, source)),
+  ];
+  return withoutUnusedImports(path, applied(source, edits));
+}
+
+function parse(path: string, source: string): Program {
+  const plugins = /\.[cm]?tsx?$/.test(path) ? (['typescript'] as const) : [];
+  return babelParser().parse(source, { sourceType: 'unambiguous', plugins: [...plugins] }).program;
+}
+
+function childrenOf(node: SyntaxNode): SyntaxNode[] {
+  return Object.entries(node)
+    .flatMap(([key, value]): unknown[] => (key.endsWith('Comments') ? [] : [value].flat()))
+    .filter((value): value is SyntaxNode => typeof Reflect.get(Object(value), 'type') === 'string');
+}
+
+function descendantsOf(node: SyntaxNode): SyntaxNode[] {
+  return childrenOf(node).flatMap((child) => [child, ...descendantsOf(child)]);
+}
+
+/** Returns `describe` for `describe.each(rows)`. */
+function rootNameOf(callee: Call['callee']): string | undefined {
+  if (callee.type === 'MemberExpression') return rootNameOf(callee.object);
+  if (callee.type === 'CallExpression') return rootNameOf(callee.callee);
+  return callee.type === 'Identifier' ? callee.name : undefined;
+}
+
+function isTestCall(node: SyntaxNode): node is Call {
+  if (node.type !== 'CallExpression') return false;
+  return ['simTest', 'it', 'test', 'describe', 'suite'].includes(rootNameOf((node as Call).callee) ?? '');
+}
+
+/** Returns the statements that declare tests, apart from those around `kept`. */
+function otherTestsIn(node: SyntaxNode, kept: Call): SyntaxNode[] {
+  return childrenOf(node).flatMap((child) => {
+    const inside = descendantsOf(child);
+    if (inside.includes(kept)) return otherTestsIn(child, kept);
+    return child !== kept && child.type.endsWith('Statement') && inside.some(isTestCall) ? [child] : [];
+  });
+}
+
+function rangeOf({ start, end }: SyntaxNode): [number, number] {
+  return [start ?? 0, end ?? 0];
+}
+
+function indentAt(source: string, offset: number): string {
+  return /^[ \t]*/.exec(source.slice(source.lastIndexOf('\n', offset - 1) + 1, offset))?.[0] ?? '';
+}
+
+/** Removes a statement with its comments, and the space before them. */
+function removalOf(node: SyntaxNode, source: string): Edit {
+  const [start] = rangeOf(node.leadingComments?.[0] ?? node);
+  return [source.slice(0, start).trimEnd().length, rangeOf(node)[1], ''];
+}
+
+/** Returns the fields of a test's options and scenario. An argument that is not an object literal is spread. */
+function fieldsIn(call: Call, source: string, indent: string): { key?: string; text: string }[] {
+  const textOf = (node: SyntaxNode): string => {
+    const [start] = rangeOf(node.leadingComments?.[0] ?? node);
+    const text = source.slice(start, rangeOf(node)[1]);
+    // The indentation inside a template literal is data.
+    return text.includes('`') ? text : text.replaceAll(`\n${indentAt(source, start)}`, `\n${indent}`);
+  };
+  // The options override the scenario.
+  return call.arguments
+    .slice(1)
+    .reverse()
+    .flatMap((argument) => {
+      if (argument.type !== 'ObjectExpression') return { text: `...${source.slice(...rangeOf(argument))}` };
+      return argument.properties.map((field) => ({
+        ...('key' in field && field.key.type === 'Identifier' && !field.computed && { key: field.key.name }),
+        text: textOf(field),
+      }));
+    });
+}
+
+function applied(source: string, edits: readonly Edit[]): string {
+  return edits
+    .toSorted(([a], [b]) => b - a)
+    .reduce(
+      (text, [start, end, replacement]) => text.slice(0, start) + replacement + text.slice(end),
+      source,
+    );
+}
+
+/** The removed tests may have been the only users of an import, which a linter would reject. */
+function withoutUnusedImports(path: string, source: string): string {
+  const { body } = parse(path, source);
+  const used = new Set(
+    body
+      .filter(({ type }) => type !== 'ImportDeclaration')
+      .flatMap(descendantsOf)
+      .map((node): unknown => Reflect.get(node, 'name')),
+  );
+  const edits = body.flatMap((node): Edit[] => {
+    if (node.type !== 'ImportDeclaration') return [];
+    const kept = node.specifiers.filter(({ local }) => used.has(local.name));
+    const [start, end] = rangeOf(node);
+    if (kept.length === node.specifiers.length) return [];
+    if (kept.length === 0) return [[start, source[end] === '\n' ? end + 1 : end, '']];
+    if (node.specifiers.some(({ type }) => type !== 'ImportSpecifier')) return [];
+    const list = kept.map((specifier) => source.slice(...rangeOf(specifier))).join(', ');
+    return [[source.indexOf('{', start), source.indexOf('}', start) + 1, `{ ${list} }`]];
+  });
+  return applied(source, edits).trimStart();
+}

@@ -1,0 +1,12 @@
+// The list of cases. shared.mjs describes their files.
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** The directories of the cases. */
+export const sets = ['classic', 'libraries', 'systems', 'unseen'];
+
+/** The cases as `SET/NAME`. */
+export const caseNames = sets
+  .filter((set) => existsSync(join(import.meta.dirname, set)))
+  .flatMap((set) => readdirSync(join(import.meta.dirname, set)).map((name) => `${set}/${name}`))
+  .filter((name) => existsSync(join(import.meta.dirname, name, 'buggy.mjs')));
