@@ -134,7 +134,7 @@ class ScriptWriter {
     );
   }
 
-  /** Returns the expression for a list. One with several remaining replicas is written as their complement. */
+  /** Returns the expression for a list. One with several remaining replicas becomes a complement. */
   private list(given: unknown): Expression {
     const names = given as readonly string[];
     const absent = (this.options.replicas ?? [])

@@ -157,7 +157,7 @@ function removalOf(node: SyntaxNode, source: string): Edit {
   return [source.slice(0, start).trimEnd().length, rangeOf(node)[1], ''];
 }
 
-/** Returns the fields of a test's options and scenario. An argument that is not an object literal is spread. */
+/** Returns the fields of a test's options and scenario. Any argument but an object literal is spread. */
 function fieldsIn(call: Call, source: string, indent: string): { key?: string; text: string }[] {
   const textOf = (node: SyntaxNode): string => {
     const [start] = rangeOf(node.leadingComments?.[0] ?? node);

@@ -50,8 +50,8 @@ interface Sighting extends Boundary {
 }
 
 /**
- * Runs the fault phase of a run that has not started, and returns its faults as steps. They end with the
- * repairs that the recovery phase would make, so that they also work in a longer run.
+ * Runs the fault phase of a run that has a fault schedule and has not started, and returns its faults as
+ * steps. They end with the repairs that the recovery phase would make, so that they work in a longer run.
  */
 export function anchorFaults(run: Run): FaultStep[] {
   const { world, injector } = run;

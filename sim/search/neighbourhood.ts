@@ -7,7 +7,7 @@
  *                   the steps may repeat until the fault phase ends
  *
  * A neighbour must stay within the faults that the scenario's nemesis allows. What a script allows is
- * unknown, so its steps are not repeated, and only replicas exchange their parts.
+ * unknown, so its steps are not repeated, and only replicas with a leader exchange their parts.
  */
 import { UsageError } from '../base/input.ts';
 import type { Lane } from '../base/lane.ts';
@@ -142,9 +142,13 @@ function findGap(
   input = 'no input',
 ): StructuredMessage | undefined {
   if (anchor !== undefined)
-    return msg('stored/no-trigger', 'no run reached the trigger "{trigger}", so its faults landed by time', {
-      trigger: describeTrigger({ ...anchor, machine: 0 }, () => anchor.machine),
-    });
+    return msg(
+      'stored/no-trigger',
+      'no run reached its trigger ({trigger}). If that step has changed, edit its `until`',
+      {
+        trigger: describeTrigger({ ...anchor, machine: 0 }, () => anchor.machine),
+      },
+    );
   if (!isComplete)
     return msg('stored/too-short', 'the fault phase ended before all of its faults had landed');
   if (stored.input === undefined || stored.input === input) return undefined;
@@ -211,7 +215,7 @@ class InvalidFault extends Error {}
 
 /** The factors by which a neighbour changes a sleep. */
 const stretchPercents = [25, 50, 75, 150, 200, 300];
-/** The limits that a neighbour may put on a sleep, so that a fault without an end leaves time to repeat it. */
+/** The limits that a neighbour may put on a sleep, so that a long fault leaves time to repeat it. */
 const sleepLimitsMs = [300, 1500, 4000, 8000];
 
 /** Runs fault steps as the nemesis of one run. */
@@ -220,6 +224,7 @@ class StepPlayer {
   isComplete = false;
   private readonly run: Run;
   private readonly nemesis: Nemesis;
+  private readonly primary: string;
   /** Null for a script. */
   private readonly options: NemesisOptions | null;
   /** Null for the stored run. */
@@ -228,6 +233,8 @@ class StepPlayer {
   private parts: number[] = [];
   /** The stored machines whose part is settled, because a step has singled them out. */
   private readonly settled = new Set<number>();
+  private hasRoles = false;
+  private unseen: ReadonlySet<Anchor> = new Set();
 
   constructor(
     run: Run,
@@ -235,9 +242,9 @@ class StepPlayer {
     variation: Variation | null,
     label: string,
   ) {
-    const primary = run.services.find(({ isPrimary }) => isPrimary)?.name ?? '';
+    this.primary = run.services.find(({ isPrimary }) => isPrimary)?.name ?? '';
     this.run = run;
-    this.nemesis = run.injector.createNemesis(primary, label);
+    this.nemesis = run.injector.createNemesis(this.primary, label);
     this.options = typeof given === 'function' ? null : (given ?? {});
     this.variation = variation;
   }
@@ -245,6 +252,8 @@ class StepPlayer {
   /** Starts the steps, and removes each anchor from `unseen` as soon as the run passes it anywhere. */
   start(steps: readonly FaultStep[], unseen: Set<Anchor>): void {
     const { world } = this.run;
+    this.unseen = unseen;
+    this.hasRoles = steps.some((step) => 'leader' in step);
     if (unseen.size > 0)
       world.boundaries.listen((boundary) => {
         for (const anchor of unseen) if (this.resembles(anchor, boundary)) unseen.delete(anchor);
@@ -283,8 +292,13 @@ class StepPlayer {
       if ('sleepMs' in step)
         yield* sleep(Math.min(limitMs, (step.sleepMs * (varies ? random.pick(stretchPercents) : 100)) / 100));
       else if ('until' in step) {
-        const { nth = 1 } = step.until;
-        yield* this.untilAnchor(step.until, varies ? random.between(1, nth + 1) : nth);
+        const { machine, kind, nth = 1 } = step.until;
+        // A log line or a file may only have been renamed.
+        const isGone = this.variation !== null && this.unseen.has(step.until);
+        yield* this.untilAnchor(
+          isGone ? { machine, kind } : step.until,
+          varies ? random.between(1, nth + 1) : nth,
+        );
       } else if ('leader' in step) yield* this.followLeader(step.leader);
       else {
         while (this.run.isSettingUp) yield* sleep(conditionPollMs);
@@ -362,7 +376,9 @@ class StepPlayer {
     const [one, other] = [machine, stored].map((each) => this.run.world.lanes[each]) as [Lane, Lane];
     if (one.kind !== other.kind || one.group !== other.group) return false;
     if (one.kind === 'client') return true;
-    return options === null ? one.kind === 'member' : isTarget(options, one) === isTarget(options, other);
+    return options === null
+      ? this.hasRoles && one.group === this.primary
+      : isTarget(options, one) === isTarget(options, other);
   }
 
   /** Gives a machine the part of a stored one, which takes over that machine's part in return. */

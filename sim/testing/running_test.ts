@@ -322,6 +322,7 @@ class RunningTest {
         `The stored failure of seed ${seed} has recurred. These faults come from ${relative('.', stored.path)}, not from the nemesis.`,
       );
     if (problem === null) lines.push(...warningLines(file.info));
+    if (search === null) lines.push(`stored:    ${relative('.', stored.path)}`);
     lines.push(`reproduce: ${reproduce}`);
     const named = this.scenarioFile ?? (isBuiltIn(scenario) ? scenario.name : null);
     if (file !== null && named !== null && request.faultSchedule === undefined)

@@ -72,7 +72,7 @@ export class StoredFailures {
       const name = `stored failure of seed ${seedOf(entry)}${hasSteps(entry) ? ` (${entry.violation})` : ''}`;
       return unexercised === undefined
         ? `${name}: exercised in ${plural(runs, 'run')}, and did not recur`
-        : `warning: ${name}: not exercised, because ${textWithoutCredentials(unexercised.message)}. See ${relative('.', this.path)}.`;
+        : `warning: ${name}: not exercised, because ${textWithoutCredentials(unexercised.message)}. It is in ${relative('.', this.path)}.`;
     });
   }
 

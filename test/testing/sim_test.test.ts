@@ -1,9 +1,9 @@
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { corpusPath } from '../../sim/testing/regressions.ts';
+import { failuresPathOf, readFailures, seedOf } from '../../sim/testing/failures_file.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import type { SimTestOptions } from '../../sim/testing/options.ts';
 import { simTest } from '../../sim/api/vitest.ts';
@@ -15,6 +15,11 @@ hideFailureNotices();
 
 /** The seeds that were run, in order. A seed that is run twice in a row is listed once. */
 const started: string[] = [];
+
+const storedSeeds = (): Record<string, string[]> =>
+  Object.fromEntries(
+    [...readFailures(failuresPathOf(testPath))].map(([test, entries]) => [test, entries.map(seedOf)]),
+  );
 
 /** Fails at seeds whose last digit is 3. */
 const picky = scenario({
@@ -121,7 +126,7 @@ describe('simTest', () => {
   it('runs new seeds, and leaves no file behind when all is well', async () => {
     expect(await failureOf({ seeds: 3, from: 4, goals: false })).toBe('');
     expect(started).toEqual(['4', '5', '6']);
-    expect(existsSync(corpusPath(testPath))).toBe(false);
+    expect(existsSync(failuresPathOf(testPath))).toBe(false);
   });
 
   it('fails when it has no seed to run', async () => {
@@ -136,24 +141,24 @@ describe('simTest', () => {
     expect(message).toContain('picky seed 3: scenario/check: there was a three');
     expect(message).toMatch(/reproduce: DETCD_SEED=3 npx vitest run .*store\.test\.ts -t 'all is well'/);
     expect(message).not.toContain('npx detcd run');
-    expect(corpusPath(testPath)).toBe(join(folder, 'testdata', 'store.seeds.json'));
-    expect(JSON.parse(readFileSync(corpusPath(testPath), 'utf8'))).toEqual({ 'all is well': ['3'] });
+    expect(failuresPathOf(testPath)).toBe(join(folder, 'testdata', 'store.seeds.json'));
+    expect(storedSeeds()).toEqual({ 'all is well': ['3'] });
   });
 
-  it('runs the corpus first, keeps the rest of it, and adds a seed once', async () => {
+  it('runs the stored seeds first, keeps the other entries, and adds a seed once', async () => {
     mkdirSync(join(folder, 'testdata'));
-    writeFileSync(corpusPath(testPath), JSON.stringify({ other: ['1'], 'all is well': ['8', '5'] }));
+    writeFileSync(failuresPathOf(testPath), JSON.stringify({ other: ['1'], 'all is well': ['8', '5'] }));
     await failureOf({ seeds: 9, from: 5, goals: false });
     expect(started.slice(0, 4)).toEqual(['8', '5', '6', '7']);
     expect(started).toContain('13');
-    const corpus = { other: ['1'], 'all is well': ['8', '5', '13'] };
-    expect(JSON.parse(readFileSync(corpusPath(testPath), 'utf8'))).toEqual(corpus);
+    const stored = { other: ['1'], 'all is well': ['8', '5', '13'] };
+    expect(storedSeeds()).toEqual(stored);
     started.length = 0;
-    writeFileSync(corpusPath(testPath), JSON.stringify({ 'all is well': ['13'] }));
+    writeFileSync(failuresPathOf(testPath), JSON.stringify({ 'all is well': ['13'] }));
     const again = await failureOf({ seeds: 9, from: 5 });
     expect(again).toContain('picky seed 13');
     expect(started).toEqual(['13']);
-    expect(JSON.parse(readFileSync(corpusPath(testPath), 'utf8'))).toEqual({ 'all is well': ['13'] });
+    expect(storedSeeds()).toEqual({ 'all is well': ['13'] });
   });
 
   it('runs only DETCD_SEED if that is set', async () => {
@@ -171,7 +176,10 @@ describe('simTest', () => {
   it('finds an injected bug, and prints a `detcd run` command for a built-in scenario', async () => {
     const powerFailure = findScenario('power-failure') as Scenario;
     const sizes = { members: 3, clients: 3, durationMs: 8000 };
-    const message = await failureOf({ seeds: 5, bugs: ['respond-before-fsync'], ...sizes }, powerFailure);
+    const message = await failureOf(
+      { seeds: 5, bugs: ['respond-before-fsync'], shrinkAttempts: 0, ...sizes },
+      powerFailure,
+    );
     expect(message).toMatch(
       /or: +npx detcd run power-failure --seed \d+ --members 3 --clients 3 --duration 8s --bug respond-before-fsync/,
     );
@@ -188,13 +196,13 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 1 }, throws)).toContain('a bug in the nemesis');
   });
 
-  it('rejects an invalid corpus, scenario or option', async () => {
+  it('rejects an invalid file of failures, scenario or option', async () => {
     mkdirSync(join(folder, 'testdata'));
-    writeFileSync(corpusPath(testPath), '{"all is well": [7]}');
+    writeFileSync(failuresPathOf(testPath), '{"all is well": [7]}');
     expect(await failureOf({ seeds: 1 })).toMatch(
-      /store\.seeds\.json: expected .*all is well.* to be a string of digits, .* found 7/,
+      /store\.seeds\.json: expected .*all is well.* to be a string of digits, found 7/,
     );
-    writeFileSync(corpusPath(testPath), '{');
+    writeFileSync(failuresPathOf(testPath), '{');
     expect(await failureOf({ seeds: 1 })).toMatch(/store\.seeds\.json: expected JSON/);
     expect(() => simTest('x', { seeds: 1 }, { ...picky, clients: -1 })).toThrow(/expected `clients`/);
     expect(() => simTest('x', { seeds: 1.5 }, picky)).toThrow(/expected `seeds` to be a whole number/);

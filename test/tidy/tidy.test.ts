@@ -234,11 +234,12 @@ describe('printing', () => {
  * built viewer, the fleet's manifest, the user's own scenario code, and its saved seeds.
  */
 const readsOwnFiles = new Set([
+  'cli/commands/export_test.ts',
   'cli/commands/fleet.ts',
   'sim/files/opened_file.ts',
   'sim/files/run_files.ts',
   'sim/load/scenario_file.ts',
-  'sim/testing/regressions.ts',
+  'sim/testing/failures_file.ts',
   'sim/load/user_code.ts',
 ]);
 

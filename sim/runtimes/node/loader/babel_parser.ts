@@ -7,8 +7,8 @@ import { packageRoot } from '../../../../core/host/package_root.ts';
 export const parserDirectory = fileURLToPath(new URL('dist/program/babel_parser', packageRoot));
 
 /**
- * Loads the parser with `load`. An `import` would make every run load it, and Node would first scan it for its
- * export names.
+ * Loads the parser with `load`. An `import` would make every run load it, and Node would first scan it for
+ * its export names.
  */
 export function babelParser(load: (path: string) => unknown = createRequire(import.meta.url)): typeof Babel {
   return load(`${parserDirectory}/index.cjs`) as typeof Babel;

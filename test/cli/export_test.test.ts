@@ -1,0 +1,136 @@
+/** The source that `detcd export-test` writes. export_test.long.test.ts runs the command and its tests. */
+import { format } from 'prettier';
+import { describe, expect, it } from 'vitest';
+import { nemesisScript } from '../../cli/export_test/nemesis_script.ts';
+import { type TestParts, withOnlyTest } from '../../cli/export_test/test_source.ts';
+import type { FaultStep } from '../../sim/faults/steps.ts';
+import { builtInFaults as faults } from '../../sim/services/etcd/faults/index.ts';
+
+const replicas = [1, 2, 3, 4, 5].map((id) => ({ id, kind: 'member', name: `n${id}` }) as const);
+
+const steps: FaultStep[] = [
+  { sleepMs: 1200 },
+  { leader: 'n2' },
+  { until: { machine: 'n2', kind: 'send', target: 'n4', text: 'append', nth: 2 } },
+  { inject: { kind: 'partition', from: ['n2'], to: ['n1', 'n3', 'n4', 'n5', 'c1'] } },
+  { inject: { kind: 'partition', from: ['n1', 'n3', 'n4', 'n5', 'c1'], to: ['n2'] } },
+  { leader: 'n3' },
+  { inject: { kind: 'crash', member: 'n3', mode: 'drop' } },
+  { inject: { kind: 'pause', member: 'n5' } },
+];
+
+describe('the script', () => {
+  it('selects replicas by role', () => {
+    expect(nemesisScript(steps, { faults, replicas, repeats: false })).toEqual([
+      'yield* nemesis.sleep(1200);',
+      'const leader = yield* nemesis.untilLeader();',
+      'if (leader === 0) return;',
+      'for (let i = 0; i < 2; i++) {',
+      '  yield* nemesis.untilBoundary(',
+      "    { machine: leader, kind: 'send', target: /^n\\d/, text: /^append$/ },",
+      '    5000,',
+      '  );',
+      '}',
+      "nemesis.partition([leader], [...nemesis.peers(leader), 'c1']);",
+      'const leader2 = yield* nemesis.untilLeader(10_000, leader);',
+      'if (leader2 === 0) return;',
+      "nemesis.crash(leader2, 'drop');",
+      'const follower = nemesis.random.pick(nemesis.peers(leader, leader2));',
+      'nemesis.pause(follower);',
+    ]);
+  });
+
+  it('can name the machines instead', () => {
+    expect(nemesisScript(steps, { faults, replicas: null, repeats: false }).slice(-3)).toEqual([
+      "nemesis.partition(['n2'], ['n1', 'n3', 'n4', 'n5', 'c1']);",
+      "nemesis.crash('n3', 'drop');",
+      "nemesis.pause('n5');",
+    ]);
+  });
+
+  it('injects a fault without a method as data', () => {
+    const slow = { kind: 'disk', member: 'n1', syncMinNs: 1, syncMeanNs: 2, lyingSync: true };
+    expect(nemesisScript([{ inject: slow }], { faults, replicas: null, repeats: false })).toEqual([
+      "nemesis.inject({ kind: 'disk', member: 'n1', syncMinNs: 1, syncMeanNs: 2, lyingSync: true });",
+    ]);
+  });
+});
+
+describe('the copy of a test file', () => {
+  const parts: TestParts = {
+    name: "it's new",
+    comment: ['Why.'],
+    fields: ['seeds: 10'],
+    script: ["nemesis.kill('app');"],
+  };
+  const copy = (source: string, name = 'second'): string =>
+    withOnlyTest({ path: 'a.test.ts', source, name, isOnlyTest: false }, parts);
+
+  it('has only that test, its suites and the imports that they use, and is formatted', async () => {
+    const copied = copy(`import { node, none, unique } from 'detcd';
+import { simTest } from 'detcd/vitest';
+import { describe, it } from 'vitest';
+import { other } from './other.ts';
+
+const app = node('./app.ts' as string);
+
+// About the first.
+simTest('first', { seeds: 1, check: ({ logs }) => unique(logs(other), 'id') });
+
+describe('suite', () => {
+  it('is plain', () => {});
+  simTest(
+    'second',
+    { seeds: 200, clients: 2, finds: 'x' },
+    {
+      machines: { app },
+      clients: 1,
+      nemesis: { faults: ['kill'] },
+      // Kept.
+      check({ logs }) {
+        none(logs('bad'));
+      },
+    },
+  );
+});
+
+for (const name of ['a', 'b']) simTest(name, { seeds: 1 });
+`);
+    expect(copied).toBe(`import { node, none } from 'detcd';
+import { simTest } from 'detcd/vitest';
+import { describe } from 'vitest';
+
+const app = node('./app.ts' as string);
+
+describe('suite', () => {
+  // Why.
+  simTest('it\\'s new', {
+    machines: { app },
+    // Kept.
+    check({ logs }) {
+      none(logs('bad'));
+    },
+    clients: 2,
+    seeds: 10,
+    *nemesis(nemesis) {
+      nemesis.kill('app');
+    },
+  });
+});
+`);
+    const plain = copied.replace("it\\'s", 'it is');
+    expect(await format(plain, { parser: 'typescript', singleQuote: true })).toBe(plain);
+  });
+
+  it('spreads a scenario that is not written in the call', () => {
+    expect(copy("simTest('second', { seeds: 5 }, billing(true));\n")).toContain(
+      '  ...billing(true),\n  seeds: 10,',
+    );
+  });
+
+  it('is refused if the name is computed', () => {
+    expect(() => copy("for (const name of ['second']) simTest(name, {});")).toThrow(
+      /a\.test\.ts: .*plain string/,
+    );
+  });
+});
