@@ -9,7 +9,7 @@ import { jobsMax } from './test_seeds.ts';
 
 /** Options of `simTest`. */
 export interface SimTestOptions extends RunOverrides {
-  /** The number of new seeds to run, after the saved seeds that failed before. Required without `timeMs`. */
+  /** The number of new seeds to run, after the stored failures. Required without `timeMs`. */
   readonly seeds?: number;
   /** The wall time after which no further new seed starts (default: no limit). At least one always runs. */
   readonly timeMs?: number;
@@ -39,7 +39,10 @@ export interface SimTestOptions extends RunOverrides {
    * min with `crashPoints`).
    */
   readonly timeoutMs?: number;
-  /** The most candidate runs to try when shrinking a failing seed (default 50), or Infinity. */
+  /**
+   * The most candidate runs to try when shrinking a failing seed for its report (default 50), or Infinity.
+   * Unless it is 0, a long fault schedule gets up to 100 more before it is stored.
+   */
   readonly shrinkAttempts?: number;
   /**
    * Replaces the nemesis with an exhaustive search (default false). Each seed runs once without faults, and

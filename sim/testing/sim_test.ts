@@ -29,8 +29,8 @@ const crashPointsMs = 1_800_000;
 const overtimeMs = 600_000;
 
 /**
- * Declares a test that runs a scenario: first the seeds in `testdata/TESTFILE.seeds.json` next to the test,
- * then new ones, on all free cores. The first seed that fails is added to that file and shrunk, and its
+ * Declares a test that runs a scenario: first the failures in `testdata/TESTFILE.seeds.json` next to the
+ * test, then new seeds, on all free cores. The first seed that fails is shrunk and stored there, and its
  * report is written to `runs/`, where `index.html` lists all tests. The test also fails if it is
  * inconclusive: a property read only empty data, a kind of operation never succeeded, or no fault was
  * injected. A pass prints one line, and a long test prints its progress. DETCD_SEED=N runs only that seed,
