@@ -86,6 +86,8 @@ export interface SearchOptions {
    * which ends the search sooner if its runs are very long.
    */
   readonly attempts: number;
+  /** A further limit on the events of all runs (default: none). */
+  readonly eventsMax?: number;
   /** Whether an explanation follows. The runs that it can reuse are then recorded (default false). */
   readonly isExplained?: boolean;
   /** Called with each accepted run, which is the smallest so far. */
@@ -155,7 +157,7 @@ export class Search {
     this.current = caseOf(file.info);
     this.original = { case: this.current, violation };
     this.options = options;
-    this.eventsLeft = options.attempts * eventsPerAttempt(file.info);
+    this.eventsLeft = Math.min(options.attempts * eventsPerAttempt(file.info), options.eventsMax ?? Infinity);
     this.noteControl(this.current);
   }
 

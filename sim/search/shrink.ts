@@ -56,7 +56,10 @@ export class ShrinkError extends Error {
 export interface ShrinkOptions extends SearchOptions {
   /** The id of the property whose violation to preserve (default: the run's first violation). */
   readonly check?: string;
-  /** Whether to shrink only the faults, the knobs and the duration (default false). */
+  /**
+   * Whether to shrink only the faults, the knobs and the duration (default false). The run then ends soon
+   * after its violation, even one that may be a lack of progress, so the caller must check a longer run.
+   */
   readonly onlyFaults?: boolean;
   /** The run of the request, if the caller has it. */
   readonly original?: RunFile;
@@ -111,6 +114,7 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const passes = passesFor(request, faults, layoutOf(request.scenario, request)).filter(
     ({ name }) => !onlyFaults || !workloadPassNames.has(name),
   );
+  if (onlyFaults) endAtViolation(search);
   const exhausted = mayBeLackOfProgress(original.violation, request.scenario, before.durationMs)
     ? shrinkFaultsKeepingTime(search, request, faults, kept) &&
       (onlyFaults || shrinkWorkloadKeepingTime(search, request, kept))
@@ -453,11 +457,15 @@ export function bisect(low: number, high: number, holds: (value: number) => bool
   return good;
 }
 
-/** Reduces `durationMs` as far as the violation allows. */
-function shortenRun(search: Search): void {
+function endAtViolation(search: Search): void {
   const { current, violation } = search;
   const seenMs = Math.ceil(violation.atNs / nsPerMs);
   if (seenMs > 0 && seenMs < current.durationMs) search.attempt(endingAt(current, seenMs));
+}
+
+/** Reduces `durationMs` as far as the violation allows. */
+function shortenRun(search: Search): void {
+  endAtViolation(search);
   for (const [numerator, denominator] of [
     [1, 4],
     [1, 2],

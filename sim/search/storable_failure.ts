@@ -16,7 +16,7 @@ import { shrink, type ShrinkOptions } from './shrink.ts';
 /** A schedule with more entries is shrunk further, even if the budget for its report has run out. */
 const reviewableLength = 6;
 /** The budget for that. It is spent once, and the result is kept for years. */
-const attempts = 100;
+const budget = { attempts: 100, eventsMax: 4_000_000 };
 
 /** Whether a shrunk run still has the machines, the workload and the input of the run that it came from. */
 export function hasSameWorkload({ options }: RunInfo, { options: original }: RunInfo): boolean {
@@ -38,7 +38,7 @@ export function storableFailure(
 ): StoredFailure | null {
   const isShort =
     smallest.info.faultSchedule.filter((each) => !isAnnotation(each)).length <= reviewableLength;
-  const options = { attempts, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
+  const options = { ...budget, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
   const shrunk = isShort ? smallest : shrink(requestOfCase(request, caseOf(smallest.info)), options).file;
   // A violation may depend on the early end of the shrunk run.
   for (const { info } of new Set([shrunk, smallest, original])) {
