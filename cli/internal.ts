@@ -7,6 +7,8 @@ export { parseHost, requireAllowedHost } from './shared/allowed_hosts.ts';
 export { type CliCommand, print, printJson } from './shared/command.ts';
 export {
   integer,
+  type KnownFailuresFile,
+  knownFailuresOption,
   parseDurationMs,
   repeated,
   runArguments,
@@ -23,6 +25,8 @@ export { exitCodes } from '../sim/report/exit_codes.ts';
 export { grouped } from '../sim/base/format_values.ts';
 export { failureReason } from '../sim/files/errors.ts';
 export { formatViolation, plural } from '../sim/report/format.ts';
+export { formatEntry, formatKnownCounts } from '../sim/report/known_failures.ts';
+export { type KnownFailureCount, sumKnownFailures } from '../sim/trace/known_failure.ts';
 export { namesFile } from '../sim/load/loader.ts';
 export { readResults, resultsFiles } from '../sim/files/results_files.ts';
 export { parseTestPath } from '../sim/load/test_file.ts';

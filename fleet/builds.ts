@@ -18,6 +18,7 @@ import { extract } from 'tar';
 import {
   catalogue,
   failureReason,
+  type KnownFailuresFile,
   packageRoot,
   readResults,
   resultsFiles,
@@ -206,17 +207,20 @@ export class UnpackedBuild {
   private async detcd<Result>(
     args: readonly string[],
     read: (out: string, printed: string) => Result,
-    env = {},
+    { env = {}, knownFailures }: CommandOptions = {},
   ): Promise<Awaited<Result>> {
     const { folder: cwd, signal } = this;
     const out = await mkdtemp(`${cwd}-out-`);
     const bin = existsSync(join(cwd, 'bin/detcd.mjs')) ? 'bin/detcd.mjs' : 'node_modules/detcd/bin/detcd.mjs';
+    const listPath = join(out, 'known-failures.json');
+    const listFlag = knownFailures ? [`--known-failures=${listPath}`] : [];
     try {
+      if (knownFailures) await writeFile(listPath, JSON.stringify(knownFailures.entries));
       return await read(
         out,
         await run(
           process.execPath,
-          [bin, ...args, '--jobs=1', '--json', '--out', out],
+          [bin, ...args, ...listFlag, '--jobs=1', '--json', '--out', out],
           { cwd, env, signal },
           // Accept the exit codes for failed (1) and inconclusive (3). A batch has only some of a scenario's
           // seeds, so it may be inconclusive by itself.
@@ -240,22 +244,34 @@ export class UnpackedBuild {
     );
   }
 
-  swarm(args: readonly string[], env = {}): Promise<readonly SwarmResult[]> {
+  swarm(args: readonly string[], options: CommandOptions = {}): Promise<readonly SwarmResult[]> {
     return this.detcd(
       ['swarm', ...args, '--no-canary'],
       (out) => readResults(resultsFiles(out)[0] ?? out).results,
-      env,
+      options,
     );
   }
 
-  shrink(args: readonly string[]): Promise<{ readonly left: readonly string[]; readonly trace: Buffer }> {
-    return this.detcd(['shrink', ...args], async (out, printed) => ({
-      left: JSON.parse(printed).left,
-      trace: await readFile(join(out, 'trace.detcd')),
-    }));
+  shrink(
+    args: readonly string[],
+    options: CommandOptions = {},
+  ): Promise<{ readonly left: readonly string[]; readonly trace: Buffer }> {
+    return this.detcd(
+      ['shrink', ...args],
+      async (out, printed) => ({
+        left: JSON.parse(printed).left,
+        trace: await readFile(join(out, 'trace.detcd')),
+      }),
+      options,
+    );
   }
 
   remove(): Promise<void> {
     return rm(this.folder, { recursive: true, force: true });
   }
+}
+
+interface CommandOptions {
+  readonly env?: Readonly<Record<string, string>>;
+  readonly knownFailures?: KnownFailuresFile | null;
 }

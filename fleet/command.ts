@@ -12,6 +12,7 @@ import {
   type CliCommand,
   exitCodes,
   integer,
+  knownFailuresOption,
   namesFile,
   Option,
   packageOf,
@@ -99,7 +100,7 @@ export function defineFleet(command: CliCommand): void {
       repeated,
     )
     .option('--batch <T>', 'wall time of a job (default: 1m)', parseDurationMs)
-    .addOptions(runOptions('seed', 'etcd'));
+    .addOptions([...runOptions('seed', 'etcd'), knownFailuresOption()]);
   add('work', 'run jobs', work)
     .option('--jobs <J>', "jobs at a time (default: the machine's cores)", integer(1, 1024))
     .option('--until-done', 'exit when nothing is left (the default for a folder without --listen)')
@@ -189,6 +190,7 @@ async function submitCampaign(session: Session): Promise<void> {
     build: { ...packed, package: name },
     scenarios,
     flags: runArguments(flags),
+    ...(flags.knownFailures && { knownFailures: flags.knownFailures }),
     seeds,
     from,
     batchMs,

@@ -5,6 +5,7 @@
  *
  *     builds --< campaigns --< ranges (of one scenario's seeds) --< results (one per seed)
  *                                 \--< failures (one per signature) --< sightings (its seeds in each range)
+ *                                 \--< known_failures (the seeds of each entry)
  *     batches (throughput and coverage of each finished batch)
  */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
@@ -16,7 +17,7 @@ import { DataLock, failureReason, UsageError } from '../cli/internal.ts';
 export type Sql = <Row = never>(text: string, ...values: unknown[]) => Promise<Row[]>;
 
 /** The version of the table and job formats. */
-const format = 3;
+const format = 4;
 const postgresMin = 13;
 export const queueName = 'jobs';
 
@@ -24,6 +25,7 @@ const tables = `
   create table fleet.builds (id serial primary key, sha256 text not null, package text not null, name text not null, tarball bytea not null);
   create table fleet.campaigns (
     id serial primary key, build int not null references fleet.builds, scenarios jsonb not null, flags jsonb not null, seeds bigint, mutants jsonb,
+    known_failures json,
     batch_ms int not null, stopped boolean not null default false, last_error text, error_count int not null default 0);
   create table fleet.ranges (
     id serial primary key, campaign int not null references fleet.campaigns, scenario text not null,
@@ -37,11 +39,13 @@ const tables = `
     ended timestamptz not null default now(), machine text not null, seeds int not null, wall_ms int not null, goals jsonb, failpoints jsonb);
   create index on fleet.batches (ended);
   create table fleet.failures (
-    id serial primary key, package text not null, signature text not null, message text not null,
+    id serial primary key, package text not null, signature text not null, message text not null, entry text,
     range int not null references fleet.ranges, seed bigint not null, seeds bigint not null, last_seen timestamptz not null default now(),
     last_build int not null, first_bad int, closed_by int, shrunk jsonb not null default '[]', trace bytea);
   create unique index on fleet.failures (package, md5(signature)) where closed_by is null;
   create table fleet.sightings (failure int references fleet.failures, range int references fleet.ranges, seeds bigint not null, primary key (failure, range));
+  create table fleet.known_failures (range int references fleet.ranges, entry text not null, seeds bigint not null);
+  create unique index on fleet.known_failures (range, md5(entry));
   create table fleet.format as select ${format} as format;`;
 
 /** A possibly transient database error. Workers retry after it. */

@@ -12,7 +12,13 @@
  * cost and lets a new build run next. Any worker that finds the queue empty does the planning, so a fleet has
  * no leader.
  */
-import { formatViolation, type SwarmResult } from '../cli/internal.ts';
+import {
+  formatEntry,
+  formatViolation,
+  type KnownFailuresFile,
+  sumKnownFailures,
+  type SwarmResult,
+} from '../cli/internal.ts';
 import type { Build } from './builds.ts';
 import { closeFixed, lockFailures } from './closing.ts';
 import { type Database, queueName, type Sql, within } from './database.ts';
@@ -82,6 +88,8 @@ export interface Campaign {
   readonly scenarios: readonly string[];
   /** Flags for `detcd swarm`, such as sizes and injected bugs. */
   readonly flags: readonly string[];
+  /** It is not among the flags, because a campaign with another list still replaces an earlier one. */
+  readonly knownFailures?: KnownFailuresFile | null;
   /** The total across all scenarios, as in `detcd swarm`. Null means unlimited. */
   readonly seeds: number | null;
   /** The first seed. Null means 1 or, for an unlimited campaign, the first untried seed. */
@@ -100,7 +108,7 @@ export interface Campaign {
  */
 export function submit(
   db: Database,
-  { build, scenarios, flags, seeds, from, batchMs, mutants }: Campaign,
+  { build, scenarios, flags, knownFailures = null, seeds, from, batchMs, mutants }: Campaign,
 ): Promise<number> {
   const selection = [JSON.stringify(scenarios), JSON.stringify(flags)];
   return db.transaction(async (sql) => {
@@ -124,12 +132,14 @@ export function submit(
     );
     if (seeds === null) for (const each of older) await stop(sql, each.id);
     const [{ id } = { id: 0 }] = await sql<{ id: number }>(
-      `insert into fleet.campaigns (build, seeds, batch_ms, mutants, scenarios, flags) values ($1, $2, $3, $4::text::jsonb, $5::text::jsonb, $6::text::jsonb) returning id`,
+      `insert into fleet.campaigns (build, seeds, batch_ms, mutants, scenarios, flags, known_failures)
+       values ($1, $2, $3, $4::text::jsonb, $5::text::jsonb, $6::text::jsonb, $7::text::json) returning id`,
       stored,
       seeds,
       batchMs,
       mutants && JSON.stringify(mutants),
       ...selection,
+      knownFailures && JSON.stringify(knownFailures),
     );
     const shares = scenarios.map((scenario, at) => ({
       scenario,
@@ -289,7 +299,10 @@ export function finish(db: Database, { id }: Job, write: (sql: Sql) => Promise<u
 }
 
 /** The settings for running one scenario's seeds in a campaign. */
-export interface SeedRange extends Pick<Campaign, 'scenarios' | 'flags' | 'seeds' | 'mutants'> {
+export interface SeedRange extends Pick<
+  Campaign,
+  'scenarios' | 'flags' | 'knownFailures' | 'seeds' | 'mutants'
+> {
   readonly id: number;
   readonly scenario: string;
   readonly build: number;
@@ -299,7 +312,7 @@ export interface SeedRange extends Pick<Campaign, 'scenarios' | 'flags' | 'seeds
 
 export async function seedRangeOf(sql: Sql, id: number): Promise<SeedRange> {
   const [range] = await sql<SeedRange>(
-    `select s.id, scenario, scenarios, flags, seeds, mutants, stopped, build, package
+    `select s.id, scenario, scenarios, flags, known_failures as "knownFailures", seeds, mutants, stopped, build, package
      from fleet.ranges s join fleet.campaigns c on c.id = campaign join fleet.builds b on b.id = build where s.id = $1`,
     id,
   );
@@ -308,7 +321,7 @@ export async function seedRangeOf(sql: Sql, id: number): Promise<SeedRange> {
 
 export type Result = Pick<
   SwarmResult,
-  'seed' | 'passed' | 'digest' | 'wallMs' | 'reached' | 'missed' | 'failpoints' | 'failures'
+  'seed' | 'passed' | 'digest' | 'wallMs' | 'reached' | 'missed' | 'failpoints' | 'knownFailures' | 'failures'
 >;
 
 /** Replaces NUL characters and lone surrogates, which Postgres rejects in text. */
@@ -354,6 +367,13 @@ export async function record(
     JSON.stringify(Object.fromEntries(failpoints)),
     results.filter(({ passed }) => !passed).length,
   );
+  for (const { entry, runs } of sumKnownFailures(results))
+    await sql(
+      `insert into fleet.known_failures as k values ($1, $2, $3) on conflict (range, md5(entry)) do update set seeds = k.seeds + $3`,
+      range.id,
+      JSON.stringify(entry),
+      runs,
+    );
   await closeFixed(
     sql,
     older.map(({ id }) => id),
@@ -372,7 +392,7 @@ async function recordFailure(
 ): Promise<void> {
   const {
     seed,
-    failures: [failure = { signature: '', id: '', message: '' }],
+    failures: [failure = { signature: '', id: '', message: '', pattern: undefined }],
   } = failed[0] as Result;
   const cause = [range.package, storable(failure.signature), range.build, failed.length];
   const countSighting = (id: number): Promise<unknown> =>
@@ -389,11 +409,12 @@ async function recordFailure(
   );
   if (known !== undefined) return void (await countSighting(known.id));
   const [{ id } = { id: 0 }] = await sql<{ id: number }>(
-    'insert into fleet.failures (package, signature, last_build, seeds, message, range, seed) values ($1, $2, $3, $4, $5, $6, $7) returning id',
+    'insert into fleet.failures (package, signature, last_build, seeds, message, range, seed, entry) values ($1, $2, $3, $4, $5, $6, $7, $8) returning id',
     ...cause,
     storable(formatViolation(failure)),
     range.id,
     Number(seed),
+    failure.pattern === undefined ? null : formatEntry(failure.pattern),
   );
   await countSighting(id);
   await enqueueTasks(db, sql, { kind: 'investigate', failure: id });

@@ -11,6 +11,7 @@ import {
   failureReason,
   type FleetFailure,
   type FleetReport,
+  formatKnownCounts,
   grouped,
   headersOf,
   plural,
@@ -29,9 +30,15 @@ const limits = { campaigns: 50, failures: 200, batches: 2000, shrunkLines: 12 };
 export async function failuresOf(sql: Sql, only: number | null = null): Promise<FleetFailure[]> {
   const nameOf = (column: string): string => `(select name from fleet.builds where id = ${column})`;
   const rows = await sql<
-    Omit<FleetFailure, 'reproduce' | 'absence'> & { scenario: string; seed: number; flags: string[] }
+    Omit<FleetFailure, 'reproduce' | 'absence'> & {
+      scenario: string;
+      seed: number;
+      flags: string[];
+      list: string | null;
+    }
   >(
-    `select f.id, message, f.seeds, shrunk, scenario, seed, flags, case when trace is not null then 'failures/' || f.id || '.detcd' end as trace,
+    `select f.id, message, entry, f.seeds, shrunk, scenario, seed, flags, known_failures ->> 'path' as list,
+       case when trace is not null then 'failures/' || f.id || '.detcd' end as trace,
        ${nameOf('build')} as build, ${nameOf('first_bad')} as "firstBad", ${nameOf('closed_by')} as "closedBy"
      from fleet.failures f join fleet.ranges s on s.id = range join fleet.campaigns c on c.id = campaign
      where f.id = coalesce($1, f.id) order by closed_by is not null, f.id desc limit ${limits.failures}`,
@@ -39,11 +46,20 @@ export async function failuresOf(sql: Sql, only: number | null = null): Promise<
   );
   const open = rows.filter(({ closedBy }) => closedBy === null).map(({ id }) => id);
   const absences = await absencesOf(sql, open);
-  return rows.map(({ scenario, seed, flags, ...row }) => ({
+  return rows.map(({ scenario, seed, flags, list, ...row }) => ({
     ...row,
     absence: absences.get(row.id)?.absence ?? null,
-    reproduce: ['npx', 'detcd', 'run', scenario, '--seed', String(seed), ...flags]
-      .map((word) => (/^--\w+$/.test(word) ? word : shellQuote(word)))
+    reproduce: [
+      'npx',
+      'detcd',
+      'run',
+      scenario,
+      '--seed',
+      String(seed),
+      ...flags,
+      ...(list === null ? [] : ['--known-failures', list]),
+    ]
+      .map((word) => (/^--[\w-]+$/.test(word) ? word : shellQuote(word)))
       .join(' '),
   }));
 }
@@ -66,7 +82,9 @@ export function reportOf(db: Database): Promise<FleetReport> {
         from fleet.batches where ended > now() - interval '1 hour' group by machine order by machine`),
       campaigns: await sql<CampaignRow>(`
         select c.id, name as build, last_error as "lastError", mutants is not null as "isMutants", coalesce(jsonb_array_length(mutants), seeds) as seeds, done, failed,
-          case when done = coalesce(jsonb_array_length(mutants), seeds) then 'done' when stopped then 'stopped' else 'running' end as state
+          case when done = coalesce(jsonb_array_length(mutants), seeds) then 'done' when stopped then 'stopped' else 'running' end as state,
+          (select coalesce(json_agg(json_build_object('entry', entry::json, 'runs', runs) order by entry), '[]') from (
+            select entry, sum(k.seeds) as runs from fleet.known_failures k join fleet.ranges r on r.id = range where campaign = c.id group by entry) e) as "knownFailures"
         from fleet.campaigns c join fleet.builds b on b.id = build,
           lateral (select sum(done)::bigint as done, sum(failed)::bigint as failed from fleet.ranges where campaign = c.id) s
         order by seeds is null and not stopped desc, c.id desc limit ${limits.campaigns}`),
@@ -87,6 +105,7 @@ export function failureLines({
   absence,
   shrunk,
   reproduce,
+  entry,
 }: FleetFailure): string[] {
   const head = `failure ${id}, ${plural(seeds, 'seed')}: ${message}`;
   if (closedBy !== null) return [head, `  closed by ${closedBy}`];
@@ -103,6 +122,7 @@ export function failureLines({
     ...(shrunk.length > faultLines.length
       ? [`    and ${shrunk.length - faultLines.length} more, which --json lists`]
       : []),
+    ...(entry === null ? [] : [`  as a known failure: ${entry}`]),
     `  reproduce: ${reproduce}`,
   ];
 }
@@ -111,8 +131,9 @@ export function statusLines({ name, jobs, machines, campaigns, failures }: Fleet
   const perHour = machines.reduce((sum, { seedsPerHour }) => sum + seedsPerHour, 0);
   return [
     `fleet ${name}: ${plural(jobs.running, 'job')} running, ${grouped(jobs.waiting)} waiting; ${plural(machines.length, 'machine')} at ${grouped(perHour)} seeds an hour; ${plural(failures.filter(({ closedBy }) => closedBy === null).length, 'open failure')}`,
-    ...campaigns.flatMap(({ id, state, done, seeds, failed, isMutants, build, lastError }) => [
+    ...campaigns.flatMap(({ id, state, done, seeds, failed, isMutants, build, lastError, knownFailures }) => [
       `  campaign ${id}  ${state.padEnd(7)}  ${grouped(done)}${seeds === null ? '' : ` of ${grouped(seeds)}`} ${isMutants ? 'mutants' : 'seeds'}, ${grouped(failed)} ${isMutants ? 'found' : 'failed'}  ${build}`,
+      ...formatKnownCounts(knownFailures, done).map((line) => `    ${line}`),
       ...(lastError === null || state === 'done' ? [] : [`    ${lastError}`]),
     ]),
   ];

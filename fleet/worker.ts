@@ -193,7 +193,7 @@ export class FleetWorker {
     const build = await this.build(range.build);
     const results =
       mutants === null
-        ? await build.swarm([scenario, ...flags, `--from=${from}`, `--seeds=${count}`])
+        ? await build.swarm([scenario, ...flags, `--from=${from}`, `--seeds=${count}`], range)
         : [await tryMutant(build, range, from)];
     if (results.length !== count)
       throw new Error(
@@ -233,11 +233,12 @@ export class FleetWorker {
   private async reproduces(
     id: number,
     { seed, signature }: Failure,
-    { scenario, flags }: SeedRange,
+    range: SeedRange,
   ): Promise<boolean | null> {
+    const { scenario, flags } = range;
     const build = await this.build(id);
     const shows = async (seeds: number): Promise<boolean> => {
-      const results = await build.swarm([scenario, ...flags, `--from=${seed}`, `--seeds=${seeds}`]);
+      const results = await build.swarm([scenario, ...flags, `--from=${seed}`, `--seeds=${seeds}`], range);
       return results.some(({ failures }) => failures.some((each) => storable(each.signature) === signature));
     };
     try {
@@ -264,12 +265,15 @@ export class FleetWorker {
     const build = await this.build(range.build);
     // Shrinking fails for a run that threw, which has no trace.
     const shrunk = await build
-      .shrink([
-        range.scenario,
-        ...range.flags,
-        `--seed=${failure.seed}`,
-        `--attempts=${this.settings.shrinkAttempts}`,
-      ])
+      .shrink(
+        [
+          range.scenario,
+          ...range.flags,
+          `--seed=${failure.seed}`,
+          `--attempts=${this.settings.shrinkAttempts}`,
+        ],
+        range,
+      )
       .catch(() => null);
     const newest = history.filter((id) => id > range.build).slice(-1);
     return async (sql) => {
@@ -318,12 +322,12 @@ export class FleetWorker {
 
 async function tryMutant(
   build: UnpackedBuild,
-  { scenarios, flags, seeds }: SeedRange,
+  { scenarios, flags, knownFailures = null, seeds }: SeedRange,
   mutant: number,
 ): Promise<Result> {
   const runs = await build.swarm(
     [...scenarios, ...flags, `--seeds=${seeds}`, '--stop-on-failure', '--run-limit=1m'],
-    { DETCD_MUTANT: String(mutant) },
+    { env: { DETCD_MUTANT: String(mutant) }, knownFailures },
   );
   const wallMs = runs.reduce((sum, run) => sum + run.wallMs, 0);
   return {

@@ -12,6 +12,7 @@ import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   directoryOfRun,
+  knownFailuresOption,
   type OutputFlags,
   outputOptions,
   type RunFlags,
@@ -55,7 +56,13 @@ export function defineRun(command: CliCommand): void {
       'Runs one scenario from a seed, checks every property, and writes a trace and an HTML report. SCENARIO is a name from `detcd list`, or a file such as ./my-scenario.ts whose default export is a Scenario (docs/how-to/swarm.md).',
     )
     .argument('<SCENARIO>')
-    .addOptions([...runOptions(), ...outputOptions('SCENARIO-SEED'), historyOption(), verboseOption()])
+    .addOptions([
+      ...runOptions(),
+      knownFailuresOption(),
+      ...outputOptions('SCENARIO-SEED'),
+      historyOption(),
+      verboseOption(),
+    ])
     .json()
     .exitCodes('0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE')
     .runs((scenario: string, flags: SingleRunFlags) =>
@@ -80,7 +87,7 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
   const { file: executed, wallMs } = execute(request, !json);
   const { scenario, seed, options } = executed.info;
   const name = [...labels.folder, scenario, seed, ...options.bugs];
-  const reproduce = reproduceCommand(executed.info, labels);
+  const reproduce = reproduceCommand(executed.info, { ...labels, knownFailures: flags.knownFailures?.path });
   reportAtOnce(request, executed, {
     directory: () => directoryOfRun(executed, flags, name, labels.scenario),
     reproduce: () => reproduce,

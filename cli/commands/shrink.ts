@@ -9,6 +9,7 @@ import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   directoryOfRun,
   integer,
+  knownFailuresOption,
   type OutputFlags,
   outputOptions,
   type RunFlags,
@@ -60,7 +61,12 @@ export function defineShrink(command: CliCommand): void {
       integer(1, jobsMax),
     )
     .option('--check <ID>', 'keep the violation of this property (default: the first one reported)')
-    .addOptions([...outputOptions('shrunk-SCENARIO-SEED'), ...runOptions(), ...traceOptions()])
+    .addOptions([
+      ...outputOptions('shrunk-SCENARIO-SEED'),
+      ...runOptions(),
+      knownFailuresOption(),
+      ...traceOptions(),
+    ])
     .json()
     .exitCodes('0 a shrunk run was found, 1 the run has no such violation, 2 usage error')
     .runs(shrinkRun);

@@ -26,7 +26,7 @@ import {
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { Option } from 'commander';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { integer, parseDurationMs, type RunFlags, runOptions } from '../shared/flags.ts';
+import { integer, knownFailuresOption, parseDurationMs, type RunFlags, runOptions } from '../shared/flags.ts';
 import { loader, runChoice, withAllTests } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { formatElapsed, plural, styleFor } from '../../sim/report/format.ts';
@@ -115,7 +115,7 @@ export function defineSwarm(command: CliCommand): void {
       'fail a run that takes more wall time than this (default: 10m)',
       parseDurationMs,
     )
-    .addOptions(runOptions('seed'))
+    .addOptions([...runOptions('seed'), knownFailuresOption()])
     .json()
     .exitCodes(
       '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, or the runs checked nothing)',
@@ -176,6 +176,7 @@ function explainFailure(
 interface SwarmOptions {
   readonly plan: SwarmPlan;
   readonly settings: RunSettings;
+  readonly knownFailuresPath: string | undefined;
   /** The scenarios that the user chose, by name. The canary's need not be among them. */
   readonly scenarios: ReadonlyMap<string, ChosenScenario>;
   readonly jobs: number;
@@ -243,6 +244,7 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   return {
     plan,
     settings,
+    knownFailuresPath: flags.knownFailures?.path,
     scenarios: chosen,
     jobs: Math.min(jobs, Math.ceil(runs / shard.count)),
     timeMs,
@@ -326,7 +328,8 @@ async function runSession(
     progress.clear();
     reportAtOnce({ scenario }, file, {
       directory: () => directoryOf(result, options),
-      reproduce: () => reproduceCommand(file.info, { scenario: address }),
+      reproduce: () =>
+        reproduceCommand(file.info, { scenario: address, knownFailures: options.knownFailuresPath }),
     });
   };
   const runners = Array.from({ length: options.jobs }, () => new ConfirmingRunner(onConfirmed));
@@ -363,7 +366,8 @@ async function runSession(
   return { interrupted: stop.requested, confirmed: [...reported.values()] };
 }
 
-function sessionLine({ settings, scenarios, goalRuns, jobs, plan, timeMs }: SwarmOptions): SessionLine {
+function sessionLine(options: SwarmOptions): SessionLine {
+  const { settings, knownFailuresPath, scenarios, goalRuns, jobs, plan, timeMs } = options;
   const sources = [...scenarios].flatMap(([name, { scenario, address }]) => {
     const crc32c = scenario.origin.source?.crc32c;
     return crc32c === undefined ? [] : [[name, { path: address, crc32c }] as const];
@@ -374,6 +378,7 @@ function sessionLine({ settings, scenarios, goalRuns, jobs, plan, timeMs }: Swar
     version: resultsVersion,
     build: version,
     ...settings,
+    ...(knownFailuresPath !== undefined && { knownFailuresPath }),
     sources: Object.fromEntries(sources),
     goalRuns,
     jobs,
@@ -395,7 +400,15 @@ function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): R
     );
   }
   const last = found.sessions.at(-1) as SessionLine;
-  for (const field of ['build', 'members', 'clients', 'durationMs', 'bugs', 'etcd'] as const) {
+  for (const field of [
+    'build',
+    'members',
+    'clients',
+    'durationMs',
+    'bugs',
+    'etcd',
+    'knownFailures',
+  ] as const) {
     const [was, is] = [JSON.stringify(last[field]), JSON.stringify(session[field])];
     if (was !== is) {
       throw new UsageError(

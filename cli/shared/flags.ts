@@ -10,6 +10,9 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { JsonFlags } from './command.ts';
 import { durationText } from '../../sim/base/format_values.ts';
+import { checkInput } from '../../sim/base/input.ts';
+import { readOpened } from '../../sim/files/opened_file.ts';
+import { type KnownFailure, knownFailuresSchema } from '../../sim/trace/known_failure.ts';
 
 /** Returns a parser for whole numbers in an inclusive range. */
 export function integer(low: number, high = Number.MAX_SAFE_INTEGER): (text: string) => number {
@@ -72,6 +75,8 @@ export interface RunFlags extends JsonFlags {
   readonly duration?: number;
   readonly bug?: readonly string[];
   readonly etcd?: string;
+  /** The value of `knownFailuresOption`. */
+  readonly knownFailures?: KnownFailuresFile;
 }
 
 /** The flags that select a run of a scenario. */
@@ -110,6 +115,31 @@ function etcdOption(): Option {
     '--etcd <VERSION>',
     "run upstream etcd, which needs Go: a release such as v3.6.18 or 3.7, or the path of a checkout (default: detcd's own etcd)",
   ).conflicts('bug');
+}
+
+/** A file of known failures, with its path as the user wrote it. */
+export interface KnownFailuresFile {
+  readonly path: string;
+  readonly entries: readonly KnownFailure[];
+}
+
+/** `--known-failures`, for the commands that search for failures, and those that they print. */
+export function knownFailuresOption(): Option {
+  return new Option(
+    '--known-failures <FILE>',
+    "a JSON list of failures to count apart, besides the scenario's (docs/how-to/known-failures.md)",
+  ).argParser(readKnownFailures);
+}
+
+function readKnownFailures(path: string): KnownFailuresFile {
+  const text = readOpened(path, String);
+  let entries: KnownFailure[];
+  try {
+    entries = JSON.parse(text) as KnownFailure[];
+  } catch (error) {
+    throw new UsageError(`${path}: expected a JSON list of known failures: ${(error as Error).message}`);
+  }
+  return { path, entries: checkInput(knownFailuresSchema, entries, path) };
 }
 
 /** Converts the parsed run flags back into command-line arguments, to pass to another process. */

@@ -20,6 +20,7 @@ import type { CheckResult, Violation } from '../../sim/trace/violation.ts';
 import { printable } from '../../core/base/bytes.ts';
 import { detailsBesides, formatExplanation } from '../../sim/report/explanation_text.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
+import { hasOnlyKnownFailures } from '../../sim/trace/known_failure.ts';
 
 /** A command's options for a run's report, and the lines that it adds. */
 export interface ReportOptions {
@@ -93,6 +94,12 @@ function verdictLine({ verdict, summary }: RunInfo, style: Style): string {
   if (name === 'inconclusive')
     return formatVerdict(name, `not decided: ${abridge(idsWith('unknown'))}`, style);
   const time = `${seconds(summary.virtualNs)} of virtual time`;
+  if (hasOnlyKnownFailures(verdict))
+    return formatVerdict(
+      name,
+      `no new violation in ${time}, but a known failure of ${abridge(idsWith('known failure'))}`,
+      style,
+    );
   const waived = idsWith('not guaranteed').length;
   const reason =
     waived === 0
@@ -218,6 +225,7 @@ const statusStyles = [
   { status: 'not exercised', label: 'not exercised', color: 'dim' },
   { status: 'not applicable', label: 'not applicable', color: 'dim' },
   { status: 'not guaranteed', label: 'not guaranteed', color: 'yellow' },
+  { status: 'known failure', label: 'known failure', color: 'yellow' },
   { status: 'unknown', label: 'inconclusive', color: 'yellow' },
   { status: 'violated', label: 'failed', color: 'red' },
 ] as const;
@@ -232,6 +240,7 @@ function checkRows(checks: readonly CheckResult[], verbose: boolean, style: Styl
     'not exercised': 0,
     'not applicable': 0,
     'not guaranteed': itemsShown,
+    'known failure': Infinity,
     unknown: Infinity,
     violated: Infinity,
   };

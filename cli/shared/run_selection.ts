@@ -39,7 +39,7 @@ interface RunChoice extends RunOverrides {
  * Converts flags to a run's parameters. Throws UsageError for a flag that does not apply to the scenarios.
  */
 export function runChoice(
-  { seed = 1, members, clients, duration, bug = [], etcd }: RunFlags,
+  { seed = 1, members, clients, duration, bug = [], etcd, knownFailures }: RunFlags,
   ...scenarios: CompleteScenario[]
 ): RunChoice {
   const known = scenarios.flatMap(({ machines }) => Object.values(machines).flatMap(({ bugs = [] }) => bugs));
@@ -51,6 +51,7 @@ export function runChoice(
   if (etcd !== undefined) for (const scenario of scenarios) checkRunsOnUpstream(scenario);
   return {
     ...(etcd !== undefined && { etcd }),
+    ...(knownFailures && { knownFailures: knownFailures.entries }),
     seed: String(seed),
     bugs: bug,
     ...(members !== undefined && { members }),
@@ -100,7 +101,11 @@ function warnOfIgnoredOption(name: string): void {
 /** Returns an option of a test that changes its runs or its verdict, and is not part of its scenario. */
 function specialOptionOf({ options, scenario }: DeclaredTest): string | undefined {
   return [...Object.keys(overridesSchema.shape), 'crashPoints', 'finds'].find(
-    (key) => (options[key] ?? false) !== false && options[key] !== Reflect.get(scenario, key),
+    // The loader adds a test's known failures to its scenario.
+    (key) =>
+      key !== 'knownFailures' &&
+      (options[key] ?? false) !== false &&
+      options[key] !== Reflect.get(scenario, key),
   );
 }
 
@@ -113,7 +118,7 @@ export function resolveRun(command: string, name: string, flags: RunFlags & Trac
       );
     return scenarioRequest(name, flags);
   }
-  const given = runFlagNames.find((flag) => flag in flags);
+  const given = flags.knownFailures ? 'known-failures' : runFlagNames.find((flag) => flag in flags);
   if (given !== undefined)
     throw new UsageError(
       `detcd ${command}: --${given}: ${name} is a trace, which already fixes the run's parameters. Remove the flag.`,

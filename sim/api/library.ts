@@ -22,6 +22,7 @@ import { describeShrunkRun } from '../search/shrunk_steps.ts';
 import { withGateway } from '../services/etcd/gateway/gateway.ts';
 import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
 import type { RunFile } from '../trace/codec.ts';
+import type { KnownFailureCount } from '../trace/known_failure.ts';
 import type { RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { explainModuleState } from '../pool/confirm.ts';
@@ -105,6 +106,8 @@ export interface Run {
   readonly passed: boolean;
   /** The violated guarantees. Empty if the run passed. */
   readonly violations: readonly Violation[];
+  /** The known failures that applied, and whether each occurred. `violations` does not have theirs. */
+  readonly knownFailures: readonly KnownFailureCount[];
   /** The result for each property that was checked. */
   readonly checks: readonly CheckResult[];
   /** Differences from a real machine that the run survived, such as a missing optional add-on. */
@@ -331,7 +334,7 @@ function resultOf<More extends object>(
 ): Run & More {
   saveCodeCache();
   const { verdict, faultSchedule, summary, digest, warnings = [] } = file.info;
-  const { passed, violations, checks } = verdict;
+  const { passed, violations, knownFailures = [], checks } = verdict;
   let saved: RunFile | undefined;
   const complete = (): RunFile => (saved ??= explainFile());
   const save = (folder: string): WrittenFiles => writeRunFiles(folder, complete());
@@ -344,6 +347,7 @@ function resultOf<More extends object>(
   const result = {
     passed,
     violations,
+    knownFailures,
     checks,
     warnings,
     faultSchedule,

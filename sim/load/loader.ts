@@ -32,6 +32,7 @@ import {
   type ScenarioFile,
   sourceOf,
 } from './scenario_file.ts';
+import type { RunOverrides } from './run_overrides.ts';
 
 /** A valid scenario with its defaults, which knows where it came from. */
 export interface LoadedScenario extends CompleteScenario {
@@ -155,12 +156,13 @@ export class ScenarioLoader {
     const slug = slugOf(test.fullName);
     const number = tests.filter(({ fullName }) => slugOf(fullName) === slug).indexOf(test) + 1;
     const suffix = `-${slug}${number > 1 ? `-${number}` : ''}`;
+    const { knownFailures } = test.options as RunOverrides;
     const prepare = (each: CompleteScenario): CompleteScenario =>
-      this.extended(
-        tests.length === 1
-          ? each
-          : { ...each, name: each.name + suffix, seedPrefix: each.seedPrefix ?? each.name },
-      );
+      this.extended({
+        ...each,
+        ...(tests.length > 1 && { name: each.name + suffix, seedPrefix: each.seedPrefix ?? each.name }),
+        ...(knownFailures && { knownFailures: [...(each.knownFailures ?? []), ...knownFailures] }),
+      });
     return withOrigin(prepare(file?.scenario ?? completeScenario(test.scenario, testPath)), {
       // The test runner records the same source.
       source: file?.source ?? source,

@@ -7,7 +7,17 @@ import { namesTestFile } from './test_file.ts';
 
 /** The request that replays a trace, without its scenario and imported directories. */
 export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
-  const { members, clients, durationMs, bugs, etcd, load, inputPath, knobs = {} } = info.options;
+  const {
+    members,
+    clients,
+    durationMs,
+    bugs,
+    etcd,
+    load,
+    inputPath,
+    knownFailures,
+    knobs = {},
+  } = info.options;
   return {
     seed: info.seed,
     members,
@@ -19,6 +29,7 @@ export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
     ...(load === undefined ? {} : { load }),
     ...(etcd !== undefined && { etcd }),
     ...(inputPath && { inputPath }),
+    ...(knownFailures && { knownFailures }),
     ...(info.modules && { modules: info.modules }),
   };
 }

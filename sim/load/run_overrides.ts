@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { clientsMax, durationMsMax, membersMax } from '../../core/limits.ts';
 import { wholeNumber } from '../base/input.ts';
+import { type KnownFailure, knownFailuresSchema } from '../trace/known_failure.ts';
 
 /** The shortest duration that an option or a flag may set. */
 export const durationMsMin = 1000;
@@ -18,6 +19,8 @@ export interface RunOverrides {
   readonly bugs?: readonly string[];
   /** Runs upstream etcd instead of the scenario's: a release such as `v3.6.18`, or the path of a checkout. */
   readonly etcd?: string;
+  /** Known failures in addition to the scenario's (default: none). See `Scenario.knownFailures`. */
+  readonly knownFailures?: readonly KnownFailure[];
 }
 
 /** The schema of `RunOverrides`. */
@@ -28,5 +31,6 @@ export const overridesSchema: z.ZodObject = z
     durationMs: wholeNumber(durationMsMin, durationMsMax),
     bugs: z.array(z.string()),
     etcd: z.string().min(1),
+    knownFailures: knownFailuresSchema,
   })
   .partial();

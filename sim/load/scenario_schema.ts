@@ -7,6 +7,7 @@ import type { CompleteScenario, HistoryModel, Machines, Scenario } from '../run/
 import type { Service } from '../run/scenario/service.ts';
 import { etcd, type EtcdService } from '../services/etcd/service.ts';
 import type { LinkParameters } from '../world/network.ts';
+import { knownFailuresSchema } from '../trace/known_failure.ts';
 
 /** Makes the compiler reject a schema that lacks a field of the type. */
 export type ShapeOf<Type> = Record<keyof Type, z.ZodType>;
@@ -120,6 +121,7 @@ export const scenarioSchema: z.ZodObject = z
     ),
     sometimes: goals,
     check: plainFunction,
+    knownFailures: knownFailuresSchema,
     seedPrefix: z.string(),
     expectsRequests: z.boolean(),
     rejectsVacuousPass: z.boolean(),

@@ -16,6 +16,7 @@ import type { Outcome, RunCase } from '../search/replays.ts';
 import type { SwarmResult, SwarmRun } from '../search/swarm.ts';
 import { createViolation, type Violation } from '../trace/violation.ts';
 import type { LoadedScenario, ScenarioReference } from '../load/loader.ts';
+import type { KnownFailure } from '../trace/known_failure.ts';
 
 /** The settings that all runs of a campaign share. */
 export interface RunSettings {
@@ -24,6 +25,7 @@ export interface RunSettings {
   readonly durationMs?: number;
   readonly bugs: readonly string[];
   readonly etcd?: string;
+  readonly knownFailures?: readonly KnownFailure[];
 }
 
 /** One run of a campaign or a test. */

@@ -9,6 +9,8 @@ export interface CommandPaths {
   readonly imported?: readonly string[];
   /** The path of the scenario's file. */
   readonly scenario?: string;
+  /** The value of `--known-failures`. */
+  readonly knownFailures?: string | undefined;
 }
 
 /** Returns the command that reproduces a run from its scenario and seed. */
@@ -21,7 +23,9 @@ export function reproduceCommand(
   const bug = options.bugs.length > 0 ? ` --bug ${options.bugs.join(',')}` : '';
   const clients = options.clients > 0 ? `--clients ${options.clients} ` : '';
   const etcd = options.etcd === undefined ? '' : ` --etcd ${shellQuote(options.etcd)}`;
-  const sizes = `${clients}--duration ${durationText(options.durationMs)}${bug}${etcd}`;
+  const known =
+    paths.knownFailures === undefined ? '' : ` --known-failures ${shellQuote(paths.knownFailures)}`;
+  const sizes = `${clients}--duration ${durationText(options.durationMs)}${bug}${etcd}${known}`;
   if (options.imported === undefined)
     return `npx detcd run ${scenario} --seed ${seed} --members ${options.members} ${sizes}`;
   return `npx detcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${seed} ${sizes}`;

@@ -25,6 +25,8 @@ import type { StructuredMessage } from '../base/message.ts';
 import { printable } from '../../core/base/bytes.ts';
 import type { Explanation } from '../trace/explanation.ts';
 import { formatExplanation } from './explanation_text.ts';
+import { hasOnlyKnownFailures, sumKnownFailures } from '../trace/known_failure.ts';
+import { formatEntry, knownFailureLines } from './known_failures.ts';
 
 /** The merged results of one campaign. */
 interface CampaignResults {
@@ -45,6 +47,8 @@ interface CampaignResults {
   readonly elapsedMs: number;
   readonly files: readonly string[];
   readonly sources: Readonly<Record<string, SessionSource>>;
+  /** The value of `--known-failures`. */
+  readonly knownFailuresPath: string | undefined;
 }
 
 /**
@@ -96,6 +100,7 @@ export function collect(
     elapsedMs: Math.max(0, ...files.map(({ elapsedMs }) => elapsedMs)),
     files: files.map(({ path }) => path),
     sources,
+    knownFailuresPath: files[0]?.sessions.at(-1)?.knownFailuresPath,
   };
 }
 
@@ -116,11 +121,14 @@ function perMinute({ results, elapsedMs }: ResultsFile): number {
 /** Returns the command that reproduces a run. */
 function commandFor(
   { scenario, seed, members, clients, durationMs, bugs, etcd }: SwarmResult,
-  sources: CampaignResults['sources'],
+  { sources, knownFailuresPath }: CampaignResults,
 ): string {
   const options = { members, clients, durationMs, bugs, ...(etcd !== undefined && { etcd }) };
   const path = sources[scenario]?.path;
-  return reproduceCommand({ scenario, seed, options }, path === undefined ? {} : { scenario: path });
+  return reproduceCommand(
+    { scenario, seed, options },
+    { scenario: path ?? scenario, knownFailures: knownFailuresPath },
+  );
 }
 
 /** Describes the missing parts of a campaign: shards without a file, and shards that stopped early. */
@@ -147,7 +155,7 @@ function unfinished({ path, sessions, results }: ResultsFile): string[] {
 
 /** The output of `detcd report --json` and `detcd swarm --json`. */
 export function reportJson(collected: CampaignResults) {
-  const { counted, reasons, missing, seedsPerMinute, elapsedMs, goalRuns, build, files, sources } = collected;
+  const { counted, reasons, missing, seedsPerMinute, elapsedMs, goalRuns, build, files } = collected;
   return {
     build,
     passed: reasons.length + collected.inconclusive.length === 0,
@@ -170,9 +178,10 @@ export function reportJson(collected: CampaignResults) {
         scenario: run.scenario,
         seed: run.seed,
         digest: run.digest,
-        reproduce: commandFor(run, sources),
+        reproduce: commandFor(run, collected),
       })),
     })),
+    knownFailures: sumKnownFailures(counted.results),
     faults: counted.faults,
     failpoints: counted.failpoints,
     failpointsNeverArmed: failpointSites.filter((site) => counted.failpoints[site] === undefined),
@@ -192,9 +201,11 @@ export function formatSwarmReport(
   style: Style,
   explanation?: Explanation,
 ): string {
-  const { counted, sources } = collected;
+  const { counted } = collected;
   const out = table(counted.scenarios, style);
   out.push('', ...goalLines(collected, style), ...canaryLines(counted, style), ...numberLines(collected));
+  const known = knownFailureLines(counted.results).map((line) => style(wrapped(line, '  '), 'yellow'));
+  if (known.length > 0) out.push('', ...known);
   if (counted.groups.length > 0) out.push('', ...failureLines(collected, style));
   if (explanation !== undefined) {
     const title = style(
@@ -205,7 +216,7 @@ export function formatSwarmReport(
   }
   out.push('', ...verdictLines(collected, style));
   const firstFailure = counted.groups[0]?.runs[0];
-  if (firstFailure !== undefined) out.push(`  reproduce   ${commandFor(firstFailure, sources)}`);
+  if (firstFailure !== undefined) out.push(`  reproduce   ${commandFor(firstFailure, collected)}`);
   return out.join('\n');
 }
 
@@ -219,6 +230,12 @@ function doubts({ missing, inconclusive }: CampaignResults): string[] {
   ];
 }
 
+function describeHeld({ runs, results }: SwarmTally): string {
+  const known = results.filter(hasOnlyKnownFailures).length;
+  if (known === 0) return `no violation in ${plural(runs, 'run')}`;
+  return `no new violation in ${plural(runs, 'run')}, ${grouped(known)} of them with a known failure`;
+}
+
 function verdictLines(collected: CampaignResults, style: Style): string[] {
   const { reasons, counted } = collected;
   const [first, ...others] = reasons;
@@ -228,7 +245,7 @@ function verdictLines(collected: CampaignResults, style: Style): string[] {
       ...others.map(({ message }) => wrapped(message, '  ')),
       formatVerdict('failed', first.message, style),
     ];
-  const held = `no violation in ${plural(counted.runs, 'run')}`;
+  const held = describeHeld(counted);
   const open = doubts(collected);
   if (open.length === 0)
     return [formatVerdict('passed', `${held}: ${summarizePass(counted.results)}`, style)];
@@ -293,9 +310,9 @@ function otherMessages({ example, runs }: FailureGroup): string[] {
   return [...messages].slice(0, linesShown);
 }
 
-function groupLines(group: FailureGroup, { sources }: CampaignResults, style: Style): string[] {
+function groupLines(group: FailureGroup, collected: CampaignResults, style: Style): string[] {
   const { example, runs } = group;
-  const shown = runs.slice(0, linesShown).map((run) => `    ${commandFor(run, sources)}`);
+  const shown = runs.slice(0, linesShown).map((run) => `    ${commandFor(run, collected)}`);
   const more = runs.length - shown.length;
   return [
     style(`  ${plural(runs.length, 'run')}: ${example.id}`, 'red'),
@@ -305,6 +322,9 @@ function groupLines(group: FailureGroup, { sources }: CampaignResults, style: St
     ...otherMessages(group).map((message) => wrapped(`also: ${message}`, '    ')),
     ...shown,
     ...(more > 0 ? [`    and ${plural(more, 'more seed')}: ${seedList(runs.slice(linesShown))}`] : []),
+    ...(example.pattern
+      ? [style(printable(`    as a known failure: ${formatEntry(example.pattern)}`), 'dim')]
+      : []),
   ];
 }
 
@@ -393,12 +413,13 @@ pre { background: var(--soft); padding: 0.6rem; overflow-x: auto; }
 /** Formats a swarm's results as a self-contained HTML page with light and dark themes. */
 export function swarmPage(collected: CampaignResults): string {
   const { counted, build } = collected;
+  const known = knownFailureLines(counted.results).map((line) => `<p class="warn">${escapeHtml(line)}</p>`);
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>detcd swarm</title>
 <style>${style}</style></head><body>
 <h1>detcd swarm <span class="dim">build ${escapeHtml(build)}</span></h1>
 ${verdict(collected)}
-${figures(collected)}
+${known.join('')}${figures(collected)}
 <h2>Scenarios</h2>
 ${scenarioTable(counted.scenarios)}
 ${counted.groups.length === 0 ? '' : `<h2>Failures</h2>\n${counted.groups.map((group) => failure(group, collected)).join('\n')}`}
@@ -414,7 +435,7 @@ ${Object.keys(counted.failpoints).length === 0 ? '' : `<h2>Failpoints</h2>\n${co
 function verdict(collected: CampaignResults): string {
   const { reasons, counted } = collected;
   const open = doubts(collected);
-  const held = `no violation in ${plural(counted.runs, 'run')}`;
+  const held = describeHeld(counted);
   if (reasons.length === 0 && open.length > 0)
     return `<p class="warn">INCONCLUSIVE: ${held}; ${escapeHtml(open.join('; '))}</p>`;
   if (reasons.length === 0) return `<p class="good">PASSED: ${held}</p>`;
@@ -453,10 +474,10 @@ function scenarioTable(scenarios: readonly ScenarioTally[]): string {
   return `<table><tr>${head}</tr>\n${rows.join('\n')}\n</table>\n<p class="dim">Speeds are per thread.</p>`;
 }
 
-function failure(group: FailureGroup, { sources }: CampaignResults): string {
+function failure(group: FailureGroup, collected: CampaignResults): string {
   const { signature, example, runs } = group;
   const others = otherMessages(group).map((message) => `<p>also: ${escapeHtml(message)}</p>`);
-  const lines = runs.slice(0, pageLinesShown).map((run) => commandFor(run, sources));
+  const lines = runs.slice(0, pageLinesShown).map((run) => commandFor(run, collected));
   const more = runs.length - lines.length;
   const why =
     example.details.length === 0

@@ -37,7 +37,7 @@ import { FaultInjector } from './machines/fault_injector.ts';
 import { DrawnInput } from './workload/input.ts';
 import { layoutOf, type ServiceGroup } from './scenario/layout.ts';
 import { VirtualMachine } from './machines/machine.ts';
-import { countOperations } from './verdict/operation_kinds.ts';
+import { commonKindOf, countOperations } from './verdict/operation_kinds.ts';
 import { limitOperations } from './workload/partial_workload.ts';
 import { ProcessMachine } from './machines/process_machine.ts';
 import {
@@ -64,6 +64,8 @@ import { programScript, type WorkloadRuntime } from './workload/workload_program
 import { World } from './world/world.ts';
 import { withoutCombinations } from './scenario/deployment.ts';
 import { Recorder } from './world/recorder.ts';
+import { entriesBesides } from '../trace/known_failure.ts';
+import { KnownFailures } from './verdict/known_failures.ts';
 
 /** Everything that a run is a function of, besides the build. */
 export interface RunRequest extends RunParameters {
@@ -143,6 +145,7 @@ export class Run {
   private readonly phases: WorkloadPhases;
   /** Set if the workload is a program. */
   private readonly program: WorkloadRuntime | undefined;
+  private readonly knownFailures: KnownFailures;
   private readonly reads = new Reads();
   /** The coverage goals that have a predicate. */
   private readonly goals: readonly { readonly goal: string; holds(this: void, state: RunState): unknown }[];
@@ -201,9 +204,17 @@ export class Run {
       if (instance.appendOnly !== undefined) this.reads.setAppendOnly(group.name, instance.appendOnly);
       return { ...group, instance };
     });
+    const addedFailures = entriesBesides(request.knownFailures, scenario.knownFailures);
+    this.knownFailures = new KnownFailures(
+      [...(scenario.knownFailures ?? []), ...addedFailures],
+      this.services.flatMap(({ instance }) => instance.knownFailures ?? []),
+    );
+    world.knownFailuresOf = (violation) => this.knownFailures.matching(violation);
     this.clients =
       this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
-      new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
+      new ScriptClients(world, primary.members, scenario.consistency === 'sequential', (inputs) =>
+        commonKindOf(inputs, scenario.operationKind),
+      );
     const program =
       typeof scenario.workload === 'object' ? scenario.workload.create({ world, injector }) : undefined;
     this.program = program;
@@ -222,6 +233,7 @@ export class Run {
         ...(load.length > 0 && { load }),
         ...(this.input && this.input.path.length > 0 && { inputPath: this.input.path }),
         bugs: [...bugs],
+        ...(addedFailures.length > 0 && { knownFailures: addedFailures }),
         ...(source && { source }),
       },
     );
@@ -471,7 +483,10 @@ export class Run {
       ...this.services.flatMap(({ instance }) => instance.report?.() ?? []),
     ];
     const violations = reports.flatMap((report) => report.violations);
-    return this.describe({ passed: violations.length === 0, checks: [], violations }, []);
+    return this.describe(
+      this.knownFailures.applyTo({ passed: violations.length === 0, checks: [], violations }),
+      [],
+    );
   }
 
   private check(): RunInfo {
@@ -515,7 +530,10 @@ export class Run {
     };
     const activity = this.activity(modelReport);
     const linearizations = reports.flatMap((report) => report.linearizations ?? []);
-    return { ...this.describe(explainedBy(activity, verdict), linearizations), activity };
+    return {
+      ...this.describe(explainedBy(activity, this.knownFailures.applyTo(verdict)), linearizations),
+      activity,
+    };
   }
 
   /** A program that only logs is idle too, unless there is a property that could read its lines. */

@@ -135,12 +135,14 @@ export class Supervision {
 }
 
 /** Reports an exit that no fault explains, with the machine's last lines. */
-export function reportErrorExit({ world, name: machine }: ProcessHost, code: number): void {
+export function reportErrorExit(host: ProcessHost, code: number): void {
+  const { world, name: machine } = host;
   const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
   world.report(
     noFailure,
     msg('node/error-exit', '{machine} exited with code {code} without any fault', { machine, code }),
     {
+      ...host.causeOfFailure({}, { exitCode: code }),
       details: lines.map(({ atNs, text }) =>
         msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
       ),

@@ -23,6 +23,7 @@ import type { AnyService } from '../run/scenario/service.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { violationKey } from '../trace/violation.ts';
+import type { WithKnownFailures } from '../trace/known_failure.ts';
 
 /** The names that `CrashPointOptions.faults` accepts. */
 export const crashPointFaults = ['kill', 'crash', 'tear', 'stop', 'pause', 'partition'] as const;
@@ -89,6 +90,8 @@ export class CrashPointSearch {
   readonly failures: FailureGroup[] = [];
   /** The activity of each run, including the one without faults. */
   readonly activities: Activity[] = [];
+  /** The known failures of each run. */
+  readonly knownFailures: WithKnownFailures[] = [];
   /** The number of points at which every fault has been tried. */
   pointsTried = 0;
   /** The number of runs with a fault. */
@@ -161,6 +164,7 @@ export class CrashPointSearch {
   private record(file: RunFile, faultSchedule: readonly ScheduledFault[]): void {
     const { activity, verdict } = file.info;
     if (activity !== undefined) this.activities.push(activity);
+    this.knownFailures.push({ knownFailures: verdict.knownFailures ?? [] });
     if (verdict.passed) return;
     const faults = faultSchedule.filter(({ trigger }) => trigger !== undefined).slice(0, 1);
     const group = this.failures.find((each) => reasonOf(each.file) === reasonOf(file));

@@ -12,6 +12,8 @@ import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo, RunOptions, RunWarning } from '../trace/run_info.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { createViolation, failureSignature, type Violation } from '../trace/violation.ts';
+import type { FailurePattern, KnownFailureCount } from '../trace/known_failure.ts';
+import { patternOf } from '../run/verdict/known_failures.ts';
 
 /** Determines a swarm's runs. The same plan gives the same runs in the same order on every machine. */
 export interface SwarmPlan {
@@ -133,6 +135,8 @@ export interface SwarmResult {
    * none.
    */
   readonly warnings?: readonly RunWarning[];
+  /** See `Verdict.knownFailures`. */
+  readonly knownFailures?: readonly KnownFailureCount[];
   /** Empty if the run passed. The first failure determines the run's group. */
   readonly failures: readonly Failure[];
 }
@@ -140,6 +144,8 @@ export interface SwarmResult {
 interface Failure extends Violation {
   /** Failures are grouped by this key, which is derived from `failureSignature`. */
   readonly signature: string;
+  /** The pattern for a known failure. It is made by the run's thread, which can read the source. */
+  readonly pattern?: FailurePattern;
 }
 
 export interface Timing {
@@ -174,6 +180,7 @@ export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): Swar
     ...failpointsOf(info),
     ...(info.activity && { activity: info.activity }),
     ...(info.warnings && { warnings: info.warnings }),
+    ...(verdict.knownFailures && { knownFailures: verdict.knownFailures }),
     failures: verdict.passed ? [] : failuresOf(info),
   };
 }
@@ -233,7 +240,10 @@ function sortedRecord(counts: ReadonlyMap<string, number>): Record<string, numbe
 
 function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
   if (verdict.violations.length > 0)
-    return verdict.violations.slice(0, failuresMax).map((each) => failure(scenario, each));
+    return verdict.violations.slice(0, failuresMax).map((each) => {
+      const pattern = patternOf(each);
+      return { ...failure(scenario, each), ...(pattern && { pattern }) };
+    });
   // The run has no violation but did not pass, so some check was inconclusive.
   return verdict.checks
     .filter(({ status }) => status === 'unknown' || status === 'violated')

@@ -9,6 +9,12 @@ import { MessageError, msg } from '../base/message.ts';
 import { parseUntrustedJson } from '../trace/untrusted_input.ts';
 import { activitySchema, violationSchema, warningSchema } from '../trace/run_info_schema.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
+import {
+  failurePatternSchema,
+  type KnownFailure,
+  knownFailureCountsSchema,
+  knownFailuresSchema,
+} from '../trace/known_failure.ts';
 
 export const resultsVersion = 2;
 
@@ -24,6 +30,9 @@ export interface SessionLine {
   readonly bugs: readonly string[];
   /** See `RunOptions.etcd`. */
   readonly etcd?: string;
+  /** The known failures that a flag or an option added, and the path that the flag named. */
+  readonly knownFailures?: readonly KnownFailure[];
+  readonly knownFailuresPath?: string;
   /** The files of scenarios that are not built in, by scenario name. */
   readonly sources: Readonly<Record<string, SessionSource>>;
   /** The number of runs that a scenario needs before its goals are checked. 0 disables the check. */
@@ -72,6 +81,8 @@ const sessionSchema = versionSchema.extend({
   build: z.string(),
   bugs: strings,
   etcd: z.string().optional(),
+  knownFailures: knownFailuresSchema.optional(),
+  knownFailuresPath: z.string().optional(),
   sources: z.record(z.string(), z.object({ path: z.string(), crc32c: z.string() })),
   goalRuns: count,
   jobs: count,
@@ -101,7 +112,10 @@ const runSchema = z.object({
   failpoints: counts.optional(),
   activity: activitySchema.optional(),
   warnings: arrayOf(warningSchema).optional(),
-  failures: arrayOf(violationSchema.extend({ signature: z.string() })),
+  knownFailures: knownFailureCountsSchema.optional(),
+  failures: arrayOf(
+    violationSchema.extend({ signature: z.string(), pattern: failurePatternSchema.optional() }),
+  ),
 });
 
 const lineSchema = z.discriminatedUnion('kind', [sessionSchema, runSchema]);

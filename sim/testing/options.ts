@@ -6,6 +6,7 @@ import type { Violation } from '../trace/violation.ts';
 import { scenarioSchema } from '../load/scenario_schema.ts';
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
 import { jobsMax } from './test_seeds.ts';
+import { type FailurePattern, failurePatternSchema } from '../trace/known_failure.ts';
 
 /** Options of `simTest`. */
 export interface SimTestOptions extends RunOverrides {
@@ -50,10 +51,11 @@ export interface SimTestOptions extends RunOverrides {
    */
   readonly crashPoints?: boolean | CrashPointOptions;
   /**
-   * Inverts the test, for a known bug. It passes as soon as a seed has a violation with this property id, or
-   * one that this predicate accepts. It fails if no seed has, or if an earlier seed fails in another way.
+   * Inverts the test, to show that it detects a bug. It passes as soon as a seed has a violation with this
+   * property id, or one that this pattern or predicate accepts. It fails if no seed has, or if an earlier seed
+   * fails in another way. To tolerate a bug and search on, use `knownFailures`.
    */
-  readonly finds?: string | ((violation: Violation) => boolean);
+  readonly finds?: string | FailurePattern | ((violation: Violation) => boolean);
 }
 
 export const optionsSchema = overridesSchema.extend({
@@ -67,7 +69,10 @@ export const optionsSchema = overridesSchema.extend({
   shrinkAttempts: wholeNumber(0).or(z.literal(Infinity)).optional(),
   crashPoints: z.union([z.boolean(), crashPointOptionsSchema]).optional(),
   finds: z
-    .union([z.string(), plainFunction], "a property id such as 'scenario/check', or a predicate")
+    .union(
+      [z.string(), failurePatternSchema, plainFunction],
+      "a property id such as 'scenario/check', a pattern or a predicate",
+    )
     .optional(),
 });
 export const optionsWithScenarioSchema = optionsSchema.extend(scenarioSchema.shape);

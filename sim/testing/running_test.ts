@@ -38,6 +38,8 @@ import { resultsVersion } from '../search/swarm_results.ts';
 import type { RunSettings } from '../pool/worker_pool.ts';
 import type { TestOutcome } from '../report/suite_index.ts';
 import { findScenarioFile } from '../load/file_option.ts';
+import { knownFailureLines, suggestKnownFailure } from '../report/known_failures.ts';
+import { matchesFailure } from '../run/verdict/known_failures.ts';
 
 /**
  * Thrown when a seed fails, a goal is never reached, or the test is inconclusive. For a failed seed, the
@@ -322,10 +324,16 @@ class RunningTest {
         `The stored failure of seed ${seed} has recurred. These faults come from ${relative('.', stored.path)}, not from the nemesis.`,
       );
     if (problem === null) lines.push(...warningLines(file.info));
+    if (problem === null) lines.push(...suggestKnownFailure(file.info.verdict));
     if (search === null) lines.push(`stored:    ${relative('.', stored.path)}`);
     lines.push(`reproduce: ${reproduce}`);
     const named = this.scenarioFile ?? (isBuiltIn(scenario) ? scenario.name : null);
-    if (file !== null && named !== null && request.faultSchedule === undefined)
+    // The command would lack the faults of a stored failure, and the test's own known failures.
+    if (
+      file !== null &&
+      named !== null &&
+      (request.faultSchedule ?? file.info.options.knownFailures) === undefined
+    )
       lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
     const status = problem === null ? verdictNameOf(file.info.verdict) : 'failed';
     const report = problem === null ? reportIn(directory) : undefined;
@@ -373,7 +381,9 @@ class RunningTest {
       throw errorWith({ status: 'inconclusive', summary }, `inconclusive: ${summary}`);
     }
     if (options.finds !== undefined)
-      throw new SimTestError(`none of ${passes.length} seeds found ${String(options.finds)}`);
+      throw new SimTestError(
+        `none of ${passes.length} seeds found ${typeof options.finds === 'object' ? JSON.stringify(options.finds) : String(options.finds)}`,
+      );
     const resumedCount = this.results?.resumed.size ?? 0;
     const isOutOfTime = passes.length < this.seedCount;
     const reached = new Set(passes.flatMap((result) => result.reached));
@@ -385,9 +395,12 @@ class RunningTest {
       ...(resumedCount > 0 ? [`${resumedCount} of them from an earlier run`] : []),
       searches.length > 0 ? summarizeSearch(...searches) : summarizePass(passes),
     ].join(', ');
-    const warnings = new Set([...this.stored.describeReplays(), ...passes.flatMap(warningLines)]);
+    const known = knownFailureLines(
+      searches.length > 0 ? searches.flatMap((each) => each.knownFailures) : passes,
+    );
+    const warnings = new Set([...this.stored.describeReplays(), ...known, ...passes.flatMap(warningLines)]);
     printOut(`PASSED  ${name}: ${summary}\n${[...warnings].map((line) => `  ${line}\n`).join('')}`);
-    return summary;
+    return [summary, ...known].join('\n');
   }
 }
 
@@ -396,7 +409,9 @@ function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
   const unsimulated = violations.filter(({ id }) => id === fullySimulated.id);
   const candidates = unsimulated.length > 0 ? unsimulated : violations;
   return candidates.some((violation) =>
-    typeof finds === 'function' ? finds(violation) : violation.id === finds,
+    typeof finds === 'function'
+      ? finds(violation)
+      : finds !== undefined && matchesFailure(typeof finds === 'string' ? { id: finds } : finds, violation),
   );
 }
 

@@ -132,13 +132,20 @@ export function simTestOf(
         });
       } catch (error) {
         record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
-        // Make the runner point at the user's test instead of this file.
-        if (error instanceof SimTestError || error instanceof UsageError)
-          error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
+        if (error instanceof SimTestError || error instanceof UsageError) setStack(error, frame);
         throw error;
       }
     });
   };
+}
+
+/**
+ * Makes the runner point at the user's test instead of this file. JSON reports have only the stack, so it
+ * needs the whole message. But runners take any line of it that looks like a frame for one, and would print
+ * the frames of a simulated program twice.
+ */
+function setStack(error: Error, frame: string): void {
+  error.stack = `${error.name}: ${error.message.replaceAll(/^( *)(?=at )/gm, '$1| ')}\n${frame}`;
 }
 
 function timeoutMsOf({ timeoutMs, timeMs, crashPoints, seeds = 0 }: SimTestOptions): number {

@@ -1,3 +1,5 @@
+import type { KnownFailureCount } from './known_failure.ts';
+
 /**
  * The results of a fleet, a set of machines that run seeds in the background. `detcd fleet report` writes
  * this report and the viewer reads it. Times are ISO 8601.
@@ -40,6 +42,8 @@ export interface CampaignRow {
   readonly seeds: number | null;
   readonly done: number;
   readonly failed: number;
+  /** The known failures that applied, with the seeds that had each. */
+  readonly knownFailures: readonly KnownFailureCount[];
 }
 
 export interface FleetFailure {
@@ -52,6 +56,8 @@ export interface FleetFailure {
   readonly seeds: number;
   readonly build: string;
   readonly reproduce: string;
+  /** The entry that marks it as a known failure, as JSON. Null if it cannot be one. */
+  readonly entry: string | null;
   readonly firstBad: string | null;
   readonly closedBy: string | null;
   /** For an open failure that the newest builds have not had: how close it is to being closed. Else null. */

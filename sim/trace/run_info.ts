@@ -12,6 +12,7 @@ import type { Explanation } from './explanation.ts';
 import type { CheckResult, SourceLine, Violation } from './violation.ts';
 import { MessageError, type StructuredMessage } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
+import type { KnownFailure, KnownFailureCount } from './known_failure.ts';
 
 /** Something that does not fail a run, but may limit what it shows, such as a missing native add-on. */
 export interface RunWarning extends StructuredMessage {
@@ -97,6 +98,8 @@ export interface RunOptions {
   readonly bugs: readonly string[];
   /** The release or checkout of upstream etcd that `--etcd` chose. Absent without that flag. */
   readonly etcd?: string;
+  /** The known failures that an option or a flag added to the scenario's. Absent if there are none. */
+  readonly knownFailures?: readonly KnownFailure[];
   /**
    * The real etcd data directories that were loaded onto the first members' disks before the run. A replay
    * needs the same directories.
@@ -156,7 +159,10 @@ export interface ImportedRecord {
 export interface Verdict {
   readonly passed: boolean;
   readonly checks: readonly CheckResult[];
+  /** The violations that are not known failures. */
   readonly violations: readonly Violation[];
+  /** The known failures that applied, and whether each occurred. Absent if there are none. */
+  readonly knownFailures?: readonly KnownFailureCount[];
   /** The damage that disk faults did to the members' data. Absent if there was none. */
   readonly damage?: DiskDamage;
 }

@@ -4,6 +4,7 @@ import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
 import { arrayOf, findProblem, wholeNumber } from '../base/input.ts';
 import { msg } from '../base/message.ts';
 import { type RunInfo, TraceFormatError } from './run_info.ts';
+import { knownFailureCountsSchema, knownFailuresSchema } from './known_failure.ts';
 
 const text = z.string();
 const flag = z.boolean();
@@ -14,7 +15,12 @@ const name = text.refine((value) => !/\p{Cc}/u.test(value), 'a string on one lin
 
 const messageFields = { messageId: name, fields: z.object({}), message: text };
 const message = z.object(messageFields);
-const sourceLine = z.object({ file: name, package: z.optional(name), line: count });
+const sourceLine = z.object({
+  file: name,
+  package: z.optional(name),
+  line: count,
+  function: z.optional(text),
+});
 
 /** A `RunWarning`. */
 export const warningSchema = message.extend({ location: z.optional(sourceLine) });
@@ -25,6 +31,7 @@ export const violationSchema = z.object({
   id: name,
   atNs: integer,
   location: z.optional(sourceLine.extend({ callers: z.optional(arrayOf(sourceLine)) })),
+  cause: z.record(text, z.union([text, z.number()])).optional(),
   details: arrayOf(message),
   operations: arrayOf(integer),
   evidence: arrayOf(integer),
@@ -173,6 +180,7 @@ const runInfo = z.object({
     knobs: z.optional(z.record(text, integer)),
     bugs: arrayOf(name),
     etcd: name.optional(),
+    knownFailures: knownFailuresSchema.optional(),
     imported: z.optional(
       arrayOf(z.object({ member: name, cluster: name, files: count, bytes: count, crc32c: name })),
     ),
@@ -194,6 +202,7 @@ const runInfo = z.object({
     passed: flag,
     checks: arrayOf(z.object({ id: name, guarantee: text, status: name, detail: z.optional(message) })),
     violations: arrayOf(violationSchema),
+    knownFailures: knownFailureCountsSchema.optional(),
     damage: z.optional(
       z.object({
         mode: name,

@@ -27,6 +27,8 @@ export interface SourceFile {
 export interface SourceLine extends SourceFile {
   /** The line number, starting at 1. */
   readonly line: number;
+  /** The name of the enclosing function, if the line comes from a stack trace and the function has one. */
+  readonly function?: string;
 }
 
 /** The location at which the user's code failed. */
@@ -46,6 +48,12 @@ export interface Violation extends StructuredMessage {
   readonly atNs: number;
   /** The place in the user's code that reported the violation, if known. */
   readonly location?: SourceLocation;
+  /**
+   * The values that tell this bug from others if there is no location, such as the `operation` that a client
+   * waits for, or the `service` and the `exitCode` of a process. Unlike `fields`, they are the same in every
+   * seed that has the bug.
+   */
+  readonly cause?: Readonly<Record<string, string | number>>;
   /** The explanation, one message per line. */
   readonly details: readonly StructuredMessage[];
   /**
@@ -57,16 +65,26 @@ export interface Violation extends StructuredMessage {
 }
 
 /** The optional parts of a violation. */
-export type ViolationContext = Partial<Pick<Violation, 'location' | 'details' | 'operations' | 'evidence'>>;
+export type ViolationContext = Partial<
+  Pick<Violation, 'location' | 'cause' | 'details' | 'operations' | 'evidence'>
+>;
 
 /** The outcome of checking one property. */
 export interface CheckResult extends Property {
   /**
    * The result of the check. `not guaranteed` means that the property does not hold, but the system does not
    * guarantee it under the run's faults. `not applicable` means that it cannot be checked on this
-   * implementation of the system, and `detail` has the reason.
+   * implementation of the system, and `detail` has the reason. `known failure` means that all of its
+   * violations are among the `knownFailures`.
    */
-  readonly status: 'passed' | 'violated' | 'unknown' | 'not guaranteed' | 'not exercised' | 'not applicable';
+  readonly status:
+    | 'passed'
+    | 'violated'
+    | 'unknown'
+    | 'not guaranteed'
+    | 'not exercised'
+    | 'not applicable'
+    | 'known failure';
   /** A summary of the amount checked: "2,113 operations on 5 keys". */
   readonly detail?: StructuredMessage;
 }
@@ -97,20 +115,28 @@ export function createViolation(
   return { details: [], operations: [], evidence: [], ...message, ...context, id, atNs };
 }
 
+/** Returns the line of a location followed by its callers. */
+export function sourceLinesOf(location: SourceLocation | undefined): SourceLine[] {
+  return location === undefined ? [] : [location, ...(location.callers ?? [])];
+}
+
 /**
  * Returns a key that is equal for violations that count as the same bug. It consists of the property id and
- * the source line with its callers. If there is no source line, the message id is used instead. Message field
- * values are left out, because they differ from seed to seed.
+ * the source line with its callers. If there is no source line, the message id and the cause are used
+ * instead. Message field values are left out, because they differ from seed to seed. The key has line
+ * numbers, so across edits use a `FailurePattern`.
  */
 export function violationKey({
   id,
   location,
+  cause = {},
   messageId,
-}: Pick<Violation, 'id' | 'location' | 'messageId'>): string {
-  const lines = (location === undefined ? [] : [location, ...(location.callers ?? [])]).map(
+}: Pick<Violation, 'id' | 'location' | 'cause' | 'messageId'>): string {
+  const lines = sourceLinesOf(location).map(
     (each) => `${each.package === undefined ? '' : `${each.package}/`}${each.file}:${each.line}`,
   );
-  return `${id} ${lines.join(' ') || messageId}`;
+  const values = Object.entries(cause).map(([name, value]) => `${name}=${value}`);
+  return [id, lines.join(' ') || messageId, ...values].join(' ');
 }
 
 /**

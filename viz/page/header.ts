@@ -5,6 +5,7 @@ import { button, h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { hasElections } from '../model/run_model.ts';
 import { formatCount, t, translated } from '../model/text.ts';
+import { hasOnlyKnownFailures } from '../../sim/trace/known_failure.ts';
 
 interface HeaderActions {
   readonly toggleTheme: () => void;
@@ -87,6 +88,7 @@ function verdict(session: Session): HTMLElement {
     return verdictPill(name, '\u2717', t`failed: ${first}${more}`);
   }
   if (name === 'inconclusive') return verdictPill(name, '?', t`inconclusive`);
+  if (hasOnlyKnownFailures(found)) return verdictPill('passed', '\u2713', t`passed with a known failure`);
   const notGuaranteed = found.checks.filter((check) => check.status === 'not guaranteed').length;
   const label = notGuaranteed > 0 ? t`passed; ${notGuaranteed} not guaranteed` : t`passed`;
   return verdictPill('passed', '\u2713', label);

@@ -192,6 +192,7 @@ const statusMarks = {
   'not guaranteed': '\u2013',
   'not exercised': '\u25cb',
   'not applicable': '\u25cb',
+  'known failure': '\u2013',
 } as const;
 
 /** The names that the CLI uses for a check's status. */
@@ -202,6 +203,7 @@ const statusLabels: Readonly<Record<CheckResult['status'], string>> = {
   'not guaranteed': translatable('not guaranteed'),
   'not exercised': translatable('not exercised'),
   'not applicable': translatable('not applicable'),
+  'known failure': translatable('known failure'),
 };
 
 function checkItem(check: CheckResult): HTMLElement {

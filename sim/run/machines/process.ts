@@ -16,7 +16,7 @@ import { dataText } from '../../checkers/linearizability/model.ts';
 import { Kind, logLevelNames, processChangeNames, roleNames } from '../../trace/kinds.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
-import type { Property } from '../../trace/violation.ts';
+import type { Property, Violation, ViolationContext } from '../../trace/violation.ts';
 import type { BoundaryKind } from '../../world/boundaries.ts';
 import { FileSystem } from '../../world/disk/filesystem.ts';
 import { CallField, openCall, watched } from '../../world/open_call.ts';
@@ -476,6 +476,17 @@ export class ProcessHost {
   }
 
   /**
+   * Identifies a failure of this process by its location or, if it has none, by its service and `values`.
+   * @internal
+   */
+  causeOfFailure({ location }: ViolationContext, values: Violation['cause'] = {}): ViolationContext {
+    if (location !== undefined) return { location };
+    const { group, kind } = this.world.lanes[this.machine.number] ?? {};
+    const { processName: process } = this;
+    return { cause: { service: group ?? kind ?? '', ...(process !== undefined && { process }), ...values } };
+  }
+
+  /**
    * Reports an uncaught error as a violation, with the user's line. After SIGTERM the error is only logged:
    * the process was going to end anyway, and a supervisor ignores how.
    */
@@ -490,7 +501,7 @@ export class ProcessHost {
         text: message,
       }),
       {
-        ...locate(stack),
+        ...this.causeOfFailure(locate(stack), { error: name }),
         details: formatUserFrames(stack).slice(0, framesShown).map(verbatim),
         evidence: cause < 0 ? [] : [cause],
       },

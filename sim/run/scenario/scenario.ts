@@ -14,6 +14,7 @@ import type { LogRecord } from '../world/logs.ts';
 import type { AnyService, Finding, Service } from './service.ts';
 import type { WorkloadProgram } from '../workload/workload_program.ts';
 import type { ProcessExit, Shutdown } from '../world/world.ts';
+import type { KnownFailure } from '../../trace/known_failure.ts';
 
 /** Services by host name. */
 export type Machines = Readonly<Record<string, AnyService>>;
@@ -133,6 +134,12 @@ export interface Scenario<
     this: void,
     state: RunState<Of, Input>,
   ): Finding | PropertyReport | readonly (Finding | PropertyReport)[];
+
+  /**
+   * Bugs that are not fixed yet (default: none). Their violations are counted apart and fail no run, so that
+   * tests, swarms and the fleet go on to find others.
+   */
+  readonly knownFailures?: readonly KnownFailure[];
 }
 
 /**

@@ -19,6 +19,7 @@ import type { Process, Runtime } from '../machines/process.ts';
 import type { SpawnedProcess, SpawnOptions } from '../machines/process_machine.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 import type { StructuredMessage } from '../../base/message.ts';
+import { type KnownFailure, knownFailuresSchema } from '../../trace/known_failure.ts';
 
 /**
  * A value of a scenario's `machines`. `State` is what properties read as `services.NAME`, `Client` is the
@@ -90,6 +91,8 @@ export interface RunParameters {
   readonly knobs?: Knobs;
   /** The version of upstream etcd to run instead of the scenario's etcd. See `EtcdOptions.version`. */
   readonly etcd?: string;
+  /** Known failures in addition to the scenario's. */
+  readonly knownFailures?: readonly KnownFailure[];
   /** The disks that the first machines start on. */
   readonly imported?: readonly DiskImage[];
   /** The part of the workload that a shrunk run keeps. */
@@ -199,6 +202,8 @@ export interface ServiceInstance<
   readonly appendOnly?: readonly string[];
   /** The safety properties to check after every event. */
   readonly invariants?: readonly Invariant[];
+  /** The known bugs of the release that it runs. Reports list only those that occurred. */
+  readonly knownFailures?: readonly KnownFailure[];
   /** Its own workload clients. They are used if `context.providesClients` is true. */
   readonly clients?: ClientPool<Client>;
   /**
@@ -261,6 +266,7 @@ export interface ServiceInstance<
 export const instanceSchema: z.ZodType = z
   .strictObject({
     invariants: z.array(z.strictObject({ id: z.string(), guarantee: z.string(), check: syncFunction })),
+    knownFailures: knownFailuresSchema,
     hasTypedMessages: z.boolean(),
     vetoes: syncFunction,
     exempt: z.boolean(),

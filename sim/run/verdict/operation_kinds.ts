@@ -60,6 +60,20 @@ export function countOperations(
   });
 }
 
+/** Returns the kind of these inputs, with their route if they share one. Returns null if the kinds differ. */
+export function commonKindOf(
+  inputs: readonly unknown[],
+  operationKind: Scenario['operationKind'],
+): string | null {
+  const common = (nameOf: (input: unknown) => string | null): string | null => {
+    const [name = null, ...others] = new Set(inputs.map(nameOf));
+    return others.length === 0 ? name : null;
+  };
+  if (operationKind !== undefined) return common((input) => checkKind(operationKind(input)));
+  const [kind, route] = [common(kindOf), common(routeOf)];
+  return kind === null || route === null ? kind : `${kind} ${route}`;
+}
+
 function checkKind(kind: unknown): string | null {
   if (typeof kind === 'string' || kind === null) return kind;
   throw new UsageError(

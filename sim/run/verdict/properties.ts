@@ -32,22 +32,30 @@ function evaluateProperty(
   return result;
 }
 
-/** Returns the first failure of a property's function, counting those in the reports that it returns. */
-function firstFailure(world: World, id: string, call: () => unknown): Failure | undefined {
+/** Returns the failures of a property's function, including those in the reports that it returns. */
+function failuresOf(world: World, id: string, call: () => unknown): Failure[] {
   const { failures, reports } = evaluateProperty(world, id, call);
-  return failures[0] ?? reports.flatMap(({ violations }) => violations)[0];
+  return reports.length === 0 ? failures : [...failures, ...reports.flatMap(({ violations }) => violations)];
 }
 
-/** Checks an invariant after every event, until it is violated. */
+/** A failing invariant is slow to evaluate, so up to this many events are skipped while its failure is known. */
+const skippedMax = 255;
+
+/** Checks an invariant after every event, until it is violated in a way that is not known. */
 export function watchInvariant(world: World, invariant: Invariant): void {
   world.declare(invariant);
-  let failure: Failure | undefined;
+  let [skipped, toSkip] = [0, 0];
   world.observe(() => {
-    if (failure !== undefined) return;
-    failure = firstFailure(world, invariant.id, () => invariant.check());
-    if (failure === undefined) return;
-    world.report(invariant, failure);
-    world.endFaultsEarly();
+    if (skipped++ < toSkip) return;
+    const failures = failuresOf(world, invariant.id, () => invariant.check());
+    skipped = 0;
+    toSkip = failures.length === 0 ? 0 : Math.min(2 * toSkip + 1, skippedMax);
+    for (const failure of failures) {
+      world.report(invariant, failure);
+      if (world.knownFailuresOf(createViolation(invariant.id, failure, 0)).length > 0) continue;
+      toSkip = Infinity;
+      return world.endFaultsEarly();
+    }
   });
 }
 
@@ -76,7 +84,7 @@ export function watchLiveness(
     };
     const poll = (): Failure | undefined => {
       const failure = pending.has(name)
-        ? firstFailure(world, property.id, () => asFinding(holds(state)))
+        ? failuresOf(world, property.id, () => asFinding(holds(state)))[0]
         : undefined;
       if (failure === undefined) pending.delete(name);
       return failure;

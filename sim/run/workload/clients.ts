@@ -29,6 +29,7 @@ import { type HttpRequest, type HttpResponse, sendHttp } from './http_client.ts'
 import { type ProcessHost, refused } from '../machines/process.ts';
 import { ProcessMachine } from '../machines/process_machine.ts';
 import type { World } from '../world/world.ts';
+import { groupBy } from '../../base/group_by.ts';
 
 /** The API of a workload script: `const result = yield* client.request(1, { get: 'x' })`. */
 export interface Client {
@@ -179,6 +180,8 @@ interface ClientState {
   pending: number;
   /** The reason why its last operation did not succeed, if that is known. */
   reason: string | undefined;
+  /** The inputs of its last operation or, once the faults are healed, of all that it has invoked since. */
+  inputs: unknown[];
   /** The program that its process runs, if any. */
   program: RunningProgram | null;
 }
@@ -190,6 +193,7 @@ export class ScriptClients implements ClientPool<Client> {
   private readonly world: World;
   private readonly members: readonly number[];
   private readonly isSequential: boolean;
+  private readonly commonKindOf: (inputs: readonly unknown[]) => string | null;
   private readonly states: readonly ClientState[];
   private readonly clients: readonly Client[];
   private readonly operations: Operation<unknown, unknown>[] = [];
@@ -199,8 +203,17 @@ export class ScriptClients implements ClientPool<Client> {
   private isOver = false;
   private requested = false;
 
-  /** `members` are the machine numbers of the primary service. */
-  constructor(world: World, members: readonly number[], isSequential: boolean) {
+  /**
+   * `members` are the machine numbers of the primary service. `commonKindOf` names the kind of some
+   * operations, or returns null if they differ.
+   */
+  constructor(
+    world: World,
+    members: readonly number[],
+    isSequential: boolean,
+    commonKindOf: ScriptClients['commonKindOf'],
+  ) {
+    this.commonKindOf = commonKindOf;
     this.world = world;
     this.members = members;
     this.isSequential = isSequential;
@@ -211,6 +224,7 @@ export class ScriptClients implements ClientPool<Client> {
       busyUntilNs: 0,
       pending: 0,
       reason: undefined,
+      inputs: [],
       program: null,
     }));
     this.clients = this.states.map((_, i) => this.createClient(i + 1));
@@ -248,13 +262,18 @@ export class ScriptClients implements ClientPool<Client> {
     const { states, world } = this;
     const startNs = world.scheduler.nowNs;
     for (const state of states) state.hasResponse = false;
+    for (const state of states) state.inputs = state.inputs.slice(-1);
     const isWaiting = (state: ClientState): boolean => !state.isFinished && !state.hasResponse;
     world.run(world.scheduler.nowNs + progressMs * nsPerMs, () => !states.some(isWaiting));
     // A client that only slept was not waiting for the system.
     const isRetrying = (state: ClientState): boolean => isWaiting(state) && state.busyUntilNs > startNs;
     if (states.some(isRetrying)) world.run(startNs + deadlineMs * nsPerMs, () => !states.some(isRetrying));
-    const clients = states.flatMap((state, i) => (isRetrying(state) ? [`c${i + 1}`] : []));
-    if (clients.length > 0) {
+    // Clients that wait for different operations may have met different bugs.
+    // The first input is from before the wait, so it counts only if the client is still in that operation.
+    const awaitedBy = ({ inputs }: ClientState): string =>
+      this.commonKindOf(inputs.length > 1 ? inputs.slice(1) : inputs) ?? 'several';
+    for (const [operation, stuck] of groupBy(states.filter(isRetrying), awaitedBy)) {
+      const clients = stuck.map((state) => `c${states.indexOf(state) + 1}`);
       const fields = { clients, seconds: deadlineMs / 1000 };
       const details = states.flatMap(({ reason }, i) =>
         reason !== undefined && clients.includes(`c${i + 1}`)
@@ -271,7 +290,7 @@ export class ScriptClients implements ClientPool<Client> {
           'no operation of {clients} succeeded within {seconds} s after all faults had ended',
           fields,
         ),
-        { details },
+        { details, cause: { operation } },
       );
     }
     this.isOver = windDownMs > 0;
@@ -419,6 +438,8 @@ export class ScriptClients implements ClientPool<Client> {
       this.operations.push({ ...call, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } });
     let isPending = true;
     state.busyUntilNs = Infinity;
+    if (this.world.healedNs === Infinity) state.inputs[0] = input;
+    else state.inputs.push(input);
     const complete = (result: RequestResult, reason?: string): void => {
       if (!isPending || host.hasEnded) return;
       isPending = false;

@@ -107,13 +107,14 @@ export class WorkloadPhases {
       this.logCount += world.clientLogCount - before.logs;
       const failure = findFailure();
       if (failure !== undefined) {
-        const { messageId, fields, message, location, details, evidence } = failure;
+        const { messageId, fields, message, location, cause, details, evidence } = failure;
         const reason = { messageId, fields, message };
         world.report(
           property,
           msg('workload/phase-failed', '`{phase}` failed: {reason}', { phase, reason }),
           {
             ...(location && { location }),
+            ...(cause && { cause }),
             details,
             evidence,
           },

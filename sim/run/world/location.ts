@@ -28,13 +28,19 @@ export function userFrames(stack = ''): string[] {
 }
 
 let nameFile = (path: string): SourceFile => ({ file: path.replace(/.*[\\/]/, '') });
+let readFile = (_file: SourceFile): string | undefined => undefined;
 
 /**
- * Sets how the path or URL in a frame becomes a relative path. That needs a filesystem, which this layer does
- * not have. The default keeps only the base name.
+ * Sets how the path or URL in a frame becomes a relative path, and how the file of that path is read. Both
+ * need a filesystem, which this layer does not have. The default keeps only the base name, and reads nothing.
  */
-export function setFileNaming(naming: typeof nameFile): void {
-  nameFile = naming;
+export function setSourceFiles(naming: typeof nameFile, reading: typeof readFile): void {
+  [nameFile, readFile] = [naming, reading];
+}
+
+/** Returns the lines of a file that `locate` has named, or undefined if it cannot be read. */
+export function readSourceLines(file: SourceFile): string[] | undefined {
+  return readFile(file)?.split('\n');
 }
 
 interface Frame {
@@ -56,11 +62,17 @@ function parseUserFrame(text: string): Frame | undefined {
   if (match === null || !isUserFrame(text)) return undefined;
   const [, functionName = '', path = '', line] = match;
   const dependency = /.*node_modules[\\/](.*)/.exec(path)?.[1]?.replaceAll('\\', '/');
+  // V8 writes `Store.get [as read]`, `new Store` or `Server.<anonymous>`. Only the name is the source's own.
+  const name = functionName.replaceAll(/^new | \[as .*\]$/g, '').replace(/.*\./, '');
   return {
     functionName,
     isAsync,
     isDependency: dependency !== undefined,
-    source: { ...(dependency === undefined ? nameFile(path) : { file: dependency }), line: Number(line) },
+    source: {
+      ...(dependency === undefined ? nameFile(path) : { file: dependency }),
+      line: Number(line),
+      ...(name !== '' && name !== '<anonymous>' && { function: name }),
+    },
   };
 }
 

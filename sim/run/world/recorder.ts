@@ -135,7 +135,7 @@ export class Recorder {
   /** Attributes all that `work` records to the innermost line of the user's code in a stack trace. */
   at<Result>(stack: string, work: () => Result): Result {
     if (!this.linesByFrame.has(stack)) {
-      const { callers: _, ...line } = locate(stack).location ?? { file: '', line: 0 };
+      const { callers: _, function: __, ...line } = locate(stack).location ?? { file: '', line: 0 };
       this.linesByFrame.set(stack, line.line > 0 ? line : undefined);
     }
     const [outer, first, source] = [this.source, this.trace.length, this.linesByFrame.get(stack)];

@@ -173,6 +173,11 @@ export class World implements Topology {
    * @internal
    */
   readonly rootCauses = new Set<Violation>();
+  /**
+   * Returns the known failures that match a violation.
+   * @internal
+   */
+  knownFailuresOf: (violation: Violation) => readonly object[] = () => [];
   /** @internal */
   readonly counts = {
     crashes: 0,
@@ -440,12 +445,22 @@ export class World implements Topology {
     this.properties.set(id, { id, guarantee });
   }
 
-  /** Records a violation now, unless the run already has one with the same `violationKey`. */
+  /**
+   * Records a violation now, unless the run already has one with the same `violationKey` and the same known
+   * failures.
+   */
   report(property: Property, message: StructuredMessage, context: ViolationContext = {}): void {
     this.declare(property);
     const violation = createViolation(property.id, message, this.scheduler.nowNs, context);
-    if (this.violations.some((known) => violationKey(known) === violationKey(violation))) return;
-    const event = this.addEvent('violation', property.id, violation.evidence.at(-1) ?? this.trace.length - 1);
+    const placeOf = (each: Violation): string => violationKey({ ...each, cause: {} });
+    const similar = this.violations.filter((each) => placeOf(each) === placeOf(violation));
+    const identityOf = (each: Violation): string =>
+      violationKey(each) + JSON.stringify(this.knownFailuresOf(each));
+    if (similar.some((each) => identityOf(each) === identityOf(violation))) return;
+    // Violations at one place share an event, so that telling them apart does not change the digest.
+    const event =
+      similar[0]?.evidence.at(-1) ??
+      this.addEvent('violation', property.id, violation.evidence.at(-1) ?? this.trace.length - 1);
     this.violations.push({ ...violation, evidence: [...violation.evidence, event] });
   }
 

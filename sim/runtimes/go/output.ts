@@ -73,7 +73,7 @@ export function parseCrash(build: GoBuild, lines: readonly string[]): GoCrash {
   const [first, ...callers] = (own.length > 0 ? own : outside)
     .filter(({ name }) => !name.startsWith('created by'))
     .slice(0, 1 + callersMax)
-    .map(({ file, line }): SourceLine => ({ file, line }));
+    .map(({ file, line, name }): SourceLine => ({ file, line, function: name }));
   return {
     text: lines.find((line) => /^(?:panic|fatal error): /.test(line)) ?? lines[0] ?? '',
     stack: origin.map(({ name, file, line }) => `${name} (${file}:${line})`),

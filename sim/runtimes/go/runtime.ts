@@ -82,9 +82,10 @@ export class GoRuntime implements Runtime {
 }
 
 /** Reports a panic or a fatal error as a violation, with Go's stack. */
-export function reportCrash({ world, name: machine }: ProcessHost, { text, stack, location }: GoCrash): void {
+export function reportCrash(host: ProcessHost, crash: GoCrash): void {
+  const [{ world, name: machine }, { text, stack }] = [host, crash];
   world.report(noFailure, msg('go/crash', '{machine} crashed with {text}', { machine, text }), {
-    ...(location && { location }),
+    ...host.causeOfFailure(crash),
     details: stack.slice(0, callsShown).map((call) => verbatim(`at ${call}`)),
   });
 }

@@ -322,6 +322,7 @@ export class NodeProcess {
       thrown && {
         name: text(thrown.name),
         message: text(thrown.message),
+        ...('code' in thrown && typeof thrown.code === 'string' && { code: thrown.code }),
         stack: realStackOf({ stack: text(thrown.stack ?? thrown.message) }),
       },
       bySignal,

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { setFileNaming } from '../../run/world/location.ts';
+import { setSourceFiles } from '../../run/world/location.ts';
 import type { SourceFile } from '../../trace/violation.ts';
 import { packageOf } from './files.ts';
 
@@ -10,12 +10,12 @@ const named = new Map<string, SourceFile>();
 
 /** Makes the source locations of this thread relative to the nearest package.json above each file. */
 export function useProjectPaths(): void {
-  setFileNaming((path) => {
+  setSourceFiles((path) => {
     const file = named.get(path) ?? nameFile(path.startsWith('file:') ? fileURLToPath(path) : path);
     named.delete(path);
     named.set(path, file);
     return file;
-  });
+  }, readProjectFile);
 }
 
 /** Returns the text of a file that a source location of this thread has named, or undefined. */

@@ -105,7 +105,8 @@ function reportExit(
         text: thrown.message.split('\n')[0] ?? '',
       }),
       {
-        ...locate(stack),
+        // An error of Node's own, such as ECONNRESET, has no frame of the program.
+        ...host.causeOfFailure(locate(stack), { error: thrown.code ?? thrown.name }),
         details: [
           ...formatUserFrames(stack).slice(0, linesShown).map(verbatim),
           ...(hadFaults ? [hint] : []),

@@ -29,7 +29,11 @@ export interface Supervisor {
    * Called when the process has exited, by itself or because of a signal. `thrown` is the uncaught error that
    * ended it, if any. If `bySignal`, the code is 128 plus the signal's number.
    */
-  exit(code: number, thrown?: Pick<Error, 'name' | 'message' | 'stack'>, bySignal?: boolean): void;
+  exit(
+    code: number,
+    thrown?: Pick<NodeJS.ErrnoException, 'name' | 'message' | 'stack' | 'code'>,
+    bySignal?: boolean,
+  ): void;
   /**
    * Called when `host` did not resolve (`port` is then null), or when none of its `machines` accepted a
    * connection.

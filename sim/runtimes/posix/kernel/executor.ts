@@ -49,9 +49,14 @@ export function failUnsupported(kernel: Kernel, feature: string): never {
 }
 
 /** Returns the innermost functions of the program in an error's stack. Their addresses are left out. */
-function programFrames({ stack = '' }: Pick<Error, 'stack'>): StructuredMessage[] {
-  const frames = [...stack.matchAll(/at (?:\S+\.)?(\S+) \(wasm:/g)];
-  return frames.slice(0, framesShown).map(([, name]) => verbatim(`at ${name}`));
+function programFrames(error: Pick<Error, 'stack'>): StructuredMessage[] {
+  return functionsIn(error)
+    .slice(0, framesShown)
+    .map((name) => verbatim(`at ${name}`));
+}
+
+function functionsIn({ stack = '' }: Pick<Error, 'stack'>): string[] {
+  return [...stack.matchAll(/at (?:\S+\.)?(\S+) \(wasm:/g)].map(([, name = '']) => name);
 }
 
 /** Returns the result for an error that a system call threw, or throws it again if it has no errno. */
@@ -156,6 +161,7 @@ export class AsyncifyExecutor implements Executor {
         text: message,
       }),
       {
+        ...host.causeOfFailure({}, { function: functionsIn(error as Error)[0] ?? '' }),
         details: programFrames(error as Error),
         evidence: host.machine.cause < 0 ? [] : [host.machine.cause],
       },
