@@ -188,7 +188,7 @@ export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): Swar
 /** Summarizes a run that threw or timed out. `origin` separates unrelated exceptions. */
 export function brokenResult(
   run: { readonly scenario: string; readonly seed: string; readonly canary: boolean },
-  options: RunOptions,
+  options: RunSizes,
   violation: Violation,
   timing: Timing,
   origin?: string,
@@ -211,7 +211,9 @@ export function brokenResult(
   };
 }
 
-function sizesOf({ members, clients, durationMs, bugs, etcd }: RunOptions) {
+type RunSizes = Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs' | 'etcd'>;
+
+function sizesOf({ members, clients, durationMs, bugs, etcd }: RunSizes) {
   return { members, clients, durationMs, bugs: [...bugs], ...(etcd !== undefined && { etcd }) };
 }
 

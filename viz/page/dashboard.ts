@@ -51,6 +51,13 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
       `${count(failed)}${isMutants ? t` found` : ''}`,
     ),
   ]);
+  const known = campaigns.flatMap(({ id, knownFailures }) =>
+    knownFailures.map(({ entry, runs }) => [
+      h('td', {}, `${entry.id}: ${entry.reason}`),
+      h('td', {}, String(id)),
+      h('td', {}, count(runs)),
+    ]),
+  );
   const rarest = Object.entries(goals)
     .toSorted(([, a], [, b]) => a - b)
     .map(([goal, runs]) => [
@@ -78,6 +85,10 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
     ...titled(
       t`Seeds an hour, by machine`,
       bars(Object.fromEntries(machines.map((each) => [each.name, each.seedsPerHour]))),
+    ),
+    ...titled(
+      t`Known failures`,
+      known.length === 0 ? null : table([t`known failure`, t`campaign`, t`seeds`], known),
     ),
     ...titled(t`Closed failures`, list(failures.filter((each) => !open.includes(each)))),
     ...titled(t`Failpoints that fired recently`, bars(report.failpoints)),
