@@ -6,6 +6,7 @@ import { patternOf } from '../../sim/run/verdict/known_failures.ts';
 import { hasOnlyKnownFailures } from '../../sim/trace/known_failure.ts';
 import { type Violation, violationKey } from '../../sim/trace/violation.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
+import { itLong } from '../runs.ts';
 
 const entryFor = (violation: Violation | undefined): KnownFailure => ({
   reason: 'ticket 1',
@@ -153,8 +154,8 @@ it("lists a service's entries only if they occur", () => {
   });
 });
 
-it("applies to etcd's checkers", () => {
-  const options = { seed: 1, bugs: ['respond-before-fsync'] };
+itLong("applies to etcd's checkers, which then leave some checks undecided", () => {
+  const options = { seed: 1, durationMs: 6000, bugs: ['respond-before-fsync'] };
   const ids = new Set(run('power-failure', options).violations.map(({ id }) => id));
   expect(ids.size).toBeGreaterThan(0);
   const knownFailures = [...ids].map((id) => ({ id, reason: 'injected' }));

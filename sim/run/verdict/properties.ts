@@ -38,24 +38,24 @@ function failuresOf(world: World, id: string, call: () => unknown): Failure[] {
   return reports.length === 0 ? failures : [...failures, ...reports.flatMap(({ violations }) => violations)];
 }
 
-/** A failing invariant is slow to evaluate, so up to this many events are skipped while its failure is known. */
-const skippedMax = 255;
+/** To throw after every event would be slow, so an invariant is checked this often while its failure is known. */
+const recheckMs = 100;
 
 /** Checks an invariant after every event, until it is violated in a way that is not known. */
 export function watchInvariant(world: World, invariant: Invariant): void {
   world.declare(invariant);
-  let [skipped, toSkip] = [0, 0];
+  let isWatched = true;
   world.observe(() => {
-    if (skipped++ < toSkip) return;
+    if (!isWatched) return;
     const failures = failuresOf(world, invariant.id, () => invariant.check());
-    skipped = 0;
-    toSkip = failures.length === 0 ? 0 : Math.min(2 * toSkip + 1, skippedMax);
+    if (failures.length === 0) return;
+    isWatched = false;
     for (const failure of failures) {
       world.report(invariant, failure);
-      if (world.knownFailuresOf(createViolation(invariant.id, failure, 0)).length > 0) continue;
-      toSkip = Infinity;
-      return world.endFaultsEarly();
+      if (world.knownFailuresOf(createViolation(invariant.id, failure, 0)).length === 0)
+        return world.endFaultsEarly();
     }
+    world.after(recheckMs * nsPerMs, () => (isWatched = true));
   });
 }
 
