@@ -132,7 +132,7 @@ export function simTestOf(
         });
       } catch (error) {
         record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
-        if (error instanceof SimTestError || error instanceof UsageError) setStack(error, frame);
+        if (error instanceof SimTestError || error instanceof UsageError) setStack(error, frame, runner);
         throw error;
       }
     });
@@ -141,11 +141,13 @@ export function simTestOf(
 
 /**
  * Makes the runner point at the user's test instead of this file. JSON reports have only the stack, so it
- * needs the whole message. But runners take any line of it that looks like a frame for one, and would print
- * the frames of a simulated program twice.
+ * needs the whole message.
  */
-function setStack(error: Error, frame: string): void {
-  error.stack = `${error.name}: ${error.message.replaceAll(/^( *)(?=at )/gm, '$1| ')}\n${frame}`;
+function setStack(error: Error, frame: string, runner: RunnerName): void {
+  // vitest would take a simulated program's frames for the test's, and print them again. Jest would repeat a
+  // message that the stack does not contain verbatim.
+  const message = runner === 'vitest' ? error.message.replaceAll(/^( *)(?=at )/gm, '$1| ') : error.message;
+  error.stack = `${error.name}: ${message}\n${frame}`;
 }
 
 function timeoutMsOf({ timeoutMs, timeMs, crashPoints, seeds = 0 }: SimTestOptions): number {

@@ -175,10 +175,10 @@ it('the introductory example compiles, finds the double charge and shrinks it', 
 });
 
 describe.concurrent.for([
-  ['vitest', 'detcd/vitest', 'npx vitest run'],
-  ['jest', 'detcd', 'NODE_OPTIONS=--experimental-vm-modules npx jest'],
-  ['node', 'detcd', 'node --test'],
-] as const)('under %s', ([runner, from, command]) => {
+  ['vitest', 'detcd/vitest', 'npx vitest run', '--reporter=json --outputFile=report'],
+  ['jest', 'detcd', 'NODE_OPTIONS=--experimental-vm-modules npx jest', '--json --outputFile=report'],
+  ['node', 'detcd', 'node --test', '--test-reporter=junit --test-reporter-destination=report'],
+] as const)('under %s', ([runner, from, command, reporter]) => {
   it('a failing seed is reported with a command that reproduces it', async () => {
     const folder = join(equipped(), runner);
     write(folder, {
@@ -196,5 +196,7 @@ describe.concurrent.for([
       code: 1,
       output: expect.stringContaining('occurred twice'),
     });
+    await sh(`${command} ${reporter}`, folder);
+    expect(readFileSync(join(folder, 'report'), 'utf8')).toMatch(/seed \d+: scenario\/check[^]*report\.html/);
   });
 });

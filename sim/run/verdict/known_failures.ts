@@ -16,7 +16,7 @@ import { entriesBesides, type FailurePattern, type KnownFailure } from '../../tr
 import { redactText } from '../../trace/redact.ts';
 import type { Verdict } from '../../trace/run_info.ts';
 import { type CheckResult, sourceLinesOf, type SourceLine, type Violation } from '../../trace/violation.ts';
-import { fullySimulated } from '../machines/process.ts';
+import { fullySimulated, noFailure } from '../machines/process.ts';
 import { readSourceLines } from '../world/location.ts';
 
 /** Whether the violation agrees with every field of the pattern. */
@@ -92,8 +92,9 @@ export class KnownFailures {
       return { ...check, status: 'known failure', detail };
     });
     const withHint = (violation: Violation): Violation => {
-      const earlier = matches.find(({ known }) => known.atNs <= violation.atNs);
-      if (earlier === undefined || violation.id === fullySimulated.id) return violation;
+      const earlier = matches.find(({ known }) => known.atNs <= violation.atNs && known.id !== violation.id);
+      // A crash is better served by its own entry, which is narrower.
+      if (earlier === undefined || [fullySimulated.id, noFailure.id].includes(violation.id)) return violation;
       const hint = msg(
         'known/earlier',
         'This run had a known failure at {atNs}: {reason}. If that is the cause, add "{id}" to its `consequences`.',
@@ -150,7 +151,8 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   };
   return {
     id,
-    ...(location === undefined ? messageId !== 'verbatim' && { messageId } : { file: location.file }),
+    ...(messageId !== 'verbatim' && messageId !== 'process/uncaught-error' && { messageId }),
+    ...(location && { file: location.file }),
     ...(!isDistinct && names.some((name) => name !== '') && { function: chainOf(names) }),
     ...(hasCode && { code: chainOf(code) }),
     ...(cause && { cause }),
