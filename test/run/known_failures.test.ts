@@ -1,7 +1,15 @@
 /** Tests the identity of failures, and that a known one hides no other. */
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { callback, type KnownFailure, replay, run, type Scenario, shrink } from '../../sim/api/library.ts';
+import {
+  callback,
+  type KnownFailure,
+  replay,
+  run,
+  type Scenario,
+  scenario as scenarioOf,
+  shrink,
+} from '../../sim/api/library.ts';
 import { patternOf } from '../../sim/run/verdict/known_failures.ts';
 import { hasOnlyKnownFailures } from '../../sim/trace/known_failure.ts';
 import { type Violation, violationKey } from '../../sim/trace/violation.ts';
@@ -66,18 +74,18 @@ it('matches by function', () => {
 });
 
 it('tells hangs apart by the awaited operation', () => {
-  const scenario: Scenario = {
+  const hanging = scenarioOf({
     ...quiet,
     machines: { store: callback(() => ({ onRequest() {} })) },
     clients: 2,
     *workload(client) {
       for (;;) yield* client.request(1, { op: client.number === 1 ? 'read' : 'write' });
     },
-  };
-  const { violations } = run(scenario);
+  });
+  const { violations } = run(hanging);
   expect(violations.map(({ cause }) => cause)).toEqual([{ operation: 'read' }, { operation: 'write' }]);
   expect(new Set(violations.map(violationKey)).size).toBe(2);
-  const rest = run(scenario, { knownFailures: [entryFor(violations[0])] });
+  const rest = run(hanging, { knownFailures: [entryFor(violations[0])] });
   expect(rest.violations).toMatchObject([{ cause: { operation: 'write' } }]);
 });
 

@@ -25,7 +25,7 @@ it.runIf(hasGo)('a module that is named like a standard package has its own line
     'main.go': 'package main\nfunc main() { panic("here") }',
   });
   const [violation] = simulated({ machines: { app: go(folder) } }).violations;
-  expect(violation?.location).toEqual({ file: 'database/main.go', line: 2 });
+  expect(violation?.location).toEqual({ file: 'database/main.go', line: 2, function: 'main.main' });
 });
 
 const workspace = {
