@@ -30,8 +30,11 @@ export function reportProperties(cluster: BaseCluster, end: RecoveryResult | nul
 function invariantViolations(seen: readonly TracedViolation[]): Violation[] {
   const isCause = ({ invariant }: TracedViolation): boolean => causeInvariants.has(invariant);
   const inOrder = [...seen.filter((each) => !isCause(each)), ...seen.filter(isCause)];
-  return inOrder.map(({ invariant, description, atNs, event }) =>
-    createViolation(invariantGuarantees[invariant].id, description, atNs, { evidence: [event] }),
+  return inOrder.map(({ invariant, description, location, atNs, event }) =>
+    createViolation(invariantGuarantees[invariant].id, description, atNs, {
+      evidence: [event],
+      ...(location && { location }),
+    }),
   );
 }
 

@@ -28,6 +28,7 @@ import {
 } from './quorum_invariants.ts';
 import { msg, type PendingMessage, type StructuredMessage } from '../../../base/message.ts';
 import type { Property } from '../../../trace/violation.ts';
+import type { SourceLocation } from '../../../trace/violation.ts';
 
 /** The invariants of a single member's state: see `LocalInvariants`. */
 const localGuarantees = {
@@ -115,6 +116,8 @@ export interface InvariantViolation {
   readonly invariant: InvariantName;
   readonly description: StructuredMessage;
   readonly members: readonly number[];
+  /** The line of upstream etcd that panicked. */
+  readonly location?: SourceLocation;
 }
 
 /** The value that a `LogReader` returns for an entry that was compacted into the member's snapshot. */
@@ -235,8 +238,13 @@ export class Invariants {
     }));
   }
 
-  violate(invariant: InvariantName, description: StructuredMessage, members: readonly number[]): void {
-    const violation = { invariant, description, members };
+  violate(
+    invariant: InvariantName,
+    description: StructuredMessage,
+    members: readonly number[],
+    location?: SourceLocation,
+  ): void {
+    const violation = { invariant, description, members, ...(location && { location }) };
     const expected = this.expects(violation);
     const count = ++(expected ? this.brokenAsExpected : this.broken)[invariant];
     if (count <= violationsKept) (expected ? this.expected : this.violations).push(violation);
@@ -482,11 +490,12 @@ export class Invariants {
   }
 
   /** Called when an assertion fails inside a member. */
-  onPanic(member: number, text: string): void {
+  onPanic(member: number, text: string, location?: SourceLocation): void {
     this.violate(
       'noPanic',
       msg('etcd/panic', '{member} panicked: {text}', { member: this.nameOf(member), text }),
       [member],
+      location,
     );
   }
 

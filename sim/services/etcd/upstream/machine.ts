@@ -108,6 +108,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
       world.invariants.onPanic(
         number,
         crash?.stack[0] === undefined ? failure : `${failure}, at ${crash.stack[0]}`,
+        crash?.location,
       );
   }
 
