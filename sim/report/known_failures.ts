@@ -14,10 +14,10 @@ import type { Verdict } from '../trace/run_info.ts';
 
 /** Formats the entry that marks a failure as known. It is one line, and valid as JSON and as JavaScript. */
 export function formatEntry(pattern: FailurePattern): string {
-  return JSON.stringify({ reason: 'TODO', ...pattern }, null, 1).replaceAll(/\n */g, ' ');
+  return JSON.stringify({ reason: 'not fixed yet', ...pattern }, null, 1).replaceAll(/\n */g, ' ');
 }
 
-/** Returns the line with which a failing test offers the entry for its first violation, if it can have one. */
+/** Returns a line that offers the entry for a test's first violation, if that can have one. */
 export function suggestKnownFailure({ violations: [first] }: Verdict): string[] {
   const pattern = first && patternOf(first);
   return pattern === undefined

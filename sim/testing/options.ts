@@ -52,8 +52,8 @@ export interface SimTestOptions extends RunOverrides {
   readonly crashPoints?: boolean | CrashPointOptions;
   /**
    * Inverts the test, to show that it detects a bug. It passes as soon as a seed has a violation with this
-   * property id, or one that this pattern or predicate accepts. It fails if no seed has, or if an earlier seed
-   * fails in another way. To tolerate a bug and search on, use `knownFailures`.
+   * property id, or one that this pattern or predicate accepts. It fails if no seed has, or if an earlier
+   * seed fails in another way. To tolerate a bug and search on, use `knownFailures`.
    */
   readonly finds?: string | FailurePattern | ((violation: Violation) => boolean);
 }

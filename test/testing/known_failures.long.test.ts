@@ -37,7 +37,7 @@ function node(cwd: string, ...args: string[]) {
   });
   return { code: status, out: stdout + stderr };
 }
-const entryIn = (text: string): string => /\{ "reason": "TODO".*/.exec(text)?.[0] ?? '';
+const entryIn = (text: string): string => /\{ "reason": "not fixed yet".*/.exec(text)?.[0] ?? '';
 
 it('a test reports the second bug once the first is known, and then counts both', () => {
   const folder = project(files);

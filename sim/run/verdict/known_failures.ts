@@ -164,7 +164,7 @@ function chainOf(items: readonly string[]): string | readonly string[] {
   return items.length === 1 ? (items[0] as string) : items;
 }
 
-/** Replaces with `*` what varies or must not be committed: further lines, credentials and words with digits. */
+/** Replaces further lines, credentials and words with digits by `*`. */
 function withoutValues(text: string): string {
   const [line = ''] = text.split('\n');
   const redacted = redactText(line);

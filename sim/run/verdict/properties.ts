@@ -38,7 +38,7 @@ function failuresOf(world: World, id: string, call: () => unknown): Failure[] {
   return reports.length === 0 ? failures : [...failures, ...reports.flatMap(({ violations }) => violations)];
 }
 
-/** To throw after every event would be slow, so an invariant is checked this often while its failure is known. */
+/** The interval for an invariant that has a known failure, because to throw after every event is slow. */
 const recheckMs = 100;
 
 /** Checks an invariant after every event, until it is violated in a way that is not known. */
