@@ -146,7 +146,7 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   const textField = messageId === 'scenario/deadline' ? 'reason' : 'text';
   const text = isDistinct ? undefined : textOf(fields[textField]);
   const stable = {
-    ...(messageId === 'process/uncaught-error' && { name: String(fields['name']) }),
+    ...(messageId === 'process/uncaught-error' && { name: textOf(fields['name']) ?? '*' }),
     ...(text !== undefined && { [textField]: withoutValues(text) }),
   };
   return {
