@@ -47,7 +47,7 @@ import {
 import { scenarioRequest } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { differenceLines } from '../../sim/report/events_text.ts';
+import { redactedDifference } from '../../sim/report/redaction.ts';
 import { escapeHtml, plural, type Style, styleFor, wrapped } from '../../sim/report/format.ts';
 import { historyTimeline } from '../shared/history_timeline.ts';
 import { describeInputError, failureReason } from '../../sim/files/errors.ts';
@@ -419,7 +419,8 @@ function checkDeterminism([name = '', ...more]: readonly string[], flags: CheckF
     print(`  first run    ${digests.first}`);
     print(`  second run   ${digests.second}`);
     print(`  new process  ${digests.newProcess}`);
-    if (first.digest !== second.digest) for (const line of differenceLines(one, two)) print(`  ${line}`);
+    if (first.digest !== second.digest)
+      for (const line of redactedDifference(request.scenario, one, two)) print(`  ${line}`);
     print(
       same
         ? formatVerdict('passed', 'all three runs are identical', style)

@@ -27,7 +27,8 @@ import {
 import { scenarioRequest } from '../shared/run_selection.ts';
 import { withExplainProgress } from '../shared/step_progress.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
-import { explained } from '../../sim/report/explained_run.ts';
+import { redactorOf } from '../../sim/report/redaction.ts';
+import { explained, redacted } from '../../sim/report/explained_run.ts';
 
 interface CrashPointFlags extends RunFlags, OutputFlags {
   readonly faults?: readonly CrashPointFault[];
@@ -88,15 +89,21 @@ function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
       reproduce: (trace) => trace && replayCommand(trace, group.file.info, { scenario }),
     });
   const failures = placed.map(({ group, name, output }) => {
-    const [violation = null] = group.file.info.verdict.violations;
     const file =
       out === false
-        ? group.file
+        ? redacted(request, group.file)
         : withExplainProgress((explaining) => explained(request, group.file, explaining));
-    return { group, violation, files: saveRun(file, output, name, scenario) };
+    const [violation = null] = file.info.verdict.violations;
+    const shown = redactorOf(request.scenario, group.file)(group.faults);
+    return {
+      group: { ...group, file, faults: shown },
+      violation,
+      files: saveRun(file, output, name, scenario),
+    };
   });
   const verdict = verdictOfSearch(search);
-  const { points, runs, inconclusive } = search;
+  const { points, runs } = search;
+  const inconclusive = redactorOf(request.scenario)(search.inconclusive);
   if (flags.json === true) {
     const groups = failures.map(({ group, ...rest }) => ({ ...rest, faults: group.faults }));
     printJson({

@@ -3,6 +3,7 @@
  * cluster. The guided search reruns a scenario and mutates the fault schedules of runs that reached new
  * states.
  */
+import { redacted } from '../../sim/report/explained_run.ts';
 import { join, resolve } from 'node:path';
 import type { BugId } from '../../core/bugs.ts';
 import {
@@ -267,7 +268,7 @@ function writeTraces(
   return new Map(
     [...failures].map(([signature, file], i) => [
       signature,
-      writeRunFiles(join(directory, String(i + 1)), file).trace,
+      writeRunFiles(join(directory, String(i + 1)), redacted({ scenario }, file)).trace,
     ]),
   );
 }

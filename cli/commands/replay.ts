@@ -8,6 +8,8 @@ import { requestOf } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { differenceLines } from '../../sim/report/events_text.ts';
+import { redacted } from '../../sim/report/explained_run.ts';
+import { redactedInfo } from '../../sim/report/redaction.ts';
 import { styleFor } from '../../sim/report/format.ts';
 import { importsFor } from '../data_directory/import_directory.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -45,8 +47,12 @@ function replay(path: string, flags: TraceFlags & VerboseFlags & { readonly insp
     process.env['DETCD_INSPECT'] ??= '9229';
   }
   const json = flags.json === true;
-  const file = asRecorded(recorded, execute(request, !json).file);
-  const same = file.info.digest === info.digest;
+  const replayed = asRecorded(recorded, execute(request, !json).file);
+  const same = replayed.info.digest === info.digest;
+  // A difference is shown event by event, and the recorded events are redacted too.
+  const file = same
+    ? { ...replayed, info: redactedInfo(request.scenario, replayed) }
+    : redacted(request, replayed);
   if (json) printJson({ same, expected: info.digest, found: file.info.digest, verdict: file.info.verdict });
   else printComparison(path, recorded, file, flags);
   return same ? runExitCode(file.info.verdict) : exitCodes.failed;

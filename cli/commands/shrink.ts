@@ -22,6 +22,7 @@ import { userPaths, resolveRun } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { plural, styleFor, wrapped } from '../../sim/report/format.ts';
+import { redactorOf } from '../../sim/report/redaction.ts';
 import { formatVerdict } from '../../sim/report/verdict.ts';
 import { describeShrinking, explainedShrunk, redacted } from '../../sim/report/explained_run.ts';
 import { formatFooter, formatViolationSection } from '../shared/run_report.ts';
@@ -102,11 +103,13 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
     progress.clear();
     const { elapsedMs } = progress;
     const file = withExplainProgress((explaining) => explainedShrunk(request, shrunk, explaining));
-    return finish({ ...shrunk, file }, flags, named, elapsedMs);
+    const { violation, withoutFaults } = shrunk;
+    const shown = redactorOf(request.scenario, shrunk.file)({ violation, withoutFaults });
+    return finish({ ...shrunk, ...shown, file }, flags, named, elapsedMs);
   } catch (error) {
     progress.clear();
     if (!(error instanceof ShrinkError)) throw error;
-    printError(`detcd shrink: ${error.message}.\n`);
+    printError(`detcd shrink: ${redactorOf(request.scenario)(error.message)}.\n`);
     return exitCodes.failed;
   } finally {
     for (const thread of threads) void thread.stop();

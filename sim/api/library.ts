@@ -28,7 +28,7 @@ import type { CheckResult, Violation } from '../trace/violation.ts';
 import { explainModuleState } from '../pool/confirm.ts';
 import { describeFailingPoints, summarizeSearch, verdictOfSearch } from '../report/crash_point_report.ts';
 import type { DefaultMachines } from '../load/scenario_schema.ts';
-import { differenceLines } from '../report/events_text.ts';
+import { redactedDifference, redactedInfo, redactorOf } from '../report/redaction.ts';
 import { readRunFile, writeRunFiles, type WrittenFiles } from '../files/run_files.ts';
 import { isOfBuiltIn, recordedRequest } from '../load/recorded_run.ts';
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
@@ -104,7 +104,7 @@ export interface Run {
    * then has the reason, with the status `unknown`.
    */
   readonly passed: boolean;
-  /** The violated guarantees. Empty if the run passed. */
+  /** The violated guarantees, with credentials redacted. Empty if the run passed. */
   readonly violations: readonly Violation[];
   /** The known failures that applied, and whether each occurred. `violations` does not have theirs. */
   readonly knownFailures: readonly KnownFailureCount[];
@@ -191,7 +191,8 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
 export function replay(recorded: Run | string, scenario?: ScenarioInput): ReplayedRun {
   const { file, request } = recordingOf(recorded, scenario, callerOf(replay).file);
   const replayed = asRecorded(file, runScenario(request));
-  const differences = replayed.info.digest === file.info.digest ? [] : differenceLines(file, replayed);
+  const differences =
+    replayed.info.digest === file.info.digest ? [] : redactedDifference(request.scenario, file, replayed);
   return resultOf(replayed, request, { differences });
 }
 
@@ -215,7 +216,10 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
   const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
   const shrunk = shrinkRequest(request, { attempts });
   const { file, after, exhausted, violation } = shrunk;
-  const more = { steps: describeShrunkRun(file, after, violation), exhausted };
+  const more = {
+    steps: redactorOf(request.scenario, file)(describeShrunkRun(file, after, violation)),
+    exhausted,
+  };
   return resultOf(file, request, more, () => explainedShrunk(request, shrunk));
 }
 
@@ -278,10 +282,9 @@ export function tryCrashPoints<
     summary: summarizeSearch(search),
     failures: search.failures.map((group) => ({
       run: resultOf(group.file, { ...base, seed: group.file.info.seed }, {}),
-      faults: group.faults,
-      lines: describeFailingPoints(group),
+      ...redactorOf(base.scenario, group.file)({ faults: group.faults, lines: describeFailingPoints(group) }),
     })),
-    inconclusive: search.inconclusive.map(({ message }) => message),
+    inconclusive: search.inconclusive.map(({ message }) => message).map(redactorOf(base.scenario)),
   };
 }
 
@@ -333,7 +336,7 @@ function resultOf<More extends object>(
   explainFile = (): RunFile => explained(request, file),
 ): Run & More {
   saveCodeCache();
-  const { verdict, faultSchedule, summary, digest, warnings = [] } = file.info;
+  const { verdict, faultSchedule, summary, digest, warnings = [] } = redactedInfo(request.scenario, file);
   const { passed, violations, knownFailures = [], checks } = verdict;
   let saved: RunFile | undefined;
   const complete = (): RunFile => (saved ??= explainFile());

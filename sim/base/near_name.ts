@@ -26,7 +26,7 @@ export function nearName(given: string, names: readonly string[]): string | unde
 /**
  * The optimal string alignment distance: insertions, deletions, substitutions and adjacent transpositions.
  */
-function editDistance(a: string, b: string): number {
+export function editDistance(a: string, b: string): number {
   let [beforeLast, last]: [number[], number[]] = [[], Array.from({ length: b.length + 1 }, (_, j) => j)];
   for (let i = 1; i <= a.length; i++) {
     const row = [i];

@@ -29,9 +29,15 @@ export interface WrittenFiles {
   readonly report: string | null;
 }
 
-/** Redacts a run's credentials, unless DETCD_REDACT is 0. */
-export function withoutCredentials(file: RunFile, environments?: readonly object[]): RunFile {
-  return process.env['DETCD_REDACT'] === '0' ? file : redactRun(file, environments);
+/** The results of `withoutCredentials`, so that writing one does not redact it again. */
+const redactedFiles = new WeakSet<RunFile>();
+
+/** Redacts a run's credentials, unless DETCD_REDACT is 0. `settings` is as for `Redactor`. */
+export function withoutCredentials(file: RunFile, settings?: readonly object[]): RunFile {
+  if (process.env['DETCD_REDACT'] === '0' || redactedFiles.has(file)) return file;
+  const redacted = redactRun(file, settings);
+  redactedFiles.add(redacted);
+  return redacted;
 }
 
 /** Redacts the credentials in a text, unless DETCD_REDACT is 0. */

@@ -11,7 +11,7 @@ import { programOf } from '../runtimes/callback/callback.ts';
 import { retireWorker } from '../runtimes/node/session.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { createViolation, type Violation, violationKey } from '../trace/violation.ts';
-import { differenceLines } from '../report/events_text.ts';
+import { redactedDifference } from '../report/redaction.ts';
 
 /** The violation that replaces the verdict of a seed whose runs differ. */
 export function notReproducible(seed: string): Violation {
@@ -41,7 +41,9 @@ export function findDivergence(request: RunRequest, file: RunFile): string[] | n
   return [
     message,
     ...details.map((detail) => detail.message),
-    ...(isSameTrace ? ['the events are the same, but the verdicts differ'] : differenceLines(file, second)),
+    ...(isSameTrace
+      ? ['the events are the same, but the verdicts differ']
+      : redactedDifference(request.scenario, file, second)),
   ];
 }
 

@@ -9,6 +9,7 @@ import { brokenResult, resultOf, type SwarmResult } from '../search/swarm.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Verdict } from '../trace/run_info.ts';
 import { createViolation } from '../trace/violation.ts';
+import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { findDivergence } from './confirm.ts';
 import { isDebugging } from '../report/test_failure.ts';
 import { optionsFor } from './swarm_runs.ts';
@@ -75,7 +76,8 @@ export class LocalRunner {
         failure,
       };
     }
-    const result = { ...resultOf(run.file, false, timing), seed };
+    const info = { ...redactedInfo(scenario, run.file), seed };
+    const result = resultOf({ ...run.file, info }, false, timing);
     return result.passed ? { result } : { result, failure };
   }
 
@@ -127,9 +129,10 @@ function checkedRunner(onRun: (wallMs: number) => void): (request: RunRequest) =
       first ??= [request, file];
       return problem === null ? { file, problem: null } : { file, problem };
     } catch (error) {
-      if (error instanceof UsageError) return { file: null, problem: [error.message] };
+      const redact = redactorOf(request.scenario);
+      if (error instanceof UsageError) return { file: null, problem: [redact(error.message)] };
       const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      return { file: null, problem: ['the run threw', ...stack.split('\n')] };
+      return { file: null, problem: ['the run threw', ...redact(stack).split('\n')] };
     }
   };
 }

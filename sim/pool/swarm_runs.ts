@@ -17,6 +17,7 @@ import { verbatim } from '../base/message.ts';
 import { createViolation } from '../trace/violation.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { locate } from '../run/world/location.ts';
+import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { explainModuleState, notReproducible } from './confirm.ts';
 import {
   describeError,
@@ -98,7 +99,9 @@ export function runOne(
   try {
     const file = explainModuleState(request, runScenario(request));
     onFile?.(file);
-    return resultOf(file, run.canary, timing());
+    // A canary runs none of the user's code.
+    const info = run.canary ? file.info : redactedInfo(scenario, file);
+    return resultOf({ ...file, info }, run.canary, timing());
   } catch (error) {
     const lines = error instanceof Error ? stackFrames(error) : [];
     // Only the user's code has lines that stay the same from one build of detcd to the next.
@@ -107,7 +110,13 @@ export function runOne(
       ...place,
       details: lines.map(verbatim),
     });
-    return brokenResult(run, optionsFor(run, scenario, settings), broken, timing(), originOf(lines));
+    return brokenResult(
+      run,
+      optionsFor(run, scenario, settings),
+      redactorOf(scenario)(broken),
+      timing(),
+      originOf(lines),
+    );
   }
 }
 

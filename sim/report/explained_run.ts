@@ -1,7 +1,6 @@
 /** Explains a failing run for its report, with excerpts from the user's files and without credentials. */
 import { explainRun, type ExplainOptions } from '../explain/explain.ts';
 import type { RunRequest } from '../run/run.ts';
-import type { AnyService } from '../run/scenario/service.ts';
 import { readProjectFile } from '../runtimes/node/project_paths.ts';
 import type { ShrinkResult } from '../search/shrink.ts';
 import { faultsOf } from '../faults/registry.ts';
@@ -9,26 +8,26 @@ import { countFaultGroups } from '../explain/faults.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { withoutCredentials } from '../files/run_files.ts';
 import { plural } from './format.ts';
+import { quotesProgram, settingsOf } from './redaction.ts';
 import { formatKnobs } from '../base/format_values.ts';
 import { describeControlRun } from '../search/shrunk_steps.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 
 /**
- * Returns the run with its explanation, if it has a violation. Under a debugger nothing is replayed, so that
- * a breakpoint is hit only once.
+ * Returns the run without credentials, and with its explanation if it has a violation. Under a debugger
+ * nothing is replayed, so that a breakpoint is hit only once.
  */
 export function explained(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
-  if (file.info.verdict.violations.length === 0 || process.env['DETCD_INSPECT'] !== undefined) return file;
+  // Writing a trace redacts it too, but without the scenario's settings.
+  if (!quotesProgram(file.info) && settingsOf(request.scenario).length === 0) return file;
+  if (file.info.verdict.violations.length === 0 || process.env['DETCD_INSPECT'] !== undefined)
+    return redacted(request, file);
   return redacted(request, explainRun(request, file, { readSource: readProjectFile, ...options }));
 }
 
-/** Returns the run without credentials, including those in the environments of its machines. */
+/** Returns the run without credentials, including those in the settings of its programs. */
 export function redacted({ scenario }: Pick<RunRequest, 'scenario'>, file: RunFile): RunFile {
-  return withoutCredentials(file, environmentsOf(scenario.machines));
-}
-
-function environmentsOf(services: Readonly<Record<string, AnyService>>): object[] {
-  return Object.values(services).flatMap(({ env = {}, parts = {} }) => [env, ...environmentsOf(parts)]);
+  return withoutCredentials(file, settingsOf(scenario));
 }
 
 /** Like `explained`, for the result of shrinking the run of `request`. */

@@ -1,5 +1,5 @@
 /** The line that says what a passing test did. */
-import { alwaysEmptySources } from '../run/verdict/vacuity.ts';
+import { alwaysEmptySources, closestMatches } from '../run/verdict/vacuity.ts';
 import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
 import { grouped } from '../base/format_values.ts';
 import { plural } from './format.ts';
@@ -24,5 +24,9 @@ export function summarizePass(results: readonly SwarmResult[]): string {
     faults === 0 ? 'no faults' : `${plural(faults, 'fault')} (${byFamily.join(', ')})`,
     ...(goals === 0 ? [] : [`${countGoals(({ reached }) => reached)} of ${plural(goals, 'goal')} reached`]),
   ];
-  return parts.join(', ') + (empty.length === 0 ? '' : `; always empty: ${empty.join(', ')}`);
+  return [
+    parts.join(', '),
+    ...(empty.length === 0 ? [] : [`always empty: ${empty.join(', ')}`]),
+    ...closestMatches(activities).map(({ hint }) => hint.message),
+  ].join('; ');
 }

@@ -9,6 +9,7 @@ import { describeShrinking, explained, explainedShrunk, redacted } from './expla
 import { detailsBesides, formatExplanation } from './explanation_text.ts';
 import { reportAtOnce } from './failure_notice.ts';
 import { plural } from './format.ts';
+import { redactorOf } from './redaction.ts';
 import { writeRunFiles } from '../files/run_files.ts';
 
 /** Under a debugger each seed runs only once, so that a breakpoint is hit only once. */
@@ -26,15 +27,14 @@ export interface FailureOptions {
 /** Shrinks a failing run and writes its timeline. Returns the report, headline first. */
 export function explainFailure(request: RunRequest, file: RunFile, options: FailureOptions): string[] {
   const { directory, reproduce } = options;
-  const {
-    violations: [violation],
-    checks,
-  } = file.info.verdict;
+  const [violation] = file.info.verdict.violations;
   if (violation === undefined) {
+    const shown = redacted(request, file);
+    const { checks } = shown.info.verdict;
     const inconclusive = checks.filter(({ status }) => status === 'violated' || status === 'unknown');
     return [
       ...inconclusive.map(({ id, status, detail }) => `${id}: ${status} ${detail?.message ?? ''}`),
-      writeTimeline(redacted(request, file), directory),
+      writeTimeline(shown, directory),
     ];
   }
   const isShrunk = !isDebugging() && options.shrinking.attempts > 0;
@@ -83,7 +83,7 @@ function shrinkFailure(
     if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
     return {
       file: explained(request, original, explaining),
-      lines: [`It could not be shrunk: ${error.message}`],
+      lines: [redactorOf(request.scenario, original)(`It could not be shrunk: ${error.message}`)],
     };
   }
 }

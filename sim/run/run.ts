@@ -32,7 +32,8 @@ import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
 import { type ClientPool, ScriptClients } from './workload/clients.ts';
 import { explainedBy } from './verdict/vacuity.ts';
-import { countFaultFamilies } from './verdict/fault_counts.ts';
+import { findDownPrograms } from './verdict/down_programs.ts';
+import { countFaultFamilies, findQuietPeriods } from './verdict/fault_counts.ts';
 import { FaultInjector } from './machines/fault_injector.ts';
 import { DrawnInput } from './workload/input.ts';
 import { layoutOf, type ServiceGroup } from './scenario/layout.ts';
@@ -555,13 +556,29 @@ export class Run {
       rejectsVacuousPass && workload !== undefined
         ? this.clients.history().filter(({ id }) => !outside.has(id))
         : [];
+    const quiet = findQuietPeriods(injector.record, injector.faults, world);
+    const reads = this.reads.list(world);
+    // A property that reads `exits` decides by itself which of them are wrong.
+    const checksExits = rejectsVacuousPass && !reads.some(({ source }) => source === 'exits');
+    const downPrograms = checksExits ? findDownPrograms(world, this.supervised, quiet) : [];
+    const nearMatches = this.reads.listNearMatches(world, quiet[0].toNs);
     return {
       faults: countFaultFamilies(injector.record, injector.faults, world.links),
       expectsFaults: rejectsVacuousPass && injectsFaults(scenario),
-      reads: this.reads.list(world),
-      operations: countOperations(world, history, operationKind, this.clients.errors),
+      reads,
+      operations: countOperations(world, history, operationKind, quiet, this.clients.errors),
       ...(unexercised && { unexercisedModel: unexercised.id }),
+      ...(downPrograms.length > 0 && { downPrograms }),
+      ...(nearMatches.length > 0 && { nearMatches }),
     };
+  }
+
+  /** The machines of the services that leave restarts to the runner. The others check their own recovery. */
+  private get supervised(): ProcessMachine[] {
+    return this.services
+      .flatMap(({ instance, machines }) => (instance.heal === undefined ? machines : []))
+      .map((number) => this.world.endpoints[number])
+      .filter((machine) => machine instanceof ProcessMachine);
   }
 
   private describe(verdict: RunInfo['verdict'], linearizations: RunInfo['linearizations']): RunInfo {

@@ -19,6 +19,7 @@ import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { reproduceCommand } from '../report/command_lines.ts';
 import { describeFailures, summarizeSearch } from '../report/crash_point_report.ts';
 import { formatElapsed, plural, slugOf } from '../report/format.ts';
+import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { summarizePass } from '../report/pass_summary.ts';
 import { warningLines } from '../report/warnings.ts';
 import { StoredFailures } from './stored_failures.ts';
@@ -318,13 +319,16 @@ class RunningTest {
         this.progress.update(`shrinking the stored failure of seed ${seed}, attempt ${tried}`),
       );
     const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
-    if (search !== null) lines.push(...describeFailures(search).map(textWithoutCredentials), '');
+    if (search !== null)
+      lines.push(...redactorOf(scenario, ...(file ? [file] : []))(describeFailures(search)), '');
     else if (request.faultSchedule !== undefined)
       lines.push(
         `The stored failure of seed ${seed} has recurred. These faults come from ${relative('.', stored.path)}, not from the nemesis.`,
       );
-    if (problem === null) lines.push(...warningLines(file.info));
-    if (problem === null) lines.push(...suggestKnownFailure(file.info.verdict));
+    if (problem === null) {
+      const info = redactedInfo(scenario, file);
+      lines.push(...warningLines(info), ...suggestKnownFailure(info.verdict));
+    }
     if (search === null) lines.push(`stored:    ${relative('.', stored.path)}`);
     lines.push(`reproduce: ${reproduce}`);
     const named = this.scenarioFile ?? (isBuiltIn(scenario) ? scenario.name : null);
@@ -365,7 +369,9 @@ class RunningTest {
     const seeds = plural(passes.length, 'seed');
     const isWhole = process.env['DETCD_SEED'] === undefined && count === 1;
     const reasons = inconclusiveReasons(
-      searches.length > 0 ? searches.flatMap(({ activities }) => activities) : activitiesOf(passes),
+      searches.length > 0
+        ? redactorOf(this.scenario)(searches.flatMap(({ activities }) => activities))
+        : activitiesOf(passes),
       isWhole && options.seeds !== 0 ? 'test' : 'sample',
     );
     if (reasons.length > 0) {

@@ -17,6 +17,31 @@ export interface Activity {
   readonly operations: readonly KindOutcomes[];
   /** The id of the model's property, if the model had no successful operation to check. */
   readonly unexercisedModel?: string;
+  /** Absent if there are none. */
+  readonly downPrograms?: readonly DownProgram[];
+  /** Absent if there are none. */
+  readonly nearMatches?: readonly NearMatch[];
+}
+
+/** A program that failed, and never stayed up. */
+export interface DownProgram {
+  /** The name of its machine, with those of the process and the version if the machine has several. */
+  readonly program: string;
+  /** A description of one failure, and the fix. */
+  readonly hint: StructuredMessage;
+  /** Whether it failed while no fault was active. */
+  readonly isSuspect: boolean;
+}
+
+/** A logged line that resembles an empty topic which a property passed to `none`. */
+export interface NearMatch {
+  /** The property's id. */
+  readonly property: string;
+  readonly topic: string;
+  /** A message that quotes the line. */
+  readonly hint: StructuredMessage;
+  /** Whether the line is probably the symptom, as opposed to one that merely mentions the topic. */
+  readonly isSuspect: boolean;
 }
 
 /** One source of data that a property read. An empty source that it passed to `none` is not listed. */
@@ -46,4 +71,15 @@ export interface KindOutcomes {
    * succeeded.
    */
   readonly failure?: StructuredMessage;
+  /** Its operations while no fault was active. Absent for a route, and if there were none. */
+  readonly quiet?: QuietOutcomes;
+}
+
+/** The outcomes of the operations that began and ended while no fault was active. */
+export interface QuietOutcomes {
+  readonly attempts: number;
+  /** The number of those that timed out or threw. */
+  readonly unknown: number;
+  /** The reason for one unknown outcome. Present only if most outcomes were unknown. */
+  readonly cause?: StructuredMessage;
 }

@@ -59,8 +59,11 @@ export const activitySchema = z.object({
       attempts: count,
       successes: count,
       failure: message.optional(),
+      quiet: z.object({ attempts: count, unknown: count, cause: message.optional() }).optional(),
     }),
   ),
+  downPrograms: z.optional(arrayOf(z.object({ program: text, hint: message, isSuspect: flag }))),
+  nearMatches: z.optional(arrayOf(z.object({ property: text, topic: text, hint: message, isSuspect: flag }))),
 });
 
 /** The schema of a list of `ClientLoad` in a trace file or a viewer link. */

@@ -205,6 +205,11 @@ export class ProcessHost {
   /** Whether this process alone is paused. `machine.paused` tells whether all of them are. */
   isPaused = false;
   /**
+   * Whether it or a descendant has sent or received data, or has changed a file.
+   * @internal
+   */
+  hasDoneIo = false;
+  /**
    * When it was sent SIGTERM, in true time.
    * @internal
    */
@@ -289,6 +294,7 @@ export class ProcessHost {
    */
   boundary(kind: BoundaryKind, target: string | number = '', text = ''): void {
     const { world, machine } = this;
+    if (kind !== 'log' && kind !== 'boot' && kind !== 'connect') this.root.hasDoneIo = true;
     if (this.hasEnded || !world.boundaries.isWatched) return;
     const boundary = {
       machine: machine.number,

@@ -20,6 +20,7 @@ import { Kind } from '../../trace/kinds.ts';
 import { typeNameOf } from './datagrams.ts';
 import { bootDelayNs, VirtualMachine } from './machine.ts';
 import { noFailure, type Process, ProcessHost, type Runtime, sigkillCode, sigtermCode } from './process.ts';
+import { type FailedStart, StartRecord } from './start_record.ts';
 import { checkView } from './view_recorder.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import { type World, WorldEvent } from '../world/world.ts';
@@ -77,6 +78,7 @@ const absentChild: ProcessTarget = {
 /** One version of a process. */
 interface Program extends SpawnOptions {
   readonly runtime: Runtime;
+  readonly starts: StartRecord;
 }
 
 /** A machine whose processes belong to runtimes. */
@@ -94,7 +96,7 @@ export class ProcessMachine extends VirtualMachine {
     options: SpawnOptions = {},
   ): SpawnedProcess<Running> {
     const { process: name = mainName, version } = options;
-    const program = { ...options, runtime };
+    const program = { ...options, runtime, starts: new StartRecord() };
     const known = this.units.find((each) => each.name === name);
     if (known?.programs.some((each) => each.version === version) === true)
       throw new UsageError(
@@ -127,6 +129,18 @@ export class ProcessMachine extends VirtualMachine {
   /** The hosts of the supervised processes that are running. */
   get hosts(): ProcessHost[] {
     return this.units.flatMap(({ host }) => host ?? []);
+  }
+
+  /** The programs that have failed and never stayed up, by names such as `api-1` or `box/proxy@v2`. */
+  get downPrograms(): { readonly program: string; readonly failures: readonly FailedStart[] }[] {
+    return this.units.flatMap(({ name, programs, running, host }) =>
+      programs.flatMap((each) => {
+        const { starts, version } = each;
+        if (!starts.neverStayedUp(each === running ? host : null)) return [];
+        const suffix = (this.isShared ? `/${name}` : '') + (version === undefined ? '' : `@${version}`);
+        return { program: this.sharedWorld.nameOf(this.number) + suffix, failures: starts.failures };
+      }),
+    );
   }
 
   override inspect(): MachineView | null {
@@ -394,7 +408,7 @@ class Unit implements ProcessTarget {
     };
     if (terminatedAtNs === null) world.exits.push(exit);
     else world.shutdowns.push({ ...exit, durationMs: (nowNs - terminatedAtNs) / nsPerMs, wasKilled });
-    const wasLast = this.end();
+    const wasLast = this.end(isTerminating ? null : code);
     if (machine.isShared) host.record(wasKilled ? 'killed' : 'exited', machine.cause, code);
     const signal = wasKilled ? 'killed' : isTerminating && code === sigtermCode ? 'SIGTERM' : null;
     if (wasLast) this.recordLastEnd(machine.cause, signal ?? (code === 0 ? null : `exit code ${code}`));
@@ -412,14 +426,15 @@ class Unit implements ProcessTarget {
     else trace.add(Kind.failed, this.machine.number, cause, trace.string(failure));
   }
 
-  /** Returns whether no process runs on the machine afterwards. */
-  private end(): boolean {
+  /** Returns whether no process runs on the machine afterwards. `code` is that of an exit by itself. */
+  private end(code: number | null = null): boolean {
     this.host?.end(false);
-    this.discard();
+    this.discard(code);
     return this.machine.onUnitEnded();
   }
 
-  discard(): void {
+  discard(code: number | null = null): void {
+    if (this.host !== null) this.running?.starts.add(this.host, code);
     this.host = this.process = this.running = null;
     this.startsAs = 0;
     this.startsAfterExit = false;

@@ -45,6 +45,29 @@ export function countFaultFamilies(
   return counts;
 }
 
+/** A time in which no fault was active. It excludes `toNs`. */
+export interface QuietPeriod {
+  readonly fromNs: number;
+  readonly toNs: number;
+}
+
+/**
+ * Returns the time before the first fault, and the time after the healing if there was a fault. The gaps
+ * between faults do not count, because a system may still be recovering in them.
+ */
+export function findQuietPeriods(
+  schedule: readonly ScheduledFault[],
+  registry: FaultRegistry,
+  { links, healedNs }: { readonly links: LinkParameters; readonly healedNs: number },
+): [QuietPeriod, ...QuietPeriod[]] {
+  const first = schedule.find((fault) => isFault(fault, registry, links));
+  if (first === undefined) return [{ fromNs: 0, toNs: Infinity }];
+  return [
+    { fromNs: 0, toNs: first.atNs },
+    { fromNs: healedNs, toNs: Infinity },
+  ];
+}
+
 /** Whether a schedule entry breaks something. `links` has the parameters without faults. */
 export function isFault(fault: ScheduledFault, registry: FaultRegistry, links: LinkParameters): boolean {
   const differsFrom = (usual: object): boolean =>

@@ -8,16 +8,18 @@
  *     { key: 'a', value: 1 }              {key, value}
  *     ['SET', 'a', 1] or 'SET a 1'        SET
  */
+import { nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { describeValue, UsageError } from '../../base/input.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
-import type { KindOutcomes } from '../../trace/activity.ts';
+import type { KindOutcomes, QuietOutcomes } from '../../trace/activity.ts';
 import { errorStatusOf, type HttpRequest } from '../workload/http_client.ts';
 import type { Scenario } from '../scenario/scenario.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { World } from '../world/world.ts';
+import type { QuietPeriod } from './fault_counts.ts';
 
 type AnyOperation = Operation<unknown, unknown>;
 
@@ -30,12 +32,15 @@ const kindFields = ['op', 'operation', 'f', 'kind', 'type', 'command', 'cmd', 'a
 const kindsMax = 16;
 const otherKind = 'request';
 const responseCharsMax = 120;
+/** The time that a system may need for its first response, as for an election. */
+const warmUpNsMax = 5 * nsPerSecond;
 
 /** Groups a history by kind. Throws UsageError if `operationKind` returns neither a string nor null. */
 export function countOperations(
   world: World,
   history: readonly AnyOperation[],
   operationKind: Scenario['operationKind'],
+  periods: readonly QuietPeriod[],
   errors: ReadonlyMap<number, string> = new Map(),
 ): KindOutcomes[] {
   const count = (kind: string, operations: readonly AnyOperation[], succeeded = isSuccess): KindOutcomes => {
@@ -43,9 +48,14 @@ export function countOperations(
     const failure = successes === 0 && { failure: explainFailure(world, operations, errors) };
     return { kind, attempts: operations.length, successes, ...failure };
   };
+  const quiet = new Set(periods.flatMap((period) => operationsWithin(period, history)));
+  const countKind = (kind: string, operations: readonly AnyOperation[]): KindOutcomes => {
+    const own = operations.filter(quiet.has, quiet);
+    return { ...count(kind, operations), ...(own.length > 0 && { quiet: countUnknown(own, errors) }) };
+  };
   if (operationKind !== undefined)
     return [...groupByInput(history, (input) => checkKind(operationKind(input)))].map((group) =>
-      count(...group),
+      countKind(...group),
     );
   const byName = groupByInput(history, kindOf);
   const kinds = byName.size > kindsMax ? groupByInput(history, shapeOf) : byName;
@@ -54,7 +64,7 @@ export function countOperations(
     const common =
       routes.length > kindsMax ? [] : routes.filter(([, { length }]) => length >= attemptsTelling);
     return [
-      count(kind, operations),
+      countKind(kind, operations),
       ...common.map(([route, own]) => ({ ...count(`${kind} ${route}`, own, isRouteServed), parent: kind })),
     ];
   });
@@ -72,6 +82,48 @@ export function commonKindOf(
   if (operationKind !== undefined) return common((input) => checkKind(operationKind(input)));
   const [kind, route] = [common(kindOf), common(routeOf)];
   return kind === null || route === null ? kind : `${kind} ${route}`;
+}
+
+/**
+ * Returns the operations that began and ended in a period. Each client's count from its first response on,
+ * because the system may be starting or recovering until then. At the start of a run that time is limited.
+ */
+function operationsWithin({ fromNs, toNs }: QuietPeriod, history: readonly AnyOperation[]): AnyOperation[] {
+  const warmNs = fromNs === 0 ? (history[0]?.callNs ?? 0) + warmUpNsMax : Infinity;
+  const served = new Set<string | undefined>();
+  const within: AnyOperation[] = [];
+  for (const operation of history) {
+    const { callNs, returnNs, client, outcome } = operation;
+    if (callNs < fromNs || returnNs === null || returnNs >= toNs) continue;
+    if (outcome.status === 'ok') served.add(client);
+    if (served.has(client) || callNs >= warmNs) within.push(operation);
+  }
+  return within;
+}
+
+function countUnknown(
+  operations: readonly AnyOperation[],
+  errors: ReadonlyMap<number, string>,
+): QuietOutcomes {
+  const unknown = operations.filter(({ outcome }) => outcome.status === 'unknown');
+  const counts = { attempts: operations.length, unknown: unknown.length };
+  const last = unknown.at(-1);
+  if (last === undefined || 2 * unknown.length <= operations.length) return counts;
+  const [request, error] = [requestText(last.input), errors.get(last.id)];
+  const afterNs = (last.returnNs ?? 0) - last.callNs;
+  const cause =
+    error === undefined
+      ? msg(
+          'operations/no-response-in-time',
+          '{request} ended without a response after {afterNs}. Fix the program, or raise `timeoutMs`',
+          { request, afterNs },
+        )
+      : msg(
+          'operations/threw',
+          '{request} threw {error}. Fix that error. To reject a response, use node:assert or return it to a `model`, because any other error only makes the outcome unknown',
+          { request, error },
+        );
+  return { ...counts, cause };
 }
 
 function checkKind(kind: unknown): string | null {

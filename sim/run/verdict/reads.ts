@@ -7,8 +7,9 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { nearName } from '../../base/near_name.ts';
-import type { PropertyRead } from '../../trace/activity.ts';
+import type { NearMatch, PropertyRead } from '../../trace/activity.ts';
 import { isEmptyData, isPlainObject, isReport, watchAssertions } from './findings.ts';
+import { findNearMatch } from './near_matches.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';
 
@@ -67,6 +68,16 @@ export class Reads {
     );
   }
 
+  /** Lists the lines that resemble a topic which a property passed to `none`. */
+  listNearMatches(world: World, firstFaultNs: number): NearMatch[] {
+    return this.properties.flatMap(({ id: property, absentTopics }) =>
+      [...absentTopics].flatMap((topic) => {
+        const match = findNearMatch(world, topic, firstFaultNs);
+        return match === undefined ? [] : { property, topic, ...match };
+      }),
+    );
+  }
+
   private add(id: string, role: Role): PropertyReads {
     const reads = new PropertyReads(id, role, this.appendOnly);
     this.properties.push(reads);
@@ -94,6 +105,8 @@ interface Source {
 class PropertyReads {
   readonly id: string;
   readonly sources = new Map<string, Source>();
+  /** The empty topics that it passed to `none`. */
+  readonly absentTopics = new Set<string>();
   hasData = false;
   private readonly role: Role;
   private readonly appendOnly: ReadonlyMap<string, readonly string[]>;
@@ -133,6 +146,7 @@ class PropertyReads {
         const parts = partsOf(value);
         const isEmpty = parts.every(isEmptyData);
         const isExpected = [value, ...parts].some((each) => expectedEmpty.includes(each));
+        if (isEmpty && isExpected && topic) this.absentTopics.add(topic);
         if (isEmpty && (isExpected || (hasReports && topic === ''))) continue;
         if (selectedNothing && !isEmpty) this.count(source, { isEmpty: true, hint: nothingSelected(source) });
         else this.count(source, { isEmpty, topic });

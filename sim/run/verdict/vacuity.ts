@@ -2,8 +2,11 @@
  * Detects a vacuous pass: runs that have no violation only because they tested nothing. Such runs are
  * inconclusive. A pass is vacuous if, in all seeds together:
  *
+ *     a program never stayed up (in most seeds, because a pause can make one start look long)
  *     a property read nothing but empty data
+ *     a topic that a property passed to `none` was logged in a slightly different form
  *     a kind of operation never succeeded
+ *     most operations had an unknown outcome although no fault was active
  *     the model had no successful operation to check
  *     the nemesis never injected a fault
  *     there was no run
@@ -13,7 +16,7 @@
  */
 import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import type { Activity, KindOutcomes, PropertyRead } from '../../trace/activity.ts';
+import type { Activity, KindOutcomes, NearMatch, PropertyRead } from '../../trace/activity.ts';
 import type { RunFile } from '../../trace/codec.ts';
 import { type Verdict, verdictNameOf } from '../../trace/run_info.ts';
 import type { CheckResult, Property } from '../../trace/violation.ts';
@@ -34,6 +37,16 @@ const operationsSucceed: Property = {
   guarantee: 'Each kind of operation succeeds at least once.',
 };
 
+const outcomesKnown: Property = {
+  id: 'workload/outcomes-known',
+  guarantee: 'Most operations have a known outcome while no fault is active.',
+};
+
+const staysUp: Property = {
+  id: 'process/stays-up',
+  guarantee: 'Each program stays up or completes its work at least once.',
+};
+
 /**
  * The number of runs needed before a lack of faults is inconclusive. One short run may end before its first
  * fault, but several in a row rarely do.
@@ -44,11 +57,14 @@ const sourcesShown = 5;
 /** Returns why the runs of one scenario would pass only vacuously. The list is empty if their pass counts. */
 export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
   if (runs.length === 0) return [{ id: 'test/ran', ...msg('earned/no-run', 'no seed ran') }];
-  // Failing operations come first, because they are a likely cause of missing data.
+  // Failing programs and operations come first, because they are a likely cause of missing data.
+  const failed = failedKinds(runs, scope);
   return [
-    ...failedKinds(runs, scope),
+    ...downPrograms(runs),
+    ...(failed.length > 0 ? failed : unknownOutcomes(runs)),
     ...uncheckedModel(runs, scope),
     ...emptyReads(runs, scope),
+    ...missedSymptoms(runs),
     ...missingFaults(runs, scope),
   ];
 }
@@ -63,15 +79,18 @@ export function withVacuityCheck(file: RunFile): RunFile {
   const reasons = inconclusiveReasons([activity], 'sample');
   const unexercised = emptyReads([activity], 'test');
   const checks = verdict.checks.map((check): CheckResult => {
-    const reason = unexercised.find(({ id }) => id === check.id);
-    if (reason === undefined) return check;
+    const reason = [...reasons, ...unexercised].find(({ id }) => id === check.id);
+    const near = activity.nearMatches?.find(({ property }) => property === check.id);
+    if (reason === undefined) return near === undefined ? check : { ...check, detail: near.hint };
     const status = reasons.some(({ id }) => id === check.id) ? 'unknown' : 'not exercised';
     return { ...check, status, detail: messageOf(reason) };
   });
   const added = reasons
     .filter(({ id }) => !checks.some((check) => check.id === id))
     .map((reason): CheckResult => ({
-      guarantee: reason.id === operationsSucceed.id ? operationsSucceed.guarantee : reason.message,
+      guarantee:
+        [operationsSucceed, outcomesKnown, staysUp].find(({ id }) => id === reason.id)?.guarantee ??
+        reason.message,
       id: reason.id,
       status: 'unknown',
       detail: messageOf(reason),
@@ -99,6 +118,14 @@ export function alwaysEmptySources(runs: readonly Activity[]): string[] {
   );
 }
 
+/** Returns the closest match of each topic that a property passed to `none`. */
+export function closestMatches(runs: readonly Activity[]): NearMatch[] {
+  const all = runs.flatMap(({ nearMatches = [] }) => nearMatches);
+  return [...groupBy(all, ({ property, topic }) => `${property} ${topic}`).values()].map(
+    (own) => own.find(({ isSuspect }) => isSuspect) ?? own[0],
+  );
+}
+
 /**
  * Explains two results that are only symptoms: a workload without progress, and a model that had no
  * successful operation to check. It adds to them the kinds of operation that never succeeded.
@@ -120,6 +147,56 @@ export function explainedBy(activity: Activity, verdict: Verdict): Verdict {
 
 function messageOf({ messageId, fields, message }: StructuredMessage): StructuredMessage {
   return { messageId, fields, message };
+}
+
+function downPrograms(runs: readonly Activity[]): InconclusiveReason[] {
+  const all = runs.flatMap((run) => run.downPrograms ?? []);
+  return [...groupBy(all, ({ program }) => program)].flatMap(([program, own]) => {
+    const hint = own.find(({ isSuspect }) => isSuspect)?.hint;
+    if (hint === undefined || 2 * own.length <= runs.length) return [];
+    const reason = msg('earned/never-up', '{program} never stayed up. In one run, {hint}', { program, hint });
+    return { id: staysUp.id, ...reason };
+  });
+}
+
+function missedSymptoms(runs: readonly Activity[]): InconclusiveReason[] {
+  return closestMatches(runs)
+    .filter(({ isSuspect }) => isSuspect)
+    .map(({ property, hint }) => ({
+      id: property,
+      ...msg(
+        'earned/near-match',
+        'none() may have missed its symptom: {hint}. If that is the symptom, use the first words of the line as the topic, or filter logs(). If it is harmless, also read its own topic with logs()',
+        { hint },
+      ),
+    }));
+}
+
+/**
+ * An unknown outcome satisfies any model. One kind alone needs a larger share than all kinds together, because
+ * some kinds wait by design, such as the acquisition of a lock.
+ */
+function unknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
+  const all = runs
+    .flatMap(({ operations }) => operations)
+    .flatMap(({ kind, quiet }) => (quiet ? { kind, ...quiet } : []));
+  const total = (counts: typeof all) => ({
+    attempts: counts.reduce((sum, { attempts }) => sum + attempts, 0),
+    unknown: counts.reduce((sum, { unknown }) => sum + unknown, 0),
+  });
+  const exceeds = ({ attempts, unknown }: ReturnType<typeof total>, share: number): boolean =>
+    attempts >= attemptsTelling && unknown > share * attempts;
+  const isMostOfAll = exceeds(total(all), 1 / 2);
+  return [...groupBy(all, ({ kind }) => kind)].flatMap(([kind, own]) => {
+    const [counts, cause] = [total(own), own.find((each) => each.cause)?.cause];
+    if (cause === undefined || !(isMostOfAll || exceeds(counts, 3 / 4))) return [];
+    const reason = msg(
+      'earned/unknown-outcomes',
+      '{unknown} of {attempts} `{kind}` operations had an unknown outcome although no fault was active. In one run, {cause}. If that is expected, return null for them from `operationKind`',
+      { kind, ...counts, cause },
+    );
+    return { id: outcomesKnown.id, ...reason };
+  });
 }
 
 function emptyReads(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {

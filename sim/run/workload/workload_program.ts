@@ -31,6 +31,8 @@ import { type World } from '../world/world.ts';
 export interface WorkloadProgram {
   /** The runtime that executes it, such as `node`. */
   readonly runtime: string;
+  /** The environment variables of its processes. Reports redact the credentials among them. */
+  readonly env?: Readonly<Record<string, string>>;
   /**
    * Prepares one run.
    * @internal

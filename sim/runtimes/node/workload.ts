@@ -63,6 +63,7 @@ export function nodeWorkload(program: string, options: NodeWorkloadOptions = {})
   const file = findProgram('nodeWorkload', program, new Error().stack);
   return {
     runtime: 'node',
+    env,
     create(context): WorkloadRuntime {
       const session = sessionOf(context.world);
       session.compile(file, { replace });

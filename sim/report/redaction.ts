@@ -1,0 +1,69 @@
+/** Redacts what a run reports, with the credentials that its scenario gives to its programs. */
+import type { CompleteScenario } from '../run/scenario/scenario.ts';
+import type { AnyService } from '../run/scenario/service.ts';
+import type { RunFile } from '../trace/codec.ts';
+import { Redactor } from '../trace/redact.ts';
+import type { RunInfo } from '../trace/run_info.ts';
+import { differenceLines } from './events_text.ts';
+
+/** A longer file is data and not configuration. */
+const settingsFileLengthMax = 65_536;
+
+/**
+ * Returns a function that redacts plain data, unless DETCD_REDACT is 0. It knows the credentials of the
+ * scenario and of the runs in `files`.
+ */
+export function redactorOf(scenario: CompleteScenario, ...files: RunFile[]): <Data>(data: Data) => Data {
+  let redactor: Redactor | undefined;
+  return (data) => {
+    if (process.env['DETCD_REDACT'] === '0') return data;
+    redactor ??= files.reduce((known, file) => known.learnFrom(file), new Redactor(settingsOf(scenario)));
+    return redactor.redact(data);
+  };
+}
+
+/** Returns a run's description without credentials. It is free for a passing run that quotes no program. */
+export function redactedInfo(scenario: CompleteScenario, file: RunFile): RunInfo {
+  if (process.env['DETCD_REDACT'] === '0' || !quotesProgram(file.info)) return file.info;
+  return new Redactor(settingsOf(scenario)).learnFrom(file).info(file.info);
+}
+
+/** Describes the first difference between two runs, without credentials. */
+export function redactedDifference(scenario: CompleteScenario, first: RunFile, second: RunFile): string[] {
+  return redactorOf(scenario, first, second)(differenceLines(first, second));
+}
+
+/** Whether a run's description may have text of the program under test. */
+export function quotesProgram({ verdict, warnings, activity }: RunInfo): boolean {
+  if (!verdict.passed || verdict.damage !== undefined || warnings !== undefined) return true;
+  if (activity === undefined) return false;
+  return (
+    activity.downPrograms !== undefined ||
+    activity.nearMatches !== undefined ||
+    activity.reads.some(({ hint }) => hint !== undefined) ||
+    activity.operations.some(({ failure, quiet }) => (failure ?? quiet?.cause) !== undefined)
+  );
+}
+
+/** Returns the variables, arguments and files of a scenario's programs, as objects of names and values. */
+export function settingsOf({ machines, workload }: CompleteScenario): object[] {
+  const own = typeof workload === 'object' ? [workload.env ?? {}] : [];
+  return [...own, ...settingsOfServices(machines)].filter((each) => Object.keys(each).length > 0);
+}
+
+function settingsOfServices(services: Readonly<Record<string, AnyService>>): object[] {
+  return Object.values(services).flatMap(({ env = {}, options, parts = {} }) => {
+    const { args, files } = Object(options) as { readonly args?: unknown; readonly files?: unknown };
+    const words = Array.isArray(args) ? args.map(String) : [];
+    const flagOf = (word: string, before = ''): string =>
+      /^-[^=]*$/.test(before) && !word.startsWith('-') ? before : '';
+    return [
+      env,
+      ...words.map((word, at) => ({ [flagOf(word, words[at - 1])]: word })),
+      ...Object.entries(Object(files) as object).flatMap(([path, text]: [string, unknown]): object =>
+        typeof text === 'string' && text.length <= settingsFileLengthMax ? { [path]: text.trim() } : [],
+      ),
+      ...settingsOfServices(parts),
+    ];
+  });
+}

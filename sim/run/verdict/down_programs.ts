@@ -1,0 +1,51 @@
+/** Lists the programs of a run that never stayed up, each with the reason and the fix. */
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import type { DownProgram } from '../../trace/activity.ts';
+import type { ProcessMachine } from '../machines/process_machine.ts';
+import type { FailedStart } from '../machines/start_record.ts';
+import type { World } from '../world/world.ts';
+import type { QuietPeriod } from './fault_counts.ts';
+
+/** Returns the programs of these machines that failed, and never stayed up. */
+export function findDownPrograms(
+  world: World,
+  machines: readonly ProcessMachine[],
+  quiet: readonly QuietPeriod[],
+): DownProgram[] {
+  return machines.flatMap((machine) =>
+    machine.downPrograms.flatMap(({ program, failures }) => {
+      const unexplained = failures.findLast(({ startedNs, endedNs }) =>
+        quiet.some(({ fromNs, toNs }) => startedNs >= fromNs && endedNs < toNs),
+      );
+      const failure = unexplained ?? (failures.at(-1) as FailedStart);
+      // A job's last line may only look like an error. If a property reads its logs, the job has been checked.
+      if (failure.code === 0 && hasReadLines(world, world.nameOf(machine.number))) return [];
+      return { program, hint: describe(failure, failures.length), isSuspect: unexplained !== undefined };
+    }),
+  );
+}
+
+function hasReadLines({ logs }: World, name: string): boolean {
+  const read = new Set(logs.topicsRead.flatMap(({ topic }) => (topic === '' ? [] : logs.eventsOf(topic))));
+  return logs.lines.some(({ event, machine }) => machine === name && read.has(event));
+}
+
+function describe({ startedNs, endedNs, code, text }: FailedStart, exits: number): StructuredMessage {
+  const afterNs = endedNs - startedNs;
+  if (code !== 0)
+    return msg(
+      'programs/keeps-failing',
+      'all its exits ({exits}) were failures, such as one with code {code} after {afterNs}: {text}. Fix the program, or its `args`, `env` or `files`. If it is meant to fail, assert on `exits` in `check`',
+      { exits, code, afterNs, text: text ?? msg('programs/no-output', '(no output)') },
+    );
+  if (text === undefined)
+    return msg(
+      'programs/did-nothing',
+      'it exited with code 0 at once, without any output or I/O. Check that it calls and awaits its main function',
+    );
+  return msg(
+    'programs/gave-up',
+    'it exited with code 0 after {afterNs}, and its last line was `{text}`. Fix that error. If it is a job that has done its work, read one of its log topics in `check`',
+    { afterNs, text },
+  );
+}
