@@ -47,6 +47,7 @@ describe('a program', () => {
 
   it.for([
     "console.log('migrated, 0 errors');",
+    "console.error('done');",
     write,
     `${write} console.error('1 row was skipped');`,
     `if (!require('fs').existsSync('done')) { ${write} process.exit(1); } ${idle}`,

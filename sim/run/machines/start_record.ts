@@ -21,6 +21,8 @@ const outlivedByNs = 100 * nsPerMs;
 const fatalLine =
   /^.{0,40}?(?:\b(?:fatal|FATAL|Fatal|panic|ERROR)\b|(?:^error|Error|Exception)(?::| \[))|\blevel"?[:=]"?(?:fatal|error|[56]0\b)/;
 const complaint = /^\W*(?:cannot|can't|could not|unable to|failed to|missing)\b|\b(?:error|failed):/i;
+/** Jobs also report their progress on stderr. */
+const remark = /warn|deprecat|\b(?:done|ok|completed?|finished|skipp\w+|success\w*)\b/i;
 
 /** A start that ended in a failure. */
 export interface FailedStart {
@@ -81,5 +83,5 @@ function hasGivenUp(host: ProcessHost, line: LogLine | undefined): boolean {
   if (line === undefined) return !host.hasDoneIo && ageNs(host) < outlivedByNs;
   if (fatalLine.test(line.text)) return true;
   const isError = logLevelNames[host.world.trace.arg(line.event, 0)] === 'error';
-  return !host.hasDoneIo && (isError || complaint.test(line.text));
+  return !host.hasDoneIo && ((isError && !remark.test(line.text)) || complaint.test(line.text));
 }
