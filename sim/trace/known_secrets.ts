@@ -18,7 +18,7 @@ const secretLengthMax = 4096;
 /** This bounds the memory. It is enough for about 5,000 secrets of 32 characters. */
 const windowsMax = 1_000_000;
 /** A hash shifts by 3 bits for each character, so it depends on the last `secretLengthMin` of them only. */
-const hashMask = 2 ** (3 * secretLengthMin) - 1;
+const hashMask = (1 << (3 * secretLengthMin)) - 1;
 
 const escapes = /%(?:25){0,3}([\da-f]{2})|\\u([\da-f]{4})|\\x([\da-f]{2})|[\\+\n\r\t]/gi;
 /** Backslashes are dropped, however often they were doubled. So a newline must equal the `n` of `\n`. */

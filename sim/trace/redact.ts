@@ -1,6 +1,6 @@
 /**
- * Removes credentials from a run before it is shown or written, because reports and traces get shared. This is
- * a best effort. The first pass finds credentials by their context:
+ * Removes credentials from a run before it is shown or written, because reports and traces get shared. This
+ * is a best effort. The first pass finds credentials by their context:
  *
  *     headers and fields     authorization, cookie, and names such as password, secret, token and api_key,
  *                            with everything that is nested under them
@@ -247,7 +247,7 @@ export class Redactor {
     return /^(?:(?=.*[a-z])(?=.*[A-Z])(?=.*\d)\S{12,}|[\da-f]{24,})$/.test(value);
   }
 
-  /** Returns the replacement of a value in a sensitive context. If `isSpread`, its copies are replaced too. */
+  /** Returns the replacement of a sensitive value. If `isSpread`, its copies are replaced too. */
   private secret(context: string, value: string, isSpread = true): string {
     if (/^(?:true|false|null|undefined|string|\[redacted\]|)$/.test(value)) return value;
     if (/token/i.test(context) && /^\d+n?$/.test(value)) return value;
@@ -284,7 +284,7 @@ interface Leaf {
   readonly isQuoted: boolean;
 }
 
-/** Reads JSON, also with escaped quotes, or the output of `util.inspect` or of Go, after its first bracket. */
+/** Reads JSON, which may be escaped, or the output of `util.inspect` or of Go, after its first bracket. */
 function scanSubtree(text: string, start: number): { end: number; leaves: Leaf[] } {
   const tokens = /[[\]{}]|(\\*["'`])|[^\s[\]{}"'`\\,:]+|\\+/g;
   const leaves: Leaf[] = [];

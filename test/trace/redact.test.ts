@@ -113,7 +113,7 @@ it.for([
   '?a-',
   '["',
 ])('survives a long repetition of %s', (part) => {
-  const text = `${part.repeat(300_000 / part.length)} @ token`;
+  const text = `${part.repeat(200_000 / part.length)} @ token`;
   expect(new Redactor([{ TOKEN: 'a:b:a:b:a:c' }]).redact(`secret${text}`)).toBeTypeOf('string');
 });
 

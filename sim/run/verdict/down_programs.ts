@@ -18,7 +18,7 @@ export function findDownPrograms(
         quiet.some(({ fromNs, toNs }) => startedNs >= fromNs && endedNs < toNs),
       );
       const failure = unexplained ?? (failures.at(-1) as FailedStart);
-      // A job's last line may only look like an error. If a property reads its logs, the job has been checked.
+      // A job's last line may only look like an error. A property that reads its logs has checked it.
       if (failure.code === 0 && hasReadLines(world, world.nameOf(machine.number))) return [];
       return { program, hint: describe(failure, failures.length), isSuspect: unexplained !== undefined };
     }),

@@ -5,7 +5,7 @@
  *     Error: duplicate ticket                    the topic after an error's label     suspect
  *     issued { status: 'duplicate' }             a field's value                      suspect
  *     issued { duplicate: true }                 a field that is set                  suspect
- *     Error: found a duplicate                   inside an error                      suspect before any fault
+ *     Error: found a duplicate                   inside an error                      suspect before faults
  *     skipped a duplicate                        inside any other line                only a hint
  *     no duplicate, duplicates: 0                a denial                             no match
  *

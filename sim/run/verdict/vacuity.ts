@@ -173,8 +173,8 @@ function missedSymptoms(runs: readonly Activity[]): InconclusiveReason[] {
 }
 
 /**
- * An unknown outcome satisfies any model. One kind alone needs a larger share than all kinds together, because
- * some kinds wait by design, such as the acquisition of a lock.
+ * An unknown outcome satisfies any model. One kind alone needs a larger share than all kinds together,
+ * because some kinds wait by design, such as the acquisition of a lock.
  */
 function unknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
   const all = runs
