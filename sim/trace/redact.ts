@@ -24,8 +24,10 @@ import { replaceLiterals } from './sql_literals.ts';
 import { Trace } from './trace.ts';
 
 const placeholder = '[redacted]';
+const keyNames =
+  '(?:api|access|private|secret|signing|encryption|master|auth|subscription|account|licen[sc]e|functions|app|application|hmac)[_-]?key';
 /** The end of a sensitive name. */
-const names = String.raw`(?:(?:pass(?:word|wd|phrase|code)|pwd|secret|token|credential|authorization|cookie|signature|jwt|(?:api|access|private|secret|signing|encryption|master|auth|subscription|account|licen[sc]e|functions|app|application|hmac)[_-]?key)s?|session[_-]?id|[_-](?:pass|auth|authentication|sig|hmac|otp|csrf|assertion))(?:[_-]?(?:hash|digest|confirm(?:ation)?|value|base(?:64)?|b64|hex|\d{1,3}))?`;
+const names = String.raw`(?:(?:pass(?:word|wd|phrase|code)|pwd|secret|token|credential|authorization|cookie|signature|jwt|${keyNames})s?|session[_-]?id|[_-](?:pass|auth|authentication|sig|hmac|otp|csrf|assertion))(?:[_-]?(?:hash|digest|confirm(?:ation)?|value|base(?:64)?|b64|hex|\d{1,3}))?`;
 const prefix = String.raw`[\w.-]{0,40}?`;
 /** These names also occur in prose, so they count only before a quoted or nested value. */
 const quotedNames = String.raw`(?:${names}|\b(?:pass|otp))`;
@@ -34,8 +36,11 @@ const secretName = new RegExp(`(?:${names}|^(?:pass|auth|authentication|otp|cred
 /** Under a sensitive name, the values of these fields are replaced, but their other copies are not. */
 const descriptiveName =
   /(?:user|name|login|mail|id|type|kind|host|url|uri|path|scope|role|owner|holder|region|at)s?$/i;
-const mayHaveSecret =
-  /pass|pwd|secret|token|key|cred|auth|cookie|session|sig|setuser|bearer|basic|crypt|jwt|hmac|otp|csrf|assertion|identified|@|eyJ|k_|gh._|_pat_|xox|AKIA|AIza|hooks\.|^[\w+/]{64}$/i;
+/** Rules out most strings with one search. Every pattern needs one of these parts. */
+const mayHaveSecret = new RegExp(
+  String.raw`pass|pwd|secret|token|${keyNames}|-----|cred|auth|cookie|session|sig|setuser|bearer|basic|crypt|jwt|hmac|otp|csrf|assertion|identified|@|eyJ|k_|gh._|_pat_|xox|AKIA|AIza|hooks\.|^[\w+/]{64}$`,
+  'i',
+);
 
 /** In each pattern, the first group is kept and the second is the credential. */
 function compilePatterns() {
