@@ -50,7 +50,7 @@ export function countOperations(
   };
   const quiet = new Set(periods.flatMap((period) => operationsWithin(period, history)));
   const countKind = (kind: string, operations: readonly AnyOperation[]): KindOutcomes => {
-    const own = operations.filter(quiet.has, quiet);
+    const own = operations.filter((each) => quiet.has(each));
     return { ...count(kind, operations), ...(own.length > 0 && { quiet: countUnknown(own, errors) }) };
   };
   if (operationKind !== undefined)
