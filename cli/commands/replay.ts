@@ -1,5 +1,7 @@
 /** `detcd replay`: reruns a trace from its seed and fault schedule, and compares the two event by event. */
 import { version } from '../../core/version.ts';
+import { changesBetween } from '../../sim/load/recorded_run.ts';
+import { describeNames } from '../../sim/trace/fingerprint.ts';
 import { asRecorded } from '../../sim/run/verdict/vacuity.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
@@ -53,8 +55,10 @@ function replay(path: string, flags: TraceFlags & VerboseFlags & { readonly insp
   const file = same
     ? { ...replayed, info: redactedInfo(request.scenario, replayed) }
     : redacted(request, replayed);
-  if (json) printJson({ same, expected: info.digest, found: file.info.digest, verdict: file.info.verdict });
-  else printComparison(path, recorded, file, flags);
+  const changed = changesBetween(info, file.info);
+  if (json)
+    printJson({ same, changed, expected: info.digest, found: file.info.digest, verdict: file.info.verdict });
+  else printComparison(path, recorded, file, changed, flags);
   return same ? runExitCode(file.info.verdict) : exitCodes.failed;
 }
 
@@ -62,18 +66,24 @@ function printComparison(
   path: string,
   recorded: RunFile,
   replayed: RunFile,
+  changed: readonly string[],
   { verbose }: VerboseFlags,
 ): void {
   const style = styleFor(process.stdout);
   const { digest, build } = recorded.info;
+  const changes = changed.length === 0 ? [] : [formatRow('changed', describeNames(changed))];
   if (replayed.info.digest === digest) {
-    const footer = [formatRow('replay', `identical to ${path}: ${grouped(recorded.trace.length)} events`)];
+    const footer = [
+      ...changes,
+      formatRow('replay', `identical to ${path}: ${grouped(recorded.trace.length)} events`),
+    ];
     const { explanation } = recorded.info;
     return print(
       formatRunReport({ ...replayed.info, ...(explanation && { explanation }) }, { verbose, footer }, style),
     );
   }
   const rows = [
+    ...changes,
     ...(build === version ? [] : [formatRow('build', `recorded by ${build}, replayed by ${version}`)]),
     ...differenceLines(recorded, replayed).map((line) => `  ${line}`),
   ];

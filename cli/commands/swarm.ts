@@ -10,6 +10,7 @@ import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { printError, rewriteLine } from '../../core/host/printing.ts';
 import { version } from '../../core/version.ts';
+import { isBuiltIn } from '../../sim/run/scenario/origin.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import {
   canary,
@@ -48,7 +49,13 @@ import {
   resultsFiles,
   ResultsWriter,
 } from '../../sim/files/results_files.ts';
-import { type ResultsFile, resultsVersion, type SessionLine } from '../../sim/search/swarm_results.ts';
+import { describeNames } from '../../sim/trace/fingerprint.ts';
+import {
+  fingerprintsIn,
+  type ResultsFile,
+  resultsVersion,
+  type SessionLine,
+} from '../../sim/search/swarm_results.ts';
 import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import type { RunSettings } from '../../sim/pool/worker_pool.ts';
 import { createExclusively, writeRunFiles } from '../../sim/files/run_files.ts';
@@ -118,7 +125,7 @@ export function defineSwarm(command: CliCommand): void {
     .addOptions([...runOptions('seed'), knownFailuresOption()])
     .json()
     .exitCodes(
-      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, or the runs checked nothing)',
+      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, the code changed meanwhile, or the runs checked nothing)',
     )
     .runs((names: string[], flags: SwarmFlags) => runSwarm(swarmOptions(names, flags), flags.json === true));
   const given = new Set<string>();
@@ -346,7 +353,7 @@ async function runSession(
       before: results,
       scenarioOf: (run) =>
         run.canary ? canaryScenario : (options.scenarios.get(run.scenario) as ChosenScenario).scenario,
-      stopsAfter: (result) => options.stopOnFailure && isRealFailure(result),
+      stopsAfter: (result) => writer.hasConflict || (options.stopOnFailure && isRealFailure(result)),
     };
     await runCampaign(
       campaign,
@@ -368,15 +375,18 @@ async function runSession(
 
 function sessionLine(options: SwarmOptions): SessionLine {
   const { settings, knownFailuresPath, scenarios, goalRuns, jobs, plan, timeMs } = options;
-  const sources = [...scenarios].flatMap(([name, { scenario, address }]) => {
-    const crc32c = scenario.origin.source?.crc32c;
-    return crc32c === undefined ? [] : [[name, { path: address, crc32c }] as const];
-  });
+  const sources = [...scenarios].flatMap(([name, { scenario, address }]) =>
+    isBuiltIn(scenario) ? [] : [[name, { path: address }] as const],
+  );
+  const fingerprints = [...scenarios].map(
+    ([name, { scenario }]) => [name, scenario.origin.code.fingerprint] as const,
+  );
   return {
     kind: 'detcd swarm',
     scenarios: plan.scenarios,
     version: resultsVersion,
     build: version,
+    fingerprints: Object.fromEntries(fingerprints),
     ...settings,
     ...(knownFailuresPath !== undefined && { knownFailuresPath }),
     sources: Object.fromEntries(sources),
@@ -389,9 +399,9 @@ function sessionLine(options: SwarmOptions): SessionLine {
 
 /**
  * Reads the existing results file, or returns null if there is none. Throws UsageError if it exists without
- * `--resume`, or was written with different settings.
+ * `--resume`, or was written with different settings or code.
  */
-function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): ResultsFile | null {
+function earlierResults({ file, resume, scenarios }: SwarmOptions, session: SessionLine): ResultsFile | null {
   if (!existsSync(file) || statSync(file).size === 0) return null;
   const found = readResults(file);
   if (!resume) {
@@ -401,7 +411,6 @@ function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): R
   }
   const last = found.sessions.at(-1) as SessionLine;
   for (const field of [
-    'build',
     'members',
     'clients',
     'durationMs',
@@ -416,15 +425,14 @@ function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): R
       );
     }
   }
-  // A built-in scenario has no source, so this also tells it from a file that has its name.
-  for (const name of session.scenarios ?? []) {
-    const earlier = found.sessions.filter(({ scenarios, sources }) =>
-      (scenarios ?? Object.keys(sources)).includes(name),
-    );
-    if (earlier.every(({ sources }) => sources[name]?.crc32c === session.sources[name]?.crc32c)) continue;
-    throw new UsageError(
-      `--resume: ${name} has changed since ${file} was written. Choose another folder with --out.`,
-    );
+  const fingerprints = fingerprintsIn([found]);
+  for (const [name, { scenario }] of scenarios) {
+    if (!found.sessions.some((each) => each.scenarios?.includes(name) ?? true)) continue;
+    const changed = scenario.origin.code.changesSince(fingerprints.get(name)?.fingerprint ?? {});
+    if (changed.length > 0)
+      throw new UsageError(
+        `--resume: ${name} has changed since ${file} was written: ${describeNames(changed)}. Choose another folder with --out.`,
+      );
   }
   return found;
 }
@@ -499,7 +507,7 @@ export function defineReport(command: CliCommand): void {
     .option('--html <PAGE>', 'write a self-contained HTML report')
     .json()
     .exitCodes(
-      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, the canary was missed, or one run had two digests), 2 usage error or invalid file, 3 INCONCLUSIVE (a shard is missing or incomplete, or the runs checked nothing)',
+      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, the canary was missed, or one run had two digests), 2 usage error or invalid file, 3 INCONCLUSIVE (a shard is missing, incomplete or of other code, or the runs checked nothing)',
     )
     .runs(reportSwarm);
 }

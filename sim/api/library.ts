@@ -30,7 +30,8 @@ import { describeFailingPoints, summarizeSearch, verdictOfSearch } from '../repo
 import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { redactedDifference, redactedInfo, redactorOf } from '../report/redaction.ts';
 import { readRunFile, writeRunFiles, type WrittenFiles } from '../files/run_files.ts';
-import { isOfBuiltIn, recordedRequest } from '../load/recorded_run.ts';
+import { describeNames } from '../trace/fingerprint.ts';
+import { changesBetween, isOfBuiltIn, recordedRequest } from '../load/recorded_run.ts';
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
 import { callerOf } from '../load/user_code.ts';
@@ -193,6 +194,8 @@ export function replay(recorded: Run | string, scenario?: ScenarioInput): Replay
   const replayed = asRecorded(file, runScenario(request));
   const differences =
     replayed.info.digest === file.info.digest ? [] : redactedDifference(request.scenario, file, replayed);
+  const changed = differences.length === 0 ? [] : changesBetween(file.info, replayed.info);
+  if (changed.length > 0) differences.push(`changed since the recording: ${describeNames(changed)}`);
   return resultOf(replayed, request, { differences });
 }
 

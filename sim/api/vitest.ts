@@ -5,6 +5,7 @@
 import { it, vi } from 'vitest';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
 import { ScenarioLoader } from '../load/loader.ts';
+import { readVitestModules } from '../load/vitest_modules.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
 export { SimTestError } from '../testing/running_test.ts';
 export type { SimTestOptions } from '../testing/options.ts';
@@ -32,7 +33,6 @@ export const simTest: SimTest = simTestOf(
     }),
   {
     importModule: (path) => vi.importActual(path),
-    // vitest has no public way to read its configuration in a test.
-    hasSetupFiles: () => Reflect.get(globalThis, '__vitest_worker__')?.config?.setupFiles?.length > 0,
+    readModules: readVitestModules,
   },
 );

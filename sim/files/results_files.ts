@@ -1,8 +1,10 @@
 /** Reads, finds and appends to the files of a swarm's results. */
 import { closeSync, mkdirSync, openSync, readdirSync, statSync, truncateSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Shard, SwarmResult } from '../search/swarm.ts';
+import { type Shard, type SwarmResult, withoutFingerprint } from '../search/swarm.ts';
+import { FingerprintUnion } from '../trace/fingerprint.ts';
 import {
+  fingerprintsIn,
   parseResults,
   ResultsError,
   type ResultsFile,
@@ -70,9 +72,11 @@ export function resultsFiles(path: string): string[] {
 export class ResultsWriter {
   private readonly path: string;
   private readonly file: number;
+  private readonly fingerprints: Map<string, FingerprintUnion>;
 
   constructor(path: string, session: SessionLine, wholeBytes: number) {
     this.path = path;
+    this.fingerprints = fingerprintsIn([{ sessions: [session], results: [] }]);
     try {
       mkdirSync(dirname(path), { recursive: true });
       this.file = openSync(path, 'a');
@@ -83,8 +87,16 @@ export class ResultsWriter {
     this.write(session);
   }
 
+  /** Whether this session's results are of several versions of the code. */
+  get hasConflict(): boolean {
+    return [...this.fingerprints.values()].some(({ conflicts }) => conflicts.length > 0);
+  }
+
   add(result: SwarmResult): void {
-    const line: RunLine = { kind: 'run', ...result };
+    const known = this.fingerprints.get(result.scenario) ?? new FingerprintUnion();
+    this.fingerprints.set(result.scenario, known);
+    const fingerprint = known.add(result.fingerprint);
+    const line: RunLine = { kind: 'run', ...withoutFingerprint(result), ...(fingerprint && { fingerprint }) };
     this.write(line);
   }
 

@@ -1,12 +1,12 @@
 /**
  * Turns whatever the user passes into a `LoadedScenario`, which is all that later steps see:
  *
- *     input                         recorded in a trace    each run gets       a worker thread loads
- *     'power-failure'               nothing                the same instance   it by name
- *     './lock.ts'                   file and checksum      a new instance      the file's bundle
- *     './lock.test.ts#NAME'         file and checksum      the same instance   the test file's bundle
- *     an object in a `simTest`      the test's file        the same instance   the test file's bundle
- *     an object passed to `run`     the caller's file      the same instance   nothing
+ *     input                         each run gets       a worker thread loads
+ *     'power-failure'               the same instance   it by name
+ *     './lock.ts'                   a new instance      the file's bundle
+ *     './lock.test.ts#NAME'         the same instance   the test file's bundle
+ *     an object in a `simTest`      the same instance   the test's modules (test_modules.ts)
+ *     an object passed to `run`     the same instance   nothing
  *
  * A `simTest` with the `file` option is loaded like that file.
  *
@@ -14,24 +14,29 @@
  * built-in one.
  */
 import { basename, extname } from 'node:path';
+import thread from 'node:process';
 import { UsageError } from '../base/usage_error.ts';
 import { hintFor } from '../base/near_name.ts';
 import { isBuiltIn, type ScenarioOrigin, withOrigin } from '../run/scenario/origin.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { AnyService } from '../run/scenario/service.ts';
-import type { ScenarioSource } from '../trace/run_info.ts';
+import type { Fingerprint } from '../trace/fingerprint.ts';
 import { slugOf } from '../report/format.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { findScenarioFile } from './file_option.ts';
-import { bundleTestFile, namesTestFile, parseTestPath, selectTest, testsIn } from './test_file.ts';
-import type { RunRequest } from '../run/run.ts';
+import { codeOfFile, TestedCode } from './fingerprint.ts';
+import { fromSameSources, readSources } from './sources.ts';
+import type { TestModules } from './test_modules.ts';
 import {
-  evaluateBundledFile,
-  evaluateFile,
-  scenarioExtensions,
-  type ScenarioFile,
-  sourceOf,
-} from './scenario_file.ts';
+  bundleTestFile,
+  namesTestFile,
+  ownFileHint,
+  parseTestPath,
+  selectTest,
+  testsIn,
+} from './test_file.ts';
+import type { RunRequest } from '../run/run.ts';
+import { evaluateBundledFile, evaluateFile, scenarioExtensions, type ScenarioFile } from './scenario_file.ts';
 import type { RunOverrides } from './run_overrides.ts';
 
 /** A valid scenario with its defaults, which knows where it came from. */
@@ -42,6 +47,8 @@ export interface LoadedScenario extends CompleteScenario {
      * UsageError if that fails, or if the scenario exists only in this thread.
      */
     readonly reference: () => ScenarioReference;
+    /** Takes the fingerprints of the scenario and its runs. */
+    readonly code: TestedCode;
   };
 }
 
@@ -55,7 +62,15 @@ export interface ScenarioReference {
   /** The scenario as a command line names it: a built-in name, a path, or `FILE#TEST`. */
   readonly address: string;
   /** Absent for a built-in scenario. */
-  readonly file?: { readonly source: Required<ScenarioSource>; readonly bundle: string };
+  readonly file?: BundledFile;
+}
+
+interface BundledFile {
+  readonly bundle: string;
+  /** The fingerprint that the first thread took when it loaded the scenario. */
+  readonly fingerprint: Fingerprint;
+  /** Set if the first thread is a test runner's, which also runs the file's other tests. */
+  readonly isInRunner?: true;
 }
 
 /**
@@ -72,6 +87,10 @@ export interface LoaderOptions {
 /** Whether `name` is a file path rather than the name of a built-in scenario. */
 export function namesFile(name: string): boolean {
   return /[\\/]/.test(name) || scenarioExtensions.includes(extname(parseTestPath(name).file));
+}
+
+function loaded(scenario: CompleteScenario, origin: LoadedScenario['origin']): LoadedScenario {
+  return withOrigin(scenario, { ...origin, fingerprintOfRun: (world: object) => origin.code.ofRun(world) });
 }
 
 /** Loads scenarios. Its methods throw UsageError, naming the file and the field, if a scenario is invalid. */
@@ -91,32 +110,43 @@ export class ScenarioLoader {
   load(address: string): LoadedScenario {
     if (!namesFile(address)) return this.fromBuiltIn(this.builtInNamed(address));
     if (!namesTestFile(address)) return this.fromFile(address, evaluateFile(address));
-    return this.fromTestFile(address, sourceOf(parseTestPath(address).file), bundleTestFile(address));
+    const sources = readSources(parseTestPath(address).file);
+    return this.fromTestFile(address, {
+      sources,
+      bundle: fromSameSources(sources, () => bundleTestFile(address)),
+    });
   }
 
   /**
-   * Loads a scenario that `file` has passed as an object. `testAddress` is its `simTest` as `FILE#NAME`, if
-   * any.
+   * Loads a scenario that `file` has passed as an object. `test` is its `simTest`, if any, with the address
+   * `FILE#NAME`.
    */
-  loadObject(given: unknown, file: string, testAddress?: string): LoadedScenario {
+  loadObject(
+    given: unknown,
+    file: string,
+    test?: { readonly address: string; readonly modules: TestModules },
+  ): LoadedScenario {
     const scenario = completeScenario(given, file);
     if (isBuiltIn(given)) return this.fromBuiltIn(given);
+    const { sources = readSources(file), entries }: Partial<TestModules> = test?.modules ?? {};
+    const code = codeOfFile(file, { sources, scenario, entries });
     let known: ScenarioReference | undefined;
     const reference = (): ScenarioReference => {
-      if (testAddress === undefined)
+      if (test === undefined)
         throw new UsageError(`${file}: another thread cannot load a scenario that was passed as an object.`);
-      const source = sourceOf(parseTestPath(testAddress).file);
-      return (known ??= { address: testAddress, file: { source, bundle: bundleTestFile(testAddress) } });
+      const { address, modules } = test;
+      const { fingerprint } = code;
+      return (known ??= { address, file: { bundle: modules.bundle(), fingerprint, isInRunner: true } });
     };
-    return withOrigin(this.extended(scenario), { source: { file: basename(file) }, reference });
+    return loaded(this.extended(scenario), { source: { file: basename(file) }, reference, code });
   }
 
   /** Loads the scenario that another thread has loaded. */
   loadReference({ address, file }: ScenarioReference): LoadedScenario {
     if (file === undefined) return this.load(address);
     return namesTestFile(address)
-      ? this.fromTestFile(address, file.source, file.bundle)
-      : this.fromFile(address, evaluateBundledFile(address, file.source, file.bundle));
+      ? this.fromTestFile(address, file)
+      : this.fromFile(address, evaluateBundledFile(address, file.bundle), file.fingerprint);
   }
 
   private builtInNamed(name: string): CompleteScenario {
@@ -130,16 +160,23 @@ export class ScenarioLoader {
   }
 
   private fromBuiltIn(scenario: CompleteScenario): LoadedScenario {
-    return withOrigin<CompleteScenario, LoadedScenario['origin']>(this.extended(scenario), {
+    return loaded(this.extended(scenario), {
       reference: () => ({ address: scenario.name }),
+      code: new TestedCode(thread.cwd()),
     });
   }
 
-  private fromFile(address: string, { scenario, source, reload, bundle }: ScenarioFile): LoadedScenario {
-    return withOrigin(this.extended(scenario), {
-      source,
+  private fromFile(
+    address: string,
+    { scenario, sources, reload, bundle }: ScenarioFile,
+    entries?: Fingerprint,
+  ): LoadedScenario {
+    const code = codeOfFile(address, { sources, scenario, entries });
+    return loaded(this.extended(scenario), {
+      source: { file: basename(address) },
       reload: () => this.extended(reload()),
-      reference: () => ({ address, file: { source, bundle: bundle() } }),
+      reference: () => ({ address, file: { bundle: bundle(), fingerprint: code.fingerprint } }),
+      code,
     });
   }
 
@@ -147,11 +184,26 @@ export class ScenarioLoader {
    * Unless a test has the `file` option, its scenario is not reloaded, because it is not in the test runner
    * either.
    */
-  private fromTestFile(address: string, source: Required<ScenarioSource>, bundle: string): LoadedScenario {
+  private fromTestFile(
+    address: string,
+    {
+      bundle,
+      sources = [],
+      fingerprint,
+      isInRunner,
+    }: Partial<BundledFile & Pick<TestModules, 'sources'>> & Pick<BundledFile, 'bundle'>,
+  ): LoadedScenario {
     const tests = testsIn(address, bundle);
     const test = selectTest(address, tests);
+    if (isInRunner === true && test.follows !== undefined)
+      throw new UsageError(
+        `the test "${test.follows}" changes a variable that the scenario may read, and only its runner can execute it. ${ownFileHint}`,
+      );
     const [testPath, named] = [parseTestPath(address).file, test.options['file']];
-    const file = typeof named === 'string' ? evaluateFile(findScenarioFile(named, testPath)) : undefined;
+    const path = typeof named === 'string' ? findScenarioFile(named, testPath) : testPath;
+    const file = typeof named === 'string' ? evaluateFile(path) : undefined;
+    const scenario = file?.scenario ?? completeScenario(test.scenario, testPath);
+    const code = codeOfFile(path, { sources: file?.sources ?? sources, scenario, entries: fingerprint });
     // The tests of a file usually share a default name, but a swarm tells its scenarios apart by name.
     const slug = slugOf(test.fullName);
     const number = tests.filter(({ fullName }) => slugOf(fullName) === slug).indexOf(test) + 1;
@@ -163,11 +215,12 @@ export class ScenarioLoader {
         ...(tests.length > 1 && { name: each.name + suffix, seedPrefix: each.seedPrefix ?? each.name }),
         ...(knownFailures && { knownFailures: [...(each.knownFailures ?? []), ...knownFailures] }),
       });
-    return withOrigin(prepare(file?.scenario ?? completeScenario(test.scenario, testPath)), {
+    return loaded(prepare(scenario), {
       // The test runner records the same source.
-      source: file?.source ?? source,
+      source: { file: basename(path) },
       ...(file && { reload: () => prepare(file.reload()) }),
-      reference: () => ({ address, file: { source, bundle } }),
+      reference: () => ({ address, file: { bundle, fingerprint: code.fingerprint } }),
+      code,
     });
   }
 

@@ -1,6 +1,7 @@
 /** Finds the scenario and the parameters with which a trace was recorded. */
 import { UsageError } from '../base/usage_error.ts';
 import type { RunRequest } from '../run/run.ts';
+import { FingerprintUnion } from '../trace/fingerprint.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { type LoadedScenario, namesFile, type ScenarioLoader } from './loader.ts';
 import { namesTestFile } from './test_file.ts';
@@ -30,7 +31,6 @@ export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
     ...(etcd !== undefined && { etcd }),
     ...(inputPath && { inputPath }),
     ...(knownFailures && { knownFailures }),
-    ...(info.modules && { modules: info.modules }),
   };
 }
 
@@ -40,8 +40,8 @@ export function isOfBuiltIn(loader: ScenarioLoader, { scenario, options }: RunIn
 }
 
 /**
- * Loads the scenario of the trace at `path`. Throws UsageError unless `file`, the value of `--scenario`, is
- * the one that the trace was recorded with.
+ * Loads the scenario of the trace at `path`. Throws UsageError unless `file`, the value of `--scenario`, has
+ * the scenario that the trace was recorded with. The code may have changed since: see `changesBetween`.
  */
 export function recordedScenario(
   loader: ScenarioLoader,
@@ -57,23 +57,20 @@ export function recordedScenario(
     if (file === undefined) return loader.load(name);
     throw new UsageError(`--scenario: ${path} was recorded with the built-in scenario ${name}.`);
   }
-  // `simTest` and `run()` get a scenario as an object, so their traces have no checksum to compare with.
-  const crc32c = source?.crc32c;
-  const recorded =
-    crc32c === undefined
-      ? `${path} was recorded by a test, with its scenario ${name}`
-      : `${path} was recorded with the custom scenario ${name} in ${source?.file} (crc32c ${crc32c})`;
+  const recorded = `${path} was recorded with the custom scenario ${name} in ${source?.file}`;
   if (file === undefined)
     throw new UsageError(
-      crc32c === undefined
-        ? `${recorded}. Run that test with the \`reproduce\` command that it printed, or name the test's file with --scenario FILE.`
+      namesTestFile(source?.file ?? '')
+        ? `${path} was recorded by a test, with its scenario ${name}. Run that test with the \`reproduce\` command that it printed, or name the test's file with --scenario FILE.`
         : `${recorded}: name that file with --scenario FILE.`,
     );
   const found = loader.load(namesFile(file) ? file : `./${file}`);
-  const checksum = found.origin.source?.crc32c;
   // One of several tests has a longer name outside its runner.
-  const isRenamed = namesTestFile(file) && found.name.startsWith(`${name}-`);
-  if ((found.name === name || isRenamed) && (crc32c === undefined || crc32c === checksum)) return found;
-  const held = crc32c === undefined ? found.name : `${found.name} with crc32c ${checksum}`;
-  throw new UsageError(`--scenario: ${recorded}, but ${file} holds ${held}.`);
+  if (found.name === name || (namesTestFile(file) && found.name.startsWith(`${name}-`))) return found;
+  throw new UsageError(`--scenario: ${recorded}, but ${file} holds ${found.name}.`);
+}
+
+/** Returns the names of the files, options and builds that differ between a recorded run and its replay. */
+export function changesBetween(recorded: RunInfo, replayed: RunInfo): string[] {
+  return new FingerprintUnion([recorded.fingerprint, replayed.fingerprint]).conflicts;
 }

@@ -29,12 +29,14 @@ let folder: string | undefined;
 export function writeBundle(path: string, absolute: string, target: 'node' | 'test' = 'node'): string {
   const result = bundle({ file: absolute, target });
   if ('error' in result) throw new UsageError(`${path}: can't compile it:\n${result.error}`);
-  const out = join(
-    (folder ??= createFolder()),
-    `${contentHash(result.code).slice(0, 16)}.scenario-bundle.mjs`,
-  );
+  return writeBundleFile(result.code);
+}
+
+/** Writes a module into the directory of the bundles, and returns its path. */
+export function writeBundleFile(code: string): string {
+  const out = join((folder ??= createFolder()), `${contentHash(code).slice(0, 16)}.scenario-bundle.mjs`);
   // Another thread may be reading it.
-  if (!existsSync(out)) writeFileSync(out, result.code);
+  if (!existsSync(out)) writeFileSync(out, code);
   return out;
 }
 

@@ -4,18 +4,18 @@
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, extname, resolve } from 'node:path';
+import { extname, resolve } from 'node:path';
 import { types } from 'node:util';
-import { crc32c } from '../../core/base/crc32c.ts';
 import { UsageError } from '../base/input.ts';
 import type { CompleteScenario, Scenario } from '../run/scenario/scenario.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
-import type { ScenarioSource } from '../trace/run_info.ts';
+import { findChanged, type HostInput } from '../runtimes/node/host_inputs.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { failureReason } from '../files/errors.ts';
 import { useSourceMaps, writeBundle } from './scenario_bundle.ts';
 import { checkSharedVariables } from './shared_variables.ts';
+import { fromSameSources, readSources } from './sources.ts';
 import { findLine, isMisuse, withUserLine } from './user_code.ts';
 
 const javaScript = ['.js', '.mjs', '.cjs'];
@@ -27,7 +27,8 @@ export const scenarioExtensions: readonly string[] = [...typeScript, ...javaScri
 /** A scenario file that has been evaluated. */
 export interface ScenarioFile {
   readonly scenario: CompleteScenario;
-  readonly source: Required<ScenarioSource>;
+  /** The files that it was evaluated from. Empty if another thread has read them. */
+  readonly sources: readonly HostInput[];
   /** Returns an instance of the scenario whose modules no run has used. */
   readonly reload: () => CompleteScenario;
   /** Returns the path of the file's bundle. It is built on first use, and deleted at exit. */
@@ -36,20 +37,29 @@ export interface ScenarioFile {
 
 /** Node evaluates a module once per thread, so all loaders of a thread must share its first instance. */
 const evaluatedFiles = new Map<string, ScenarioFile>();
+/** The files that Node may have evaluated, as they were then. */
+const nativeSources = new Set<HostInput>();
 
 /**
- * Evaluates a file whose default export is a Scenario, and caches the result. TypeScript is loaded natively
- * on Node 22.18 and later, and is bundled with esbuild otherwise. Throws UsageError naming the file.
+ * Evaluates a file whose default export is a Scenario, and caches the result until a source changes.
+ * TypeScript is loaded natively on Node 22.18 and later, and is bundled with esbuild otherwise. Throws
+ * UsageError naming the file.
  */
 export function evaluateFile(path: string): ScenarioFile {
   const absolute = resolve(path);
   const known = evaluatedFiles.get(absolute);
-  if (known !== undefined) return known;
-  const source = sourceOf(path);
+  if (known !== undefined && findChanged(known.sources) === undefined) return known;
+  checkReadable(path);
+  const sources = readSources(absolute);
   let written: string | undefined;
-  const bundle = (): string => (written ??= writeBundle(path, absolute));
-  const exports = loadsNatively(path) ? nativeExports(path, absolute) : bundledExports(path, bundle());
-  const file = scenarioFileOf(path, source, exports, bundle);
+  const bundle = (): string => (written ??= fromSameSources(sources, () => writeBundle(path, absolute)));
+  // Node would return its old instance of a module that has been edited since.
+  const paths = new Set(sources.map(({ subject }) => subject));
+  const isNative =
+    loadsNatively(path) && !findChanged([...nativeSources].filter(({ subject }) => paths.has(subject)));
+  if (isNative) for (const each of sources) nativeSources.add(each);
+  const exports = isNative ? nativeExports(path, absolute) : bundledExports(path, bundle());
+  const file = scenarioFileOf(path, sources, exports, bundle);
   evaluatedFiles.set(absolute, file);
   return file;
 }
@@ -58,20 +68,14 @@ export function evaluateFile(path: string): ScenarioFile {
  * Like `evaluateFile`, from the bundle that another thread has built. It does not read the file, which may
  * have changed.
  */
-export function evaluateBundledFile(
-  path: string,
-  source: Required<ScenarioSource>,
-  bundle: string,
-): ScenarioFile {
-  return scenarioFileOf(path, source, bundledExports(path, bundle), () => bundle);
+export function evaluateBundledFile(path: string, bundle: string): ScenarioFile {
+  return scenarioFileOf(path, [], bundledExports(path, bundle), () => bundle);
 }
 
-/** Identifies the contents of a scenario's or a test's file. Throws UsageError if it cannot be read. */
-export function sourceOf(path: string): Required<ScenarioSource> {
-  const absolute = resolve(path);
+/** Throws UsageError if a scenario's or a test's file cannot be read. */
+export function checkReadable(path: string): void {
   try {
-    const bytes = readFileSync(absolute);
-    return { file: basename(absolute), crc32c: crc32c(0, bytes).toString(16).padStart(8, '0') };
+    readFileSync(path);
   } catch (error) {
     throw new UsageError(`${path}: can't read it: ${failureReason(error)}`);
   }
@@ -83,7 +87,7 @@ interface Exports {
 
 function scenarioFileOf(
   path: string,
-  source: Required<ScenarioSource>,
+  sources: readonly HostInput[],
   exports: Exports,
   bundle: () => string,
 ): ScenarioFile {
@@ -99,7 +103,7 @@ function scenarioFileOf(
     isUnused = false;
     return scenario;
   };
-  return { scenario, source, reload, bundle };
+  return { scenario, sources, reload, bundle };
 }
 
 function defaultExport(path: string, exports: Exports): unknown {

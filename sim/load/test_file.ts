@@ -15,7 +15,8 @@ import { shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { hooksAndMocks, substitutesKey } from '../runtimes/node/bundler_scenario.ts';
 import { writeBundle } from './scenario_bundle.ts';
-import { evaluateBundle, sourceOf, withLoadErrors } from './scenario_file.ts';
+import { checkReadable, evaluateBundle, withLoadErrors } from './scenario_file.ts';
+import { type LinkedModule, linkModules, type LinkOptions } from './vitest_linker.ts';
 
 /** A `simTest` that a file has declared. */
 export interface DeclaredTest {
@@ -26,6 +27,8 @@ export interface DeclaredTest {
   readonly scenario: object;
   /** The name of a hook or a mock that applies to it, and that only the test runner can execute. */
   readonly needs: string | undefined;
+  /** The name of an ordinary test before it that changes a variable, which the scenario may read. */
+  readonly follows: string | undefined;
 }
 
 /** Called by `simTest` in place of declaring a test. */
@@ -66,7 +69,7 @@ export function activeCollector(): TestCollector | undefined {
 export function bundleTestFile(path: string): string {
   const { file } = parseTestPath(path);
   // A missing file gets a clearer error here than from the bundler.
-  sourceOf(file);
+  checkReadable(file);
   return writeBundle(file, resolve(file), 'test');
 }
 
@@ -92,6 +95,7 @@ export function collectTests(evaluate: () => unknown): DeclaredTest[] {
   let current = root;
   let deferred: (() => void)[] = [];
   let isVitest = false;
+  let follows: string | undefined;
   const evaluateSuite = (suite: Suite, body: () => unknown): void => {
     const outer = [current, deferred] as const;
     [current, deferred] = [suite, []];
@@ -108,14 +112,22 @@ export function collectTests(evaluate: () => unknown): DeclaredTest[] {
   };
   const collect: TestCollector = (name, options, scenario) => {
     const fullName = [...current.names, name].join(' > ');
-    found.push({ suite: current, test: { name, fullName, options: { ...options }, scenario } });
+    found.push({ suite: current, test: { name, fullName, options: { ...options }, scenario, follows } });
   };
   const substitutes = createSubstitutes(
     addSuite,
     (name) => void (current.needs ??= name),
+    (name, body) => void (follows ??= changesOuterVariable(body) ? name : undefined),
     () => isVitest,
   );
-  const runner = { ...substitutes, useVitest: () => (isVitest = true) };
+  const runner = {
+    ...substitutes,
+    useVitest: () => (isVitest = true),
+    link(modules: readonly LinkedModule[], options: LinkOptions): void {
+      isVitest = true;
+      linkModules(modules, options, substitutes);
+    },
+  };
   // Jest and vitest can also provide their functions as globals.
   withGlobals({ ...substitutes, [Symbol.for(substitutesKey)]: runner, [collectorKey]: collect }, () =>
     evaluateSuite(root, evaluate),
@@ -129,6 +141,19 @@ export function collectTests(evaluate: () => unknown): DeclaredTest[] {
   const needsOf = (suite: Suite | null): string | undefined =>
     suite === null ? undefined : (suite.needs ?? needsOf(suite.parent));
   return found.map(({ suite, test }) => ({ ...test, needs: needsOf(suite) }));
+}
+
+const assignment =
+  /(?<![\w$.])([a-z_$][\w$]*)(?:\.[\w$]+|\[[^\]]*\])*\s*(?:[-+*/|&?]{0,2}=(?![=>])|\+\+|--|\.(?:push|pop|shift|unshift|splice|set|add|delete|clear)\()|(?:\+\+|--|Object\.assign\()([a-z_$][\w$]*)/gi;
+
+/** Whether a function's text assigns to a variable that it does not declare, or to a field of one. */
+function changesOuterVariable(body: Call): boolean {
+  const text = String(body).replaceAll(/(['"`])(?:\\.|(?!\1).)*\1|\/\/.*/g, '0');
+  const declarations = text.match(/\b(?:const|let|var)\b[^=;]*|\([^()]*\)\s*=>|[\w$]+\s*=>/g) ?? [];
+  const declared = new Set(['this', ...declarations.join(' ').split(/[^\w$]+/)]);
+  return [...text.matchAll(assignment)].some(
+    ([, name, operand]) => !declared.has(name ?? operand ?? '') && !/^(?:const|let|var)$/.test(name ?? ''),
+  );
 }
 
 function withGlobals(globals: object, work: () => void): void {
@@ -157,6 +182,7 @@ function chainable(call: Call, members: Readonly<Record<string, unknown>> = {}):
 function createSubstitutes(
   addSuite: (name: string, body: () => unknown) => void,
   addNeed: (name: string) => void,
+  addTest: (name: string, body: Call) => void,
   isVitest: () => boolean,
 ): Record<string, unknown> {
   const declareSuite = (name: unknown, rest: readonly unknown[], row: readonly unknown[] = []): void => {
@@ -182,7 +208,10 @@ function createSubstitutes(
   const needed = hooksAndMocks.map((name) => [name, chainable(() => addNeed(name))] as const);
   const members = { ...Object.fromEntries(needed), describe, suite: describe };
   // node:test also has all of its functions as members of `test`.
-  const test = chainable(() => undefined, members);
+  const test = chainable((name, ...rest) => {
+    const body = rest.find((each): each is Call => typeof each === 'function');
+    if (body !== undefined) addTest(String(name), body);
+  }, members);
   return { ...members, it: test, test };
 }
 

@@ -57,6 +57,11 @@ const ownFolders = ['dist/', 'core/', 'sim/', 'scenarios/', 'cli/', 'bin/'].map(
   fileURLToPath(new URL(folder, packageRoot)),
 );
 
+/** Whether a file is a part of detcd itself. */
+export function isOwnFile(path: string): boolean {
+  return ownFolders.some((folder) => path.startsWith(folder));
+}
+
 /**
  * Turns what the scenario in `path` threw into a UsageError that starts with the user's line. A bug of detcd
  * is returned as it is, because its whole stack is needed.
@@ -67,10 +72,7 @@ export function withUserLine(path: string, error: unknown): unknown {
   const { name, message, stack = '' } = error;
   const frames = stack.split('\n').flatMap((line) => parseFrame(line) ?? []);
   const frame = frames.find(
-    ({ file }) =>
-      isAbsolute(file) &&
-      !file.includes('node_modules') &&
-      !ownFolders.some((folder) => file.startsWith(folder)),
+    ({ file }) => isAbsolute(file) && !file.includes('node_modules') && !isOwnFile(file),
   );
   const place =
     frame === undefined

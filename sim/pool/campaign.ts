@@ -7,6 +7,7 @@ import {
   type SwarmResult,
   type SwarmRun,
   swarmRuns,
+  withoutFingerprint,
 } from '../search/swarm.ts';
 import { optionsFor } from './swarm_runs.ts';
 import type { Runner, RunOutcome, RunSettings, SeedJob } from './worker_pool.ts';
@@ -72,9 +73,9 @@ export async function runCampaign(
       const outcome = await runner.run(job, runLimitMs); // oxlint-disable-line no-await-in-loop
       const elapsedMs = Math.round(performance.now() - startMs);
       const result = { ...resultFrom(outcome, job), endedMs: elapsedMs };
-      results.push(result);
-      isStopped ||= stopsAfter?.(result) === true;
+      results.push(withoutFingerprint(result));
       onResult(result, { results, elapsedMs });
+      isStopped ||= stopsAfter?.(result) === true;
     }
   };
   await Promise.all(runners.map(drain));

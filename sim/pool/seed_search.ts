@@ -7,7 +7,8 @@
  * so a worker that hangs or dies cannot hold up the test.
  */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import type { SwarmResult } from '../search/swarm.ts';
+import { type SwarmResult, withoutFingerprint } from '../search/swarm.ts';
+import { FingerprintUnion } from '../trace/fingerprint.ts';
 import type { TestWorkers } from './test_workers.ts';
 import type { SeedOutcome } from './local_runner.ts';
 
@@ -36,6 +37,8 @@ export interface SeedSearchResult<Failure> {
   readonly failure: Failure | undefined;
   /** Whether `timeoutMs` ended the search before it had a result. */
   readonly isTimedOut: boolean;
+  /** The names of the code that differed between seeds, which ends the search too. Normally empty. */
+  readonly changed: readonly string[];
 }
 
 interface Entry<Failure> {
@@ -54,6 +57,7 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
   const entries: Entry<Failure>[] = saved.map((seed) => ({ seed }));
   /** The seeds that failed or died in a worker. No new seed starts until this thread has run them. */
   let suspects: Entry<Failure>[] = [];
+  const tested = new FingerprintUnion([...search.resumed.values()].map(({ fingerprint }) => fingerprint));
   let reference: SwarmResult | undefined;
   let [passed, startedCount, isClosed, isOver, trustsWorkers] = [0, 0, false, false, true];
 
@@ -71,7 +75,9 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
     return undefined;
   };
   const report = (entry: Entry<Failure>, result: SwarmResult): void => {
-    if (entry.isReported !== true || !result.passed) onResult(result);
+    // A seed that is repeated must still show its code in the results, if that is other code.
+    const isNewCode = tested.add(result.fingerprint) !== undefined;
+    if (entry.isReported !== true || !result.passed || isNewCode) onResult(result);
     entry.isReported = true;
   };
   const feedWorkers = (): void => {
@@ -80,7 +86,7 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
   const runInWorker = async (entry: Entry<Failure>): Promise<void> => {
     const result = await workers.run(entry.seed);
     if (isOver || entry.here !== undefined) return;
-    entry.inWorker = result;
+    entry.inWorker = result && withoutFingerprint(result);
     if (result?.passed === true) report(entry, result);
     else suspects.push(entry);
   };
@@ -112,13 +118,14 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
   for (let entry = choose(); entry !== undefined; entry = choose()) {
     // A test runner that times out only stops waiting for the test.
     isTimedOut = performance.now() - startMs > timeoutMs;
-    if (isTimedOut) break;
+    if (isTimedOut || (tested.conflicts.length > 0 && !isClosed)) break;
     const isSaved = passed < saved.length;
     if (reference !== undefined && !isClosed) {
       workers.grow(saved.length + freshCount - entries.length, endMs - performance.now(), reference);
       feedWorkers();
     }
-    const outcome = (entry.here = await local.run(entry.seed)); // oxlint-disable-line no-await-in-loop
+    const outcome = await local.run(entry.seed); // oxlint-disable-line no-await-in-loop
+    entry.here = { ...outcome, result: withoutFingerprint(outcome.result) };
     report(entry, outcome.result);
     if (outcome.failure !== undefined) isClosed = true;
     else if (entry.inWorker?.passed === false) workers.giveUpAt(entry.inWorker);
@@ -131,6 +138,7 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
     passes: entries.slice(0, passed).flatMap((entry) => passOf(entry) ?? []),
     failure: entries[passed]?.here?.failure,
     isTimedOut,
+    changed: tested.conflicts,
   };
 }
 

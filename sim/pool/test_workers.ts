@@ -1,6 +1,6 @@
 /**
- * The worker threads of one `simTest`. They load the test's scenario from its file, without the test runner
- * (sim/load/test_file.ts). The test's own thread stays the authority:
+ * The worker threads of one `simTest`. They evaluate the same code as the test runner has, but without it
+ * (sim/load/test_modules.ts). The test's own thread stays the authority:
  *
  * - A worker gets seeds only after it has repeated the test's first run with the same digest and verdict.
  * - Only a worker's passes count. The test's thread repeats a seed that failed there, or that killed the
@@ -25,8 +25,6 @@ export interface TestWorkersOptions {
   readonly settings: RunSettings;
   /** The number of threads, including the test's own. Undefined chooses it from the cores and the work. */
   readonly jobs: number | undefined;
-  /** A known reason why a worker might load another scenario than the test runner has. */
-  readonly obstacle: string | undefined;
   /** Called once, with the reason, if the test must go on without workers. */
   readonly onUnusable: (reason: string) => void;
 }
@@ -151,10 +149,8 @@ export class TestWorkers {
 
   /** Prepares the file that the workers load. Returns whether that succeeded. */
   private bundle(): boolean {
-    const { scenario, obstacle } = this.options;
     try {
-      if (obstacle !== undefined) throw new UsageError(obstacle);
-      scenario.origin.reference();
+      this.options.scenario.origin.reference();
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
       this.giveUp(error.message);

@@ -20,8 +20,9 @@ import { summarizePass } from './pass_summary.ts';
 import { formatVerdict } from './verdict.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { reproduceCommand } from './command_lines.ts';
-import type { ResultsFile, SessionSource } from '../search/swarm_results.ts';
-import type { StructuredMessage } from '../base/message.ts';
+import { fingerprintsIn, type ResultsFile, type SessionSource } from '../search/swarm_results.ts';
+import { describeNames, ownBuildName } from '../trace/fingerprint.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
 import { printable } from '../../core/base/bytes.ts';
 import type { Explanation } from '../trace/explanation.ts';
 import { formatExplanation } from './explanation_text.ts';
@@ -53,19 +54,18 @@ interface CampaignResults {
 
 /**
  * Merges results files. With `checkGoals`, an unreached goal fails the swarm. With `allShards`, absent shards
- * count as missing. Throws UsageError if the files come from different builds or different scenario files.
+ * count as missing. Results of different code are inconclusive. Throws UsageError if a built-in scenario and
+ * a file share a name.
  */
 export function collect(
   files: readonly ResultsFile[],
   { checkGoals = true, allShards = false } = {},
 ): CampaignResults {
-  const builds = new Map<string, string>();
   const sources: Record<string, SessionSource> = {};
   const seen = new Set<string>();
   let goalRuns = 0;
   for (const { path, sessions } of files) {
     for (const session of sessions) {
-      builds.set(session.build, path);
       if (checkGoals) goalRuns = Math.max(goalRuns, session.goalRuns);
       for (const name of session.scenarios ?? Object.keys(session.sources)) {
         const [source, known] = [session.sources[name], sources[name]];
@@ -73,28 +73,22 @@ export function collect(
           throw new UsageError(
             `${path}: some results of ${name} are from ${(source ?? known)?.path}, and others from the built-in scenario. Report them separately.`,
           );
-        if (known !== undefined && known.crc32c !== source?.crc32c) {
-          throw new UsageError(
-            `${path}: the scenario file of ${name} has changed since the earlier results (crc32c ${source?.crc32c}, not ${known.crc32c}).`,
-          );
-        }
         seen.add(name);
         if (source !== undefined) sources[name] = source;
       }
     }
   }
-  if (builds.size > 1) {
-    const each = [...builds].map(([build, path]) => `${build} (${path})`).join(', ');
-    throw new UsageError(`expected all results to come from one build of detcd, but they come from ${each}.`);
-  }
   const counted = tally(files.flatMap(({ results }) => results));
   const reasons = failureReasons(counted, goalRuns);
   return {
-    build: [...builds.keys()][0] ?? '',
+    build: files[0]?.sessions[0]?.build ?? '',
     counted,
     goalRuns,
     reasons,
-    inconclusive: reasons.length > 0 ? [] : swarmInconclusiveReasons(counted, checkGoals ? 'test' : 'sample'),
+    inconclusive:
+      reasons.length > 0
+        ? []
+        : [...differentCode(files), ...swarmInconclusiveReasons(counted, checkGoals ? 'test' : 'sample')],
     missing: missingParts(files, allShards),
     seedsPerMinute: files.reduce((sum, file) => sum + perMinute(file), 0),
     elapsedMs: Math.max(0, ...files.map(({ elapsedMs }) => elapsedMs)),
@@ -102,6 +96,24 @@ export function collect(
     sources,
     knownFailuresPath: files[0]?.sessions.at(-1)?.knownFailuresPath,
   };
+}
+
+const sameCodeId = 'test/same-code';
+
+function differentCode(files: readonly ResultsFile[]): CampaignResults['inconclusive'] {
+  const reasonFor = (names: readonly string[]) => ({
+    id: sameCodeId,
+    ...msg('swarm/different-code', 'the runs tested different code: {names} changed between them', {
+      names: describeNames(names),
+    }),
+  });
+  const builds = files.flatMap(({ sessions }) =>
+    sessions.map(({ build, fingerprints = {} }) => Object.values(fingerprints)[0]?.[ownBuildName] ?? build),
+  );
+  if (new Set(builds).size > 1) return [reasonFor([ownBuildName])];
+  return [...fingerprintsIn(files)].flatMap(([scenario, { conflicts }]) =>
+    conflicts.length === 0 ? [] : { ...reasonFor(conflicts), scenario },
+  );
 }
 
 /** Returns 0 if the swarm passed, 1 if it failed, and 3 if it is inconclusive. */
@@ -250,7 +262,9 @@ function verdictLines(collected: CampaignResults, style: Style): string[] {
   if (open.length === 0)
     return [formatVerdict('passed', `${held}: ${summarizePass(counted.results)}`, style)];
   const unexercised = [...new Set(collected.inconclusive.map(({ id }) => id))].join(', ');
-  const reason = unexercised === '' ? held : `${held}, but not exercised: ${unexercised}`;
+  const isMixed = collected.inconclusive.some(({ id }) => id === sameCodeId);
+  const doubt = isMixed ? 'they tested different code' : `not exercised: ${unexercised}`;
+  const reason = unexercised === '' ? held : `${held}, but ${doubt}`;
   return [...open.map((line) => wrapped(line, '  ')), formatVerdict('inconclusive', reason, style)];
 }
 

@@ -141,6 +141,7 @@ export class Run {
   readonly state: RunState;
   private readonly request: RunRequest;
   private readonly options: RunOptions;
+  private readonly fingerprintOfRun: ScenarioOrigin['fingerprintOfRun'];
   private readonly input: DrawnInput | undefined;
   private readonly clients: ClientPool<unknown>;
   private readonly phases: WorkloadPhases;
@@ -155,7 +156,8 @@ export class Run {
   private woundDown = false;
   private bootOutlastedFaults = false;
 
-  constructor(request: RunRequest, { source, reload }: ScenarioOrigin = {}) {
+  constructor(request: RunRequest, { source, reload, fingerprintOfRun }: ScenarioOrigin = {}) {
+    this.fingerprintOfRun = fingerprintOfRun;
     const { scenario, bugs = [], load = [], durationMs = scenario.durationMs } = request;
     const layout = layoutOf(scenario, request);
     const { primary } = layout;
@@ -166,7 +168,6 @@ export class Run {
       world.recorder = new Recorder(world.trace, request.capture === 'sources');
     const injector = new FaultInjector(world);
     world.faultsEndNs = durationMs * nsPerMs;
-    world.recordedModules = request.modules;
     this.request = scenario.rejectsVacuousPass
       ? { ...request, scenario: this.reads.watch(scenario) }
       : request;
@@ -468,7 +469,8 @@ export class Run {
     this.finish();
     const info = this.guarded(() => this.check());
     this.dispose();
-    return { info, trace: this.trace };
+    const fingerprint = this.fingerprintOfRun?.(this.world);
+    return { info: fingerprint === undefined ? info : { ...info, fingerprint }, trace: this.trace };
   }
 
   /** Releases a run that is not going to be closed. */
@@ -610,7 +612,6 @@ export class Run {
       ...(unscriptedOperations.length > 0 && { unscriptedOperations }),
       ...(world.messageTypes.length > 0 && { messageTypes: [...world.messageTypes] }),
       ...(world.warnings.size > 0 && { warnings: [...world.warnings.values()] }),
-      ...(world.modules.size > 0 && { modules: [...world.modules] }),
       ...(world.stalledLines.size > 0 && { stalledLines: [...world.stalledLines] }),
       digest: world.trace.digestText,
     };

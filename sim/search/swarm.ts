@@ -9,6 +9,7 @@ import { isAnnotation } from '../faults/schedule.ts';
 import { type InconclusiveReason, inconclusiveReasons, type Scope } from '../run/verdict/vacuity.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
+import type { Fingerprint } from '../trace/fingerprint.ts';
 import type { RunInfo, RunOptions, RunWarning } from '../trace/run_info.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { createViolation, failureSignature, type Violation } from '../trace/violation.ts';
@@ -137,6 +138,8 @@ export interface SwarmResult {
   readonly warnings?: readonly RunWarning[];
   /** See `Verdict.knownFailures`. */
   readonly knownFailures?: readonly KnownFailureCount[];
+  /** See `RunInfo.fingerprint`. In a results file, it has only what the lines before it lack. */
+  readonly fingerprint?: Fingerprint;
   /** Empty if the run passed. The first failure determines the run's group. */
   readonly failures: readonly Failure[];
 }
@@ -181,8 +184,14 @@ export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): Swar
     ...(info.activity && { activity: info.activity }),
     ...(info.warnings && { warnings: info.warnings }),
     ...(verdict.knownFailures && { knownFailures: verdict.knownFailures }),
+    ...(info.fingerprint && { fingerprint: info.fingerprint }),
     failures: verdict.passed ? [] : failuresOf(info),
   };
+}
+
+/** Returns the part of a result that is small enough to keep for every seed. */
+export function withoutFingerprint({ fingerprint: _, ...rest }: SwarmResult): SwarmResult {
+  return rest;
 }
 
 /** Summarizes a run that threw or timed out. `origin` separates unrelated exceptions. */

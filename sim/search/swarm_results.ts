@@ -6,6 +6,7 @@ import * as z from 'zod';
 import { fromText } from '../../core/base/bytes.ts';
 import { arrayOf, findProblem, wholeNumber } from '../base/input.ts';
 import { MessageError, msg } from '../base/message.ts';
+import { type Fingerprint, FingerprintUnion } from '../trace/fingerprint.ts';
 import { parseUntrustedJson } from '../trace/untrusted_input.ts';
 import { activitySchema, violationSchema, warningSchema } from '../trace/run_info_schema.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
@@ -22,7 +23,10 @@ export const resultsVersion = 2;
 export interface SessionLine {
   readonly kind: 'detcd swarm';
   readonly version: number;
+  /** detcd's version, for reports. */
   readonly build: string;
+  /** By scenario name: the fingerprint that is known before any run. Absent in files from older builds. */
+  readonly fingerprints?: Readonly<Record<string, Fingerprint>>;
   /** Overrides of the scenarios' sizes. */
   readonly members?: number;
   readonly clients?: number;
@@ -47,7 +51,6 @@ export interface SessionLine {
 
 export interface SessionSource {
   readonly path: string;
-  readonly crc32c: string;
 }
 
 /** One run's line. */
@@ -74,16 +77,18 @@ const count = wholeNumber(0);
 const strings = arrayOf(z.string());
 const counts = z.record(z.string(), count);
 const sizes = z.object({ members: count, clients: count, durationMs: count });
+const fingerprint = z.record(z.string(), z.string());
 const versionSchema = z.object({ kind: z.literal('detcd swarm'), version: count });
 
 const sessionSchema = versionSchema.extend({
   ...sizes.partial().shape,
   build: z.string(),
+  fingerprints: z.record(z.string(), fingerprint).optional(),
   bugs: strings,
   etcd: z.string().optional(),
   knownFailures: knownFailuresSchema.optional(),
   knownFailuresPath: z.string().optional(),
-  sources: z.record(z.string(), z.object({ path: z.string(), crc32c: z.string() })),
+  sources: z.record(z.string(), z.object({ path: z.string() })),
   goalRuns: count,
   jobs: count,
   shard: z.object({ number: count, count }),
@@ -112,6 +117,7 @@ const runSchema = z.object({
   failpoints: counts.optional(),
   activity: activitySchema.optional(),
   warnings: arrayOf(warningSchema).optional(),
+  fingerprint: fingerprint.optional(),
   knownFailures: knownFailureCountsSchema.optional(),
   failures: arrayOf(
     violationSchema.extend({ signature: z.string(), pattern: failurePatternSchema.optional() }),
@@ -119,6 +125,23 @@ const runSchema = z.object({
 });
 
 const lineSchema = z.discriminatedUnion('kind', [sessionSchema, runSchema]);
+
+/** Joins the fingerprints of all sessions and runs in these files, by scenario name. */
+export function fingerprintsIn(
+  files: readonly Pick<ResultsFile, 'sessions' | 'results'>[],
+): Map<string, FingerprintUnion> {
+  const unions = new Map<string, FingerprintUnion>();
+  const add = (name: string, added: Fingerprint | undefined): void => {
+    if (!unions.has(name)) unions.set(name, new FingerprintUnion());
+    unions.get(name)?.add(added);
+  };
+  for (const { sessions, results } of files) {
+    for (const { fingerprints = {} } of sessions)
+      for (const [name, each] of Object.entries(fingerprints)) add(name, each);
+    for (const result of results) if (!result.canary) add(result.scenario, result.fingerprint);
+  }
+  return unions;
+}
 
 /** Parses a results file, ignoring an incomplete last line. Throws ResultsError. */
 export function parseResults(path: string, text: string): ResultsFile {

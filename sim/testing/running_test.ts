@@ -26,10 +26,10 @@ import { StoredFailures } from './stored_failures.ts';
 import { hasSameWorkload } from '../search/storable_failure.ts';
 import { claimDirectory, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
-import { sourceOf } from '../load/scenario_file.ts';
 import { searchSeeds } from '../pool/seed_search.ts';
 import { explainFailure, isDebugging } from '../report/test_failure.ts';
-import { ownFileHint } from '../load/test_file.ts';
+import { readTestModules, type TestModules } from '../load/test_modules.ts';
+import { describeNames } from '../trace/fingerprint.ts';
 import { TestResults } from './test_results.ts';
 import { TestProgress } from './test_progress.ts';
 import { jobsOfEnvironment, seedsOfTest, type TestSeeds } from './test_seeds.ts';
@@ -86,7 +86,8 @@ export interface TestContext {
   readonly onProgress: (progress: string) => void;
   /** The wall time after which the runner has given up on the test. */
   readonly timeoutMs: number;
-  readonly hasSetupFiles: boolean;
+  /** The test file as the runner has loaded it (default: as it is now). */
+  readonly modules?: TestModules | undefined;
 }
 
 /**
@@ -106,7 +107,6 @@ export async function runSimTest(
     occurrence: 1,
     onProgress: () => undefined,
     timeoutMs: Infinity,
-    hasSetupFiles: false,
     ...context,
   });
   try {
@@ -151,7 +151,10 @@ class RunningTest {
     const loadedFile = context.runner === 'jest' ? undefined : scenarioFile;
     this.scenario =
       loadedFile === undefined
-        ? loader.loadObject(given, scenarioFile ?? testPath, this.address)
+        ? loader.loadObject(given, scenarioFile ?? testPath, {
+            address: this.address,
+            modules: context.modules ?? readTestModules(testPath),
+          })
         : loader.load(loadedFile);
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const isSingle = options.jobs === 1 || isDebugging();
@@ -164,11 +167,6 @@ class RunningTest {
       scenario: this.scenario,
       settings: this.settings,
       jobs: isSingle || crashPoints !== false ? 1 : jobs,
-      // A setup file may mock a module, and a worker that lacks the mock may still agree on the first seed.
-      obstacle:
-        context.hasSetupFiles && loadedFile === undefined && options.jobs === undefined
-          ? `worker threads do not run \`setupFiles\`. If the scenario does not depend on them, set the test's \`jobs\`. Otherwise: ${ownFileHint}`
-          : undefined,
       onUnusable: (reason) =>
         this.progress.print(textWithoutCredentials(`using one core, because ${reason}`)),
     });
@@ -192,7 +190,7 @@ class RunningTest {
       printOut(`SKIPPED ${name}: other shards have all of its seeds\n`);
       return 'Other shards have all of its seeds.';
     }
-    const { passes, failure, isTimedOut } = await searchSeeds({
+    const { passes, failure, isTimedOut, changed } = await searchSeeds({
       ...seeds,
       timeMs: options.timeMs ?? Infinity,
       workers,
@@ -201,6 +199,10 @@ class RunningTest {
       resumed: this.results?.resumed ?? new Map(),
       onResult: (result) => this.onResult(result),
     });
+    if (failure === undefined && changed.length > 0) {
+      const summary = `${describeNames(changed)} changed while the test was running. Run it again.`;
+      throw errorWith({ status: 'inconclusive', summary }, `inconclusive: ${summary}`);
+    }
     if (isTimedOut)
       throw new SimTestError(
         `the test timed out after ${plural(this.finishedCount, 'seed')}: raise \`timeoutMs\`, or set \`timeMs\``,
@@ -249,10 +251,10 @@ class RunningTest {
       preferred: join(runsDirectory, basename(testPath), slugOf(context.fullName)),
       owner: [testPath, context.fullName, context.occurrence],
       scenario: this.scenario.name,
-      source: () => ({
-        path: scenarioFile ?? this.address,
-        crc32c: sourceOf(scenarioFile ?? testPath).crc32c,
-      }),
+      path: scenarioFile ?? this.address,
+      code: this.scenario.origin.code,
+      onChanged: (names) =>
+        this.progress.print(`starting over, because the tested code has changed: ${describeNames(names)}`),
       session: {
         kind: 'detcd swarm',
         version: resultsVersion,

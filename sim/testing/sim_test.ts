@@ -21,6 +21,7 @@ import { isDebugging } from '../report/test_failure.ts';
 import { activeCollector } from '../load/test_file.ts';
 import { recordOutcome, type TestOutcome } from '../report/suite_index.ts';
 import { checkSameScenario, findScenarioFile, type ImportModule } from '../load/file_option.ts';
+import { readTestModules, type TestModules } from '../load/test_modules.ts';
 import { callerOf } from '../load/user_code.ts';
 
 const msPerSeed = 10_000;
@@ -74,8 +75,8 @@ export type Declare = (
 /** The features that only some test runners have. */
 export interface RunnerFeatures {
   readonly importModule?: ImportModule;
-  /** Whether the runner executes files of the user's before each test file. */
-  readonly hasSetupFiles?: () => boolean;
+  /** Describes the test file that is running, if the runner keeps the code that it has evaluated. */
+  readonly readModules?: (testPath: string) => TestModules;
 }
 
 /** The longest that a timer can wait. */
@@ -86,7 +87,7 @@ export function simTestOf(
   loader: ScenarioLoader,
   runner: RunnerName,
   declare: Declare,
-  { importModule, hasSetupFiles }: RunnerFeatures = {},
+  { importModule, readModules }: RunnerFeatures = {},
 ): SimTest {
   return function simTest(name: string, options: SimTestOptions, given?: object): void {
     const subject = `simTest('${name}')`;
@@ -105,6 +106,8 @@ export function simTestOf(
     const { frame, file } = callerOf(simTest);
     const limitMs = isDebugging() ? neverMs : Math.min(timeoutMsOf(options), neverMs);
     const occurrence = increment(declarationCounts, JSON.stringify([file, name]));
+    // The files may be edited while earlier tests run.
+    const modules = readModules === undefined ? readTestModules(file, runner === 'jest') : undefined;
     declare(name, limitMs, async (testPath = file, fullName = name) => {
       const record = (outcome: TestOutcome): void =>
         recordOutcome(
@@ -127,7 +130,7 @@ export function simTestOf(
             occurrence,
             onProgress,
             timeoutMs: limitMs,
-            hasSetupFiles: hasSetupFiles?.() ?? false,
+            modules: modules ?? readModules?.(testPath),
           }),
         });
       } catch (error) {

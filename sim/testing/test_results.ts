@@ -8,7 +8,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { msg } from '../base/message.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { SwarmResult } from '../search/swarm.ts';
-import type { SessionLine, SessionSource } from '../search/swarm_results.ts';
+import type { TestedCode } from '../load/fingerprint.ts';
+import type { Fingerprint } from '../trace/fingerprint.ts';
+import { fingerprintsIn, type SessionLine } from '../search/swarm_results.ts';
 import { createViolation } from '../trace/violation.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { claimDirectory } from '../files/run_files.ts';
@@ -19,9 +21,13 @@ export interface TestResultsOptions {
   readonly preferred: string;
   readonly owner: readonly unknown[];
   readonly scenario: string;
-  readonly source: () => SessionSource;
-  readonly session: Omit<SessionLine, 'sources' | 'scenarios'>;
-  /** Whether to take over the passes of an earlier run of the same test file and shard. */
+  /** The scenario's file or test, as the CLI names it. */
+  readonly path: string;
+  readonly code: TestedCode;
+  /** Called with the names of what has changed, if the test cannot resume because of that. */
+  readonly onChanged: (names: readonly string[]) => void;
+  readonly session: Omit<SessionLine, 'sources' | 'scenarios' | 'fingerprints'>;
+  /** Whether to take over the passes of an earlier run of the same code and shard. */
   readonly resumes: boolean;
 }
 
@@ -68,23 +74,50 @@ export class TestResults {
   }
 
   private open(): void {
-    const { preferred, owner, scenario, source, session: given, resumes } = this.options;
+    const { preferred, owner, scenario, code, session: given } = this.options;
     const directory = claimDirectory(preferred, owner);
     // The tests of a file share their scenario's default name, and a report tells results apart by name.
     const name = `${scenario}-${basename(directory)}`;
-    const session = { ...given, scenarios: [name], sources: { [name]: source() } };
+    const session = { ...given, scenarios: [name], sources: { [name]: { path: this.options.path } } };
     const path = join(directory, resultsFileName(session.shard));
-    const earlier = resumes ? ignoringErrors(() => readResults(path)) : undefined;
-    if (isDeepStrictEqual({ ...earlier?.sessions[0], jobs: 0 }, { ...session, jobs: 0 }))
-      for (const result of earlier?.results ?? [])
-        if (result.passed) this.resumed.set(result.seed, { ...result, scenario, endedMs: 0 });
+    const { members, clients, durationMs, bugs, etcd } = session;
+    const options = code.entryForOptions('the test', { members, clients, durationMs, bugs, etcd });
+    const own = { ...code.fingerprint, ...options };
+    const fingerprint = { ...(this.options.resumes && this.resume(path, session, own)), ...own };
     this.unwritten.unshift(...this.resumed.values());
     for (const other of readdirSync(directory)) {
       const match = /^results(?:-\d+-of-(\d+))?\.jsonl$/.exec(other);
       if (match !== null && Number(match[1] ?? 1) !== session.shard.count)
         rmSync(join(directory, other), { force: true });
     }
-    this.file = { path, name, writer: new ResultsWriter(path, session, 0) };
+    this.file = {
+      path,
+      name,
+      writer: new ResultsWriter(path, { ...session, fingerprints: { [name]: fingerprint } }, 0),
+    };
+  }
+
+  /** Takes over the passes in a file if they still apply, and then returns their fingerprint. */
+  private resume(path: string, session: SessionLine, own: Fingerprint): Fingerprint | undefined {
+    const { scenario, code, onChanged } = this.options;
+    const earlier = ignoringErrors(() => readResults(path));
+    if (earlier === undefined) return undefined;
+    const { fingerprint = {} } = fingerprintsIn([earlier]).get(session.scenarios?.[0] ?? '') ?? {};
+    const changed = code.changesSince(fingerprint, own);
+    if (changed.length > 0) return void onChanged(changed);
+    const ignored = { jobs: 0, fingerprints: {} };
+    if (!isDeepStrictEqual({ ...earlier.sessions[0], ...ignored }, { ...session, ...ignored }))
+      return undefined;
+    // With the whole fingerprint, the test notices an edit between now and its first new seed.
+    for (const result of earlier.results)
+      if (result.passed)
+        this.resumed.set(result.seed, {
+          ...result,
+          scenario,
+          endedMs: 0,
+          ...(this.resumed.size === 0 && { fingerprint }),
+        });
+    return fingerprint;
   }
 }
 

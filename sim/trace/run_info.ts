@@ -9,6 +9,7 @@ import type { AtlasMode } from '../world/disk/faults.ts';
 import type { Activity } from './activity.ts';
 import type { CapturedDetail } from './detail.ts';
 import type { Explanation } from './explanation.ts';
+import type { Fingerprint } from './fingerprint.ts';
 import type { CheckResult, SourceLine, Violation } from './violation.ts';
 import { MessageError, type StructuredMessage } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
@@ -59,8 +60,8 @@ export interface RunInfo {
    * authentication. The operation numbers in `ClientLoad` skip them.
    */
   readonly unscriptedOperations?: readonly number[];
-  /** The hashes of the Go programs that ran. A replay needs the same builds. Absent if there are none. */
-  readonly modules?: readonly string[];
+  /** The code that the run tested. Absent if that was only detcd itself, or if the run has not ended. */
+  readonly fingerprint?: Fingerprint;
   /**
    * The source lines at which `preempt` faults stalled a goroutine, as `file:line`. Absent if there are none.
    */
@@ -139,11 +140,6 @@ export interface KeptOperations {
 export interface ScenarioSource {
   /** The file name, without its directory. */
   readonly file: string;
-  /**
-   * The file's checksum, as 8 hex digits. It does not cover the modules that the file imports. Absent if the
-   * file passed the scenario to `simTest` or `run` as an object.
-   */
-  readonly crc32c?: string;
 }
 
 /** An imported data directory. Ids are hexadecimal, as etcd prints them. */

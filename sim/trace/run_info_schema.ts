@@ -187,7 +187,7 @@ const runInfo = z.object({
     imported: z.optional(
       arrayOf(z.object({ member: name, cluster: name, files: count, bytes: count, crc32c: name })),
     ),
-    source: z.optional(z.object({ file: name, crc32c: z.optional(name) })),
+    source: z.optional(z.object({ file: name })),
   }),
   input: z.optional(text),
   faultSchedule: arrayOf(z.object({ atNs: count, kind: name })),
@@ -231,7 +231,7 @@ const runInfo = z.object({
   sometimes: arrayOf(z.object({ goal: text, reached: flag })),
   linearizations: arrayOf(z.object({ key: text, operations: arrayOf(integer) })),
   messageTypes: z.optional(arrayOf(name)),
-  modules: z.optional(arrayOf(name)),
+  fingerprint: z.optional(z.record(text, text)),
   stalledLines: z.optional(arrayOf(text)),
   warnings: z.optional(arrayOf(warningSchema)),
   faultDescriptions: z.record(text, text).optional(),

@@ -8,6 +8,7 @@
  * The origin is a property that is not enumerable. A modified copy such as `{ ...scenario, clients: 1 }`
  * therefore has none: it is no longer built in, and a reload cannot undo its changes.
  */
+import type { Fingerprint } from '../../trace/fingerprint.ts';
 import type { ScenarioSource } from '../../trace/run_info.ts';
 import type { CompleteScenario } from './scenario.ts';
 
@@ -17,6 +18,8 @@ export interface ScenarioOrigin {
   readonly source?: ScenarioSource;
   /** Returns an instance whose modules no run has used. Absent if the scenario cannot be evaluated again. */
   readonly reload?: () => CompleteScenario;
+  /** Returns `RunInfo.fingerprint` for the finished run that had this world. */
+  readonly fingerprintOfRun?: (world: object) => Fingerprint | undefined;
 }
 
 /** Returns a copy of the scenario that has this origin. */

@@ -99,8 +99,6 @@ export interface RunParameters {
   readonly load?: readonly ClientLoad[];
   /** See `RunOptions.inputPath`. */
   readonly inputPath?: readonly number[];
-  /** The only Go builds that the run may use, if it replays a trace. See `RunInfo.modules`. */
-  readonly modules?: readonly string[];
 }
 
 /**

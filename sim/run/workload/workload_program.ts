@@ -34,6 +34,11 @@ export interface WorkloadProgram {
   /** The environment variables of its processes. Reports redact the credentials among them. */
   readonly env?: Readonly<Record<string, string>>;
   /**
+   * The options that it was created with, for the fingerprint of the tested code.
+   * @internal
+   */
+  readonly options?: object;
+  /**
    * Prepares one run.
    * @internal
    */

@@ -200,16 +200,6 @@ export class World implements Topology {
    */
   recorder: Recorder | null = null;
   /**
-   * See `RunInfo.modules`.
-   * @internal
-   */
-  readonly modules = new Set<string>();
-  /**
-   * See `RunParameters.modules`.
-   * @internal
-   */
-  recordedModules: readonly string[] | undefined;
-  /**
    * See `RunInfo.stalledLines`.
    * @internal
    */

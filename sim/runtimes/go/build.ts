@@ -27,6 +27,14 @@ import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
 import { setV8Flags } from '../node/code_cache.ts';
 import { cacheFolder, contentHash } from '../node/disk_cache.ts';
+import {
+  defineBuilds,
+  HostCache,
+  hostFiles,
+  type HostInput,
+  lookAgain,
+  recording,
+} from '../node/host_inputs.ts';
 import { withLock } from './lock.ts';
 import { dependencyFiles, type GoPackage, type Overlay, packageOverlay, standardOverlay } from './overlay.ts';
 import { findToolchain, GoCommandError, runGo, type Toolchain } from './toolchain.ts';
@@ -39,6 +47,8 @@ export interface GoBuild {
   readonly program: string;
   /** The first 16 hex digits of the module's SHA-256 hash. */
   readonly hash: string;
+  /** The user's source files, and the build itself. */
+  readonly inputs: readonly HostInput[];
   /** The module. V8 compiles each function when it is first called, so a thread's first run is slower. */
   readonly module: WasmModule;
   /** The size of the module. */
@@ -73,7 +83,9 @@ const buildFlags = ['-trimpath', '-buildvcs=false', '-ldflags=-s -buildid='];
  */
 const tieringBudget = 200_000_000;
 const errorLinesMax = 20;
-const builds = new Map<string, GoBuild>();
+const builds = new HostCache<GoBuild>();
+
+defineBuilds('go', (program) => buildGo(program).hash);
 
 /** Whether a program is written as `package@version`, and not as a directory. */
 export function isReleased(program: string): boolean {
@@ -82,12 +94,12 @@ export function isReleased(program: string): boolean {
 
 /**
  * Returns the build of a main package, which is an absolute directory or `package@version`. It blocks while
- * Go compiles. Each thread looks at the sources only once. Throws UsageError if the program cannot be built.
+ * Go compiles. A thread builds again only if a source has changed. Throws UsageError if the program cannot be
+ * built.
  */
 export function buildGo(program: string): GoBuild {
-  const build = builds.get(program) ?? withoutWatchdog(() => load(program));
-  builds.set(program, build);
-  return build;
+  lookAgain();
+  return builds.get(program, () => withoutWatchdog(() => load(program)));
 }
 
 function load(program: string): GoBuild {
@@ -98,9 +110,11 @@ function load(program: string): GoBuild {
     const local = isReleased(program) ? null : withPackages(program, localTarget(program, scratch));
     const bytes = readFileSync(findOrCompile(program, local, overlay, toolchain, scratch));
     setV8Flags(`--wasm-tiering-budget=${tieringBudget}`);
+    const hash = contentHash(bytes).slice(0, 16);
     return {
       program,
-      hash: contentHash(bytes).slice(0, 16),
+      hash,
+      inputs: [...(recording.log ?? []), { kind: 'go', subject: program, value: hash }],
       module: new wasm.Module(bytes),
       bytes: bytes.length,
       standardFolders: new Set(readdirSync(join(toolchain.root, 'src'))),
@@ -124,7 +138,7 @@ function findOrCompile(
   toolchain: Toolchain,
   scratch: string,
 ): string {
-  const sources = local?.packages.map((each) => fingerprint(each, toolchain)) ?? program;
+  const sources = local?.packages.map((each) => contentsOf(each, toolchain)) ?? program;
   const recipe = [recipeVersion, toolchain.version, [...overlay.values()], dependencyFiles()];
   const settings = runGo(['env', 'GOFLAGS', 'GOEXPERIMENT'], scratch);
   const folder = resolve(cacheFolder ?? scratch, 'go');
@@ -229,11 +243,13 @@ function blameCgo(program: string, packages: readonly GoPackage[], output: strin
 const isInside = (folder: string, path = ''): boolean => path.startsWith(folder + sep);
 
 /** Returns what identifies a package's contents. In the module cache, the path has the version. */
-function fingerprint(each: GoPackage, { moduleCache }: Toolchain): unknown {
+function contentsOf(each: GoPackage, { moduleCache }: Toolchain): unknown {
   const { ImportPath, Dir, Standard, Module, GoFiles = [], SFiles = [], EmbedFiles = [] } = each;
   if (Standard === true || Dir === undefined) return ImportPath;
   if (isInside(moduleCache, Dir)) return relative(moduleCache, Dir);
-  const hashOf = (path: string): string => contentHash(readFileSync(path));
+  // A new file in the directory joins the package.
+  hostFiles.names(Dir);
+  const hashOf = (path: string): string => contentHash(hostFiles.bytes(path));
   const files = [...GoFiles, ...SFiles, ...EmbedFiles].map((name) => [name, hashOf(join(Dir, name))]);
   return [ImportPath, Module?.GoMod && hashOf(Module.GoMod), files];
 }

@@ -1,6 +1,6 @@
 /** The `go` runtime: starts the processes of one build, and reports their panics. */
 import { basename } from 'node:path';
-import { UsageError } from '../../base/input.ts';
+import { addInputs, inputsOf } from '../node/host_inputs.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import {
   fullySimulated,
@@ -44,16 +44,10 @@ export class GoRuntime implements Runtime {
   readonly name = 'go';
   private readonly options: GoRuntimeOptions;
 
-  /** Throws UsageError if the run replays a trace that was recorded with another build. */
   constructor(world: World, options: GoRuntimeOptions) {
-    const { program, hash } = options.build;
-    if (world.recordedModules?.includes(hash) === false)
-      throw new UsageError(
-        `${program} now builds to ${hash}, but the trace was recorded with ${world.recordedModules.join(' and ')}. A replay needs the same sources, the same Go release and the same detcd. To test changed code, run the seed again.`,
-      );
     this.options = options;
     world.declare(fullySimulated);
-    world.modules.add(hash);
+    addInputs(options.build.inputs, inputsOf(world));
   }
 
   start(host: ProcessHost): Process {

@@ -48,9 +48,9 @@ export function bundle(request: BundleRequest): BundleResult {
     [request, getTsconfig(request.file), version, versions.node, readFileSync(main, 'utf8')],
     () => {
       const result = runBundler(request);
-      return { result, fingerprint: fingerprintOf(result) };
+      return { result, hash: hashOfInputs(result) };
     },
-    ({ result, fingerprint }) => 'code' in result && !result.isStale && fingerprint === fingerprintOf(result),
+    ({ result, hash }) => 'code' in result && !result.isStale && hash === hashOfInputs(result),
   ).result;
 }
 
@@ -58,7 +58,7 @@ export function bundle(request: BundleRequest): BundleResult {
  * Hashes what a bundle depends on: its inputs, the names of the sources beside them, which may take over an
  * import, and the configuration and lock files above them.
  */
-function fingerprintOf(result: BundleResult): string {
+function hashOfInputs(result: BundleResult): string {
   if ('error' in result) return '';
   const folders = new Set(result.inputs.map((file) => dirname(file)));
   const neighbours = [...folders].map((folder) =>

@@ -33,8 +33,8 @@ export function scenarioOptions(file: string, isTest: boolean): BuildOptions {
       resolveDir: dirname(path),
     },
     platform: 'node',
-    // Without esbuild's `module` condition, packages resolve as they do in Node.
-    conditions: [],
+    // With Node's conditions instead of esbuild's `module`, packages resolve as they do in Node.
+    conditions: ['module-sync', 'node-addons'],
     // This includes the package's subpaths.
     external: ['detcd'],
     ignoreAnnotations: true,

@@ -5,8 +5,7 @@
  */
 import thread from 'node:process';
 import { cachedOnDisk, ownCodeHash } from './disk_cache.ts';
-import { type HostInput, InputLog, isFileInput, isUnchanged, recording } from './host_inputs.ts';
-import { areUnchangedInWorker, retireWorker } from './session.ts';
+import { findChanged, type HostInput, type InputLog, recordIn } from './host_inputs.ts';
 
 /** The result of a run, and what its programs read. */
 export interface RecordedResult<Result> {
@@ -16,20 +15,13 @@ export interface RecordedResult<Result> {
 
 /** Calls `run`, which must open and dispose of its runs itself, and records what their Node programs read. */
 export function recordInputs<Result>(run: () => Result): RecordedResult<Result> {
-  // A worker reads each module once, so an old one may have old text, and has inputs of other programs.
-  retireWorker();
-  const outer = recording.log;
-  const log = (recording.log = new InputLog());
-  try {
-    return { result: run(), inputs: log.inputs() };
-  } finally {
-    recording.log = outer;
-  }
+  const log: InputLog = new Set();
+  return { result: recordIn(log, run), inputs: [...log] };
 }
 
-/** Whether the files and directories that a run read are unchanged. It does not resolve packages again. */
-export function hasSameFiles({ inputs }: RecordedResult<unknown>): boolean {
-  return inputs.filter(isFileInput).every(isUnchanged);
+/** Whether all that a run read is unchanged. */
+export function hasSameInputs({ inputs }: RecordedResult<unknown>): boolean {
+  return findChanged(inputs) === undefined;
 }
 
 /**
@@ -43,7 +35,6 @@ export function cachedRun<Result>(key: readonly unknown[], run: () => Result): R
   return cachedOnDisk(
     ['run', ownCodeHash(), versions, platform, arch, ...key],
     () => recordInputs(run),
-    (stored) =>
-      hasSameFiles(stored) && areUnchangedInWorker(stored.inputs.filter((input) => !isFileInput(input))),
+    hasSameInputs,
   );
 }

@@ -3,7 +3,7 @@
  */
 import { join, sep } from 'node:path';
 import type { FileEntry, LowerLayer } from '../../world/disk/inodes.ts';
-import { hostFiles } from './host_inputs.ts';
+import { hostFiles, type InputLog, recordIn } from './host_inputs.ts';
 
 /** Whether `path` is `ancestor` or lies beneath it. */
 export const isWithin = (path: string, ancestor: string): boolean =>
@@ -57,6 +57,15 @@ export class Mounts implements LowerLayer {
 
   read(path: string): Uint8Array {
     return hostFiles.bytes(this.realPathOf(path) as string);
+  }
+
+  /** Returns this layer with its reads recorded in `log`. */
+  recordedIn(log: InputLog): LowerLayer {
+    return {
+      find: (path) => recordIn(log, () => this.find(path)),
+      list: (path) => recordIn(log, () => this.list(path)),
+      read: (path) => recordIn(log, () => this.read(path)),
+    };
   }
 
   /** Returns the simulated path of a real file. A package outside the project is mounted on first use. */

@@ -1,116 +1,289 @@
 /**
- * Records what a thread reads from the host on behalf of programs, so that a result can be cached until one
- * of those inputs changes. Every such read goes through a `tracked` function. An input is one call with a
- * hash of its result, and it is checked by repeating the call:
+ * Records what a run reads from the host, and finds out whether that has changed. The caches of modules,
+ * builds and setups, and the fingerprint of the tested code (sim/load/fingerprint.ts), all rest on this. An
+ * input is one read with its result, and it is checked by repeating the read:
  *
- *     ['names', '/project/migrations']  ->  ["1_users.sql"]     a new file changes this
- *     ['entry', '/project/.env']        ->  null                and so does creating a file that was missing
+ *     names  /project/migrations  ->  ["1_users.sql"]     a new file changes this
+ *     entry  /project/.env        ->  missing             and so does creating a file that was missing
  *
- * The hash is of the result that the program got. If a file is edited during the run, the input is therefore
- * out of date at once. No input relies on a modification time.
+ * The result is the one that the program got. If a file is edited during the run, the input is therefore out
+ * of date at once.
+ *
+ * A read need not be repeated while its file has the same stamp: inode, size and times. No editor can set the
+ * change time. But two writes in one tick of the filesystem's clock get the same one, so a stamp counts only
+ * if the file was read again after that tick.
  */
+import { hash } from 'node:crypto';
 import real from 'node:fs';
 import { dirname, join } from 'node:path';
+import { performance } from 'node:perf_hooks';
+import thread from 'node:process';
 import { withoutGuard } from '../../world/guard.ts';
-import { contentHash } from './disk_cache.ts';
 
-/** A call of a `tracked` function, by its name and arguments, and the hash of its result. */
-export type HostInput = readonly [call: readonly string[], hash: string];
-
-const readers = new Map<string, (...args: never[]) => unknown>();
-
-/** The reads of a thread. A call that had several results is listed with each. */
-export class InputLog {
-  /** By call. Results are hashed only on demand, because most logs are never used. */
-  private readonly results = new Map<string, Set<string>>();
-  private readonly others: HostInput[] = [];
-
-  /** Adds a read of this thread. */
-  add(call: readonly string[], result: unknown): void {
-    const key = call.join('\0');
-    this.results.set(key, (this.results.get(key) ?? new Set<string>()).add(textOf(result)));
-  }
-
-  /** Adds the reads of another thread. */
-  merge(inputs: readonly HostInput[]): void {
-    for (const input of inputs) this.others.push(input);
-  }
-
-  inputs(): HostInput[] {
-    const own = [...this.results].flatMap(([key, texts]) =>
-      [...texts].map((text): HostInput => [key.split('\0'), contentHash(text)]),
-    );
-    return [...new Map([...own, ...this.others].map((input) => [JSON.stringify(input), input])).values()];
-  }
+/** A read from the host. `subject` is an absolute path, or the name of a build. */
+export interface HostInput {
+  readonly kind: 'entry' | 'names' | 'content' | 'link' | 'go' | 'engine';
+  readonly subject: string;
+  /** The result, or its hash. `missing` if the read failed. */
+  readonly value: string;
 }
+
+/** The inputs of a run or of a cached result, in the order of their first use. */
+export type InputLog = Set<HostInput>;
 
 /** The log to which this thread adds its reads, or null if they are not recorded. */
 export const recording: { log: InputLog | null } = { log: null };
 
-// A program may replace it, and reads happen during its turns.
-const { stringify } = JSON;
-
-function textOf(result: unknown): string {
-  if (typeof result === 'string') return result;
-  if (result instanceof Error) return `\0${(result as NodeJS.ErrnoException).code}`;
-  return `\0${result instanceof Uint8Array ? contentHash(result) : stringify(result)}`;
+/** Calls `read`, and adds its inputs to `log` only. */
+export function recordIn<Result>(log: InputLog | null, read: () => Result): Result {
+  const outer = recording.log;
+  recording.log = log;
+  try {
+    return read();
+  } finally {
+    recording.log = outer;
+  }
 }
 
-/** Returns `read` with its calls recorded. It must return a string, bytes or JSON, or throw. */
-export function tracked<Args extends string[], Result>(
-  name: string,
-  read: (...args: Args) => Result,
-): (...args: Args) => Result {
-  readers.set(name, read);
-  return (...args) => {
+/** Adds inputs that were read earlier, or by another thread, to the current log. */
+export function addInputs(inputs: Iterable<HostInput>, log = recording.log): void {
+  if (log !== null) for (const input of inputs) log.add(input);
+}
+
+const logs = new WeakMap<object, InputLog>();
+
+/** Returns the log of the run that has this world. It is complete once the run is disposed of. */
+export function inputsOf(world: object): InputLog {
+  let log = logs.get(world);
+  if (log === undefined) logs.set(world, (log = new Set()));
+  return log;
+}
+
+// --- reading
+
+// A program may replace these, and reads happen during its turns.
+const [{ stringify }, { uptime }, { timeOrigin }, digestOf] = [JSON, thread, performance, hash];
+
+const hashOf = (data: string | Uint8Array): string => digestOf('sha256', data);
+
+// graceful-fs, which Jest and Playwright load, reads the clock whenever a file is closed.
+const readBytes = (path: string): Uint8Array => withoutGuard(() => real.readFileSync(path));
+
+/** Equals the hash of the file's bytes, which only invalid UTF-8 makes necessary to read. */
+const hashOfText = (text: string, path: string): string =>
+  hashOf(text.includes('\uFFFD') ? readBytes(path) : text);
+
+function statOf(path: string): real.Stats | undefined {
+  try {
+    return real.statSync(path, { throwIfNoEntry: false });
+  } catch {
+    return undefined;
+  }
+}
+
+const describeEntry = (stats: real.Stats | undefined): string =>
+  stats === undefined ? 'missing' : stats.isDirectory() ? 'directory' : `file ${stats.size}`;
+
+const readers = new Map<HostInput['kind'], (subject: string) => string>([
+  ['entry', (path) => describeEntry(statOf(path))],
+  ['names', (path) => stringify(real.readdirSync(path))],
+  ['content', (path) => hashOfText(real.readFileSync(path, 'utf8'), path)],
+  ['link', (path) => real.realpathSync(path)],
+]);
+
+/** Lets `currentInput` identify a kind of build. */
+export function defineBuilds(kind: 'go' | 'engine', hashOfBuild: (name: string) => string): void {
+  readers.set(kind, hashOfBuild);
+}
+
+/** Makes a read now, without recording it. */
+export function currentInput(kind: HostInput['kind'], subject: string): HostInput {
+  try {
+    return { kind, subject, value: readers.get(kind)?.(subject) ?? 'missing' };
+  } catch {
+    return { kind, subject, value: 'missing' };
+  }
+}
+
+function tracked<Result>(
+  kind: HostInput['kind'],
+  read: (path: string) => Result,
+  valueOf: (result: Result, path: string) => string,
+): (path: string) => Result {
+  return (subject) => {
+    const { log } = recording;
+    if (log === null) return read(subject);
+    // Only contents are so expensive to read again that the first check should not have to.
+    const stamp = kind === 'content' ? stampOf(subject) : undefined;
+    let input: HostInput = { kind, subject, value: 'missing' };
     try {
-      const result = read(...args);
-      recording.log?.add([name, ...args], result);
+      const result = read(subject);
+      input = { kind, subject, value: valueOf(result, subject) };
       return result;
-    } catch (error) {
-      recording.log?.add([name, ...args], error);
-      throw error;
+    } finally {
+      log.add(input);
+      if (stamp !== undefined) noteRead(input, subject, stamp);
     }
   };
 }
 
-/** Repeats a read, and returns whether its result is the same. This thread must have that function. */
-export function isUnchanged([[name = '', ...args], hash]: HostInput): boolean {
-  let result: unknown;
-  try {
-    result = Reflect.apply(readers.get(name) as () => unknown, undefined, args);
-  } catch (error) {
-    result = error;
-  }
-  return contentHash(textOf(result)) === hash;
-}
+const readStats = tracked('entry', statOf, describeEntry);
+const readAndHash = tracked('content', readBytes, hashOf);
+/** The last read of each data file. Programs read those in every run, and a hash costs more than a read. */
+const lastReads = new Map<string, HostInput>();
 
-/** The host's files. Nothing is cached here, and every thread has these functions. */
+/** The host's files. No result is cached here. */
 export const hostFiles = {
   /** Follows symbolic links. Returns null if the path leads nowhere. */
-  entry: tracked('entry', (path: string) => {
-    try {
-      const stats = real.statSync(path, { throwIfNoEntry: false });
-      if (stats === undefined) return null;
-      return { isDirectory: stats.isDirectory(), size: stats.isDirectory() ? 0 : stats.size };
-    } catch {
-      return null;
+  entry(this: void, path: string): { readonly isDirectory: boolean; readonly size: number } | null {
+    const stats = readStats(path);
+    if (stats === undefined) return null;
+    return { isDirectory: stats.isDirectory(), size: stats.isDirectory() ? 0 : stats.size };
+  },
+  names: tracked(
+    'names',
+    (path) => real.readdirSync(path),
+    (names) => stringify(names),
+  ),
+  text: tracked('content', (path) => real.readFileSync(path, 'utf8'), hashOfText),
+  realPath: tracked('link', (path) => real.realpathSync(path), String),
+  bytes(this: void, path: string): Uint8Array {
+    const last = lastReads.get(path);
+    const check = last && checks.get(last);
+    stamps.delete(path);
+    if (last !== undefined && check?.isSettled === true) {
+      const bytes = readBytes(path);
+      if (stampOf(path).text === check.stamp) return (addInputs([last]), bytes);
     }
-  }),
-  names: tracked('names', (path: string) => real.readdirSync(path)),
-  // graceful-fs, which Jest and Playwright load, reads the clock whenever a file is closed.
-  bytes: tracked('bytes', (path: string): Uint8Array => withoutGuard(() => real.readFileSync(path))),
-  text: tracked('text', (path: string) => real.readFileSync(path, 'utf8')),
-  realPath: tracked('realPath', (path: string) => real.realpathSync(path)),
+    const log: InputLog = new Set();
+    try {
+      return recordIn(log, () => readAndHash(path));
+    } finally {
+      for (const input of log) lastReads.set(path, input);
+      addInputs(log);
+    }
+  },
   /** Returns the nearest directory above a file that has a package.json, or else the file's own directory. */
-  packageOf: tracked('packageOf', (file: string) => {
+  packageOf(this: void, file: string): string {
     for (let folder = dirname(file); folder !== dirname(folder); folder = dirname(folder))
-      if (real.existsSync(join(folder, 'package.json'))) return folder;
+      if (readStats(join(folder, 'package.json')) !== undefined) return folder;
     return dirname(file);
-  }),
+  },
 };
 
-/** Whether an input is a call of `hostFiles`. Only a program's thread can repeat the others. */
-export function isFileInput([[name = '']]: HostInput): boolean {
-  return Object.hasOwn(hostFiles, name);
+// --- checking
+
+interface Stamp {
+  readonly text: string;
+  readonly changedMs: number;
+  /** The process's uptime before the stamp was taken. */
+  readonly takenMs: number;
+}
+
+/** The state in which an input was last found to be current. */
+interface Check {
+  /** The input's path or, if that is missing, the nearest directory above it. */
+  readonly watched: string;
+  readonly stamp: string;
+  /** The `takenMs` of the first equal stamp. */
+  readonly sinceMs: number;
+  /** Whether a later write is certain to change the stamp. */
+  readonly isSettled: boolean;
+}
+
+/** The coarsest clock of a filesystem, that of FAT. */
+const tickMs = 2000;
+const checks = new WeakMap<HostInput, Check>();
+/** The stamps since the last `lookAgain`, by path. Many inputs share one. */
+const stamps = new Map<string, Stamp>();
+let generation = 0;
+
+/** Makes the next use of each cached result check its inputs. Call it before each run. */
+export function lookAgain(): void {
+  generation++;
+  stamps.clear();
+}
+
+function stampOf(path: string): Stamp {
+  let stamp = stamps.get(path);
+  if (stamp === undefined) {
+    const takenMs = 1000 * uptime();
+    const stats = statOf(path);
+    const text = stats ? `${stats.dev} ${stats.ino} ${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}` : '';
+    stamps.set(path, (stamp = { text, changedMs: stats?.ctimeMs ?? Infinity, takenMs }));
+  }
+  return stamp;
+}
+
+/** Records that an input was current after `stamp` was taken. */
+function noteRead(input: HostInput, watched: string, { text, changedMs, takenMs }: Stamp): void {
+  const last = checks.get(input);
+  const sinceMs = last?.watched === watched && last.stamp === text ? last.sinceMs : takenMs;
+  const isSettled = changedMs < timeOrigin - tickMs || takenMs > sinceMs + tickMs;
+  checks.set(input, { watched, stamp: text, sinceMs, isSettled });
+}
+
+/** Creating a file changes the stamp of its directory, but creating the target of a link does not. */
+function watchedFor(path: string): string {
+  try {
+    const isMissing = stampOf(path).text === '' && !real.lstatSync(path, { throwIfNoEntry: false });
+    return isMissing && dirname(path) !== path ? watchedFor(dirname(path)) : path;
+  } catch {
+    return path;
+  }
+}
+
+/** Whether repeating a read would give the same result, as of the last `lookAgain` or later. */
+export function isUnchanged(input: HostInput): boolean {
+  const { kind, subject, value } = input;
+  if (kind === 'go' || kind === 'engine') return currentInput(kind, subject).value === value;
+  const last = checks.get(input);
+  if (last?.isSettled === true && stampOf(last.watched).text === last.stamp) return true;
+  const watched = watchedFor(subject);
+  const stamp = stampOf(watched);
+  if (currentInput(kind, subject).value !== value) return false;
+  noteRead(input, watched, stamp);
+  return true;
+}
+
+/** Returns the first of these inputs that has changed by now. */
+export function findChanged(inputs: Iterable<HostInput>): HostInput | undefined {
+  lookAgain();
+  for (const input of inputs) if (!isUnchanged(input)) return input;
+  return undefined;
+}
+
+// --- caching
+
+interface Cached<Result> {
+  readonly result: Result;
+  readonly inputs: readonly HostInput[];
+  generation: number;
+  /** The last log that got the inputs. */
+  log: InputLog | null;
+}
+
+/** Results that depend only on their key and on reads through `hostFiles` or other such caches. */
+export class HostCache<Result> {
+  private readonly entries = new Map<string, Cached<Result>>();
+
+  /** Returns the result of `compute`, and records its inputs even if it is cached. Errors are not cached. */
+  get(key: string, compute: () => Result): Result {
+    const known = this.entries.get(key);
+    if (known !== undefined && (known.generation === generation || known.inputs.every(isUnchanged))) {
+      if (known.log !== recording.log) addInputs(known.inputs);
+      known.generation = generation;
+      known.log = recording.log;
+      return known.result;
+    }
+    const log: InputLog = new Set();
+    const outer = recording.log;
+    try {
+      const result = recordIn(log, compute);
+      this.entries.set(key, { result, inputs: [...log], generation, log: outer });
+      return result;
+    } finally {
+      addInputs(log);
+    }
+  }
 }

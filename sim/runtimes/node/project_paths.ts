@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { setSourceFiles } from '../../run/world/location.ts';
 import type { SourceFile } from '../../trace/violation.ts';
 import { packageOf } from './files.ts';
+import { recordIn } from './host_inputs.ts';
 
 const named = new Map<string, SourceFile>();
 
@@ -35,7 +36,8 @@ export function readProjectFile({ file, package: name }: SourceFile): string | u
 function nameFile(path: string): SourceFile {
   // A name that is not an absolute path, such as that of a `vm` script, belongs to no package.
   if (!isAbsolute(path)) return { file: path.replace(/.*[\\/]/, '') };
-  const folder = packageOf(path);
+  // Only the first run to name a file gets here, and equal runs must have equal inputs.
+  const folder = recordIn(null, () => packageOf(path));
   const name = packageName(folder);
   return { file: relative(folder, path).replaceAll(sep, '/'), ...(name !== undefined && { package: name }) };
 }

@@ -104,7 +104,12 @@ export type TurnClocks = readonly [nowNs: number, wallMs: number];
 
 /** The methods of the worker thread that the simulation's thread can call. */
 export interface WorkerCalls {
-  compile(file: string, options: ProgramFiles): void;
+  /**
+   * Makes the thread check its cached modules against the host's files again. Returns false if the thread
+   * cannot forget a package that has changed, and must be replaced.
+   */
+  refresh(): boolean;
+  compile(session: number, file: string, options: ProgramFiles): void;
   /** Opens Node's inspector on this port, and returns the URL that a debugger can attach to. */
   openInspector(port: number): string | undefined;
   waitForDebugger(): void;
@@ -114,11 +119,11 @@ export interface WorkerCalls {
   turn(process: number, clocks: TurnClocks, event: TurnEvent): NamedCall[];
   /** Frees the resources that Node still holds for processes that have ended. */
   release(processes: readonly number[]): void;
-  closeSession(session: number): void;
-  /** Returns all that the thread has read from the host for its programs. */
-  hostInputs(): HostInput[];
-  /** Whether the thread's programs would get the same results from these reads. */
-  areUnchanged(inputs: readonly HostInput[]): boolean;
+  /**
+   * Returns what the session has read from the host in this thread. An input that the thread has returned
+   * before is given by its position among those.
+   */
+  closeSession(session: number): (HostInput | number)[];
 }
 
 /** The methods of the simulation's thread that the worker can call while it runs a process. */

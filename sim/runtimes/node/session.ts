@@ -14,7 +14,7 @@ import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
 import type { World } from '../../run/world/world.ts';
 import { Channel } from './channel.ts';
-import { type HostInput, recording } from './host_inputs.ts';
+import { addInputs, type HostInput, type InputLog, inputsOf } from './host_inputs.ts';
 import type { ProgramFiles, WorkerCalls, WorldCalls } from './protocol.ts';
 
 /**
@@ -34,6 +34,8 @@ class WorkerThread {
    * call.
    */
   readonly ended: number[] = [];
+  /** The inputs that the worker has reported. See `WorkerCalls.closeSession`. */
+  private readonly inputs: HostInput[] = [];
   private readonly channel: Channel<WorkerCalls>;
   private readonly worker: Worker;
   private readonly inspectPort = process.env['DETCD_INSPECT'];
@@ -98,10 +100,17 @@ class WorkerThread {
     }
   }
 
-  /** Ends a session in this thread. If inputs are being recorded, it adds those of this thread. */
-  closeSession(id: number): void {
-    this.call(turnMsMax, (worker) => worker.closeSession(id));
-    recording.log?.merge(this.call(prepareMsMax, (worker) => worker.hostInputs()));
+  /** Ends a session in this thread, and adds what it has read here to `log`. */
+  closeSession(id: number, log: InputLog): void {
+    for (const each of this.call(turnMsMax, (worker) => worker.closeSession(id))) {
+      if (typeof each !== 'number') this.inputs.push(each);
+      log.add(typeof each === 'number' ? (this.inputs[each] as HostInput) : each);
+    }
+  }
+
+  /** See `WorkerCalls.refresh`. */
+  refresh(): boolean {
+    return this.call(prepareMsMax, (worker) => worker.refresh());
   }
 
   /** Ends the thread, which must be idle. */
@@ -162,7 +171,9 @@ const spareThreadsMax = 8;
 /** Each takes about 50 MB. */
 const borrowedThreadsMax = 64;
 
+/** Returns the shared thread, ready for a run that must see the host's files as they are now. */
 function currentThread(): WorkerThread {
+  if (sharedThread?.isTerminated === false && !sharedThread.refresh()) retireWorker();
   return (sharedThread = sharedThread?.isTerminated === false ? sharedThread : new WorkerThread(true));
 }
 
@@ -177,9 +188,10 @@ export function retireWorker(): void {
   sharedThread = null;
 }
 
-/** Whether the programs of the next run would get the same results from these reads. */
-export function areUnchangedInWorker(inputs: readonly HostInput[]): boolean {
-  return inputs.length === 0 || currentThread().call(prepareMsMax, (worker) => worker.areUnchanged(inputs));
+function spareThread(): WorkerThread {
+  for (let thread; (thread = spareThreads.pop()) !== undefined; thread.retire())
+    if (thread.refresh()) return thread;
+  return new WorkerThread();
 }
 
 /**
@@ -194,14 +206,17 @@ export class WorkerSession {
   /** Those whose worker thread has ended. One may still be blocked, or in the middle of its last turn. */
   private readonly returned: WorkerThread[] = [];
   private isClosed = false;
+  private readonly log: InputLog;
 
-  constructor() {
+  /** `log` gets the session's inputs. */
+  constructor(log: InputLog) {
+    this.log = log;
     this.thread.openSessions++;
   }
 
   /** Compiles a program in the worker. Throws UsageError if it has a syntax error or a missing import. */
   compile(file: string, options: ProgramFiles = {}): void {
-    this.thread.call(prepareMsMax, (worker) => worker.compile(file, options));
+    this.thread.call(prepareMsMax, (worker) => worker.compile(this.id, file, options));
   }
 
   /** Runs a process in the worker until its event loop is idle. See `WorkerCalls.turn`. */
@@ -220,7 +235,7 @@ export class WorkerSession {
         `the programs run more than ${borrowedThreadsMax} worker threads at once: use smaller pools.`,
       );
     this.recycle();
-    this.borrowed.set(process, spareThreads.pop() ?? new WorkerThread());
+    this.borrowed.set(process, spareThread());
   }
 
   private recycle(): void {
@@ -228,7 +243,7 @@ export class WorkerSession {
       if (thread.isTerminated) continue;
       // Any call but a wake-up ends a thread that is blocked, and has no other effect then.
       thread.call(turnMsMax, (worker) => worker.release([]));
-      thread.closeSession(this.id);
+      thread.closeSession(this.id, this.log);
       if (spareThreads.length < spareThreadsMax) spareThreads.push(thread);
       else thread.retire();
     }
@@ -252,7 +267,9 @@ export class WorkerSession {
     if (this.isClosed || this.thread.isTerminated) return;
     this.isClosed = true;
     this.thread.openSessions--;
-    this.thread.closeSession(this.id);
+    this.thread.closeSession(this.id, this.log);
+    // A run may be part of a larger computation, such as a database's setup.
+    addInputs(this.log);
     if (this.thread !== sharedThread && this.thread.openSessions === 0) this.thread.retire();
   }
 }
@@ -267,7 +284,7 @@ const abandoned = new FinalizationRegistry<WorkerSession>((session) => session.c
 export function sessionOf(world: World): WorkerSession {
   let session = sessions.get(world);
   if (session === undefined) {
-    sessions.set(world, (session = new WorkerSession()));
+    sessions.set(world, (session = new WorkerSession(inputsOf(world))));
     abandoned.register(world, session);
   }
   return session;

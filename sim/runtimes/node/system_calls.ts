@@ -9,6 +9,7 @@ import type { SourceLocation } from '../../trace/violation.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import type { SocketAddress } from '../../world/ports.ts';
 import { Mounts } from './files.ts';
+import { inputsOf } from './host_inputs.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
 import type { CallFacts, RecordedCall } from '../../run/world/recorder.ts';
@@ -61,7 +62,7 @@ export type SystemCalls = ReturnType<typeof createSystemCalls> & Supervisor;
 export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log']) {
   const { host } = process;
   const mounts = new Mounts();
-  host.files.mount(mounts);
+  host.files.mount(mounts.recordedIn(inputsOf(host.world)));
   return {
     ...timerCalls(process),
     ...networkCalls(process),

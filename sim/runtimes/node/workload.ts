@@ -64,6 +64,7 @@ export function nodeWorkload(program: string, options: NodeWorkloadOptions = {})
   return {
     runtime: 'node',
     env,
+    options: { ...options, program: file },
     create(context): WorkloadRuntime {
       const session = sessionOf(context.world);
       session.compile(file, { replace });

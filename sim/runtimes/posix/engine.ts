@@ -10,6 +10,7 @@ import thread from 'node:process';
 import { resolveOptional } from '../../../core/host/package_root.ts';
 import { version } from '../../../core/version.ts';
 import { UsageError } from '../../base/input.ts';
+import { defineBuilds } from '../node/host_inputs.ts';
 
 /** The engines that exist. */
 export type EngineName = 'postgres' | 'valkey';
@@ -33,6 +34,8 @@ interface Manifest {
 }
 
 const loaded = new Map<EngineName, InstalledEngine>();
+
+defineBuilds('engine', (name) => loadEngine(name as EngineName).hash);
 
 /** Returns the directory in which `npm run engines` publishes its results. */
 export function enginesCacheDirectory(): string {

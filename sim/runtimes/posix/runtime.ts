@@ -2,6 +2,7 @@
 import { UsageError } from '../../base/input.ts';
 import { type Process, type ProcessHost, type Runtime, withoutWatchdog } from '../../run/machines/process.ts';
 import { FileError } from '../../world/disk/inodes.ts';
+import { inputsOf } from '../node/host_inputs.ts';
 import { Signal, type SignalName, SystemError } from './kernel/abi.ts';
 import { clockCalls } from './calls/clocks.ts';
 import { fileCalls } from './calls/files.ts';
@@ -168,7 +169,7 @@ export class PosixRuntime implements Runtime<PosixProcess> {
 
   start(host: ProcessHost): PosixProcess {
     const { engine, image: source, command, stopSignal = 'SIGTERM', observe } = this.options;
-    host.world.modules.add(engine.hash);
+    inputsOf(host.world).add({ kind: 'engine', subject: engine.name, value: engine.hash });
     const image = typeof source === 'function' ? source(host) : source;
     const kernel = bootKernel(host, engine, image, observe?.(host));
     this.kernels.set(host.machine.number, kernel);

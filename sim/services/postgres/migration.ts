@@ -12,13 +12,13 @@ import { openRun, type Run } from '../../run/run.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
 import {
   cachedRun,
-  hasSameFiles,
+  hasSameInputs,
   type RecordedResult,
   recordInputs,
 } from '../../runtimes/node/cached_run.ts';
 import { contentHash } from '../../runtimes/node/disk_cache.ts';
 import { isNodeService } from '../../runtimes/node/node.ts';
-import { retireWorker } from '../../runtimes/node/session.ts';
+import { addInputs } from '../../runtimes/node/host_inputs.ts';
 import { decodeImage, encodeImage } from '../../runtimes/posix/file_image.ts';
 import { captureImage, type FileImage, loadEngine } from '../../runtimes/posix/posix.ts';
 import { deterministic } from '../../world/guard.ts';
@@ -51,11 +51,7 @@ export function migrate(
   const key = [...before.key, JSON.stringify([name, program.kind, program.options])];
   const id = contentHash(JSON.stringify(key));
   let known = migrated.get(id);
-  if (known !== undefined && !hasSameFiles(known)) {
-    // The worker thread has the old text of the modules, which the other programs may share.
-    retireWorker();
-    known = undefined;
-  }
+  if (known !== undefined && !hasSameInputs(known)) known = undefined;
   known ??= withoutWatchdog(() => {
     const run = (): Uint8Array => encodeImage(runProgram(name, options, before.load(), program));
     const { result, inputs } = isNodeService(program)
@@ -69,6 +65,7 @@ export function migrate(
   // Without its options, one program could be mistaken for another.
   if (program.options !== undefined) migrated.set(id, known);
   for (const old of [...migrated.keys()].slice(0, -imagesMax)) migrated.delete(old);
+  addInputs(known.inputs);
   return known.result;
 }
 

@@ -10,6 +10,7 @@ import * as z from 'zod';
 import { membersMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Service } from '../../run/scenario/service.ts';
+import { inputsOf, recordIn } from '../../runtimes/node/host_inputs.ts';
 import { findProgram } from '../../runtimes/node/node.ts';
 import { Cluster } from './cluster.ts';
 import {
@@ -113,7 +114,7 @@ export function postgres(
     faults: replicas > 0 ? replicationFaults(failover) : [],
     create(context) {
       const { name, world } = context;
-      const image = prepareImage(name, serverOptions, steps);
+      const image = recordIn(inputsOf(world), () => prepareImage(name, serverOptions, steps));
       const cluster = new Cluster(context, { ...serverOptions, image, lagMs });
       const queries = new Queries(name, cluster);
       return {

@@ -7,10 +7,10 @@
  * Each image is cached under the content of all steps up to it, so a changed file repeats only the later
  * steps. No step depends on the run's seed, and the clocks show the day before the run.
  */
-import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { UsageError } from '../../base/input.ts';
 import type { AnyService } from '../../run/scenario/service.ts';
+import { hostFiles } from '../../runtimes/node/host_inputs.ts';
 import { cachedImage, type FileImage, loadEngine, Sandbox } from '../../runtimes/posix/posix.ts';
 import { type Client, StatementError } from './client.ts';
 import { migrate, type PreparedImage } from './migration.ts';
@@ -130,8 +130,8 @@ function createAccount(client: Client, { user, password, database }: ServerOptio
 
 /** Returns a file, or the `.sql` files below a directory in the order of their paths. */
 function readScripts(path: string): Script[] {
-  const paths = statSync(path).isDirectory()
-    ? readdirSync(path, { recursive: true, encoding: 'utf8' })
+  const paths = isDirectory(path)
+    ? pathsBelow(path)
         .filter((each) => each.endsWith('.sql') && !/(?:^|[\W_])down\.sql$/.test(each))
         .sort(compareNumbered)
         .map((each) => join(path, each))
@@ -141,13 +141,23 @@ function readScripts(path: string): Script[] {
   return paths.map(readScript);
 }
 
+const isDirectory = (path: string): boolean => hostFiles.entry(path)?.isDirectory === true;
+
+function pathsBelow(folder: string): string[] {
+  return hostFiles
+    .names(folder)
+    .flatMap((name) =>
+      isDirectory(join(folder, name)) ? pathsBelow(join(folder, name)).map((each) => join(name, each)) : name,
+    );
+}
+
 function readScript(path: string): Script {
   const name = relative('.', path);
   if (/\.[cm]?[jt]s$/.test(path))
     throw new UsageError(
       `postgres(): \`setup\` reads ${name} as SQL. To run a program, pass node('${name}').`,
     );
-  const text = readFileSync(path, 'utf8').replace(/^\uFEFF/, '');
+  const text = hostFiles.text(path).replace(/^\uFEFF/, '');
   if (text.includes('\0'))
     throw new UsageError(`${name} is not SQL in UTF-8. For a dump, use pg_dump --format=plain.`);
   return { name, text: withoutRollback(text) };

@@ -6,11 +6,13 @@
  * output of the two transforms is also cached on disk.
  */
 import { createRequire, SourceMap, type SourceMapPayload } from 'node:module';
+import { dirname } from 'node:path';
 import { compileFunction } from 'node:vm';
 import type * as Swc from '@swc/wasm';
-import { getTsconfig, type TsConfigJson, type TsConfigResult } from 'get-tsconfig';
+import type { TsConfigJson, TsConfigResult } from 'get-tsconfig';
 import { cachedOnDisk } from '../disk_cache.ts';
-import { tracked } from '../host_inputs.ts';
+import { HostCache } from '../host_inputs.ts';
+import { findTsconfig } from '../tsconfig.ts';
 import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
 import { type Callback, sendHeartbeat } from '../process.ts';
 import { babelParser, parserDirectory } from './babel_parser.ts';
@@ -50,7 +52,7 @@ const commonJsParameters = ['exports', 'require', 'module', '__filename', '__dir
 const compiled = new Map<string, Map<string, CompiledModule>>();
 /** Limits the memory for a file that programs keep rewriting. */
 const versionsMax = 16;
-const tsconfigs = new Map<string, unknown>();
+const tsconfigs = new HostCache<{ readonly found: TsConfigResult | null; readonly key: string }>();
 /** A debugger finds a script by its real path. */
 const isDebugging = process.env['DETCD_INSPECT'] !== undefined;
 
@@ -60,9 +62,18 @@ export function needsSwc(filename: string): boolean {
 }
 
 /** Returns the tsconfig.json that applies to a real file. */
-export const tsconfigOf = tracked('tsconfig', (realPath: string): TsConfigResult | null =>
-  getTsconfig(realPath, 'tsconfig.json', tsconfigs),
-);
+export function tsconfigOf(realPath: string): TsConfigResult | null {
+  return lookUpTsconfig(realPath).found;
+}
+
+function lookUpTsconfig(realPath: string) {
+  return tsconfigs.get(dirname(realPath), () =>
+    outsideProcesses(() => {
+      const found = findTsconfig(realPath);
+      return { found, key: JSON.stringify(found?.config.compilerOptions) };
+    }),
+  );
+}
 
 /** Returns the name under which V8 knows a module's code. */
 export function scriptNameOf({ filename, realPath }: Pick<Source, 'filename' | 'realPath'>): string {
@@ -71,14 +82,16 @@ export function scriptNameOf({ filename, realPath }: Pick<Source, 'filename' | '
 
 /** Compiles a module, or returns it from the cache. Throws a SyntaxError that names the file and the line. */
 export function compileModule(source: Source): CompiledModule {
-  const key = `${source.filename}\n${source.realPath}\n${String(source.packageType)}`;
+  const { filename, realPath, packageType } = source;
+  const options = realPath !== null && needsSwc(filename) ? lookUpTsconfig(realPath).key : '';
+  const key = `${filename}\n${realPath}\n${String(packageType)}\n${options}`;
   const versions = compiled.get(key) ?? new Map<string, CompiledModule>();
   let module = versions.get(source.text);
   if (module !== undefined) return module;
   // Compiling can be slow, and must not count as blocking the event loop.
   sendHeartbeat(true);
   try {
-    module = needsSwc(source.filename) ? compileTypeScript(source) : compileJavaScript(source);
+    module = needsSwc(filename) ? compileTypeScript(source) : compileJavaScript(source);
   } finally {
     sendHeartbeat();
   }

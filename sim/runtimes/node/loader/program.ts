@@ -10,7 +10,7 @@ import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from '../builtins.t
 import { Mounts, packageOf } from '../files.ts';
 import { defineGlobal } from '../globals.ts';
 import { closeProcessRoutes } from '../host_access.ts';
-import { tracked } from '../host_inputs.ts';
+import { HostCache } from '../host_inputs.ts';
 import { internalBinding } from '../internals.ts';
 import { installIsolation, reachLanguageCore } from '../isolation.ts';
 import { compileModule } from './compile.ts';
@@ -128,15 +128,21 @@ function runEntry(loader: Loader, entry: string, start: ProgramOptions): Started
   return Object.assign(started, done && { done });
 }
 
-const checkedPrograms = new Set<string>();
+const checkedPrograms = new HostCache<void>();
 
 /**
  * Compiles a program's entry module and its static imports. Throws UsageError for a syntax error or a missing
  * import.
  */
 export function checkProgram(program: string, { replace = {}, files = {} }: ProgramFiles): void {
-  const key = JSON.stringify([program, replace, files]);
-  if (checkedPrograms.has(key)) return;
+  checkedPrograms.get(JSON.stringify([program, replace, files]), () =>
+    compileImports(program, replace, files),
+  );
+}
+
+type Strings = Readonly<Record<string, string>>;
+
+function compileImports(program: string, replace: Strings, files: Strings): void {
   const mounts = new Mounts();
   mounts.add('/app', packageOf(program));
   const given = new Map(
@@ -165,17 +171,14 @@ export function checkProgram(program: string, { replace = {}, files = {} }: Prog
       throw new UsageError(`${mounts.realPathOf(filename) ?? filename}:${line}: ${message}`);
     }
   }
-  checkedPrograms.add(key);
 }
 
 /** The globals that undici implements. Node's own copy would share connection pools and timers. */
 const fetchGlobals = ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'WebSocket', 'EventSource'];
 
-const findUndici = tracked('undici', () => requireReal.resolve('undici/index-fetch.js'));
-
 function undiciOf(process: NodeProcess): Readonly<Record<string, unknown>> {
   const loader = loaderOf(process);
-  const filename = loader.mounts.simulatedPathOf(findUndici());
+  const filename = loader.mounts.simulatedPathOf(requireReal.resolve('undici/index-fetch.js'));
   return loader.Module._load(filename) as Record<string, unknown>;
 }
 

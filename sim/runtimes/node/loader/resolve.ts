@@ -5,6 +5,8 @@
  * dominate a boot. So a request is first resolved on the real disk, with a cache for the whole thread. Node's
  * own resolvers do that for packages. One system call then checks that the machine has not replaced or
  * removed the file, except in `node_modules`. Only if that fails is the machine's filesystem searched.
+ *
+ * Each run checks the cached results that it uses against the real disk once (host_inputs.ts).
  */
 import { createRequire } from 'node:module';
 import { dirname, isAbsolute, join, posix, resolve as absolute } from 'node:path';
@@ -12,7 +14,15 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { createPathsMatcher } from 'get-tsconfig';
 import { isBuiltin } from '../builtins.ts';
 import type { Mounts } from '../files.ts';
-import { hostFiles, tracked } from '../host_inputs.ts';
+import {
+  addInputs,
+  currentInput,
+  HostCache,
+  hostFiles,
+  type InputLog,
+  isUnchanged,
+  recordIn,
+} from '../host_inputs.ts';
 import { requireInternal } from '../internals.ts';
 import { outsideProcesses } from '../isolation.ts';
 import { needsSwc, type Source, tsconfigOf } from './compile.ts';
@@ -48,18 +58,19 @@ function memoized<Value>(cache: Map<string, Value>, key: string, compute: () => 
   return cache.get(key) as Value;
 }
 
-const realKinds = new Map<string, ReturnType<FileView['kindOf']>>();
-const realTexts = new Map<string, string>();
-const realManifests = new Map<string, Manifest>();
-const realResolutions = new Map<string, string | null>();
+const realKinds = new HostCache<ReturnType<FileView['kindOf']>>();
+const realTexts = new HostCache<string>();
+const realManifests = new HostCache<Manifest>();
+const realResolutions = new HostCache<string | null>();
+const realPackages = new HostCache<void>();
 
 const realDisk: FileView = {
   kindOf: (path) =>
-    memoized(realKinds, path, () => {
+    realKinds.get(path, () => {
       const entry = hostFiles.entry(path);
       return entry === null ? null : entry.isDirectory ? 'directory' : 'file';
     }),
-  read: (path) => memoized(realTexts, path, () => withoutBom(hostFiles.text(path))),
+  read: (path) => realTexts.get(path, () => withoutBom(hostFiles.text(path))),
   join,
 };
 
@@ -105,8 +116,59 @@ export function nodeModulePaths(folder: string): string[] {
   return parent === folder ? own : [...own, ...nodeModulePaths(parent)];
 }
 
+/** The inputs of the packages that Node's resolvers have looked for, by the package of the importer. */
+const packageLookups = new Map<string, InputLog>();
+
+/**
+ * Whether Node's resolvers may have cached a package.json or a link that has since changed. Nothing clears
+ * their caches, so the thread must then be replaced.
+ */
+export function hasStalePackages(): boolean {
+  for (const [project, inputs] of packageLookups) {
+    // A temporary project that was deleted must not cost a thread.
+    if (currentInput('entry', project).value === 'missing') continue;
+    for (const input of inputs) if (!isUnchanged(input)) return true;
+  }
+  return false;
+}
+
+/** Reads what Node's resolvers are about to read, because their own reads cannot be recorded. */
+function recordPackageLookup(request: string, from: string): void {
+  const readManifest = (folder: string): boolean => {
+    const path = join(folder, 'package.json');
+    return realDisk.kindOf(path) === 'file' && realDisk.read(path) !== '';
+  };
+  const log: InputLog = new Set();
+  const project = recordIn(log, () => {
+    const [name = request] = /^(?:@[^/]+\/)?[^/]+/.exec(request) ?? [];
+    let own: string | undefined;
+    for (
+      let folder = dirname(from), isFound = false;
+      !isFound || own === undefined;
+      folder = dirname(folder)
+    ) {
+      // The importer's own package.json has its `imports` and `exports`.
+      if (own === undefined && readManifest(folder)) own = folder;
+      const installed = join(folder, 'node_modules', name);
+      if (!isFound && realDisk.kindOf(installed) !== null) {
+        realPackages.get(installed, () => void hostFiles.realPath(installed));
+        const file = probe(realDisk, join(folder, 'node_modules', request), ['.js']);
+        isFound = readManifest(installed) || file !== null;
+      }
+      if (folder === dirname(folder)) break;
+    }
+    return own ?? dirname(from);
+  });
+  addInputs(log);
+  addInputs(
+    log,
+    memoized(packageLookups, project, () => new Set()),
+  );
+}
+
 /** Resolves a package with Node's resolvers. Returns null if it is not installed. */
-const resolvePackage = tracked('package', (request: string, from: string, kind: RequestKind) => {
+function resolvePackage(request: string, from: string, kind: RequestKind): string | null {
+  recordPackageLookup(request, from);
   const resolvers = [
     () => createRequire(from).resolve(request),
     () => {
@@ -126,16 +188,13 @@ const resolvePackage = tracked('package', (request: string, from: string, kind: 
     }
   if (failure !== undefined) throw failure as Error;
   return null;
-});
+}
 
-/**
- * Returns the paths to which a tsconfig.json maps a request. They depend on which file declared `paths`, and
- * the record of `tsconfigOf` does not show that.
- */
-const aliasesOf = tracked('aliases', (request: string, from: string) => {
+/** Returns the paths to which a tsconfig.json maps a request. */
+function aliasesOf(request: string, from: string): string[] {
   const tsconfig = tsconfigOf(from);
   return (tsconfig && createPathsMatcher(tsconfig)?.(request)) ?? [];
-});
+}
 
 function resolveOnRealDisk(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
   const find = (path: string): string | null => {
@@ -282,7 +341,7 @@ export class Resolver implements FileView {
       const path = posix.join(folder, 'package.json');
       const real = this.mounts.realPathOf(path);
       if (real !== null && realDisk.kindOf(real) === 'file')
-        return memoized(realManifests, real, () => parseManifest(realDisk.read(real))).type;
+        return realManifests.get(real, () => parseManifest(realDisk.read(real))).type;
       const isOnRealDisk = real !== null && realDisk.kindOf(dirname(real)) !== null;
       if (!isOnRealDisk && this.kindOf(path) === 'file') return parseManifest(this.read(path)).type;
       const parent = posix.dirname(folder);
@@ -292,7 +351,7 @@ export class Resolver implements FileView {
 }
 
 function resolveCached(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
-  return memoized(realResolutions, `${kind}\n${from}\n${request}\n${extensions.join()}`, () =>
+  return realResolutions.get(`${kind}\n${from}\n${request}\n${extensions.join()}`, () =>
     resolveOnRealDisk(request, from, kind, extensions),
   );
 }

@@ -16,7 +16,8 @@ import { saveCodeCache } from '../code_cache.ts';
 import { checkProgram, installModules, startProgram } from '../loader/program.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from '../isolation.ts';
 import { installHostAccess } from '../host_access.ts';
-import { InputLog, isUnchanged, recording } from '../host_inputs.ts';
+import { type HostInput, type InputLog, lookAgain, recording } from '../host_inputs.ts';
+import { hasStalePackages } from '../loader/resolve.ts';
 import { installInstrumentation } from '../instrumentation.ts';
 import { handleSignal, installProcessObject } from '../process_object.ts';
 import {
@@ -55,7 +56,12 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
   const processes = new Map<number, NodeProcess>();
   const heartbeat = channel.heartbeat.bind(channel);
   const { open, url, waitForDebugger } = inspector;
-  const inputLog = (recording.log = new InputLog());
+  const logs = new Map<number, InputLog>();
+  const recordFor = (session: number): void => {
+    if (!logs.has(session)) logs.set(session, new Set());
+    recording.log = logs.get(session) as InputLog;
+  };
+  const encode = createInputEncoder();
   function* release(ids: readonly number[]): Generator<Turn, void> {
     for (const id of ids) {
       const process = processes.get(id);
@@ -67,9 +73,11 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
     }
   }
   return {
-    compile: (file, options) => outsideProcesses(() => checkProgram(file, options)),
-    hostInputs: () => outsideProcesses(() => inputLog.inputs()),
-    areUnchanged: (inputs) => outsideProcesses(() => inputs.every(isUnchanged)),
+    refresh: () => outsideProcesses(() => (lookAgain(), !hasStalePackages())),
+    compile(session, file, options) {
+      recordFor(session);
+      outsideProcesses(() => checkProgram(file, options));
+    },
     openInspector: (port) => url() ?? (open(port), url()),
     waitForDebugger,
     turn(id, clocks, event) {
@@ -78,6 +86,7 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
         processes.set(id, new NodeProcess(event[1], clocks[0], channel.other));
       }
       const process = processes.get(id) as NodeProcess;
+      recordFor(process.spec.session);
       switchTo(process);
       [process.nowNs, process.wallMs] = clocks;
       return takeTurns(
@@ -95,7 +104,26 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
       outsideProcesses(saveCodeCache);
       // Close the inspector. Otherwise Node would silently wait for the debugger to detach.
       if (url() !== undefined) inspector.close();
+      const inputs = [...(logs.get(session) ?? [])];
+      logs.delete(session);
+      recording.log = null;
+      return outsideProcesses(() => inputs.map(encode));
     },
+  };
+}
+
+/** Each run uses thousands of the same inputs, and a number is much cheaper to send. */
+function createInputEncoder(): (input: HostInput) => HostInput | number {
+  const byIdentity = new WeakMap<HostInput, number>();
+  const byValue = new Map<string, number>();
+  return (input) => {
+    const known = byIdentity.get(input);
+    if (known !== undefined) return known;
+    const key = `${input.kind} ${input.value} ${input.subject}`;
+    const equal = byValue.get(key);
+    byIdentity.set(input, equal ?? byValue.size);
+    if (equal === undefined) byValue.set(key, byValue.size);
+    return equal ?? input;
   };
 }
 

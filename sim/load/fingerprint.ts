@@ -1,0 +1,175 @@
+/**
+ * Takes the fingerprint of the tested code (sim/trace/fingerprint.ts). It has two parts:
+ *
+ *     known at load    detcd's build, the scenario's file with its imports, and the scenario's options
+ *     known per run    the modules, files, Go builds and engines that the run used (host_inputs.ts)
+ *
+ * Every run carries its own fingerprint. Whatever combines runs, such as a test, a resumed swarm or a report
+ * on shards, joins those and looks for a conflict. So nothing has to watch the files.
+ *
+ * A fingerprint leaves out what differs between two checkouts of the same code: absolute paths, whatever is
+ * missing outside the project, and the output that tools write into the working directory.
+ */
+import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import thread from 'node:process';
+import { contentHash, ownCodeHash } from '../runtimes/node/disk_cache.ts';
+import { currentInput, hostFiles, type HostInput, inputsOf, recordIn } from '../runtimes/node/host_inputs.ts';
+import type { CompleteScenario } from '../run/scenario/scenario.ts';
+import { areInConflict, type Fingerprint, joinValues, ownBuildName } from '../trace/fingerprint.ts';
+
+type Entry = readonly [name: string, value: string];
+
+const hashDigits = 12;
+const sourceName = /\.(?:[cm]?[jt]sx?|go|sql)$/;
+
+const shortHash = (text: string): string => contentHash(text).slice(0, hashDigits);
+
+function isWithin(path: string, folder: string): boolean {
+  return path === folder || path.startsWith(folder.endsWith(sep) ? folder : folder + sep);
+}
+
+/** The parts of a scenario that are known when it is loaded. */
+export interface ScenarioParts {
+  /** The files that define it. */
+  readonly sources?: Iterable<HostInput>;
+  /** The scenario, for its options. */
+  readonly scenario?: CompleteScenario;
+  /** Further entries, such as those that another thread has taken. */
+  readonly entries?: Fingerprint | undefined;
+}
+
+/** The code that one scenario tests. */
+export class TestedCode {
+  /** The directory from which paths are named. */
+  readonly folder: string;
+  private readonly parts: ScenarioParts | undefined;
+  private readonly workingDirectory = thread.cwd();
+  private readonly entries = new WeakMap<HostInput, Entry | null>();
+  private knownProject: string | undefined;
+  private known: Fingerprint | undefined;
+
+  /** `parts` is undefined for a built-in scenario, which is a part of detcd. */
+  constructor(folder: string, parts?: ScenarioParts) {
+    this.folder = folder;
+    this.parts = parts;
+  }
+
+  /** The part of the fingerprint that is known before any run. */
+  get fingerprint(): Fingerprint {
+    const { sources = [], scenario, entries } = this.parts ?? {};
+    return (this.known ??= this.withInputs(sources, {
+      [ownBuildName]: entries?.[ownBuildName] ?? ownCodeHash().slice(0, hashDigits),
+      ...(scenario && this.optionsOf(scenario)),
+      ...entries,
+    }));
+  }
+
+  /** Returns the fingerprint of a finished run, or undefined if it tested only detcd. */
+  ofRun(world: object): Fingerprint | undefined {
+    const inputs = inputsOf(world);
+    return this.parts === undefined && inputs.size === 0
+      ? undefined
+      : this.withInputs(inputs, this.fingerprint);
+  }
+
+  /** Returns the names of an earlier fingerprint that a run would now find different. */
+  changesSince(earlier: Fingerprint, own = this.fingerprint): string[] {
+    const unknown = Object.keys(own).filter((name) => name[0] === '<' && !Object.hasOwn(earlier, name));
+    const changed = Object.entries(earlier).flatMap(([name, value]) => {
+      const now = Object.hasOwn(own, name) && own[name] !== 'file' ? own[name] : this.valueNow(name, value);
+      return now === undefined || areInConflict(value, now) ? name : [];
+    });
+    return [...changed, ...unknown];
+  }
+
+  /** Returns the entry for options that are not part of the scenario. `subject` names them in messages. */
+  entryForOptions(subject: string, options: unknown): Fingerprint {
+    return { [`<options> ${subject}`]: shortHash(this.textOf(options, '', [])) };
+  }
+
+  private get project(): string {
+    return (this.knownProject ??= recordIn(null, () => hostFiles.packageOf(join(this.folder, 'file'))));
+  }
+
+  private nameOf(path: string): string {
+    return relative(this.folder, path).replaceAll(sep, '/') || '.';
+  }
+
+  private withInputs(inputs: Iterable<HostInput>, base: Fingerprint): Fingerprint {
+    const values = new Map(Object.entries(base));
+    for (const input of inputs) {
+      let entry = this.entries.get(input);
+      if (entry === undefined) this.entries.set(input, (entry = this.entryOf(input)));
+      if (entry !== null) values.set(entry[0], joinValues(values.get(entry[0]), entry[1]));
+    }
+    return Object.fromEntries(values);
+  }
+
+  private entryOf({ kind, subject, value }: HostInput): Entry | null {
+    if (kind === 'go' || kind === 'engine')
+      return [`<${kind}> ${isAbsolute(subject) ? this.nameOf(subject) : subject}`, value.slice(0, 16)];
+    if (isWithin(subject, join(this.workingDirectory, 'runs'))) return null;
+    if (value === 'missing' && (kind !== 'entry' || !isWithin(subject, this.project))) return null;
+    switch (kind) {
+      case 'entry':
+        // Without the size, because a program that lists a directory also looks up the logs that grow there.
+        return [this.nameOf(subject), value.replace(/ .*/, '')];
+      case 'content':
+        return [this.nameOf(subject), value.slice(0, hashDigits)];
+      case 'link':
+        return value !== subject && isWithin(value, this.project)
+          ? [`<link> ${this.nameOf(subject)}`, this.nameOf(value)]
+          : null;
+      case 'names': {
+        const hasOutput = isWithin(this.workingDirectory, subject);
+        const names = (JSON.parse(value) as string[]).filter((each) => !hasOutput || sourceName.test(each));
+        const text = names.sort((a, b) => (a < b ? -1 : 1)).join('/');
+        return [`${this.nameOf(subject)}/${hasOutput ? '*' : ''}`, shortHash(text)];
+      }
+    }
+  }
+
+  /** Reverses `entryOf`, and repeats the read. Returns undefined if it has no entry any more. */
+  private valueNow(name: string, earlier: string): string | undefined {
+    const [, kind, subject = name] = /^<(\w+)> ?(.*)$/s.exec(name) ?? [];
+    const path = resolve(this.folder, subject.replace(/\/\*$/, ''));
+    const read = (...args: Parameters<typeof currentInput>) => this.entryOf(currentInput(...args))?.[1];
+    if (kind === 'engine') return read(kind, subject);
+    if (kind === 'go') return read(kind, /@v\d/.test(subject) ? subject : path);
+    if (kind === 'link') return read(kind, path);
+    if (kind !== undefined) return undefined;
+    if (/\/\*?$/.test(name)) return read('names', path);
+    return read(['missing', 'directory', 'file'].includes(earlier) ? 'entry' : 'content', path);
+  }
+
+  private optionsOf({ name: _, seedPrefix: __, machines, ...rest }: CompleteScenario): Fingerprint {
+    return Object.assign(
+      this.entryForOptions('the scenario', [Object.keys(machines), rest]),
+      ...Object.entries(machines).map(([name, each]) => this.entryForOptions(`machines.${name}`, each)),
+    ) as Fingerprint;
+  }
+
+  /** Describes plain data. A function's text depends on its compiler, so its file stands for it. */
+  private textOf(value: unknown, key: string, parents: readonly object[]): string {
+    if (typeof value === 'string')
+      return JSON.stringify(isAbsolute(value) && key === 'program' ? this.nameOf(value) : value);
+    if (typeof value === 'function') return 'function';
+    if (typeof value !== 'object' || value === null) return String(value);
+    // By name, because a test runner may have its own `Object`. An instance of a class may have any state.
+    const type = (Object.getPrototypeOf(value) as object | null)?.constructor.name ?? 'Object';
+    if ((type !== 'Object' && type !== 'Array') || parents.includes(value)) return 'object';
+    const fields = Object.entries(Object.getOwnPropertyDescriptors(value))
+      .filter(([, each]) => each.enumerable === true && each.value !== undefined)
+      .map(([name, each]) => {
+        const isPath = name === 'setup' || (key === 'program' && type === 'Array');
+        return `${name}:${this.textOf(each.value, isPath ? 'program' : name, [...parents, value])}`;
+      });
+    return `{${fields.join()}}`;
+  }
+}
+
+/** Returns the code of a scenario that `file` defines. */
+export function codeOfFile(file: string, parts: ScenarioParts): TestedCode {
+  const { value } = currentInput('link', resolve(file));
+  return new TestedCode(dirname(value === 'missing' ? resolve(file) : value), parts);
+}

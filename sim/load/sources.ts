@@ -1,0 +1,95 @@
+/**
+ * Finds the files that define a scenario: its own file, and all that it imports. Of an installed package,
+ * only the package.json and the imported file count.
+ *
+ * A bundler would be exact, but it takes a second, and the files must be read when they are loaded and not
+ * after an edit. So this module searches the text for imports. A match in a comment only adds a file.
+ */
+import { createRequire, isBuiltin } from 'node:module';
+import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
+import { createPathsMatcher } from 'get-tsconfig';
+import { UsageError } from '../base/usage_error.ts';
+import { ignoringErrors } from '../files/leftovers.ts';
+import {
+  findChanged,
+  HostCache,
+  hostFiles,
+  type HostInput,
+  type InputLog,
+  lookAgain,
+  recordIn,
+} from '../runtimes/node/host_inputs.ts';
+import { findTsconfig } from '../runtimes/node/tsconfig.ts';
+import { isOwnFile } from './user_code.ts';
+
+const importPattern = /(?:\bfrom|\b(?:import|require)\s*\(?)\s*(['"`])([^'"`\n$]+)\1/g;
+const typeImport = /\b(?:import|export)\s+type\b[^;'"=]*['"][^'"\n]*['"]/g;
+const extensions = ['.ts', '.mts', '.js', '.mjs', '.cjs', '.tsx', '.jsx', '.json'];
+const importsByFile = new HostCache<readonly string[]>();
+
+/** Reads these files and all that they import. A file that does not exist is listed as missing. */
+export function readSources(...files: readonly string[]): HostInput[] {
+  const log: InputLog = new Set();
+  lookAgain();
+  recordIn(log, () => {
+    const paths = new Set(files.flatMap((file) => findFile(resolve(file)) ?? []));
+    for (const path of paths)
+      for (const each of importsByFile.get(path, () => importsOf(path)))
+        if (!isOwnFile(each)) paths.add(each);
+  });
+  return [...log];
+}
+
+/** Calls `build`, which reads the same files again. Throws UsageError if one has changed since `readSources`. */
+export function fromSameSources<Result>(sources: readonly HostInput[], build: () => Result): Result {
+  const result = build();
+  const changed = findChanged(sources);
+  if (changed === undefined) return result;
+  throw new UsageError(`${relative('.', changed.subject)} has changed since it was loaded. Start again.`);
+}
+
+function importsOf(path: string): string[] {
+  const text = ignoringErrors(() => hostFiles.text(path)) ?? '';
+  if (/[\\/]node_modules[\\/]/.test(path) || !/\.[cm]?[jt]sx?$/.test(path)) return [];
+  return [...text.replaceAll(typeImport, '').matchAll(importPattern)].flatMap(([, , request = '']) => {
+    if (isBuiltin(request) || /^detcd(?:\/|$)/.test(request)) return [];
+    if (request.startsWith('.') || isAbsolute(request)) return findFile(resolve(path, '..', request)) ?? [];
+    return ignoringErrors(() => findPackage(request, path)) ?? [];
+  });
+}
+
+const isFile = (path: string): boolean => hostFiles.entry(path)?.isDirectory === false;
+
+function findFile(path: string): string | undefined {
+  const found = [
+    path,
+    // TypeScript sources import each other by the name of their compiled output.
+    path.replace(/\.([cm]?)js(x?)$/, '.$1ts$2'),
+    ...extensions.map((each) => path + each),
+    ...extensions.map((each) => join(path, `index${each}`)),
+  ].find(isFile);
+  return found && hostFiles.realPath(found);
+}
+
+function findPackage(request: string, from: string): string[] {
+  const tsconfig = /\.[cm]?tsx?$/.test(from) ? findTsconfig(from) : null;
+  const aliases = (tsconfig && createPathsMatcher(tsconfig)?.(request)) ?? [];
+  const [aliased] = aliases.flatMap((each) => findFile(each) ?? []);
+  if (aliased !== undefined) return [aliased];
+  const [name = request] = /^(?:@[^/]+\/)?[^/]+/.exec(request) ?? [];
+  let manifest = request.startsWith('#')
+    ? findFile(join(hostFiles.packageOf(from), 'package.json'))
+    : undefined;
+  for (let folder = dirname(from); manifest === undefined; folder = dirname(folder)) {
+    const path = join(folder, 'node_modules', name, 'package.json');
+    if (isFile(path)) manifest = hostFiles.realPath(path);
+    else if (folder === dirname(folder)) return [];
+  }
+  const required = ignoringErrors(() => createRequire(from).resolve(request)) ?? [];
+  if (/[\\/]node_modules[\\/]/.test(manifest)) return [manifest, required].flat();
+  // In a package of the user's, `import` may get another file than `require`.
+  const { main, exports, imports } = JSON.parse(hostFiles.text(manifest)) as Record<string, unknown>;
+  const targets = [...JSON.stringify([main, exports, imports]).matchAll(/"([^"*]+\.[cm]?[jt]sx?)"/g)];
+  const folder = dirname(manifest);
+  return [manifest, required, targets.flatMap(([, each = '']) => findFile(join(folder, each)) ?? [])].flat();
+}
