@@ -10,6 +10,7 @@ import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
 import { retireWorker } from '../runtimes/node/session.ts';
 import type { RunFile } from '../trace/codec.ts';
+import { differentCode, FingerprintUnion } from '../trace/fingerprint.ts';
 import { createViolation, type Violation, violationKey } from '../trace/violation.ts';
 import { redactedDifference } from '../report/redaction.ts';
 
@@ -37,6 +38,8 @@ export function findDivergence(request: RunRequest, file: RunFile): string[] | n
   const second = runScenario(request);
   const isSameTrace = second.info.digest === file.info.digest;
   if (isSameTrace && outcomeOf(second) === outcomeOf(file)) return null;
+  const { conflicts } = new FingerprintUnion([file.info.fingerprint, second.info.fingerprint]);
+  if (conflicts.length > 0) return [`${differentCode(conflicts).message}. Run it again.`];
   const { message, details } = notReproducible(request.seed);
   return [
     message,

@@ -77,7 +77,11 @@ export class LocalRunner {
       };
     }
     const info = { ...redactedInfo(scenario, run.file), seed };
-    const result = resultOf({ ...run.file, info }, false, timing);
+    search?.tested.add(run.file.info.fingerprint);
+    const result = {
+      ...resultOf({ ...run.file, info }, false, timing),
+      ...(search && { fingerprint: search.tested.fingerprint }),
+    };
     return result.passed ? { result } : { result, failure };
   }
 

@@ -21,8 +21,8 @@ import { formatVerdict } from './verdict.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { reproduceCommand } from './command_lines.ts';
 import { fingerprintsIn, type ResultsFile, type SessionSource } from '../search/swarm_results.ts';
-import { describeNames, ownBuildName } from '../trace/fingerprint.ts';
-import { msg, type StructuredMessage } from '../base/message.ts';
+import { differentCode, ownBuildName, sameCodeId } from '../trace/fingerprint.ts';
+import type { StructuredMessage } from '../base/message.ts';
 import { printable } from '../../core/base/bytes.ts';
 import type { Explanation } from '../trace/explanation.ts';
 import { formatExplanation } from './explanation_text.ts';
@@ -88,7 +88,7 @@ export function collect(
     inconclusive:
       reasons.length > 0
         ? []
-        : [...differentCode(files), ...swarmInconclusiveReasons(counted, checkGoals ? 'test' : 'sample')],
+        : [...conflictsIn(files), ...swarmInconclusiveReasons(counted, checkGoals ? 'test' : 'sample')],
     missing: missingParts(files, allShards),
     seedsPerMinute: files.reduce((sum, file) => sum + perMinute(file), 0),
     elapsedMs: Math.max(0, ...files.map(({ elapsedMs }) => elapsedMs)),
@@ -98,21 +98,13 @@ export function collect(
   };
 }
 
-const sameCodeId = 'test/same-code';
-
-function differentCode(files: readonly ResultsFile[]): CampaignResults['inconclusive'] {
-  const reasonFor = (names: readonly string[]) => ({
-    id: sameCodeId,
-    ...msg('swarm/different-code', 'the runs tested different code: {names} changed between them', {
-      names: describeNames(names),
-    }),
-  });
+function conflictsIn(files: readonly ResultsFile[]): CampaignResults['inconclusive'] {
   const builds = files.flatMap(({ sessions }) =>
     sessions.map(({ build, fingerprints = {} }) => Object.values(fingerprints)[0]?.[ownBuildName] ?? build),
   );
-  if (new Set(builds).size > 1) return [reasonFor([ownBuildName])];
+  if (new Set(builds).size > 1) return [differentCode([ownBuildName])];
   return [...fingerprintsIn(files)].flatMap(([scenario, { conflicts }]) =>
-    conflicts.length === 0 ? [] : { ...reasonFor(conflicts), scenario },
+    conflicts.length === 0 ? [] : { ...differentCode(conflicts), scenario },
   );
 }
 

@@ -22,6 +22,7 @@ import { openRun, type RunRequest, runScenario } from '../run/run.ts';
 import type { AnyService } from '../run/scenario/service.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
+import { differentCode, FingerprintUnion } from '../trace/fingerprint.ts';
 import { violationKey } from '../trace/violation.ts';
 import type { WithKnownFailures } from '../trace/known_failure.ts';
 
@@ -92,6 +93,8 @@ export class CrashPointSearch {
   readonly activities: Activity[] = [];
   /** The known failures of each run. */
   readonly knownFailures: WithKnownFailures[] = [];
+  /** The code that the runs tested. */
+  readonly tested = new FingerprintUnion();
   /** The number of points at which every fault has been tried. */
   pointsTried = 0;
   /** The number of runs with a fault. */
@@ -119,6 +122,7 @@ export class CrashPointSearch {
     this.faults = [...new Set(faults)];
     this.downNs = downMs * nsPerMs;
     this.list = points;
+    this.tested.add(baseline.info.fingerprint);
     this.record(baseline, this.rollout);
   }
 
@@ -128,7 +132,9 @@ export class CrashPointSearch {
 
   /** The reasons why the runs so far are inconclusive, although none of them failed. */
   get inconclusive(): InconclusiveReason[] {
-    return this.failures.length > 0 ? [] : inconclusiveReasons(this.activities, 'test');
+    if (this.failures.length > 0) return [];
+    const { conflicts } = this.tested;
+    return conflicts.length > 0 ? [differentCode(conflicts)] : inconclusiveReasons(this.activities, 'test');
   }
 
   /**
@@ -149,6 +155,9 @@ export class CrashPointSearch {
         { atNs: atNs + this.downNs, ...repair },
       ].sort((a, b) => a.atNs - b.atNs);
       const file = runScenario({ ...request, faultSchedule });
+      this.tested.add(file.info.fingerprint);
+      // The points are those of the old code.
+      if (this.tested.conflicts.length > 0) return false;
       const landed = file.info.faultSchedule.find((each) => each.trigger !== undefined);
       if (landed?.atNs !== atNs || JSON.stringify(landed.trigger) !== JSON.stringify(trigger))
         throw new UsageError(

@@ -15,6 +15,7 @@
 import type { ScheduledFault } from '../faults/schedule.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
+import { FingerprintUnion } from '../trace/fingerprint.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { ClientLoad, Knobs, RunInfo, Verdict } from '../trace/run_info.ts';
 import { DeterminismError } from '../world/guard.ts';
@@ -105,6 +106,8 @@ const eventsWithSourcesMax = 250_000;
 
 /** The replays of one failing run. */
 export class Replays {
+  /** The code that they tested. A replay of other code than the failing run's counts as abandoned. */
+  readonly tested = new FingerprintUnion();
   private readonly request: RunRequest;
   private readonly originalEvents: number;
   private readonly outcomes = new Map<string, Outcome>();
@@ -115,6 +118,7 @@ export class Replays {
   constructor(request: RunRequest, { info }: RunFile) {
     this.request = request;
     this.originalEvents = eventsOf(info);
+    this.tested.add(info.fingerprint);
     this.remember(caseOf(info), outcomeOf(info));
   }
 
@@ -147,6 +151,8 @@ export class Replays {
     const kept = this.recordings.get(capture);
     if (kept?.key === key) return kept.replay;
     const replay = simulate(this.request, from, this.eventsMaxOf(from), options);
+    this.tested.add(replay.file?.info.fingerprint);
+    if (this.tested.conflicts.length > 0) return { outcome: { ...replay.outcome, verdict: null } };
     if (replay.file !== undefined || isDecided === undefined) this.remember(from, replay.outcome);
     if (replay.file !== undefined && capture !== undefined) this.recordings.set(capture, { key, replay });
     return replay;

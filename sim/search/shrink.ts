@@ -25,6 +25,7 @@ import { type ScheduledFault, type FaultAction, isAnnotation } from '../faults/s
 import { type Layout, layoutOf } from '../run/scenario/layout.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
+import { differentCode } from '../trace/fingerprint.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import {
   activeClients,
@@ -132,7 +133,9 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const isRecorded = options.isExplained === true && repeats(replays.record(file));
   if (!isRecorded && !repeats(replays.run(after)))
     throw new ShrinkError(
-      'the run is not deterministic: does the scenario keep state in a variable outside its programs?',
+      replays.tested.conflicts.length > 0
+        ? differentCode(replays.tested.conflicts).message
+        : 'the run is not deterministic: does the scenario keep state in a variable outside its programs?',
     );
   const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : search.controlOf(after);
   return {

@@ -29,7 +29,7 @@ import { overridesSchema } from '../load/run_overrides.ts';
 import { searchSeeds } from '../pool/seed_search.ts';
 import { explainFailure, isDebugging } from '../report/test_failure.ts';
 import { readTestModules, type TestModules } from '../load/test_modules.ts';
-import { describeNames } from '../trace/fingerprint.ts';
+import { describeNames, differentCode } from '../trace/fingerprint.ts';
 import { TestResults } from './test_results.ts';
 import { TestProgress } from './test_progress.ts';
 import { jobsOfEnvironment, seedsOfTest, type TestSeeds } from './test_seeds.ts';
@@ -200,8 +200,8 @@ class RunningTest {
       onResult: (result) => this.onResult(result),
     });
     if (failure === undefined && changed.length > 0) {
-      const summary = `${describeNames(changed)} changed while the test was running. Run it again.`;
-      throw errorWith({ status: 'inconclusive', summary }, `inconclusive: ${summary}`);
+      const { id, message: summary } = differentCode(changed);
+      throw errorWith({ status: 'inconclusive', summary }, `inconclusive: ${id}: ${summary}. Run it again.`);
     }
     if (isTimedOut)
       throw new SimTestError(

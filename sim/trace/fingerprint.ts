@@ -10,6 +10,7 @@
  * fingerprints conflict only if they disagree about a name that both have. Results whose fingerprints do not
  * conflict could all have come from one version of the code.
  */
+import { msg, type StructuredMessage } from '../base/message.ts';
 
 /** The hashes of the parts of the code that was tested, by name. It is the same on every computer. */
 export type Fingerprint = Readonly<Record<string, string>>;
@@ -61,6 +62,19 @@ export class FingerprintUnion {
     }
     return added.length === 0 ? undefined : Object.fromEntries(added);
   }
+}
+
+/** The id of the reason that `differentCode` returns. */
+export const sameCodeId = 'test/same-code';
+
+/** Returns why runs whose fingerprints conflict on these names are inconclusive. */
+export function differentCode(names: readonly string[]): StructuredMessage & { readonly id: string } {
+  return {
+    id: sameCodeId,
+    ...msg('swarm/different-code', 'the runs tested different code: {names} changed between them', {
+      names: describeNames(names),
+    }),
+  };
 }
 
 /** Lists the first few names of a fingerprint for a message, such as `app.cjs, the postgres engine`. */

@@ -10,7 +10,6 @@ import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { detcdHere, detcdIn } from '../cli/run_here.ts';
 import { root } from '../tidy/sources.ts';
 import { installIn, writeJavaScript, writeTypeScript } from '../search/swarm/my_scenario.ts';
-import { sourceOf } from '../../sim/load/scenario_file.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
 
 let folder = '';
@@ -26,7 +25,7 @@ describe("a user's scenario", () => {
     expect(['leader-isolated', 'ts'].some(namesFile)).toBe(false);
   });
 
-  it('in TypeScript is run, traced with its file and crc, and replayed only with the same file', () => {
+  it('in TypeScript is run, traced with its file, and replayed with a note if that has changed', () => {
     const file = writeTypeScript(folder);
     const ran = detcdIn(folder, 'run', './my-own.ts', '--seed', '4', '--duration', '4s', '--out', 'own');
     expect(ran.err).toBe('');
@@ -34,18 +33,17 @@ describe("a user's scenario", () => {
     expect(ran.out).toContain('reproduce   npx detcd run ./my-own.ts --seed 4 --members 3');
     const trace = join(folder, 'own', 'trace.detcd');
     const { info } = readRunFile(trace);
-    expect(info.options.source).toEqual({ file: 'my-own.ts', crc32c: sourceOf(file).crc32c });
+    expect(info.options.source).toEqual({ file: 'my-own.ts' });
     expect(info.faultSchedule.some((one) => one.kind === 'note' && one.text === '3 members')).toBe(true);
     expect(detcdHere('replay', trace).err).toMatch(
-      /recorded with the custom scenario my-own in my-own\.ts \(crc32c [0-9a-f]{8}\): name that file with --scenario FILE/,
+      /recorded with the custom scenario my-own in my-own\.ts: name that file with --scenario FILE/,
     );
     const replayed = detcdHere('replay', trace, '--scenario', file);
     expect(replayed).toMatchObject({ code: 0, err: '' });
     expect(replayed.out).toContain('identical to');
     appendFileSync(file, '// changed\n');
     const changed = detcdIn(folder, 'replay', 'own/trace.detcd', '--scenario', 'my-own.ts');
-    expect(changed.code).toBe(2);
-    expect(changed.err).toMatch(/but my-own\.ts holds my-own with crc32c/);
+    expect(changed).toMatchObject({ code: 0, out: expect.stringMatching(/changed +my-own\.ts\n/) });
   });
 
   it('in TypeScript shares the running detcd, and finds programs next to its source', () => {

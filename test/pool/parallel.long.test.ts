@@ -148,6 +148,49 @@ describe('workers', () => {
     expect(status).toBe(0);
   });
 
+  const limited = "import { simTest } from 'detcd/vitest'; import { limit } from './limit.ts';";
+  it.each([
+    ['an alias', "resolve: { alias: { './limit.ts': '/strict.ts' } }"],
+    [
+      'a plugin',
+      "plugins: [{ name: 'p', transform: (code, id) => id.endsWith('limit.ts') ? code.replace('99', '7') : null }]",
+    ],
+    ['`define`', 'define: { LIMIT: 7 }'],
+  ])('evaluate the check that %s of vitest has changed', (_name, config) => {
+    const folder = project({
+      header: limited,
+      check: 'return seed !== limit',
+      options: 'seeds: 12, shrinkAttempts: 0',
+    });
+    writeFileSync(
+      join(folder, 'limit.ts'),
+      "export const limit: number = typeof LIMIT === 'number' ? LIMIT : 99;",
+    );
+    writeFileSync(join(folder, 'strict.ts'), 'export const limit = 7;');
+    writeFileSync(join(folder, 'vitest.config.mjs'), `export default { ${config} };`);
+    const { output, inWorkers } = runIn(folder, { DETCD_JOBS: '2' }, vitest);
+    expect(output).toContain('seed 7: scenario/check');
+    expect([output.includes('using one core'), inWorkers.length > 1]).toEqual([false, true]);
+  });
+
+  it.each([
+    ['a mock', "import { vi } from 'vitest'; vi.mock('node:os', () => ({}));", 'a.test.mjs uses `vi.mock`'],
+    [
+      'an earlier test',
+      "import { it } from 'vitest'; let n = 1; it('sets', () => { n = 2; });",
+      'the test "sets" changes',
+    ],
+  ])('are not used if %s may change the check', (_name, code, reason) => {
+    const header = `import { simTest } from 'detcd/vitest'; ${code}`;
+    const { output, inWorkers } = runIn(
+      project({ header, options: 'seeds: 14' }),
+      { DETCD_JOBS: '2', WAIT_MS: '500' },
+      vitest,
+    );
+    expect(output).toContain(`using one core, because ${reason}`);
+    expect(inWorkers).toEqual([]);
+  });
+
   it('do not end the process if one of them is in an endless loop', () => {
     const folder = project({ check: 'while (isWorker && seed > 1);', options: 'seeds: 22' });
     const { status, inWorkers } = runIn(folder, { DETCD_JOBS: '2' });

@@ -12,6 +12,7 @@ import { TestProgress } from '../../sim/testing/test_progress.ts';
 import { TestResults } from '../../sim/testing/test_results.ts';
 import { jobsOfEnvironment, seedsOfTest } from '../../sim/testing/test_seeds.ts';
 import type { SwarmResult } from '../../sim/search/swarm.ts';
+import { TestedCode } from '../../sim/load/fingerprint.ts';
 import { resultsVersion } from '../../sim/search/swarm_results.ts';
 import { failing, result } from '../search/swarm/results.ts';
 
@@ -207,13 +208,15 @@ it('a test is silent at first, and then prints its progress less and less often'
 });
 
 describe('the results of a test', () => {
-  function open(preferred: string, { crc32c = 'a', count = 1, resumes = false } = {}): TestResults {
+  function open(preferred: string, { hash = 'a', count = 1, resumes = false } = {}): TestResults {
     const shard = { number: 1, count };
     return new TestResults({
       preferred,
       owner: [],
       scenario: 's',
-      source: () => ({ path: 'a.test.ts', crc32c }),
+      path: 'a.test.ts',
+      code: new TestedCode('.', { entries: { 'a.test.ts': hash } }),
+      onChanged: () => undefined,
       session: {
         kind: 'detcd swarm',
         version: resultsVersion,
@@ -246,7 +249,7 @@ describe('the results of a test', () => {
 
   it.each([
     [{ resumes: true }, ['1']],
-    [{ resumes: true, crc32c: 'b' }, []],
+    [{ resumes: true, hash: 'b' }, []],
     [{ resumes: false }, []],
     [{ resumes: true, count: 2 }, []],
   ])('with %j, a later run keeps the seeds %j and no others', (options, seeds) => {

@@ -151,7 +151,7 @@ describe('a link to a run', () => {
     const known = catalogue.map(({ name }) => name);
     expect(whyNotRunnable(info, known)).toBe(null);
     expect(whyNotRunnable({ ...info, scenario: 'mine' }, known)).toMatch(/no scenario "mine"/);
-    const source = { file: 'mine.ts', crc32c: '00000000' };
+    const source = { file: 'mine.ts' };
     expect(whyNotRunnable({ ...info, options: { ...info.options, source } }, known)).toMatch(/mine\.ts/);
     expect(whyNotRunnable(info, [])).toMatch(/only show recorded runs/);
   });

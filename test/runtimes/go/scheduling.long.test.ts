@@ -19,7 +19,7 @@ describe.runIf(hasGo)('the seed', () => {
     for (const field of ['goroutines', 'keys', 'random']) expect(other?.[field]).not.toEqual(first?.[field]);
   });
 
-  it('gives a run that its fault schedule replays, but only on the same build', () => {
+  it('gives a run that its fault schedule replays, and whose fingerprint has the build', () => {
     const scenario = scenarioOf({
       machines: { echo: probe('echo'), client: probe('dial echo:7', { count: 2 }) },
       nemesis: {},
@@ -29,8 +29,7 @@ describe.runIf(hasGo)('the seed', () => {
     expect(infos.flatMap(({ faultSchedule }) => faultSchedule.map(({ kind }) => kind))).toContain('preempt');
     for (const info of infos) {
       expect(runScenario({ scenario, ...recordedRequest(info) }).info.digest).toBe(info.digest);
-      const other = recordedRequest({ ...info, modules: ['0123456789abcdef'] });
-      expect(() => runScenario({ scenario, ...other })).toThrow(/recorded with 0123456789abcdef/);
+      expect(Object.keys(info.fingerprint ?? {})).toContainEqual(expect.stringMatching(/^<go> /));
     }
   });
 });

@@ -1,15 +1,16 @@
-/** The disk cache of runs, which keeps the result of a database's setup program. */
-import { mkdirSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+/** The disk cache of runs, which keeps the result of a database's setup program, and the worker's caches. */
+import fs, { mkdirSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect, it } from 'vitest';
+import { setTimeout } from 'node:timers/promises';
+import { expect, it, vi } from 'vitest';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { RunState } from '../../../sim/run/scenario/scenario.ts';
-import { cachedRun, hasSameFiles } from '../../../sim/runtimes/node/cached_run.ts';
+import { cachedRun, hasSameInputs } from '../../../sim/runtimes/node/cached_run.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
-import { retireWorker, sessionOf } from '../../../sim/runtimes/node/session.ts';
+import { sessionOf } from '../../../sim/runtimes/node/session.ts';
 import type { World } from '../../../sim/run/world/world.ts';
-import { sample } from '../../runs.ts';
+import { itLong, sample } from '../../runs.ts';
 import { project } from './project.ts';
 
 type Files = Readonly<Record<string, string>>;
@@ -85,6 +86,15 @@ const edits: [input: string, files: Files, edit: Files][] = [
       'node_modules/n/index.js': 'module.exports = 1',
     },
     { 'src/node_modules/n/index.js': 'module.exports = 2' },
+  ],
+  [
+    'an option of the compiler',
+    {
+      ...importing('./n.ts'),
+      'n.ts': 'class A { a?: number }; export default 1 + Object.keys(new A()).length',
+      'tsconfig.json': '{"compilerOptions":{"useDefineForClassFields":false}}',
+    },
+    { 'tsconfig.json': '{"compilerOptions":{"useDefineForClassFields":true}}' },
   ],
   ['the entry module', printing('1'), printing('2')],
   ['a file', { ...printing(`fs.readFileSync('n.sql')`), 'n.sql': '1' }, { 'n.sql': '2' }],
@@ -196,16 +206,27 @@ const edits: [input: string, files: Files, edit: Files][] = [
   ],
 ];
 
-it.for(sample(edits, 3))('a run is repeated only after a change to %s', ([, files, change]) => {
+it.for(sample(edits, 4))('a run is repeated only after a change to %s', ([, files, change]) => {
   const { folder, cached, runs } = cachedProgram({});
   edit(folder, files);
   expect(cached().result).toBe('1');
   edit(folder, { 'unrelated.txt': '' });
   expect([cached().result, runs()]).toEqual(['1', 1]);
   edit(folder, change);
-  // Like a new process.
-  retireWorker();
   expect([cached().result, runs()]).toEqual(['2', 2]);
+});
+
+itLong('an edit is noticed by its stamp once the file is no longer read again', async () => {
+  const { folder, cached } = cachedProgram(printing('1'));
+  const first = cached();
+  expect(hasSameInputs(first)).toBe(true);
+  await setTimeout(2100);
+  expect(hasSameInputs(first)).toBe(true);
+  const read = vi.spyOn(fs, 'readFileSync');
+  expect([hasSameInputs(first), read.mock.calls]).toEqual([true, []]);
+  read.mockRestore();
+  edit(folder, printing('2'));
+  expect([hasSameInputs(first), cached().result]).toEqual([false, '2']);
 });
 
 it('a run does not use the old modules of a worker that an open run still uses', () => {
@@ -213,6 +234,6 @@ it('a run does not use the old modules of a worker that an open run still uses',
   const first = cached();
   const open = sessionOf({} as World);
   edit(folder, printing('2'));
-  expect([hasSameFiles(first), cached().result]).toEqual([false, '2']);
+  expect([hasSameInputs(first), cached().result]).toEqual([false, '2']);
   open.close();
 });

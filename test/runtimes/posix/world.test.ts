@@ -180,7 +180,6 @@ describe('the machine', () => {
     expect(lines).toEqual(['one', 'one', 'two']);
     const replay = runPrograms(engine, ['main'], { nemesis, request: { faultSchedule: info.faultSchedule } });
     expect(replay.trace.digestText).toBe(trace.digestText);
-    expect(info.modules).toEqual([engine.hash]);
   });
 });
 

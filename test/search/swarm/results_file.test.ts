@@ -50,6 +50,13 @@ describe('a results file', () => {
     expect(both.elapsedMs).toBe(40 + 500);
   });
 
+  it('has each part of a fingerprint once', () => {
+    const fingerprints = [{ a: '1' }, { a: '1' }, { a: '1', b: '2' }];
+    const results = fingerprints.map((fingerprint, at) => result('a', at, { fingerprint }));
+    const { results: read } = readResults(written('once.jsonl', results));
+    expect(read.map(({ fingerprint }) => fingerprint)).toEqual([{ a: '1' }, undefined, { b: '2' }]);
+  });
+
   it('ignores an incomplete last line, which the next session truncates', () => {
     const path = written('torn.jsonl', [result('a', 1), result('a', 2)]);
     appendFileSync(path, '{"kind":"run","scenario":"ä');
@@ -109,21 +116,32 @@ describe('merged results files', () => {
     expect(exitCodeOf({ reasons: [verbatim('x')], missing: ['y'], inconclusive: [] })).toBe(1);
   });
 
-  it('must be of one build, and of the same scenario files', () => {
-    const file = (name: string, head: Partial<SessionLine>) =>
-      readResults(written(name, [result('a', 1)], { ...session, ...head }));
-    expect(() => collect([file('b1.jsonl', {}), file('b2.jsonl', { build: '9.0.0' })])).toThrow(
-      /expected all results to come from one build of detcd, but they come from 0\.1\.0 .* 9\.0\.0/,
+  it.each([
+    [{ '<detcd>': '1' }, { '<detcd>': '2' }, ['the build of detcd']],
+    [{ 'a.js': '1' }, { 'a.js': '2' }, ['a.js']],
+    [{ 'a.js': 'missing' }, { 'a.js': 'file' }, ['a.js']],
+    [{ '<engine> postgres': '1' }, { '<engine> postgres': '2' }, ['the postgres engine']],
+    [{ 'a.js': '1', 'b.js': '2' }, { 'a.js': 'file', 'c.js': '3' }, []],
+  ])('with the fingerprints %j and %j differ in %j', (one, other, names) => {
+    const files = [one, other].map((fingerprint, at) =>
+      readResults(written(`code-${at}.jsonl`, [result('a', at, { fingerprint })])),
     );
-    const sources = (crc32c: string) => ({ sources: { mine: { path: './mine.ts', crc32c } } });
-    expect(() => collect([file('c1.jsonl', sources('1')), file('c2.jsonl', sources('2'))])).toThrow(
-      /the scenario file of mine has changed/,
+    const { inconclusive } = collect(files);
+    expect(inconclusive).toMatchObject(
+      names.map((each) => ({ id: 'test/same-code', fields: { names: each } })),
     );
+  });
+
+  it('are inconclusive if they are of several versions of detcd', () => {
+    const files = ['0.1.0', '9.0.0'].map((build) =>
+      readResults(written(`${build}.jsonl`, [result('a', 1)], { ...session, build })),
+    );
+    expect(collect(files).inconclusive).toMatchObject([{ fields: { names: 'the build of detcd' } }]);
   });
 });
 
 describe('the text and HTML reports', () => {
-  const source = { mine: { path: './my own/<b>.ts', crc32c: '12345678' } };
+  const source = { mine: { path: './my own/<b>.ts' } };
   const results = [
     result('calm-days', 1, {
       missed: ['a goal'],
