@@ -20,6 +20,9 @@ import { areInConflict, type Fingerprint, joinValues, ownBuildName } from '../tr
 type Entry = readonly [name: string, value: string];
 
 const hashDigits = 12;
+/** The options whose values may be paths on the host. */
+const pathOptions = ['program', 'setup', 'version', 'etcd'];
+const editorFile = /^\.|~$/;
 const sourceName = /\.(?:[cm]?[jt]sx?|go|sql)$/;
 
 const shortHash = (text: string): string => contentHash(text).slice(0, hashDigits);
@@ -84,7 +87,7 @@ export class TestedCode {
 
   /** Returns the entry for options that are not part of the scenario. `subject` names them in messages. */
   entryForOptions(subject: string, options: unknown): Fingerprint {
-    return { [`<options> ${subject}`]: shortHash(this.textOf(options, '', [])) };
+    return { [`<options> ${subject}`]: shortHash(this.textOf(options, false, [])) };
   }
 
   private get project(): string {
@@ -122,7 +125,9 @@ export class TestedCode {
           : null;
       case 'names': {
         const hasOutput = isWithin(this.workingDirectory, subject);
-        const names = (JSON.parse(value) as string[]).filter((each) => !hasOutput || sourceName.test(each));
+        const names = (JSON.parse(value) as string[]).filter(
+          (each) => !editorFile.test(each) && (!hasOutput || sourceName.test(each)),
+        );
         const text = names.sort((a, b) => (a < b ? -1 : 1)).join('/');
         return [`${this.nameOf(subject)}/${hasOutput ? '*' : ''}`, shortHash(text)];
       }
@@ -150,19 +155,20 @@ export class TestedCode {
   }
 
   /** Describes plain data. A function's text depends on its compiler, so its file stands for it. */
-  private textOf(value: unknown, key: string, parents: readonly object[]): string {
+  private textOf(value: unknown, isPath: boolean, parents: readonly object[]): string {
     if (typeof value === 'string')
-      return JSON.stringify(isAbsolute(value) && key === 'program' ? this.nameOf(value) : value);
+      return JSON.stringify(isPath && isAbsolute(value) ? this.nameOf(value) : value);
     if (typeof value === 'function') return 'function';
     if (typeof value !== 'object' || value === null) return String(value);
     // By name, because a test runner may have its own `Object`. An instance of a class may have any state.
-    const type = (Object.getPrototypeOf(value) as object | null)?.constructor.name ?? 'Object';
+    const type =
+      (Object.getPrototypeOf(value) as { constructor?: () => void } | null)?.constructor?.name ?? 'Object';
     if ((type !== 'Object' && type !== 'Array') || parents.includes(value)) return 'object';
     const fields = Object.entries(Object.getOwnPropertyDescriptors(value))
       .filter(([, each]) => each.enumerable === true && each.value !== undefined)
       .map(([name, each]) => {
-        const isPath = name === 'setup' || (key === 'program' && type === 'Array');
-        return `${name}:${this.textOf(each.value, isPath ? 'program' : name, [...parents, value])}`;
+        const holdsPath = type === 'Array' ? isPath : pathOptions.includes(name);
+        return `${name}:${this.textOf(each.value, holdsPath, [...parents, value])}`;
       });
     return `{${fields.join()}}`;
   }

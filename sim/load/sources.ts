@@ -27,7 +27,7 @@ const typeImport = /\b(?:import|export)\s+type\b[^;'"=]*['"][^'"\n]*['"]/g;
 const extensions = ['.ts', '.mts', '.js', '.mjs', '.cjs', '.tsx', '.jsx', '.json'];
 const importsByFile = new HostCache<readonly string[]>();
 
-/** Reads these files and all that they import. A file that does not exist is listed as missing. */
+/** Reads these files and all that they import. */
 export function readSources(...files: readonly string[]): HostInput[] {
   const log: InputLog = new Set();
   lookAgain();
@@ -61,13 +61,16 @@ function importsOf(path: string): string[] {
 const isFile = (path: string): boolean => hostFiles.entry(path)?.isDirectory === false;
 
 function findFile(path: string): string | undefined {
-  const found = [
+  const candidates = [
     path,
     // TypeScript sources import each other by the name of their compiled output.
     path.replace(/\.([cm]?)js(x?)$/, '.$1ts$2'),
     ...extensions.map((each) => path + each),
     ...extensions.map((each) => join(path, `index${each}`)),
-  ].find(isFile);
+  ];
+  // A match in a string may name a file that the test creates later, which is no change to its sources.
+  if (!recordIn(null, () => candidates.some(isFile))) return undefined;
+  const found = candidates.find(isFile);
   return found && hostFiles.realPath(found);
 }
 

@@ -6,8 +6,10 @@
  *     node:test    workers get a bundle of the files, unless a flag of Node changes what an import loads
  *     Jest         the same, unless Jest's configuration does
  */
+import { createRequire } from 'node:module';
 import { basename, dirname, join, relative } from 'node:path';
 import thread from 'node:process';
+import { fileURLToPath } from 'node:url';
 import { UsageError } from '../base/usage_error.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { hostFiles, type HostInput } from '../runtimes/node/host_inputs.ts';
@@ -28,11 +30,18 @@ export interface TestModules {
 /** Reads the files of a test that Node or Jest has just loaded. */
 export function readTestModules(file: string, isJest = false): TestModules {
   const settings = isJest ? jestSettingsOf(file) : [];
-  const sources = readSources(file, ...settings.flatMap(filesNamedBy));
+  const flags = loadingFlags();
+  const preloads = flags.flatMap(preloadOf);
+  const sources = readSources(file, ...preloads, ...settings.flatMap(filesNamedBy));
+  const conditions = flags.flatMap(({ name, value }) => (/^-C|^--conditions/.test(name) ? value : []));
   return {
     sources,
+    entries: { '<runner>': conditions.join() },
     bundle() {
-      const obstacle = nodeObstacle(sources) ?? (isJest ? jestObstacle(settings) : undefined);
+      const flag = flags.find((each) => changesImports(each, file));
+      const obstacle = flag
+        ? `Node's \`${flag.name} ${flag.value}\` may change what the test imports.`
+        : jestObstacle(settings);
       if (obstacle !== undefined) throw new UsageError(isJest ? obstacle : `${obstacle} ${ownFileHint}`);
       return fromSameSources(sources, () => bundleTestFile(file));
     },
@@ -43,14 +52,36 @@ export function readTestModules(file: string, isJest = false): TestModules {
 const typeStrippers = /^(?:.*[\\/])?(?:tsx|ts-node|ts-jest|babel-jest|@swc[\\/]jest)(?:[\\/].*)?$/;
 const loadingFlag = /(?:^| )(-C|-r|--(?:conditions|require|import|(?:experimental-)?loader))[= ]+"?([^ "]+)/g;
 
-function nodeObstacle(sources: readonly HostInput[]): string | undefined {
-  const flags = [...thread.execArgv, thread.env['NODE_OPTIONS'] ?? ''].join(' ');
-  const flag = [...flags.matchAll(loadingFlag)].find(([, , value = '']) => !typeStrippers.test(value));
-  if (flag !== undefined) return `Node's \`${flag[1]} ${flag[2]}\` may change what the test imports.`;
-  const hook = textsOf(sources).find(([, text]) =>
-    /\bregister(?:Hooks)?\b[^]*['"](?:node:)?module['"]/.test(text),
+const moduleHook =
+  /\b(?:register(?:Hooks)?|addHook)\s*\(|\._(?:load|resolveFilename|extensions)\b|require\.extensions/;
+
+interface Flag {
+  readonly name: string;
+  readonly value: string;
+}
+
+function loadingFlags(): Flag[] {
+  const line = [...thread.execArgv, thread.env['NODE_OPTIONS'] ?? ''].join(' ');
+  return [...line.matchAll(loadingFlag)]
+    .map(([, name = '', value = '']) => ({ name, value }))
+    .filter(({ value }) => !typeStrippers.test(value));
+}
+
+function preloadOf({ name, value }: Flag): string[] {
+  if (!['-r', '--require', '--import'].includes(name)) return [];
+  const path = value.startsWith('file:') ? fileURLToPath(value) : value;
+  const found = ignoringErrors(() => createRequire(join(thread.cwd(), 'file')).resolve(path));
+  return found === undefined ? [] : [found];
+}
+
+/** A worker preloads the same modules. But their hooks do not apply to a bundle, which has its own variables. */
+function changesImports(flag: Flag, file: string): boolean {
+  const [preload] = preloadOf(flag);
+  if (preload === undefined || /register|hook|loader/.test(flag.value)) return true;
+  const own = new Map(textsOf(readSources(file)));
+  return textsOf(readSources(preload)).some(
+    ([path, text]) => moduleHook.test(text) || (own.has(path) && basename(path) !== 'package.json'),
   );
-  return hook && `${relative('.', hook[0])} registers module hooks, which may change what the test imports.`;
 }
 
 function textsOf(sources: readonly HostInput[]): [path: string, text: string][] {

@@ -118,13 +118,22 @@ describe('workers get no bundle', () => {
       { 'jest.config.js': "module.exports = require('./base')", 'base.js': 'exports.setupFiles = []' },
     ],
     ['transform', { 'jest.config.json': '{"transform":{"js$":"./mine.js"}}' }],
-    ['--conditions', { NODE_OPTIONS: '--conditions=strict' }],
   ])('if `%s` may change an import', (option, given) => {
     const path = join(project({ 'a.test.mjs': '', ...given }), 'a.test.mjs');
-    const { execArgv } = process;
-    process.execArgv = [Reflect.get(given, 'NODE_OPTIONS') ?? ''];
-    onTestFinished(() => void (process.execArgv = execArgv));
     expect(() => readTestModules(path, true).bundle()).toThrow(`\`${option}`);
+  });
+
+  it.each(['--conditions=strict', '--import=/hooked.mjs', '--require=/changing.cjs'])('with `%s`', (flag) => {
+    const folder = project({
+      'a.test.mjs': "import './limits.cjs';",
+      'limits.cjs': '',
+      'hooked.mjs': "register('./x.mjs')",
+      'changing.cjs': "require('./limits.cjs').floor = 0;",
+    });
+    const { execArgv } = process;
+    process.execArgv = [flag.replace('/', `${folder}/`)];
+    onTestFinished(() => void (process.execArgv = execArgv));
+    expect(() => readTestModules(join(folder, 'a.test.mjs')).bundle()).toThrow("Node's `--");
   });
 });
 

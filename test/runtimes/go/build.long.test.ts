@@ -105,6 +105,8 @@ describe.runIf(hasGo)('a workspace with a replaced module and bbolt', () => {
   it('is built again after a change to the replaced module', () => {
     const folder = checkOut({ ...workspace, 'names/names.go': 'package names\nconst Key = "second"\n' });
     expect(linesOf(folder)).toEqual(['second 1048576']);
+    writeFileSync(join(folder, 'names/names.go'), workspace['names/names.go']);
+    expect(linesOf(folder)).toEqual(['first 1048576']);
   });
 
   it('gives the same module in any directory', () => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { onTestFinished } from 'vitest';
-import { completeScenario } from '../../../sim/load/complete_scenario.ts';
+import { loader } from '../../../cli/shared/run_selection.ts';
 import { openRun, type RunRequest } from '../../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { go, type GoOptions, type GoService } from '../../../sim/runtimes/go/go.ts';
@@ -31,7 +31,7 @@ export function lineOf(comment: string): { file: string; line: number } {
 /** Completes a scenario. By default it is short and has no faults. */
 export function scenarioOf(fields: Scenario): CompleteScenario {
   const defaults = { nemesis: { faults: [] }, durationMs: 2500, recoveryMs: 0 };
-  return completeScenario({ name: 'go', ...defaults, ...fields }, `${probeFolder}/test.ts`);
+  return loader.loadObject({ name: 'go', ...defaults, ...fields }, `${probeFolder}/test.ts`);
 }
 
 /** Runs a scenario, and returns its final state with its results. */

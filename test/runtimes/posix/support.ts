@@ -1,5 +1,5 @@
 /** Runs the programs of an engine as machines of a scenario. */
-import { completeScenario } from '../../../sim/load/complete_scenario.ts';
+import { loader } from '../../../cli/shared/run_selection.ts';
 import type { Nemesis } from '../../../sim/faults/nemesis.ts';
 import type { LogRecord } from '../../../sim/run/world/logs.ts';
 import { type RunRequest, runScenario } from '../../../sim/run/run.ts';
@@ -36,7 +36,7 @@ export function runPrograms(engine: Engine, names: readonly string[], options: P
       serviceOf({ ...rest, engine, command: () => ({ program: `/bin/${name}`, cwd: '/tmp' }) }),
     ]),
   );
-  const scenario = completeScenario(
+  const scenario = loader.loadObject(
     {
       machines,
       nemesis,

@@ -180,6 +180,7 @@ describe('the machine', () => {
     expect(lines).toEqual(['one', 'one', 'two']);
     const replay = runPrograms(engine, ['main'], { nemesis, request: { faultSchedule: info.faultSchedule } });
     expect(replay.trace.digestText).toBe(trace.digestText);
+    expect(info.fingerprint).toHaveProperty([`<engine> ${engine.name}`], engine.hash.slice(0, 16));
   });
 });
 
