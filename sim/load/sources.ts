@@ -40,7 +40,7 @@ export function readSources(...files: readonly string[]): HostInput[] {
   return [...log];
 }
 
-/** Calls `build`, which reads the same files again. Throws UsageError if one has changed since `readSources`. */
+/** Calls `build`, which reads the same files again. Throws UsageError if one has changed meanwhile. */
 export function fromSameSources<Result>(sources: readonly HostInput[], build: () => Result): Result {
   const result = build();
   const changed = findChanged(sources);

@@ -143,8 +143,14 @@ export function collectTests(evaluate: () => unknown): DeclaredTest[] {
   return found.map(({ suite, test }) => ({ ...test, needs: needsOf(suite) }));
 }
 
-const assignment =
-  /(?<![\w$.])([a-z_$][\w$]*)(?:\.[\w$]+|\[[^\]]*\])*\s*(?:[-+*/|&?]{0,2}=(?![=>])|\+\+|--|\.(?:push|pop|shift|unshift|splice|set|add|delete|clear)\()|(?:\+\+|--|Object\.assign\()([a-z_$][\w$]*)/gi;
+const variable = String.raw`([a-z_$][\w$]*)`;
+const fields = String.raw`(?:\.[\w$]+|\[[^\]]*\])*`;
+const operator = String.raw`[-+*/|&?]{0,2}=(?![=>])|\+\+|--`;
+const method = String.raw`\.(?:push|pop|shift|unshift|splice|set|add|delete|clear)\(`;
+const assignment = new RegExp(
+  String.raw`(?<![\w$.])${variable}${fields}\s*(?:${operator}|${method})|(?:\+\+|--|Object\.assign\()${variable}`,
+  'gi',
+);
 
 /** Whether a function's text assigns to a variable that it does not declare, or to a field of one. */
 function changesOuterVariable(body: Call): boolean {

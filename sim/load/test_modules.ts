@@ -23,7 +23,7 @@ export interface TestModules {
   readonly sources: readonly HostInput[];
   /** The fingerprint of what the runner has made of those files, if that is known. */
   readonly entries?: Fingerprint;
-  /** Returns the path of a bundle with the same code. Throws UsageError, with the reason, if there is none. */
+  /** Returns the path of a bundle with the same code. Throws UsageError if there can be none. */
   bundle(): string;
 }
 
@@ -74,7 +74,7 @@ function preloadOf({ name, value }: Flag): string[] {
   return found === undefined ? [] : [found];
 }
 
-/** A worker preloads the same modules. But their hooks do not apply to a bundle, which has its own variables. */
+/** A worker has the same preloads, but neither their hooks nor their assignments reach a bundle. */
 function changesImports(flag: Flag, file: string): boolean {
   const [preload] = preloadOf(flag);
   if (preload === undefined || /register|hook|loader/.test(flag.value)) return true;

@@ -1,7 +1,7 @@
 /** The fingerprint of the tested code, and the verdicts that depend on it. */
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { loader } from '../../cli/shared/run_selection.ts';
 import { readTestModules } from '../../sim/load/test_modules.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -104,6 +104,13 @@ it.each([{}, { crashPoints: true }])(
 );
 
 describe('workers get no bundle', () => {
+  // vitest has flags of its own.
+  beforeEach(() => {
+    const { execArgv } = process;
+    process.execArgv = [];
+    return () => void (process.execArgv = execArgv);
+  });
+
   it('of a test file that was edited after it was loaded', () => {
     const folder = project({ 'a.test.mjs': "import './limits.mjs';", 'limits.mjs': '' });
     const modules = readTestModules(join(folder, 'a.test.mjs'));
@@ -130,9 +137,7 @@ describe('workers get no bundle', () => {
       'hooked.mjs': "register('./x.mjs')",
       'changing.cjs': "require('./limits.cjs').floor = 0;",
     });
-    const { execArgv } = process;
     process.execArgv = [flag.replace('/', `${folder}/`)];
-    onTestFinished(() => void (process.execArgv = execArgv));
     expect(() => readTestModules(join(folder, 'a.test.mjs')).bundle()).toThrow("Node's `--");
   });
 });
