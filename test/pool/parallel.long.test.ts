@@ -153,28 +153,32 @@ describe('workers', () => {
     ['an alias', "resolve: { alias: { './limit.ts': '/strict.ts' } }"],
     [
       'a plugin',
-      "plugins: [{ name: 'p', transform: (code, id) => id.endsWith('limit.ts') ? code.replace('99', '7') : null }]",
+      "plugins: [{ name: 'p', transform: (code, id) => id.endsWith('limit.ts') ? code.replace('99', '77') : null }]",
     ],
-    ['`define`', 'define: { LIMIT: 7 }'],
+    ['`define`', 'define: { LIMIT: 77 }'],
   ])('evaluate the check that %s of vitest has changed', (_name, config) => {
     const folder = project({
       header: limited,
-      check: 'return seed !== limit',
-      options: 'seeds: 12, shrinkAttempts: 0',
+      check: "if (isWorker) appendFileSync('threads.log', 'worker ' + limit + '\\n')",
+      options: 'seeds: 40',
     });
     writeFileSync(
       join(folder, 'limit.ts'),
       "export const limit: number = typeof LIMIT === 'number' ? LIMIT : 99;",
     );
-    writeFileSync(join(folder, 'strict.ts'), 'export const limit = 7;');
+    writeFileSync(join(folder, 'strict.ts'), 'export const limit = 77;');
     writeFileSync(join(folder, 'vitest.config.mjs'), `export default { ${config} };`);
     const { output, inWorkers } = runIn(folder, { DETCD_JOBS: '2' }, vitest);
-    expect(output).toContain('seed 7: scenario/check');
-    expect([output.includes('using one core'), inWorkers.length > 1]).toEqual([false, true]);
+    expect(output).toContain('PASSED  counts: 40 seeds');
+    expect(new Set(inWorkers.filter((number) => number > 40))).toEqual(new Set([77]));
   });
 
   it.each([
-    ['a mock', "import { vi } from 'vitest'; vi.mock('node:os', () => ({}));", 'a.test.mjs uses `vi.mock`'],
+    [
+      'a mock',
+      "import { vi } from 'vitest'; vi.mock('node:punycode', () => ({}));",
+      'a.test.mjs uses `vi.mock`',
+    ],
     [
       'an earlier test',
       "import { it } from 'vitest'; let n = 1; it('sets', () => { n = 2; });",
