@@ -99,9 +99,9 @@ function pathOf({ file, meta }: ModuleNode): string {
 
 /** Returns a module's code, and its source map as base64. */
 function splitCode({ meta }: ModuleNode): [code: string, map: string | undefined] {
-  const text = meta?.code ?? '';
-  const [comment = '', map] = /\n\/\/# sourceMappingURL=data:.*base64,(.*)\s*$/.exec(text) ?? [];
-  return [text.slice(0, text.length - comment.length), map];
+  // vitest appends comments, which have absolute paths.
+  const [code = '', ...comments] = (meta?.code ?? '').split(/\n\/\/# (?=sourceMapping|vitestCache)/);
+  return [code.trimEnd(), comments.map((each) => /base64,(.*)/.exec(each)?.[1]).findLast(Boolean)];
 }
 
 const withoutAwaits = (code: string): string => code.replaceAll(staticImport, '      $1');

@@ -3,6 +3,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   appendFileSync,
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -148,7 +149,9 @@ describe('workers', () => {
     expect(status).toBe(0);
   });
 
-  const limited = "import { simTest } from 'detcd/vitest'; import { limit } from './limit.ts';";
+  // `node()` finds a program through the stack, so that must name the user's file in a worker too.
+  const limited = `import { simTest } from 'detcd/vitest'; import { limit } from './limit.ts';
+if (!new Error().stack.includes(import.meta.filename)) throw new Error();`;
   it.each([
     ['an alias', "resolve: { alias: { './limit.ts': '/strict.ts' } }"],
     [
@@ -313,6 +316,25 @@ it('shards divide the seeds, and `detcd report` checks the goals across them', (
   ]);
   const { reasons } = JSON.parse(detcdIn(folder, 'report', 'runs/a.test.mjs/counts', '--json').out);
   expect(reasons).toMatchObject([{ messageId: 'swarm/goal-missed' }]);
+});
+
+it('shards in two directories pass together, unless one has other code', () => {
+  const header = "import { simTest } from 'detcd/vitest'; import './limit.mjs';";
+  const merged = project({});
+  const runShard = (number: number, limit: number): void => {
+    const folder = project({ header, options: 'seeds: 4' });
+    writeFileSync(join(folder, 'limit.mjs'), `export default ${limit};`);
+    runIn(folder, { DETCD_SHARD: `${number}/2` }, vitest);
+    cpSync(join(folder, 'runs'), join(merged, `runs/${number}`), { recursive: true });
+  };
+  runShard(1, 1);
+  runShard(2, 1);
+  expect(detcdIn(merged, 'report', 'runs').code).toBe(0);
+  runShard(2, 2);
+  expect(detcdIn(merged, 'report', 'runs')).toMatchObject({
+    code: 3,
+    out: expect.stringContaining('limit.mjs'),
+  });
 });
 
 it('the CLI runs the tests of a file as the test runner does', () => {
