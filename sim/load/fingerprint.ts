@@ -25,10 +25,13 @@ const pathOptions = ['program', 'setup', 'version', 'etcd'];
 const editorFile = /^\.|~$/;
 const sourceName = /\.(?:[cm]?[jt]sx?|go|sql)$/;
 
+/** The last entry of each input. A program's inputs are the same in all runs, also of other scenarios. */
+const lastEntries = new WeakMap<HostInput, { readonly place: string; readonly entry: Entry | null }>();
+
 const shortHash = (text: string): string => contentHash(text).slice(0, hashDigits);
 
 function isWithin(path: string, folder: string): boolean {
-  return path === folder || path.startsWith(folder.endsWith(sep) ? folder : folder + sep);
+  return path.startsWith(folder) && (folder.endsWith(sep) || (path[folder.length] ?? sep) === sep);
 }
 
 /** The parts of a scenario that are known when it is loaded. */
@@ -47,7 +50,7 @@ export class TestedCode {
   readonly folder: string;
   private readonly parts: ScenarioParts | undefined;
   private readonly workingDirectory = thread.cwd();
-  private readonly entries = new WeakMap<HostInput, Entry | null>();
+  private readonly runsDirectory = join(this.workingDirectory, 'runs');
   private knownProject: string | undefined;
   private known: Fingerprint | undefined;
 
@@ -95,23 +98,28 @@ export class TestedCode {
   }
 
   private nameOf(path: string): string {
-    return relative(this.folder, path).replaceAll(sep, '/') || '.';
+    const { folder } = this;
+    const isBelow = path[folder.length] === sep && path.startsWith(folder);
+    return (isBelow ? path.slice(folder.length + 1) : relative(folder, path)).replaceAll(sep, '/') || '.';
   }
 
   private withInputs(inputs: Iterable<HostInput>, base: Fingerprint): Fingerprint {
-    const values = new Map(Object.entries(base));
+    const place = `${this.folder}\n${this.workingDirectory}`;
+    // Without a prototype, V8 stores this as a hash table, and any file name is a safe key.
+    const values = Object.assign(Object.create(null) as Record<string, string>, base);
     for (const input of inputs) {
-      let entry = this.entries.get(input);
-      if (entry === undefined) this.entries.set(input, (entry = this.entryOf(input)));
-      if (entry !== null) values.set(entry[0], joinValues(values.get(entry[0]), entry[1]));
+      let last = lastEntries.get(input);
+      if (last?.place !== place) lastEntries.set(input, (last = { place, entry: this.entryOf(input) }));
+      const { entry } = last;
+      if (entry !== null) values[entry[0]] = joinValues(values[entry[0]], entry[1]);
     }
-    return Object.fromEntries(values);
+    return Object.setPrototypeOf(values, Object.prototype) as Fingerprint;
   }
 
   private entryOf({ kind, subject, value }: HostInput): Entry | null {
     if (kind === 'go' || kind === 'engine')
       return [`<${kind}> ${isAbsolute(subject) ? this.nameOf(subject) : subject}`, value.slice(0, 16)];
-    if (isWithin(subject, join(this.workingDirectory, 'runs'))) return null;
+    if (isWithin(subject, this.runsDirectory)) return null;
     if (value === 'missing' && (kind !== 'entry' || !isWithin(subject, this.project))) return null;
     switch (kind) {
       case 'entry':

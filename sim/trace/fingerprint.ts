@@ -25,9 +25,9 @@ const namesShown = 3;
 /** Returns what two values of one name say together. */
 export function joinValues(known: string | undefined, value: string): string {
   if (known === undefined || known === value) return value;
-  const [other] = [known, value].filter((each) => each !== 'file');
+  const other = known === 'file' ? value : known;
   const isOneFile = (known === 'file' || value === 'file') && other !== 'missing' && other !== 'directory';
-  return isOneFile ? (other as string) : mixed;
+  return isOneFile ? other : mixed;
 }
 
 /** Whether two values of one name cannot be of the same code. */

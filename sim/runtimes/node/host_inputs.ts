@@ -153,7 +153,7 @@ export const hostFiles = {
     stamps.delete(path);
     if (last !== undefined && check?.isSettled === true) {
       const bytes = readBytes(path);
-      if (stampOf(path).text === check.stamp) return (addInputs([last]), bytes);
+      if (isSame(stampOf(path), check.stamp)) return (addInputs([last]), bytes);
     }
     const log: InputLog = new Set();
     try {
@@ -174,8 +174,8 @@ export const hostFiles = {
 // --- checking
 
 interface Stamp {
-  readonly text: string;
-  readonly changedMs: number;
+  /** Undefined if the path leads nowhere. */
+  readonly stats: Pick<real.Stats, 'dev' | 'ino' | 'size' | 'mtimeMs' | 'ctimeMs'> | undefined;
   /** The process's uptime before the stamp was taken. */
   readonly takenMs: number;
 }
@@ -184,7 +184,7 @@ interface Stamp {
 interface Check {
   /** The input's path or, if that is missing, the nearest directory above it. */
   readonly watched: string;
-  readonly stamp: string;
+  readonly stamp: Stamp;
   /** The `takenMs` of the first equal stamp. */
   readonly sinceMs: number;
   /** Whether a later write is certain to change the stamp. */
@@ -208,25 +208,35 @@ function stampOf(path: string): Stamp {
   let stamp = stamps.get(path);
   if (stamp === undefined) {
     const takenMs = 1000 * uptime();
-    const stats = statOf(path);
-    const text = stats ? `${stats.dev} ${stats.ino} ${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}` : '';
-    stamps.set(path, (stamp = { text, changedMs: stats?.ctimeMs ?? Infinity, takenMs }));
+    stamps.set(path, (stamp = { stats: statOf(path), takenMs }));
   }
   return stamp;
 }
 
+function isSame({ stats: a }: Stamp, { stats: b }: Stamp): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return (
+    a.ctimeMs === b.ctimeMs &&
+    a.mtimeMs === b.mtimeMs &&
+    a.size === b.size &&
+    a.ino === b.ino &&
+    a.dev === b.dev
+  );
+}
+
 /** Records that an input was current after `stamp` was taken. */
-function noteRead(input: HostInput, watched: string, { text, changedMs, takenMs }: Stamp): void {
+function noteRead(input: HostInput, watched: string, stamp: Stamp): void {
   const last = checks.get(input);
-  const sinceMs = last?.watched === watched && last.stamp === text ? last.sinceMs : takenMs;
-  const isSettled = changedMs < timeOrigin - tickMs || takenMs > sinceMs + tickMs;
-  checks.set(input, { watched, stamp: text, sinceMs, isSettled });
+  const { stats, takenMs } = stamp;
+  const sinceMs = last?.watched === watched && isSame(last.stamp, stamp) ? last.sinceMs : takenMs;
+  const isSettled = (stats?.ctimeMs ?? Infinity) < timeOrigin - tickMs || takenMs > sinceMs + tickMs;
+  checks.set(input, { watched, stamp, sinceMs, isSettled });
 }
 
 /** Creating a file changes the stamp of its directory, but creating the target of a link does not. */
 function watchedFor(path: string): string {
   try {
-    const isMissing = stampOf(path).text === '' && !real.lstatSync(path, { throwIfNoEntry: false });
+    const isMissing = stampOf(path).stats === undefined && !real.lstatSync(path, { throwIfNoEntry: false });
     return isMissing && dirname(path) !== path ? watchedFor(dirname(path)) : path;
   } catch {
     return path;
@@ -238,7 +248,7 @@ export function isUnchanged(input: HostInput): boolean {
   const { kind, subject, value } = input;
   if (kind === 'go' || kind === 'engine') return currentInput(kind, subject).value === value;
   const last = checks.get(input);
-  if (last?.isSettled === true && stampOf(last.watched).text === last.stamp) return true;
+  if (last?.isSettled === true && isSame(stampOf(last.watched), last.stamp)) return true;
   const watched = watchedFor(subject);
   const stamp = stampOf(watched);
   if (currentInput(kind, subject).value !== value) return false;
