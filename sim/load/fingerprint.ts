@@ -155,7 +155,9 @@ export class TestedCode {
     return read(['missing', 'directory', 'file'].includes(earlier) ? 'entry' : 'content', path);
   }
 
-  private optionsOf({ name: _, seedPrefix: __, machines, ...rest }: CompleteScenario): Fingerprint {
+  private optionsOf(scenario: CompleteScenario): Fingerprint {
+    // A test has another name outside its runner.
+    const { machines, ...rest } = { ...scenario, name: undefined, seedPrefix: undefined };
     return Object.assign(
       this.entryForOptions('the scenario', [Object.keys(machines), rest]),
       ...Object.entries(machines).map(([name, each]) => this.entryForOptions(`machines.${name}`, each)),

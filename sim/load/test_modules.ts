@@ -109,7 +109,7 @@ function jestSettingsOf(file: string): Settings[] {
   const cwd = thread.cwd();
   const line = thread.argv
     .slice(2)
-    .filter((each, at, all) => /^-/.test(each) || /^-/.test(all[at - 1] ?? ''));
+    .filter((each, at, all) => each.startsWith('-') || all[at - 1]?.startsWith('-') === true);
   const [, config] = /(?:^| )(?:-c|--config)[= ](\S+)/.exec(line.join(' ')) ?? [];
   const folders = new Set([cwd, hostFiles.packageOf(file), dirname(file)]);
   const paths = [...folders].flatMap((folder) =>

@@ -190,7 +190,8 @@ export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): Swar
 }
 
 /** Returns the part of a result that is small enough to keep for every seed. */
-export function withoutFingerprint({ fingerprint: _, ...rest }: SwarmResult): SwarmResult {
+export function withoutFingerprint(result: SwarmResult): SwarmResult {
+  const { fingerprint: _, ...rest } = result;
   return rest;
 }
 

@@ -104,7 +104,10 @@ export class TestResults {
     if (earlier === undefined) return undefined;
     const { fingerprint = {} } = fingerprintsIn([earlier]).get(session.scenarios?.[0] ?? '') ?? {};
     const changed = code.changesSince(fingerprint, own);
-    if (changed.length > 0) return void onChanged(changed);
+    if (changed.length > 0) {
+      onChanged(changed);
+      return undefined;
+    }
     const ignored = { jobs: 0, fingerprints: {} };
     if (!isDeepStrictEqual({ ...earlier.sessions[0], ...ignored }, { ...session, ...ignored }))
       return undefined;

@@ -65,7 +65,7 @@ export class FingerprintUnion {
 }
 
 /** The id of the reason that `differentCode` returns. */
-export const sameCodeId = 'test/same-code';
+export const sameCodeId = 'run/same-code';
 
 /** Returns why runs whose fingerprints conflict on these names are inconclusive. */
 export function differentCode(names: readonly string[]): StructuredMessage & { readonly id: string } {

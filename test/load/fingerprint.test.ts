@@ -98,7 +98,7 @@ it.each([{}, { crashPoints: true }])(
       scenario,
       join(folder, 'a.test.mjs'),
     );
-    await expect(test).rejects.toThrow(/^inconclusive: test\/same-code: .* app\.cjs changed/);
+    await expect(test).rejects.toThrow(/^inconclusive: run\/same-code: .* app\.cjs changed/);
     expect(runs).toBeLessThan(10);
   },
 );

@@ -62,7 +62,10 @@ export function inputsOf(world: object): InputLog {
 // --- reading
 
 // A program may replace these, and reads happen during its turns.
-const [{ stringify }, { uptime }, { timeOrigin }, digestOf] = [JSON, thread, performance, hash];
+const stringify = JSON.stringify.bind(JSON);
+const uptime = thread.uptime.bind(thread);
+const digestOf = hash;
+const { timeOrigin } = performance;
 
 const hashOf = (data: string | Uint8Array): string => digestOf('sha256', data);
 

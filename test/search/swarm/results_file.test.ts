@@ -128,7 +128,7 @@ describe('merged results files', () => {
     );
     const { inconclusive } = collect(files);
     expect(inconclusive).toMatchObject(
-      names.map((each) => ({ id: 'test/same-code', fields: { names: each } })),
+      names.map((each) => ({ id: 'run/same-code', fields: { names: each } })),
     );
   });
 
