@@ -410,14 +410,7 @@ function earlierResults({ file, resume, scenarios }: SwarmOptions, session: Sess
     );
   }
   const last = found.sessions.at(-1) as SessionLine;
-  for (const field of [
-    'members',
-    'clients',
-    'durationMs',
-    'bugs',
-    'etcd',
-    'knownFailures',
-  ] as const) {
+  for (const field of ['members', 'clients', 'durationMs', 'bugs', 'etcd', 'knownFailures'] as const) {
     const [was, is] = [JSON.stringify(last[field]), JSON.stringify(session[field])];
     if (was !== is) {
       throw new UsageError(
