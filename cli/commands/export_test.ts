@@ -179,6 +179,7 @@ function sourceOf(failure: FailureSource, path: string, script: readonly string[
     durationMs: base.durationMs === scenario.durationMs ? undefined : base.durationMs,
     bugs: base.bugs?.length === 0 ? undefined : base.bugs,
     etcd: base.etcd,
+    knownFailures: test === undefined ? base.knownFailures : undefined,
   };
   // A setting that the copied test has already keeps its source.
   const added = Object.entries(settings).filter(

@@ -3,6 +3,7 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedRequest } from '../../sim/load/loader.ts';
 import { overridesSchema, type RunOverrides } from '../../sim/load/run_overrides.ts';
 import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/load/test_file.ts';
+import { redactorOf } from '../../sim/report/redaction.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import type { StoredFailure } from '../../sim/search/neighbourhood.ts';
@@ -85,14 +86,21 @@ function failureOfRun(
   request: LoadedRequest,
   onRun: ShrinkOptions['onRun'],
 ): Omit<FailureSource, 'address'> {
-  const { scenario, seed, bugs, etcd, members, clients, durationMs = 0, load, inputPath } = request;
+  const { scenario, seed, bugs, etcd, knownFailures } = request;
+  const { members, clients, durationMs = 0, load, inputPath } = request;
   const file = runScenario(request);
   const [violation] = file.info.verdict.violations;
   if (violation === undefined)
     throw new UsageError(
       `${name}: the run has no violation. Export a failure before you fix its bug, or once a test has stored it.`,
     );
-  const own = { scenario, seed, ...(bugs && { bugs }), ...(etcd !== undefined && { etcd }) };
+  const own = {
+    scenario,
+    seed,
+    ...(bugs && { bugs }),
+    ...(etcd !== undefined && { etcd }),
+    ...(knownFailures && { knownFailures }),
+  };
   const isShrunk =
     load !== undefined ||
     inputPath !== undefined ||
@@ -109,5 +117,5 @@ function failureOfRun(
           ...(durationMs > scenario.durationMs && { durationMs }),
         };
   const stored = storableFailure(base, original, original, onRun) ?? anchoredFailure(base, original.info);
-  return { base, stored };
+  return { base, stored: { ...stored, steps: redactorOf(scenario, original)(stored.steps) } };
 }

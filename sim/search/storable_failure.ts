@@ -7,7 +7,7 @@ import { isAnnotation } from '../faults/schedule.ts';
 import { openRun, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo } from '../trace/run_info.ts';
-import { violationKey } from '../trace/violation.ts';
+import { type Violation, violationKey } from '../trace/violation.ts';
 import { anchorFaults, withRoundSleeps } from './anchors.ts';
 import { replayFailure, type StoredFailure } from './neighbourhood.ts';
 import { caseOf, requestOfCase } from './replays.ts';
@@ -26,6 +26,11 @@ export function hasSameWorkload({ options }: RunInfo, { options: original }: Run
   return one === other;
 }
 
+/** Returns a test for runs that have the same failure as this violation. */
+export function hasViolation(violation: Violation): (info: RunInfo) => boolean {
+  return ({ verdict }) => verdict.violations.some((each) => violationKey(each) === violationKey(violation));
+}
+
 /**
  * Returns steps whose stored run has the first violation of `smallest`, or null if there are none. `original`
  * is the run of `request`, and `smallest` is the same run or a shrunk one with the same workload.
@@ -40,12 +45,10 @@ export function storableFailure(
     smallest.info.faultSchedule.filter((each) => !isAnnotation(each)).length <= reviewableLength;
   const options = { ...budget, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
   const shrunk = isShort ? smallest : shrink(requestOfCase(request, caseOf(smallest.info)), options).file;
+  const isFailure = hasViolation(smallest.info.verdict.violations[0] as Violation);
   // A violation may depend on the early end of the shrunk run.
   for (const { info } of new Set([shrunk, smallest, original])) {
     const exact = anchoredFailure(request, info);
-    const keys = new Set(smallest.info.verdict.violations.slice(0, 1).map(violationKey));
-    const isFailure = ({ verdict }: RunInfo): boolean =>
-      verdict.violations.some((each) => keys.has(violationKey(each)));
     const stored = [{ ...exact, steps: withRoundSleeps(exact.steps) }, exact].find(
       (each) => replayFailure(request, each, { isFailure, last: 1 }).failing !== undefined,
     );

@@ -37,7 +37,7 @@ export interface SimTestOptions extends RunOverrides {
   readonly file?: string;
   /**
    * The wall-time limit for the whole test (default: 10 s per seed plus 100 s, `timeMs` plus 10 min, or 30
-   * min with `crashPoints`).
+   * min with `crashPoints`). Each stored failure of the file adds 100 s to the default.
    */
   readonly timeoutMs?: number;
   /**

@@ -173,7 +173,7 @@ class RunningTest {
     this.local = new LocalRunner({
       scenario: this.scenario,
       settings: this.settings,
-      replayStored: (seeded) => this.stored.replay(seeded, ({ verdict }) => verdict.violations.length > 0),
+      replayStored: (seeded) => this.stored.replay(seeded),
       crashPoints: crashPoints === true ? {} : crashPoints || null,
       isSought: (verdict) => isSought(verdict, options),
       onRun: (wallMs) => this.workers.noteRun(wallMs),
@@ -294,7 +294,7 @@ class RunningTest {
   /** Saves, shrinks and explains a failing seed. */
   private errorFor({ seed, request, search, file, problem }: FailedSeed): SimTestError {
     const { name, scenario, stored, context } = this;
-    if (search === null) stored.addRecorded(seed, file?.info);
+    if (search === null) stored.addRecorded(seed, request, file);
     let smallest = file;
     // Test runners treat the name filter as a regular expression.
     const pattern = quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));

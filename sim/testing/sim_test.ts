@@ -22,9 +22,12 @@ import { activeCollector } from '../load/test_file.ts';
 import { recordOutcome, type TestOutcome } from '../report/suite_index.ts';
 import { checkSameScenario, findScenarioFile, type ImportModule } from '../load/file_option.ts';
 import { readTestModules, type TestModules } from '../load/test_modules.ts';
+import { ignoringErrors } from '../files/leftovers.ts';
+import { failuresPathOf, readFailures } from './failures_file.ts';
 import { callerOf } from '../load/user_code.ts';
 
 const msPerSeed = 10_000;
+const runsPerStoredFailure = 10;
 const crashPointsMs = 1_800_000;
 /** The time for the last seed, shrinking and the report, after `timeMs` has passed. */
 const overtimeMs = 600_000;
@@ -104,7 +107,7 @@ export function simTestOf(
     const collect = activeCollector();
     if (collect !== undefined) return collect(name, options, scenario);
     const { frame, file } = callerOf(simTest);
-    const limitMs = isDebugging() ? neverMs : Math.min(timeoutMsOf(options), neverMs);
+    const limitMs = isDebugging() ? neverMs : Math.min(timeoutMsOf(options, file), neverMs);
     const occurrence = increment(declarationCounts, JSON.stringify([file, name]));
     // The files may be edited while earlier tests run.
     const modules = readModules === undefined ? readTestModules(file, runner === 'jest') : undefined;
@@ -153,10 +156,16 @@ function setStack(error: Error, frame: string, runner: RunnerName): void {
   error.stack = `${error.name}: ${message}\n${frame}`;
 }
 
-function timeoutMsOf({ timeoutMs, timeMs, crashPoints, seeds = 0 }: SimTestOptions): number {
+function timeoutMsOf(
+  { timeoutMs, timeMs, crashPoints, seeds = 0 }: SimTestOptions,
+  testPath: string,
+): number {
   if (timeoutMs !== undefined) return timeoutMs;
   if (crashPoints) return (timeMs ?? 0) + crashPointsMs;
-  return timeMs === undefined ? msPerSeed * (seeds + 10) : timeMs + overtimeMs;
+  // The test's full name is not known yet, so all stored failures of its file count.
+  const stored = ignoringErrors(() => [...readFailures(failuresPathOf(testPath)).values()].flat()) ?? [];
+  const storedMs = msPerSeed * runsPerStoredFailure * stored.length;
+  return storedMs + (timeMs === undefined ? msPerSeed * (seeds + 10) : timeMs + overtimeMs);
 }
 
 /** How often each test name has been declared in each file. */

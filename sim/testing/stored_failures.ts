@@ -10,16 +10,22 @@ import { msg } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
 import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
 import { textWithoutCredentials } from '../files/run_files.ts';
-import { redacted } from '../report/explained_run.ts';
 import { plural } from '../report/format.ts';
+import { redactorOf } from '../report/redaction.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { anchorFaults } from '../search/anchors.ts';
-import { type FailureReplay, findObstacle, invalidFault, replayFailure } from '../search/neighbourhood.ts';
+import {
+  type FailureReplay,
+  findObstacle,
+  invalidFault,
+  replayFailure,
+  type StoredFailure,
+} from '../search/neighbourhood.ts';
 import { ShrinkError, type ShrinkOptions } from '../search/shrink.ts';
-import { storableFailure } from '../search/storable_failure.ts';
+import { hasViolation, storableFailure } from '../search/storable_failure.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { redactText } from '../trace/redact.ts';
+import { hasKnownFailure } from '../trace/known_failure.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { firstWordOf } from '../world/boundaries.ts';
 import {
@@ -40,6 +46,7 @@ export class StoredFailures {
   private readonly test: string;
   private readonly entries: readonly FailureEntry[];
   private readonly replays = new Map<FailureEntry, FailureReplay>();
+  private readonly withKnownFailure = new Set<FailureEntry>();
 
   /** `test` includes the names of the test's suites. Throws UsageError if the file is invalid. */
   constructor(testPath: string, test: string) {
@@ -53,10 +60,14 @@ export class StoredFailures {
     return [...new Set(this.entries.map(seedOf))];
   }
 
-  /** Replays the entries that have the request's seed, and returns the first run that fails. */
-  replay(seeded: RunRequest, isFailure: (info: RunInfo) => boolean): RunRequest | undefined {
+  /** Replays the entries that have the request's seed, and returns the first run with a new violation. */
+  replay(seeded: RunRequest): RunRequest | undefined {
     for (const entry of this.entries) {
       if (typeof entry === 'string' || entry.seed !== seeded.seed) continue;
+      const isFailure = ({ verdict }: RunInfo): boolean => {
+        if (hasKnownFailure(verdict)) this.withKnownFailure.add(entry);
+        return verdict.violations.length > 0;
+      };
       const replay = hasSteps(entry)
         ? replayFailure(seeded, entry, { isFailure })
         : replayRecorded(seeded, entry, isFailure);
@@ -70,27 +81,19 @@ export class StoredFailures {
   describeReplays(): string[] {
     return [...this.replays].map(([entry, { runs, unexercised }]) => {
       const name = `stored failure of seed ${seedOf(entry)}${hasSteps(entry) ? ` (${entry.violation})` : ''}`;
+      const outcome = this.withKnownFailure.has(entry)
+        ? 'which had only known failures'
+        : 'and did not recur';
       return unexercised === undefined
-        ? `${name}: exercised in ${plural(runs, 'run')}, and did not recur`
+        ? `${name}: exercised in ${plural(runs, 'run')}, ${outcome}`
         : `warning: ${name}: not exercised, because ${textWithoutCredentials(unexercised.message)}. It is in ${relative('.', this.path)}.`;
     });
   }
 
-  /** Stores a run at once, so that it survives Ctrl+C. `info` is undefined if the run threw. */
-  addRecorded(seed: string, info: RunInfo | undefined): void {
+  /** Stores a run at once, so that it survives Ctrl+C. `file` is null if the run threw. */
+  addRecorded(seed: string, { scenario }: RunRequest, file: RunFile | null): void {
     if (this.seeds.includes(seed)) return;
-    const faults = (info?.faultSchedule ?? [])
-      .filter((each) => !isAnnotation(each))
-      .map(withoutQuotedCredentials);
-    const entry =
-      info === undefined || (faults.length === 0 && info.input === undefined)
-        ? seed
-        : {
-            seed,
-            machines: info.lanes.slice(1).map(({ name }) => name),
-            faults,
-            ...(info.input !== undefined && { input: info.input }),
-          };
+    const entry = file === null ? seed : recordedEntryOf(file.info, redactorOf(scenario, file));
     updateFailures(this.path, this.test, (entries) =>
       entries.some((each) => seedOf(each) === seed) ? entries : [...entries, entry],
     );
@@ -106,15 +109,26 @@ export class StoredFailures {
     { original, smallest }: { readonly original: RunFile; readonly smallest: RunFile },
     onRun: ShrinkOptions['onRun'],
   ): void {
-    const [violation] = redacted(request, smallest).info.verdict.violations;
-    const isSame = (each: FailureEntry): boolean =>
-      hasSteps(each) && each.seed === seed && (each.violation === violation?.id || this.recurred(each));
-    if (violation === undefined || this.entries.some(isSame)) return;
+    const [violation] = smallest.info.verdict.violations;
+    if (violation === undefined) return;
+    // After one bug is fixed, its seed may show another one.
+    const findsIt = (entry: StoredFailure): boolean =>
+      (this.replays.get(entry) ?? replayFailure(request, entry, { isFailure: hasViolation(violation) }))
+        .failing !== undefined;
+    if (this.entries.some((each) => hasSteps(each) && each.seed === seed && findsIt(each))) return;
     try {
       const stored = storableFailure(request, original, smallest, onRun);
       if (stored === null) return;
-      const [message = ''] = violation.message.slice(0, messageLengthMax).split('\n');
-      const entry = Object.assign({ violation: violation.id, message }, stored, { violation: violation.id });
+      const redact = redactorOf(request.scenario, smallest);
+      const [message = ''] = redact(violation.message).slice(0, messageLengthMax).split('\n');
+      const { violation: id, input, steps, ...rest } = stored;
+      const entry = {
+        violation: id,
+        message,
+        ...rest,
+        ...storableInput(input, redact),
+        steps: redact(steps),
+      };
       updateFailures(this.path, this.test, (entries) => [
         ...entries.filter((each) => hasSteps(each) || seedOf(each) !== seed),
         entry,
@@ -124,17 +138,28 @@ export class StoredFailures {
       if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
     }
   }
-
-  private recurred(entry: FailureEntry): boolean {
-    return this.replays.get(entry)?.failing !== undefined;
-  }
 }
 
-/** The file gets committed, and a trigger may quote a log line. A replay needs only its first word. */
-function withoutQuotedCredentials(fault: ScheduledFault): ScheduledFault {
-  const { trigger } = fault;
-  if (trigger?.text === undefined || redactText(trigger.text) === trigger.text) return fault;
-  return { ...fault, trigger: { ...trigger, text: firstWordOf(trigger.text) } };
+type Redact = ReturnType<typeof redactorOf>;
+
+/** A redacted input would differ from the one that the seed draws, so it is left out. */
+function storableInput(input: string | undefined, redact: Redact): { input?: string } {
+  return input !== undefined && redact(input) === input ? { input } : {};
+}
+
+function recordedEntryOf({ seed, faultSchedule, lanes, input }: RunInfo, redact: Redact): FailureEntry {
+  // A trigger may quote a log line, of which a replay needs only the first word.
+  const withoutCredentials = ({ trigger, ...fault }: ScheduledFault): ScheduledFault => {
+    if (trigger === undefined) return fault;
+    const { text = '' } = trigger;
+    return {
+      ...fault,
+      trigger: redact(text) === text ? trigger : { ...trigger, text: redact(firstWordOf(text)) },
+    };
+  };
+  const faults = faultSchedule.filter((each) => !isAnnotation(each)).map(withoutCredentials);
+  if (faults.length === 0 && input === undefined) return seed;
+  return { seed, machines: lanes.slice(1).map(({ name }) => name), faults, ...storableInput(input, redact) };
 }
 
 /** Returns the request that applies a recorded schedule to the machines that now have the recorded names. */

@@ -134,6 +134,21 @@ describe('a new failure', () => {
     expect(entries()).toEqual(before);
   });
 
+  it('is added even if a fixed bug has the same seed and property', async () => {
+    const fixed = {
+      ...killAfterCharge,
+      seed: '2',
+      steps: [{ inject: { kind: 'kill', member: 'worker-1' } }],
+    };
+    store(fixed);
+    const script: Scenario['nemesis'] = function* (nemesis) {
+      yield* nemesis.untilLog('charged');
+      for (const each of nemesis.members) nemesis.kill(each);
+    };
+    await expect(runTest({ ...billing(), nemesis: script }, { seeds: 0 })).rejects.toThrow('scenario/check');
+    expect(entries()).toMatchObject([fixed, { seed: '2', violation: 'scenario/check' }]);
+  });
+
   it('keeps its fault schedule until it is shrunk, and that is replayed too', async () => {
     await expect(runTest(billing(), { seeds: 20, shrinkAttempts: 0 })).rejects.toThrow('scenario/check');
     expect(entries()).toMatchObject([{ faults: expect.any(Array) }]);
@@ -215,6 +230,15 @@ describe('a replay', () => {
     const output = await outputOf(billing({ isFixed: true }));
     expect(output).toContain('stored failure of seed 1 (scenario/check): exercised in 9 runs');
     expect(output).not.toMatch(/warning|remove|delete/);
+  });
+
+  it('does not call a known failure fixed', async () => {
+    store(killAfterCharge);
+    const output = await outputOf({
+      ...billing(),
+      knownFailures: [{ id: 'scenario/check', reason: 'ticket 7' }],
+    });
+    expect(output).toContain('exercised in 9 runs, which had only known failures');
   });
 
   it('warns if a trigger never occurs', async () => {
