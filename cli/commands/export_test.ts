@@ -20,7 +20,7 @@ import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/loa
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
-import { replayFailure } from '../../sim/search/neighbourhood.ts';
+import { findObstacle, replayFailure } from '../../sim/search/neighbourhood.ts';
 import type { EtcdService } from '../../sim/services/etcd/service.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type FailureSource, findFailure } from '../export_test/failure_source.ts';
@@ -68,6 +68,11 @@ async function exportTest(name: string, flags: ExportTestFlags): Promise<number>
   const { base, stored } = failure;
   const path = flags.out ?? defaultPath(failure);
   checkPath(path, failure);
+  const obstacle = findObstacle(base, stored);
+  if (obstacle !== undefined)
+    throw new UsageError(
+      `${name}: the failure of seed ${stored.seed} cannot be exported, because ${obstacle.message}. Edit its stored steps.`,
+    );
   const isFailure = ({ verdict }: RunInfo): boolean =>
     verdict.violations.some(({ id }) => id === stored.violation);
   const recurs = replayFailure(base, stored, { isFailure }).failing !== undefined;
@@ -98,7 +103,8 @@ async function exportTest(name: string, flags: ExportTestFlags): Promise<number>
     progress.clear();
   }
   print(`wrote ${path}`);
-  if (failingSeed !== undefined) print(`Its seed ${failingSeed} violates ${stored.violation}.`);
+  if (failingSeed !== undefined)
+    print(`The new test fails as expected (seed ${failingSeed}, ${stored.violation}).`);
   else if (recurs)
     print(
       `None of ${searchedSeedCount} seeds violates ${stored.violation}, so it does not guard against the bug yet. Edit its script, and keep the stored failure.`,
@@ -119,8 +125,12 @@ function draftsFor({ base, stored: { steps } }: FailureSource): [Draft, ...Draft
   const replicas = hasRequests ? null : lanes.filter(({ id }) => primary.members.includes(id));
   const repeats = typeof scenario.nemesis !== 'function' && steps.length > 0;
   const own = fromNemesisStart(base, steps);
-  const general = nemesisScript(own, { faults, replicas, repeats });
-  const exact = nemesisScript(own, { faults, replicas: null, repeats: false });
+  const programs = lanes
+    .filter(({ service }) => service !== undefined && service !== 'etcd')
+    .map(({ name }) => name);
+  const options = { faults, programs, durationMs: base.durationMs ?? scenario.durationMs };
+  const general = nemesisScript(own, { ...options, replicas, repeats });
+  const exact = nemesisScript(own, { ...options, replicas: null, repeats: false });
   return [
     { script: general, seeds: seedCount },
     { script: exact, seeds: seedCount },
@@ -207,6 +217,7 @@ function sourceOf(failure: FailureSource, path: string, script: readonly string[
       source: readFileSync(file, 'utf8'),
       name: test.name,
       isOnlyTest: tests.length === 1,
+      options: test.options,
     };
     return withOnlyTest(original, parts, tests.filter(({ name }) => name === test.name).indexOf(test));
   }

@@ -50,7 +50,10 @@ function findStored(
   const tests = readFailures(path);
   // Jest joins the names of suites with spaces.
   const all = tests.get(fullName) ?? tests.get(fullName.replaceAll(' > ', ' ')) ?? [];
-  const [entry, ...others] = all.filter((each) => seed === undefined || seedOf(each) === String(seed));
+  // Of two failures with one seed, the later one is the bug that was found last.
+  const [entry, ...others] = all
+    .filter((each) => seed === undefined || seedOf(each) === String(seed))
+    .reverse();
   if (entry === undefined) {
     if (seed !== undefined) return undefined;
     throw new UsageError(
@@ -116,6 +119,7 @@ function failureOfRun(
           ...(clients !== undefined && { clients }),
           ...(durationMs > scenario.durationMs && { durationMs }),
         };
-  const stored = storableFailure(base, original, original, onRun) ?? anchoredFailure(base, original.info);
-  return { base, stored: { ...stored, steps: redactorOf(scenario, original)(stored.steps) } };
+  const redact = redactorOf(scenario, original);
+  const stored = storableFailure(base, original, original, { redact, onRun });
+  return { base, stored: stored ?? anchoredFailure(base, original.info, redact) };
 }

@@ -15,6 +15,7 @@ import {
   anchorTimeoutMs,
   type FaultStep,
   type NamedAction,
+  repeatedTimeoutMs,
   replaceMachines,
   stemOf,
   targetsPeer,
@@ -25,6 +26,9 @@ export interface ScriptOptions {
   readonly faults: FaultRegistry;
   /** The primary service's members, if the script should select them by role. Otherwise it names them. */
   readonly replicas: readonly Lane[] | null;
+  /** The names of the machines whose programs may finish. */
+  readonly programs: readonly string[];
+  readonly durationMs: number;
   /** Whether the script repeats until the fault phase ends. */
   readonly repeats: boolean;
 }
@@ -52,6 +56,7 @@ class ScriptWriter {
   private readonly options: ScriptOptions;
   /** By machine name: the variable that holds the replica in its role. */
   private readonly variables = new Map<string, string>();
+  private readonly down = new Set<string>();
   private leader: string | undefined;
 
   constructor(options: ScriptOptions) {
@@ -74,8 +79,17 @@ class ScriptWriter {
     this.lines.push(`if (${this.leader} === 0) return;`);
   }
 
-  private addWait({ machine, kind, target, text, nth = 1, timeoutMs = anchorTimeoutMs }: Anchor): void {
-    const isAnyPeer = this.options.repeats || this.options.replicas !== null;
+  private addWait({
+    machine,
+    kind,
+    target,
+    text,
+    nth = 1,
+    timeoutMs: storedMs = anchorTimeoutMs,
+  }: Anchor): void {
+    const { repeats, durationMs } = this.options;
+    const timeoutMs = repeats ? Math.min(storedMs, repeatedTimeoutMs(durationMs)) : storedMs;
+    const isAnyPeer = repeats || this.options.replicas !== null;
     const filter = {
       machine: this.machine(machine),
       kind,
@@ -102,6 +116,7 @@ class ScriptWriter {
 
   private addFault(action: NamedAction): void {
     const { faults } = this.options;
+    this.addCheckIsUp(action);
     const lists = Object.entries(action).filter(
       ([name, value]) => Array.isArray(value) && ['from', 'to'].includes(name),
     );
@@ -114,6 +129,16 @@ class ScriptWriter {
     if (call.startsWith('inject(') && call.length > widthMax)
       this.lines.push('nemesis.inject({', ...fieldsOf(named).map((field) => `  ${field},`), '});');
     else this.addCall(call);
+  }
+
+  /** Without this check, the restart that follows would run a finished job again. */
+  private addCheckIsUp({ kind, member }: NamedAction): void {
+    if (typeof member !== 'string' || !this.options.programs.includes(member)) return;
+    if (kind === 'restart') this.down.delete(member);
+    if (!['crash', 'kill', 'stop'].includes(kind) || this.down.has(member)) return;
+    this.down.add(member);
+    const machine = String(this.machine(member));
+    this.lines.push(`if (!nemesis.isUp(${machine})) return;`);
   }
 
   private addCall(call: string): void {

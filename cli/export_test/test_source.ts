@@ -18,6 +18,17 @@ export interface TestParts {
   readonly script: readonly string[];
 }
 
+/** The test that is copied. */
+export interface OriginalTest {
+  readonly path: string;
+  readonly source: string;
+  readonly name: string;
+  /** If it is the file's only test, the file may compute its name. */
+  readonly isOnlyTest: boolean;
+  /** The values of its options. */
+  readonly options: Readonly<Record<string, unknown>>;
+}
+
 type Program = ReturnType<typeof Babel.parse>['program'];
 type Expression = ReturnType<typeof Babel.parseExpression>;
 type Call = Extract<Expression, { type: 'CallExpression' }>;
@@ -64,12 +75,9 @@ export function testCall(
   ].join(`\n${indent}`);
 }
 
-/**
- * Returns a test file with only the test called `name`, changed by `parts`. `isOnlyTest` allows a name that
- * the file computes. Throws UsageError if the test's call cannot be found.
- */
+/** Returns a file with only this test, changed by `parts`. Throws UsageError if it cannot be found. */
 export function withOnlyTest(
-  { path, source, name, isOnlyTest }: { path: string; source: string; name: string; isOnlyTest: boolean },
+  { path, source, name, isOnlyTest, options }: OriginalTest,
   parts: TestParts,
   position = 0,
 ): string {
@@ -91,25 +99,30 @@ export function withOnlyTest(
   const [start, end] = rangeOf(statement);
   const indent = indentAt(source, start);
   const replaced = [...searchFields, ...parts.fields.map((field) => field.split(':', 1)[0])];
-  const inherited = fieldsIn(call, source, `${indent}  `).filter(({ key }) => !replaced.includes(key));
+  const all = fieldsIn(call, source, `${indent}  `);
+  const inherited = all.filter(({ key }) => !replaced.includes(key));
+  // An option that comes from a spread cannot be left out.
+  const unset = ['finds', 'crashPoints', 'timeMs', 'file'].filter(
+    (option) => options[option] !== undefined && !all.some(({ key }) => key === option),
+  );
   const unique = inherited.filter(
     ({ key }, i) => key === undefined || inherited.findLastIndex((each) => each.key === key) === i,
   );
   const text = testCall(
-    unique.map((field) => field.text),
+    [...unique.map((field) => field.text), ...unset.map((option) => `${option}: undefined`)],
     parts,
     indent,
   );
-  const edits: Edit[] = [
-    [start, end, text],
-    ...otherTestsIn(program, call).map((node) => removalOf(node, source)),
-  ];
+  const edits: Edit[] = [[start, end, text], ...withoutOtherTests(program, call, source)];
   return withoutUnusedImports(path, applied(source, edits));
 }
 
 function parse(path: string, source: string): Program {
-  const plugins = /\.[cm]?tsx?$/.test(path) ? (['typescript'] as const) : [];
-  return babelParser().parse(source, { sourceType: 'unambiguous', plugins: [...plugins] }).program;
+  const plugins = [
+    ...(/tsx?$/.test(path) ? (['typescript'] as const) : []),
+    ...(path.endsWith('ts') ? [] : (['jsx'] as const)),
+  ];
+  return babelParser().parse(source, { sourceType: 'unambiguous', plugins }).program;
 }
 
 function childrenOf(node: SyntaxNode): SyntaxNode[] {
@@ -131,15 +144,20 @@ function rootNameOf(callee: Call['callee']): string | undefined {
 
 function isTestCall(node: SyntaxNode): node is Call {
   if (node.type !== 'CallExpression') return false;
-  return ['simTest', 'it', 'test', 'describe', 'suite'].includes(rootNameOf((node as Call).callee) ?? '');
+  const { callee, arguments: given } = node as Call;
+  const name = rootNameOf(callee) ?? '';
+  // A variable may be called `it`, too.
+  const hasBody = given.length > 1 && given.some(({ type }) => type.endsWith('FunctionExpression'));
+  return name === 'simTest' || (hasBody && ['it', 'test', 'describe', 'suite'].includes(name));
 }
 
-/** Returns the statements that declare tests, apart from those around `kept`. */
-function otherTestsIn(node: SyntaxNode, kept: Call): SyntaxNode[] {
-  return childrenOf(node).flatMap((child) => {
+/** Removes the statements that declare tests, apart from those around `kept`. */
+function withoutOtherTests(node: SyntaxNode, kept: Call, source: string): Edit[] {
+  return childrenOf(node).flatMap((child): Edit[] => {
     const inside = descendantsOf(child);
-    if (inside.includes(kept)) return otherTestsIn(child, kept);
-    return child !== kept && child.type.endsWith('Statement') && inside.some(isTestCall) ? [child] : [];
+    if (inside.includes(kept)) return withoutOtherTests(child, kept, source);
+    if (child === kept || !child.type.endsWith('Statement') || !inside.some(isTestCall)) return [];
+    return [node.type === 'IfStatement' ? [...rangeOf(child), '{}'] : removalOf(child, source)];
   });
 }
 

@@ -45,6 +45,11 @@ export type FaultStep =
 /** How long a step waits for its anchor by default. */
 export const anchorTimeoutMs = 5000;
 
+/** Returns how long a repeated step may wait, so that its faults land even if the anchor never occurs. */
+export function repeatedTimeoutMs(durationMs: number): number {
+  return Math.ceil(durationMs / 4);
+}
+
 const anchorSchema = z.strictObject({
   machine: z.string(),
   kind: z.string(),

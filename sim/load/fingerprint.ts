@@ -22,7 +22,8 @@ type Entry = readonly [name: string, value: string];
 const hashDigits = 12;
 /** The options whose values may be paths on the host. */
 const pathOptions = ['program', 'setup', 'version', 'etcd'];
-const editorFile = /^\.|~$/;
+/** The files of editors, and the directory in which a failing test stores its failure. */
+const incidentalName = /^\.|~$|^testdata$/;
 const sourceName = /\.(?:[cm]?[jt]sx?|go|sql)$/;
 
 /** The last entry of each input. A program's inputs are the same in all runs, also of other scenarios. */
@@ -134,7 +135,7 @@ export class TestedCode {
       case 'names': {
         const hasOutput = isWithin(this.workingDirectory, subject);
         const names = (JSON.parse(value) as string[]).filter(
-          (each) => !editorFile.test(each) && (!hasOutput || sourceName.test(each)),
+          (each) => !incidentalName.test(each) && (!hasOutput || sourceName.test(each)),
         );
         const text = names.sort((a, b) => (a < b ? -1 : 1)).join('/');
         return [`${this.nameOf(subject)}/${hasOutput ? '*' : ''}`, shortHash(text)];

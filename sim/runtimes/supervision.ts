@@ -138,9 +138,17 @@ export class Supervision {
 export function reportErrorExit(host: ProcessHost, code: number): void {
   const { world, name: machine } = host;
   const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
+  const message = msg('node/error-exit', '{machine} exited with code {code} without any fault', {
+    machine,
+    code,
+  });
+  // One handler may print every error and exit, so only that line tells its bugs apart.
+  const text = lines.findLast(
+    (line) => line.atNs === world.scheduler.nowNs && /^[^\s}]/.test(line.text),
+  )?.text;
   world.report(
     noFailure,
-    msg('node/error-exit', '{machine} exited with code {code} without any fault', { machine, code }),
+    text === undefined ? message : { ...message, fields: { ...message.fields, text } },
     {
       ...host.causeOfFailure({}, { exitCode: code }),
       details: lines.map(({ atNs, text }) =>

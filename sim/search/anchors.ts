@@ -23,7 +23,6 @@ import {
 } from '../faults/steps.ts';
 import type { Run } from '../run/run.ts';
 import { familyOf, isFault } from '../run/verdict/fault_counts.ts';
-import { redactText } from '../trace/redact.ts';
 import type { Boundary } from '../world/boundaries.ts';
 
 /** The families whose harm depends on the instant at which they land. */
@@ -42,6 +41,14 @@ const nthMax = 3;
 /** An event that is older than this says little about a fault. */
 const recentNs = 1000 * nsPerMs;
 
+/** Options of `anchorFaults`. */
+export interface AnchorOptions {
+  /** Whether the scenario's nemesis is a script. No wait may then make one of its faults last longer. */
+  readonly isScripted: boolean;
+  /** Replaces the credentials in a log line or a path, because steps get committed. */
+  readonly redact: (text: string) => string;
+}
+
 interface Sighting extends Boundary {
   readonly atNs: number;
   /** The length of the fault schedule so far, including the faults that this boundary has triggered. */
@@ -53,7 +60,7 @@ interface Sighting extends Boundary {
  * Runs the fault phase of a run that has a fault schedule and has not started, and returns its faults as
  * steps. They end with the repairs that the recovery phase would make, so that they work in a longer run.
  */
-export function anchorFaults(run: Run): FaultStep[] {
+export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
   const { world, injector } = run;
   const primary = injector.groups.get(run.services.find(({ isPrimary }) => isPrimary)?.name ?? '');
   const sightings: Sighting[] = [];
@@ -63,7 +70,7 @@ export function anchorFaults(run: Run): FaultStep[] {
   });
   run.runUntil(Infinity);
   stopListening();
-  const writer = new StepWriter(run, sightings);
+  const writer = new StepWriter(run, sightings, options);
   for (const [index, fault] of injector.record.entries()) if (!isAnnotation(fault)) writer.add(fault, index);
   writer.addRepairs(injector.pendingRepairs());
   return writer.steps;
@@ -78,14 +85,16 @@ export function withRoundSleeps(steps: readonly FaultStep[]): FaultStep[] {
 class StepWriter {
   readonly steps: FaultStep[] = [];
   private readonly run: Run;
+  private readonly options: AnchorOptions;
   private readonly sightings: readonly Sighting[];
   /** The time at which the steps so far end, and the index of the first sighting after that. */
   private nowNs = 0;
   private next = 0;
   private leader = 0;
+  private hasActiveFault = false;
 
-  constructor(run: Run, sightings: readonly Sighting[]) {
-    [this.run, this.sightings] = [run, sightings];
+  constructor(run: Run, sightings: readonly Sighting[], options: AnchorOptions) {
+    [this.run, this.sightings, this.options] = [run, sightings, options];
   }
 
   /** Adds the fault that has this index in the run's schedule. */
@@ -107,6 +116,7 @@ class StepWriter {
       this.next = Math.max(this.next, after);
     }
     if (breaks) this.noteLeader(after);
+    this.hasActiveFault = breaks;
     this.inject(action);
   }
 
@@ -167,11 +177,13 @@ class StepWriter {
       occurrences = occurrences.filter(({ atNs }) => atNs === sighting.atNs);
     }
     this.noteLeader(index);
-    const timeoutMs = Math.ceil((2 * (sighting.atNs - this.nowNs)) / (1000 * nsPerMs)) * 1000;
+    const waitMs = (sighting.atNs - this.nowNs) / nsPerMs;
+    const isTight = this.options.isScripted && this.hasActiveFault;
+    const timeoutMs = isTight ? Math.floor(waitMs) + 1 : Math.ceil(waitMs / 500) * 1000;
     const until = {
       ...this.anchorAt(sighting),
       ...(occurrences.length > 1 && { nth: occurrences.length }),
-      ...(timeoutMs > anchorTimeoutMs && { timeoutMs }),
+      ...((isTight || timeoutMs > anchorTimeoutMs) && { timeoutMs }),
     };
     this.steps.push({ until });
     [this.nowNs, this.next] = [sighting.atNs, index + 1];
@@ -189,9 +201,12 @@ class StepWriter {
   }
 
   private anchorAt({ machine, kind, target, text }: Boundary): Anchor {
+    const { redact } = this.options;
     // Counters and random names differ from one file to the next.
-    const stableTarget = targetsPeer(kind) ? target : target.replace(/(?:[\da-f-]{8,}|\d).*/s, '');
-    const stableText = kind === 'log' ? topicOf(text) : text;
+    const stableTarget = targetsPeer(kind)
+      ? target
+      : redact(target).replace(/(?:[\da-f-]{8,}|\d|\[redacted).*/s, '');
+    const stableText = kind === 'log' ? topicOf(text, redact(text)) : text;
     return {
       machine: this.run.world.nameOf(machine),
       kind,
@@ -205,9 +220,8 @@ function isAnonymous({ kind, text }: Boundary): boolean {
   return text === '' && (kind === 'send' || kind === 'receive');
 }
 
-/** Returns the first word of a log line's message, or the empty string. Steps get committed. */
-function topicOf(line: string): string {
-  const safe = redactText(line);
+/** Returns the first word of a log line's message, or the empty string. `safe` is the redacted line. */
+function topicOf(line: string, safe: string): string {
   const message = /"(?:msg|message)":\s*"([^"]*)/.exec(safe)?.[1] ?? safe;
   const words: readonly string[] = message.match(/(?<![\w-])[a-z][a-z_-]+(?![\w-])/gi) ?? [];
   return (

@@ -7,11 +7,13 @@
  *                   the steps may repeat until the fault phase ends
  *
  * A neighbour must stay within the faults that the scenario's nemesis allows. What a script allows is
- * unknown, so its steps are not repeated, and only replicas with a leader exchange their parts.
+ * unknown, so its steps are neither repeated nor stretched, and only replicas with a leader exchange parts.
  */
+import { nsPerMs } from '../../core/limits.ts';
 import { UsageError } from '../base/input.ts';
 import type { Lane } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
+import { hintFor } from '../base/near_name.ts';
 import type { NemesisOptions } from '../faults/default_nemesis.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
 import { faultsOf } from '../faults/registry.ts';
@@ -22,6 +24,7 @@ import {
   type FaultStep,
   hasKindAndText,
   type NamedAction,
+  repeatedTimeoutMs,
   replaceMachines,
   stemOf,
   targetsPeer,
@@ -32,7 +35,7 @@ import { injectsFaults, openRun, type Run, type RunRequest } from '../run/run.ts
 import { layoutOf } from '../run/scenario/layout.ts';
 import { familyOf, isFault } from '../run/verdict/fault_counts.ts';
 import type { Knobs, RunInfo } from '../trace/run_info.ts';
-import type { Boundary } from '../world/boundaries.ts';
+import { type Boundary, boundaryKinds } from '../world/boundaries.ts';
 import { defaultLinks } from '../world/network.ts';
 import { conditionPollMs, type Script, sleep, untilBoundary } from '../world/script.ts';
 
@@ -131,7 +134,7 @@ export function replayFailure(
 
 /** Returns the reason for a stored fault that a run has rejected with this error. */
 export function invalidFault({ message }: Error): StructuredMessage {
-  return msg('stored/invalid-fault', 'a fault is invalid: {reason}', { reason: message.replace(/\.$/, '') });
+  return msg('stored/invalid-fault', 'a step is invalid: {reason}', { reason: message });
 }
 
 /** Returns the reason why passing runs did not test a stored failure, if there is one. */
@@ -144,7 +147,7 @@ function findGap(
   if (anchor !== undefined)
     return msg(
       'stored/no-trigger',
-      'no run reached its trigger ({trigger}). If that step has changed, edit its `until`',
+      'its trigger ({trigger}) no longer occurs, so its faults landed elsewhere. No run failed. Change its `until` to what the program does now',
       {
         trigger: describeTrigger({ ...anchor, machine: 0 }, () => anchor.machine),
       },
@@ -164,6 +167,10 @@ export function findObstacle(
   const { scenario } = base;
   const { nemesis = {} } = scenario;
   const [faults, { lanes }] = [faultsOf(scenario), layoutOf(scenario, base)];
+  const boundaries = steps.flatMap((step) => ('until' in step ? step.until : []));
+  const { machine } = boundaries.find((each) => laneNamed(lanes, each.machine) === undefined) ?? {};
+  if (machine !== undefined)
+    return msg('stored/no-anchor-machine', 'the scenario has no machine {machine}', { machine });
   for (const action of steps.flatMap((step) => ('inject' in step ? step.inject : []))) {
     const { kind } = action;
     const named: Lane[] = [];
@@ -213,10 +220,12 @@ function laneNamed(lanes: readonly Lane[], name: string): Lane | undefined {
 
 class InvalidFault extends Error {}
 
+/** The longest outage of the default nemesis. */
+const outageMsMax = 8000;
 /** The factors by which a neighbour changes a sleep. */
 const stretchPercents = [25, 50, 75, 150, 200, 300];
 /** The limits that a neighbour may put on a sleep, so that a long fault leaves time to repeat it. */
-const sleepLimitsMs = [300, 1500, 4000, 8000];
+const sleepLimitsMs = [300, 1500, 4000, outageMsMax];
 
 /** Runs fault steps as the nemesis of one run. */
 class StepPlayer {
@@ -263,6 +272,12 @@ class StepPlayer {
 
   private *script(steps: readonly FaultStep[]): Script {
     const { variation, options, nemesis } = this;
+    const kinds = [...boundaryKinds, ...this.run.injector.serviceBoundaryKinds];
+    const { kind } = [...this.unseen].find((anchor) => !kinds.includes(anchor.kind)) ?? {};
+    if (kind !== undefined)
+      throw new InvalidFault(
+        `\`until\` has no kind "${kind}". ${hintFor(kind, kinds, `Use ${kinds.join(', ')}.`)}`,
+      );
     if (variation?.startsAsStored !== false) yield* this.play(steps, false);
     if (variation === null || steps.length === 0) return void (this.isComplete ||= steps.length === 0);
     const repeats = variation.repeats && options !== null;
@@ -276,7 +291,7 @@ class StepPlayer {
     }
     do {
       if (repeats) yield* nemesis.sleepBetween(1, nemesis.random.pick([20, 300, 1000, 1000]));
-      yield* this.play(leadMs > 0 ? steps.slice(1) : steps, nemesis.random.chance(2, 3));
+      yield* this.play(leadMs > 0 ? steps.slice(1) : steps, options !== null && nemesis.random.chance(2, 3));
     } while (repeats);
   }
 
@@ -289,16 +304,12 @@ class StepPlayer {
     const lastFault = steps.findLast((step) => 'inject' in step && this.breaks(step.inject));
     for (const step of steps) {
       const varies = variesWaits && random.chance(1, 2);
-      if ('sleepMs' in step)
-        yield* sleep(Math.min(limitMs, (step.sleepMs * (varies ? random.pick(stretchPercents) : 100)) / 100));
-      else if ('until' in step) {
-        const { machine, kind, nth = 1 } = step.until;
-        // A log line or a file may only have been renamed.
-        const isGone = this.variation !== null && this.unseen.has(step.until);
-        yield* this.untilAnchor(
-          isGone ? { machine, kind } : step.until,
-          varies ? random.between(1, nth + 1) : nth,
-        );
+      if ('sleepMs' in step) {
+        const stretchedMs = (step.sleepMs * (varies ? random.pick(stretchPercents) : 100)) / 100;
+        yield* sleep(Math.min(limitMs, stretchedMs, Math.max(step.sleepMs, outageMsMax)));
+      } else if ('until' in step) {
+        const { nth = 1 } = step.until;
+        yield* this.untilAnchor(this.substituteFor(step.until), varies ? random.between(1, nth + 1) : nth);
       } else if ('leader' in step) yield* this.followLeader(step.leader);
       else {
         while (this.run.isSettingUp) yield* sleep(conditionPollMs);
@@ -306,6 +317,14 @@ class StepPlayer {
         this.isComplete ||= step === (lastFault ?? step);
       }
     }
+  }
+
+  /** Widens an anchor that no run has passed, because a log line or a file may only have been renamed. */
+  private substituteFor(anchor: Anchor): Anchor {
+    if (this.variation === null || !this.unseen.has(anchor)) return anchor;
+    const { machine, kind, timeoutMs = anchorTimeoutMs } = anchor;
+    const durationMs = this.run.world.faultsEndNs / nsPerMs;
+    return { machine, kind, timeoutMs: Math.min(timeoutMs, repeatedTimeoutMs(durationMs)) };
   }
 
   private breaks(action: NamedAction): boolean {
@@ -357,11 +376,18 @@ class StepPlayer {
     const partOf = (name: string, isClient: boolean) =>
       isClient ? name : this.parts[this.numberOf(name)] || undefined;
     for (const name of victimsOf<string>(action, faults)) this.settled.add(this.numberOf(name));
+    const placed = replaceMachines(action, faults, partOf) ?? action;
     try {
-      this.nemesis.inject(replaceMachines(action, faults, partOf) ?? action);
+      if (!this.revivesFinishedJob(placed)) this.nemesis.inject(placed);
     } catch (error) {
       throw error instanceof UsageError ? new InvalidFault(error.message) : error;
     }
+  }
+
+  /** A job that finishes earlier than in the stored run must not run again, which would be a new fault. */
+  private revivesFinishedJob({ kind, member }: NamedAction): boolean {
+    if (kind !== 'restart' || typeof member !== 'number') return false;
+    return (this.options !== null || this.variation !== null) && this.run.injector.machine(member).isFinished;
   }
 
   /** Returns 0 if the run has no such machine. */

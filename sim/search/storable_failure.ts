@@ -8,7 +8,7 @@ import { openRun, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
-import { anchorFaults, withRoundSleeps } from './anchors.ts';
+import { anchorFaults, type AnchorOptions, withRoundSleeps } from './anchors.ts';
 import { replayFailure, type StoredFailure } from './neighbourhood.ts';
 import { caseOf, requestOfCase } from './replays.ts';
 import { shrink, type ShrinkOptions } from './shrink.ts';
@@ -39,7 +39,7 @@ export function storableFailure(
   request: RunRequest,
   original: RunFile,
   smallest: RunFile,
-  onRun?: ShrinkOptions['onRun'],
+  { redact, onRun }: { readonly redact: AnchorOptions['redact']; readonly onRun?: ShrinkOptions['onRun'] },
 ): StoredFailure | null {
   const isShort =
     smallest.info.faultSchedule.filter((each) => !isAnnotation(each)).length <= reviewableLength;
@@ -48,7 +48,7 @@ export function storableFailure(
   const isFailure = hasViolation(smallest.info.verdict.violations[0] as Violation);
   // A violation may depend on the early end of the shrunk run.
   for (const { info } of new Set([shrunk, smallest, original])) {
-    const exact = anchoredFailure(request, info);
+    const exact = anchoredFailure(request, info, redact);
     const stored = [{ ...exact, steps: withRoundSleeps(exact.steps) }, exact].find(
       (each) => replayFailure(request, each, { isFailure, last: 1 }).failing !== undefined,
     );
@@ -58,10 +58,14 @@ export function storableFailure(
 }
 
 /** Returns the faults of a failing run as steps. `request` has the run's scenario, seed and injected bugs. */
-export function anchoredFailure(request: RunRequest, info: RunInfo): StoredFailure {
+export function anchoredFailure(
+  request: RunRequest,
+  info: RunInfo,
+  redact: AnchorOptions['redact'],
+): StoredFailure {
   const { seed, input, options, verdict } = info;
   const run = openRun(requestOfCase(request, caseOf(info)));
-  const steps = anchorFaults(run);
+  const steps = anchorFaults(run, { isScripted: typeof request.scenario.nemesis === 'function', redact });
   run.dispose();
   return {
     violation: verdict.violations[0]?.id ?? '',

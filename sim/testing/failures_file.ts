@@ -84,7 +84,9 @@ export function updateFailures(
   const tests = readFailures(path);
   tests.set(test, update(tests.get(test) ?? []));
   mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, `${formatJson(Object.fromEntries(tests), 0)}\n`);
+  // This drops undefined fields.
+  const data: unknown = JSON.parse(JSON.stringify(Object.fromEntries(tests)));
+  writeFileSync(path, `${formatJson(data, 0)}\n`);
 }
 
 /** Returns the seed of an entry. */

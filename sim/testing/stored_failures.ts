@@ -9,6 +9,7 @@ import { UsageError } from '../base/input.ts';
 import { msg } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
 import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
+import { targetsPeer } from '../faults/steps.ts';
 import { textWithoutCredentials } from '../files/run_files.ts';
 import { plural } from '../report/format.ts';
 import { redactorOf } from '../report/redaction.ts';
@@ -86,7 +87,7 @@ export class StoredFailures {
         : 'and did not recur';
       return unexercised === undefined
         ? `${name}: exercised in ${plural(runs, 'run')}, ${outcome}`
-        : `warning: ${name}: not exercised, because ${textWithoutCredentials(unexercised.message)}. It is in ${relative('.', this.path)}.`;
+        : `warning: ${relative('.', this.path)}: ${name}: not exercised, because ${textWithoutCredentials(unexercised.message)}`;
     });
   }
 
@@ -117,9 +118,9 @@ export class StoredFailures {
         .failing !== undefined;
     if (this.entries.some((each) => hasSteps(each) && each.seed === seed && findsIt(each))) return;
     try {
-      const stored = storableFailure(request, original, smallest, onRun);
-      if (stored === null) return;
       const redact = redactorOf(request.scenario, smallest);
+      const stored = storableFailure(request, original, smallest, { redact, onRun });
+      if (stored === null) return;
       const [message = ''] = redact(violation.message).slice(0, messageLengthMax).split('\n');
       const { violation: id, input, steps, ...rest } = stored;
       const entry = {
@@ -127,7 +128,7 @@ export class StoredFailures {
         message,
         ...rest,
         ...storableInput(input, redact),
-        steps: redact(steps),
+        steps,
       };
       updateFailures(this.path, this.test, (entries) => [
         ...entries.filter((each) => hasSteps(each) || seedOf(each) !== seed),
@@ -150,8 +151,9 @@ function storableInput(input: string | undefined, redact: Redact): { input?: str
 function recordedEntryOf({ seed, faultSchedule, lanes, input }: RunInfo, redact: Redact): FailureEntry {
   // A trigger may quote a log line, of which a replay needs only the first word.
   const withoutCredentials = ({ trigger, ...fault }: ScheduledFault): ScheduledFault => {
-    if (trigger === undefined) return fault;
-    const { text = '' } = trigger;
+    const { text = '', target = '' } = trigger ?? {};
+    // A redacted path would match no file, so the fault keeps only its time.
+    if (trigger === undefined || (!targetsPeer(trigger.kind) && redact(target) !== target)) return fault;
     return {
       ...fault,
       trigger: redact(text) === text ? trigger : { ...trigger, text: redact(firstWordOf(text)) },
@@ -191,7 +193,10 @@ function replayRecorded(
     return { runs: 0, unexercised: invalidFault(error) };
   }
   try {
-    const steps = anchorFaults(run);
+    const steps = anchorFaults(run, {
+      isScripted: typeof seeded.scenario.nemesis === 'function',
+      redact: String,
+    });
     const { info } = run.close();
     const obstacle = findObstacle(seeded, { steps });
     if (obstacle !== undefined) return { runs: 1, unexercised: obstacle };

@@ -8,6 +8,8 @@ import { builtInFaults as faults } from '../../sim/services/etcd/faults/index.ts
 
 const replicas = [1, 2, 3, 4, 5].map((id) => ({ id, kind: 'member', name: `n${id}` }) as const);
 
+const options = { faults, programs: ['job'], durationMs: 2000 };
+
 const steps: FaultStep[] = [
   { sleepMs: 1200 },
   { leader: 'n2' },
@@ -21,7 +23,7 @@ const steps: FaultStep[] = [
 
 describe('the script', () => {
   it('selects replicas by role', () => {
-    expect(nemesisScript(steps, { faults, replicas, repeats: false })).toEqual([
+    expect(nemesisScript(steps, { ...options, replicas, repeats: false })).toEqual([
       'yield* nemesis.sleep(1200);',
       'const leader = yield* nemesis.untilLeader();',
       'if (leader === 0) return;',
@@ -41,16 +43,30 @@ describe('the script', () => {
   });
 
   it('can name the machines instead', () => {
-    expect(nemesisScript(steps, { faults, replicas: null, repeats: false }).slice(-3)).toEqual([
+    expect(nemesisScript(steps, { ...options, replicas: null, repeats: false }).slice(-3)).toEqual([
       "nemesis.partition(['n2'], ['n1', 'n3', 'n4', 'n5', 'c1']);",
       "nemesis.crash('n3', 'drop');",
       "nemesis.pause('n5');",
     ]);
   });
 
+  it('repeats in time even without its anchor, and never restarts a finished job', () => {
+    const kill: FaultStep[] = [
+      { until: { machine: 'job', kind: 'sync' } },
+      { inject: { kind: 'kill', member: 'job' } },
+      { inject: { kind: 'restart', member: 'job' } },
+    ];
+    expect(nemesisScript(kill, { ...options, replicas: null, repeats: true }).slice(1, 5)).toEqual([
+      'for (;;) {',
+      "  yield* nemesis.untilBoundary({ machine: 'job', kind: 'sync' }, 500);",
+      "  if (!nemesis.isUp('job')) return;",
+      "  nemesis.kill('job');",
+    ]);
+  });
+
   it('injects a fault without a method as data', () => {
     const slow = { kind: 'disk', member: 'n1', syncMinNs: 1, syncMeanNs: 2, lyingSync: true };
-    expect(nemesisScript([{ inject: slow }], { faults, replicas: null, repeats: false })).toEqual([
+    expect(nemesisScript([{ inject: slow }], { ...options, replicas: null, repeats: false })).toEqual([
       "nemesis.inject({ kind: 'disk', member: 'n1', syncMinNs: 1, syncMeanNs: 2, lyingSync: true });",
     ]);
   });
@@ -63,8 +79,8 @@ describe('the copy of a test file', () => {
     fields: ['seeds: 10'],
     script: ["nemesis.kill('app');"],
   };
-  const copy = (source: string, name = 'second'): string =>
-    withOnlyTest({ path: 'a.test.ts', source, name, isOnlyTest: false }, parts);
+  const copy = (source: string, name = 'second', given = {}): string =>
+    withOnlyTest({ path: 'a.test.ts', source, name, isOnlyTest: false, options: given }, parts);
 
   it('has only that test, its suites and the imports that they use, and is formatted', async () => {
     const copied = copy(`import { node, none, unique } from 'detcd';
@@ -126,6 +142,18 @@ describe('suite', () => {
     expect(copy("simTest('second', { seeds: 5 }, billing(true));\n")).toContain(
       '  ...billing(true),\n  seeds: 10,',
     );
+  });
+
+  it('turns off a `finds` that it cannot leave out', () => {
+    expect(copy("simTest('second', options, base);", 'second', { finds: 'x' })).toContain(
+      'finds: undefined,',
+    );
+  });
+
+  it('keeps other code, and stays valid', () => {
+    const loop = 'for (const it of lines) it.trim();';
+    const copied = copy(`${loop}\nif (a) simTest('first', {}); else simTest('second', {});`);
+    expect(copied).toContain(`${loop}\nif (a) {} else`);
   });
 
   it('is refused if the name is computed', () => {

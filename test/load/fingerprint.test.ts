@@ -70,6 +70,13 @@ describe('a fingerprint', () => {
     expect(changed).toEqual(['<detcd>', '<options> the scenario', '<options> machines.app']);
   });
 
+  it('ignores a new directory of stored failures', () => {
+    const folder = project({ ...files, 'app.cjs': "require('fs').readdirSync('.')" });
+    const before = fingerprintOf(folder);
+    mkdirSync(join(folder, 'testdata'));
+    expect(new FingerprintUnion([before, fingerprintOf(folder)]).conflicts).toEqual([]);
+  });
+
   it('ignores the output that a program sees in the working directory', () => {
     const folder = project({ ...files, 'app.cjs': "require('fs').readdirSync('.')", 'out.log': '' });
     const cwd = vi.spyOn(process, 'cwd').mockReturnValue(folder);

@@ -33,6 +33,7 @@ describe('a program', () => {
     ['setTimeout(() => process.exit(2), 100);', 'programs/keeps-failing'],
     [`${write} console.log('fatal', 'no queue');`, 'programs/gave-up'],
     ["console.error('no queue');", 'programs/gave-up'],
+    [`${write} console.error('startup failed: no queue');`, 'programs/gave-up'],
     ['Promise.reject(new Error()).catch(() => {});', 'programs/did-nothing'],
   ])('never stays up: %s', ([code = '', messageId]) => {
     expect(reasonsOfProgram(code)).toMatchObject([
@@ -48,6 +49,8 @@ describe('a program', () => {
   it.for([
     "console.log('migrated, 0 errors');",
     "console.error('done');",
+    "console.log('verified', { rows: 3, failed: 0 });",
+    `${write} console.log('INFO=3 ERROR=0');`,
     write,
     `${write} console.error('1 row was skipped');`,
     `if (!require('fs').existsSync('done')) { ${write} process.exit(1); } ${idle}`,
@@ -89,8 +92,13 @@ describe('none()', () => {
     });
   });
 
-  it('only hints at a line that mentions the topic', () => {
-    expect(checkOf('skipped a duplicate')).toMatchObject({
+  it.for<[string, object?]>([
+    ['skipped a duplicate'],
+    ['Duplicate detection enabled'],
+    ['starting', { duplicate: 5000 }],
+    ['starting', { conflictPolicy: 'duplicate' }],
+  ])('only hints at %s %j', ([text, fields]) => {
+    expect(checkOf(text, fields)).toMatchObject({
       status: 'passed',
       detail: { messageId: 'reads/near-match' },
     });

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import {
   callback,
   type KnownFailure,
+  none,
   replay,
   run,
   type Scenario,
@@ -42,12 +43,29 @@ else setTimeout(() => {
   })).info.verdict;
 }
 
+it('the printed entry of one `none` leaves another on the same line', () => {
+  const logging = (topic: string, knownFailures: KnownFailure[] = []) =>
+    run({
+      ...quiet,
+      machines: { app: callback(({ log }) => (log(topic), {}), { count: 1 }) },
+      check: ({ logs }) => (none(logs('lost')), none(logs('late'))),
+      knownFailures,
+    }).violations;
+  const entry = entryFor(logging('lost')[0]);
+  expect([logging('lost', [entry]).length, logging('late', [entry]).length]).toEqual([0, 1]);
+});
+
 describe('the printed entry of a crash', () => {
   it.each([
     ['errors that differ in a number', "throw new Error('status 500')", "throw new Error('status 429')"],
     ['uses of one helper', 'must(1 > 2)', 'must(2 > 3)'],
     ['equal first lines', "throw new Error(\n'lost')", "throw new Error(\n'late')"],
     ['rejections without a stack', "Promise.reject('lost')", "Promise.reject('late')"],
+    [
+      'errors that one handler prints',
+      "console.error(new Error('lost')), process.exit(1)",
+      "console.error(new TypeError('late')), process.exit(1)",
+    ],
     ['exit codes', 'process.exit(3)', 'process.exit(4)'],
   ])('leaves the second bug, also after lines have moved: %s', (_, first, second) => {
     const entry = entryFor(crashing(first, second).violations[0]);

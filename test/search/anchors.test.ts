@@ -15,7 +15,7 @@ const requestOf = (given: Scenario, seed = '1'): RunRequest => ({
   seed,
 });
 
-const stepsOf = (request: RunRequest) => anchoredFailure(request, runScenario(request).info).steps;
+const stepsOf = (request: RunRequest) => anchoredFailure(request, runScenario(request).info, String).steps;
 
 /** Each machine logs, writes a numbered file, syncs it, and sends to its peers. */
 const gossip = (line = 'round'): Scenario => ({
@@ -50,7 +50,9 @@ it.each<[string, CompleteScenario]>([
   for (let seed = 1; seed <= runs(2, 30); seed++) {
     const request = { scenario, seed: String(seed) };
     const { info } = runScenario(request);
-    const { failing } = replayFailure(request, anchoredFailure(request, info), { isFailure: () => true });
+    const { failing } = replayFailure(request, anchoredFailure(request, info, String), {
+      isFailure: () => true,
+    });
     expect(faultsIn(info).length).toBeGreaterThan(0);
     expect(failing?.faultSchedule).toEqual(faultsIn(info));
   }
@@ -103,7 +105,7 @@ it('a fault of the leader hits the leader of each neighbouring run', () => {
       nemesis.pause(leader);
     },
   });
-  const stored = anchoredFailure(request, runScenario(request).info);
+  const stored = anchoredFailure(request, runScenario(request).info, String);
   const victims = new Set<unknown>();
   let failovers = 0;
   replayFailure(request, stored, {

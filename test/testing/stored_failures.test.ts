@@ -11,6 +11,8 @@ import { failuresPathOf, readFailures } from '../../sim/testing/failures_file.ts
 import type { SimTestOptions } from '../../sim/testing/options.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import { simTestOf } from '../../sim/testing/sim_test.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { scenarioOf } from '../runtimes/node/project.ts';
 import { hideFailureNotices } from './quiet_notices.ts';
 
 hideFailureNotices();
@@ -180,6 +182,32 @@ describe('a new failure', () => {
     expect(JSON.stringify(entries())).not.toContain('hunter22');
   });
 
+  it.each([0, 50])(
+    'quotes no credential in a path, and is valid JSON (%i attempts)',
+    async (shrinkAttempts) => {
+      const store = callback(
+        ({ disk, log, after }) => (
+          log('boot'),
+          after(500, () => disk.write('token=Hunterhunter22', 'x')),
+          {}
+        ),
+        { count: 1 },
+      );
+      const scenario: Scenario = {
+        durationMs: 2000,
+        machines: { store },
+        *nemesis(nemesis) {
+          yield* nemesis.untilBoundary({ kind: 'write' });
+          nemesis.inject({ kind: 'kill', member: 1, process: undefined });
+        },
+        check: ({ logs }) => none(logs('boot').slice(1)),
+      };
+      await expect(runTest(scenario, { seeds: 1, shrinkAttempts })).rejects.toThrow('scenario/check');
+      expect(JSON.stringify(entries())).toContain('kill');
+      expect(JSON.stringify(entries())).not.toContain('Hunter');
+    },
+  );
+
   it('is stored under the names of its suites, even one like an inherited property', async () => {
     const runIn = (fullName: string, given: Scenario): Promise<void> =>
       new Promise((resolve) => {
@@ -220,6 +248,39 @@ describe('a replay', () => {
     expect(replay({ ...scenario, ...harmless }).failing).toBeUndefined();
   });
 
+  it("never makes a script's fault last longer", () => {
+    const steps = [
+      { inject: { kind: 'pause', member: 'worker-1' } },
+      { sleepMs: 400 },
+      { inject: { kind: 'resume', member: 'worker-1' } },
+    ];
+    const lengthsNs = new Set<number>();
+    replayFailure(
+      { scenario: completeScenario({ ...billing(), ...harmless }, testPath()), seed: '1' },
+      { ...killAfterCharge, steps },
+      {
+        isFailure: ({ faultSchedule: [pause, resume] }) =>
+          !lengthsNs.add((resume?.atNs ?? 0) - (pause?.atNs ?? 0)),
+      },
+    );
+    expect([...lengthsNs]).toEqual([400e6]);
+  });
+
+  it('does not restart a job that has finished', () => {
+    const job = scenarioOf(
+      { 'worker.cjs': "console.log('done');" },
+      {
+        durationMs: 2000,
+        nemesis: {},
+        check: ({ logs }) => none(logs('done').slice(1)),
+      },
+    );
+    const steps = [{ sleepMs: 500 }, ...killAfterCharge.steps.slice(1)];
+    const stored = { ...killAfterCharge, steps };
+    const isFailure = ({ verdict }: RunInfo): boolean => verdict.violations.length > 0;
+    expect(replayFailure({ scenario: job, seed: '1' }, stored, { isFailure, last: 1 })).toEqual({ runs: 1 });
+  });
+
   it('is deterministic', () => {
     const schedules = [1, 2].map(() => replay(billing({ active: [3] })).failing?.faultSchedule);
     expect(schedules[0]).toEqual(schedules[1]);
@@ -245,7 +306,7 @@ describe('a replay', () => {
     store(killAfterCharge);
     const output = await outputOf(billing({ isFixed: true, topic: 'billed' }));
     expect(output).toMatch(
-      /warning: stored failure of seed 1 .*worker-2 logs "charged".*billing\.seeds\.json/,
+      /warning: .*billing\.seeds\.json: stored failure of seed 1 .*worker-2 logs "charged"/,
     );
     expect(output).not.toMatch(/remove|delete/);
   });
@@ -258,7 +319,13 @@ describe('a replay', () => {
       steps: [step, ...killAfterCharge.steps],
     });
     const fixed = billing({ isFixed: true });
-    expect(reasonFor(billing({ name: 'cache' }))).toBe('stored/no-machine');
+    expect(reasonFor(billing({ name: 'cache' }))).toBe('stored/no-anchor-machine');
+    expect(reasonFor(fixed, withStep({ inject: { kind: 'kill', member: 'cache' } }))).toBe(
+      'stored/no-machine',
+    );
+    expect(reasonFor(fixed, withStep({ until: { machine: 'worker-1', kind: 'wrote' } }))).toBe(
+      'stored/invalid-fault',
+    );
     expect(reasonFor(fixed, withStep({ inject: { kind: 'flood' } }))).toBe('stored/invalid-fault');
     expect(reasonFor({ ...fixed, ...harmless }, withStep({ sleepMs: 9000 }))).toBe('stored/too-short');
     expect(reasonFor({ ...fixed, input: constant(4) }, { ...killAfterCharge, input: '3' })).toBe(

@@ -21,6 +21,9 @@ const outlivedByNs = 100 * nsPerMs;
 const fatalLine =
   /^.{0,40}?(?:\b(?:fatal|FATAL|Fatal|panic|ERROR)\b|(?:^error|Error|Exception)(?::| \[))|\blevel"?[:=]"?(?:fatal|error|[56]0\b)/;
 const complaint = /^\W*(?:cannot|can't|could not|unable to|failed to|missing)\b|\b(?:error|failed):/i;
+/** A job's summary may name an error only to say that there was none: `failed: 0`. */
+const zeroCount =
+  /\b(?:fatal|panic|errors?|failed|missing(?: \w+)?)"?\s?[:=]\s?['"]?(?:0|null|false|undefined|\[\])(?![\w.])/gi;
 /** Jobs also report their progress on stderr. */
 const remark = /warn|deprecat|\b(?:done|ok|completed?|finished|skipp\w+|success\w*)\b/i;
 
@@ -81,7 +84,9 @@ function lastLineOf({ world, name, processName, startedAtNs }: ProcessHost): Log
 /** Whether a process that exits with 0 has reported an error last, or has done nothing at all. */
 function hasGivenUp(host: ProcessHost, line: LogLine | undefined): boolean {
   if (line === undefined) return !host.hasDoneIo && ageNs(host) < outlivedByNs;
-  if (fatalLine.test(line.text)) return true;
+  const text = line.text.replaceAll(zeroCount, '');
+  if (fatalLine.test(text)) return true;
   const isError = logLevelNames[host.world.trace.arg(line.event, 0)] === 'error';
-  return !host.hasDoneIo && ((isError && !remark.test(line.text)) || complaint.test(line.text));
+  const [isUnexplained, complains] = [isError && !remark.test(text), complaint.test(text)];
+  return host.hasDoneIo ? isUnexplained && complains : isUnexplained || complains;
 }

@@ -41,7 +41,7 @@ function describe({ startedNs, endedNs, code, text }: FailedStart, exits: number
   if (text === undefined)
     return msg(
       'programs/did-nothing',
-      'it exited with code 0 at once, without any output or I/O. Check that it calls and awaits its main function',
+      'it exited with code 0 at once, without any output or I/O. Check that it calls and awaits its main function. If it is a job that only reads, let it log a line',
     );
   return msg(
     'programs/gave-up',

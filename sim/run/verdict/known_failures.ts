@@ -145,7 +145,13 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   // The user's text may vary with the seed, so it is used only if the code does not identify the failure.
   const textField = messageId === 'scenario/deadline' ? 'reason' : 'text';
   const text = isDistinct ? undefined : textOf(fields[textField]);
+  // One line may call `none` for several topics.
+  const [topic] =
+    /^[a-z][a-z_-]*/i.exec(
+      messageId === 'scenario/unexpected' ? redactText(textOf(fields['first']) ?? '') : '',
+    ) ?? [];
   const stable = {
+    ...(topic !== undefined && code[0]?.split('none(').length !== 2 && { first: `${topic}*` }),
     ...(messageId === 'process/uncaught-error' && { name: textOf(fields['name']) ?? '*' }),
     ...(text !== undefined && { [textField]: withoutValues(text) }),
   };

@@ -6,6 +6,7 @@
  *     issued { status: 'duplicate' }             a field's value                      suspect
  *     issued { duplicate: true }                 a field that is set                  suspect
  *     Error: found a duplicate                   inside an error                      suspect before faults
+ *     Duplicate detection enabled                the name of a feature or a check     only a hint
  *     skipped a duplicate                        inside any other line                only a hint
  *     no duplicate, duplicates: 0                a denial                             no match
  *
@@ -21,7 +22,9 @@ import type { World } from '../world/world.ts';
 const errorLabel =
   /^\W*(?:(?:uncaught|\w{0,30}(?:error|exception)|err|fatal|panic|bug|warn(?:ing)?|assertion failed|(?:invariant )?violat(?:ion|ed))\b(?: \[\w+\])?\W+){1,3}/i;
 const denialBefore = /\b(?:no|not|never|non|without|zero|0)[ -](?:an? |any )?$/;
-const denialAfter = /^\w*["']?(?:\s?[:=]\s?| )(?:0(?![.\d])|false\b|null\b|undefined\b|none\b|\[\]|''|"")/;
+const denialAfter =
+  /^\w*["']?(?:\s?[:=]\s?| )(?:['"]?0(?![.\d])|false\b|null\b|undefined\b|none\b|\[\]|''|"")/;
+const harmless = /\b(?:check(?:s|ing)?|detection|protection|handling|policy|enabled|disabled|passed|ok)\b/i;
 const endings = /^(?:e?[sd]|ing|ion)?(?![a-z\d])/;
 /** Shorter words are often one edit away from an unrelated one: `lost` and `last`. */
 const misspeltLengthMin = 7;
@@ -47,8 +50,8 @@ export function findNearMatch(
     const isMentioned = mentions(normalize(line.text), wanted);
     const isError = unlabelled !== message || logLevelNames[trace.arg(line.event, 0)] === 'error';
     if (
-      startsLike(normalize(message), wanted) ||
-      startsLike(normalize(unlabelled), wanted) ||
+      ((isError || !harmless.test(message)) &&
+        (startsLike(normalize(message), wanted) || startsLike(normalize(unlabelled), wanted))) ||
       (isMentioned && (hasField(record, wanted) || (isError && line.atNs < firstFaultNs)))
     )
       return { isSuspect: true, hint: describe(topic, line) };
@@ -92,7 +95,9 @@ function mentions(text: string, wanted: string): boolean {
 function hasField(fields: object, wanted: string, depth = 0): boolean {
   return Object.entries(fields).some(([key, value]: [string, unknown]) => {
     if (depth === 0 && ['machine', 'process', 'text'].includes(key)) return false;
-    if (normalize(key).replace(/^(?:is|has|was) /, '') === wanted) return Boolean(value);
+    // A setting such as `logLevel: 'error'` reports nothing.
+    if (/(?:log_?level|mode|policy|strategy)$/i.test(key)) return false;
+    if (normalize(key).replace(/^(?:is|has|was) /, '') === wanted) return value === true;
     if (typeof value === 'string') return startsLike(normalize(value.replace(errorLabel, '')), wanted);
     return typeof value === 'object' && value !== null && depth < 2 && hasField(value, wanted, depth + 1);
   });
