@@ -9,6 +9,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, extname, join, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import type * as Prettier from 'prettier';
 import { nsPerMs } from '../../core/limits.ts';
 import { fieldsOf, literal } from '../../sim/base/literal.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -269,7 +270,7 @@ async function formatted(path: string, source: string): Promise<string> {
   if (entry === undefined) return source;
   try {
     const { default: prettier } = (await import(pathToFileURL(entry).href)) as {
-      default: typeof import('prettier');
+      default: typeof Prettier;
     };
     return await prettier.format(source, { ...(await prettier.resolveConfig(path)), filepath: path });
   } catch {

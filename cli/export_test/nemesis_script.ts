@@ -68,7 +68,7 @@ class ScriptWriter {
     else if ('until' in step) this.addWait(step.until);
     else if ('leader' in step) this.addLeader(step.leader);
     else if (areOppositePartitions(step, next))
-      this.addCall(`partition(${this.list(step.inject['from'])}, ${this.list(step.inject['to'])})`);
+      this.addCall(`partition(${['from', 'to'].map((side) => this.list(step.inject[side])).join(', ')})`);
     else if (!areOppositePartitions(step, previous)) this.addFault(step.inject);
   }
 
@@ -122,7 +122,7 @@ class ScriptWriter {
     );
     const withLists = { ...action, ...Object.fromEntries(lists.map(([name]) => [name, undefined])) };
     const named = {
-      ...replaceMachines<string>(withLists, faults, (name) => this.machine(name)),
+      ...replaceMachines(withLists, faults, (name: string) => this.machine(name)),
       ...Object.fromEntries(lists.map(([name, value]) => [name, this.list(value)])),
     } as AnyAction;
     const call = faults.find(action)?.line?.(named, literal) ?? `inject(${literal(named)})`;

@@ -143,12 +143,12 @@ export function reportErrorExit(host: ProcessHost, code: number): void {
     code,
   });
   // One handler may print every error and exit, so only that line tells its bugs apart.
-  const text = lines.findLast(
+  const last = lines.findLast(
     (line) => line.atNs === world.scheduler.nowNs && /^[^\s}]/.test(line.text),
   )?.text;
   world.report(
     noFailure,
-    text === undefined ? message : { ...message, fields: { ...message.fields, text } },
+    last === undefined ? message : { ...message, fields: { ...message.fields, text: last } },
     {
       ...host.causeOfFailure({}, { exitCode: code }),
       details: lines.map(({ atNs, text }) =>

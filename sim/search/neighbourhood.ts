@@ -289,10 +289,11 @@ class StepPlayer {
       if (variation.startsAsStored) return;
       yield* nemesis.sleepBetween(Math.ceil(leadMs / 2), Math.ceil(leadMs) + 1000);
     }
-    do {
+    for (;;) {
       if (repeats) yield* nemesis.sleepBetween(1, nemesis.random.pick([20, 300, 1000, 1000]));
       yield* this.play(leadMs > 0 ? steps.slice(1) : steps, options !== null && nemesis.random.chance(2, 3));
-    } while (repeats);
+      if (!repeats) return;
+    }
   }
 
   /** Runs the steps once. */

@@ -185,7 +185,7 @@ describe('a new failure', () => {
   it.each([0, 50])(
     'quotes no credential in a path, and is valid JSON (%i attempts)',
     async (shrinkAttempts) => {
-      const store = callback(
+      const writer = callback(
         ({ disk, log, after }) => (
           log('boot'),
           after(500, () => disk.write('token=Hunterhunter22', 'x')),
@@ -195,7 +195,7 @@ describe('a new failure', () => {
       );
       const scenario: Scenario = {
         durationMs: 2000,
-        machines: { store },
+        machines: { writer },
         *nemesis(nemesis) {
           yield* nemesis.untilBoundary({ kind: 'write' });
           nemesis.inject({ kind: 'kill', member: 1, process: undefined });

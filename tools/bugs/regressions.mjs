@@ -90,7 +90,7 @@ function copyCases(directory, edit) {
  * Runs Node in the work directory. It is stopped as soon as it prints `until` to stderr.
  * @type {(args: string[], env?: object, until?: RegExp) => Promise<{ passed: boolean, output: string }>}
  */
-const node = (args, env = {}, until = undefined) =>
+const node = (args, env, until) =>
   new Promise((resolve) => {
     const options = { cwd: work, env: { ...process.env, DETCD_JOBS: '1', ...env }, maxBuffer: 1 << 28 };
     const child = execFile(process.execPath, args, options, (error, stdout, stderr) =>

@@ -86,7 +86,7 @@ describe('an entry', () => {
     const file = entryIn(project({}));
     const cache = pathToFileURL(join(root, 'dist/sim/runtimes/node/disk_cache.js'));
     // Each writer fills its result with its own number, and reads the entry after each write.
-    const writer = `import { readEntry, writeEntry } from '${cache}';
+    const writer = `import { readEntry, writeEntry } from '${cache.href}';
       const [file, number] = process.argv.slice(1);
       for (let i = 0; i < 100; i++) {
         writeEntry(file, Buffer.alloc(number * 50_000, Number(number)));
