@@ -7,8 +7,10 @@ import { Aedes } from 'aedes';
 const broker = await Aedes.createBroker();
 if (process.env.FIXED === '1') {
   const update = broker.persistence.outgoingUpdate.bind(broker.persistence);
+  // A PUBREL that is sent again has a new counter, so it needs a new id, too. Otherwise it would not be found.
+  let count = 0;
   broker.persistence.outgoingUpdate = (client, packet) =>
-    update(client, packet.cmd === 'pubrel' ? { ...packet, brokerId: `pubrel-${packet.messageId}` } : packet);
+    update(client, packet.cmd === 'pubrel' ? { ...packet, brokerId: `pubrel-${++count}` } : packet);
 }
 createServer(broker.handle).listen(1883);
 console.log('started');
