@@ -10,7 +10,7 @@
  *     a start that did not fail lasted much longer than all those that did
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
-import { logLevelNames } from '../../trace/kinds.ts';
+import { Kind, logLevelNames } from '../../trace/kinds.ts';
 import type { LogLine } from '../world/logs.ts';
 import type { ProcessHost } from './process.ts';
 
@@ -81,9 +81,16 @@ function lastLineOf({ world, name, processName, startedAtNs }: ProcessHost): Log
   return line !== undefined && line.atNs >= startedAtNs ? line : undefined;
 }
 
+/** Whether it has tried a request. One whose connection is refused passes no I/O boundary. */
+function hasRequested({ world: { trace }, machine, startedAtNs }: ProcessHost): boolean {
+  for (let event = trace.length - 1; event >= 0 && (trace.timesNs[event] as number) >= startedAtNs; event--)
+    if (trace.kinds[event] === Kind.invoke && trace.lanes[event] === machine.number) return true;
+  return false;
+}
+
 /** Whether a process that exits with 0 has reported an error last, or has done nothing at all. */
 function hasGivenUp(host: ProcessHost, line: LogLine | undefined): boolean {
-  if (line === undefined) return !host.hasDoneIo && ageNs(host) < outlivedByNs;
+  if (line === undefined) return !host.hasDoneIo && ageNs(host) < outlivedByNs && !hasRequested(host);
   const text = line.text.replaceAll(zeroCount, '');
   if (fatalLine.test(text)) return true;
   const isError = logLevelNames[host.world.trace.arg(line.event, 0)] === 'error';
