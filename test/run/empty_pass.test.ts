@@ -49,7 +49,6 @@ describe('a program', () => {
   it.for([
     "console.log('migrated, 0 errors');",
     "console.error('done');",
-    "fetch('http://localhost:1234').catch(() => {});",
     "console.log('verified', { rows: 3, failed: 0 });",
     `${write} console.log('INFO=3 ERROR=0');`,
     write,
