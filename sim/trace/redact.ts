@@ -26,8 +26,8 @@ import { Trace } from './trace.ts';
 const placeholder = '[redacted]';
 const keyNames =
   '(?:api|access|private|secret|signing|encryption|master|auth|subscription|account|licen[sc]e|functions|app|application|hmac)[_-]?key';
-/** The end of a sensitive name. */
-const names = String.raw`(?:(?:pass(?:word|wd|phrase|code)|pwd|secret|token|credential|authorization|cookie|signature|jwt|${keyNames})s?|session[_-]?id|[_-](?:pass|auth|authentication|sig|hmac|otp|csrf|assertion))(?:[_-]?(?:hash|digest|confirm(?:ation)?|value|base(?:64)?|b64|hex|\d{1,3}))?`;
+/** The end of a sensitive name. `client_assertion` is one, and Node's error code ERR_ASSERTION is not. */
+const names = String.raw`(?:(?:pass(?:word|wd|phrase|code)|pwd|secret|token|credential|authorization|cookie|signature|jwt|${keyNames})s?|session[_-]?id|[_-](?:pass|auth|authentication|sig|hmac|otp|csrf)|(?<!err)[_-]assertion)(?:[_-]?(?:hash|digest|confirm(?:ation)?|value|base(?:64)?|b64|hex|\d{1,3}))?`;
 const prefix = String.raw`[\w.-]{0,40}?`;
 /** These names also occur in prose, so they count only before a quoted or nested value. */
 const quotedNames = String.raw`(?:${names}|\b(?:pass|otp))`;
@@ -79,7 +79,8 @@ function compilePatterns() {
       String.raw`(${names}(?:=(?!>)| = |"?: ?)|--${prefix}${names} )([^\s&,;"'\x60\\[\]{}()]+)`,
       'gi',
     ),
-    /(^(?:AUTH|auth|(?:HELLO|hello) \d+ (?:AUTH|auth)) )(\S+(?: \S+)?)$/g,
+    // Redis's commands. `auth enable` is one of etcd's.
+    /(^(?:AUTH|auth(?! (?:enable|disable|status)$)|(?:HELLO|hello) \d+ (?:AUTH|auth)) )(\S+(?: \S+)?)$/g,
     /(^(?:HELLO|hello) \d+ (?:AUTH|auth) \S+ )(\S+)/g,
     /(\b(?:requirepass|masterauth|primaryauth) |^ACL SETUSER .*? >)([^\s"']+)/gi,
   ];

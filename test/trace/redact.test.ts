@@ -33,11 +33,16 @@ it.for([
   [`insert into u (n, token) select 'kept', 'SECRET'`, 'kept'],
   [`insert into u (password) values ('SECRET'); insert into t (n) values ('kept')`, 'kept'],
   ['Key (api_key)=(SECRET) already exists: kept', 'kept'],
+  ["client_assertion: 'SECRET' kept", 'kept'],
 ])('redacts the credential in %s, and nothing else', ([text = '', kept = '']) => {
   const redacted = redactText(text);
   expect(redacted).not.toContain('SECRET');
   expect(redacted).toContain(kept);
   expect(redactText(redacted)).toBe(redacted);
+});
+
+it.for(["AssertionError [ERR_ASSERTION]: 'QUEUED' == '1-28'", 'auth enable'])('keeps %s', (text) => {
+  expect(redactText(text)).toBe(text);
 });
 
 it('redacts a number in a sensitive column', () => {
