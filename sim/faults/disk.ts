@@ -284,9 +284,7 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchem
   restoresMachine: ({ number, disk: { faults } }) =>
     Object.keys(faultSettings(faults)).length > 0 ? [{ kind: 'diskFaults', member: number, faults: {} }] : [],
   describe: (action, nameOf) => {
-    const settings = Object.entries(action.faults).map(([name, value]) =>
-      value === true ? name : `${name} ${String(value)}`,
-    );
+    const settings = describeSettings(action.faults);
     return settings.length === 0
       ? msg('fault/disk-good', 'disk of {machine}: no faults', { machine: nameOf(action.member) })
       : msg('fault/disk-faults', 'disk of {machine}: {settings}', {
