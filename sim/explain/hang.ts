@@ -267,9 +267,12 @@ class HangDiagnoser {
     const { lane, address, opened, sent, received, state } = connection;
     const pending = state.isAccepted ? [] : unansweredOn(connection, this.snapshot.order);
     const [first] = pending;
-    // A library's promise from before the connection existed does not wait for it.
+    // A library's promise from before the connection, and before its DNS lookup, does not wait for it.
+    const lookup = this.run.capture.recorder.lookups.findLast(
+      (each) => each.lane === lane && each.order < opened.order && address.startsWith(`${each.name}:`),
+    );
     const isOwnCode = this.stuckTasks(lane).some(([task]) => task?.isInLibrary === false);
-    if (hasTasks) this.addTasks(lane, isOwnCode ? 0 : opened.atNs);
+    if (hasTasks) this.addTasks(lane, isOwnCode ? 0 : (lookup ?? opened).atNs);
     const fields = { machine: this.nameOf(lane), address };
     const exchanged = [...sent, ...received].filter(
       (each) => !pending.includes(each) && each.request.arrival,

@@ -59,6 +59,29 @@ describe('a hang', () => {
     expect(decodeRunFile(encodeRunFile(file)).info.explanation?.diagnosis).toEqual(explanation.diagnosis);
   });
 
+  it("leaves out a library's promise that is older than the dead connection", () => {
+    const files = {
+      'store.cjs': store,
+      'node_modules/client/index.js': `exports.untilClosed = async () => { await new Promise((resolve) => (exports.close = resolve)); };
+        exports.greet = async () => {
+          const socket = require('net').connect(7, 'store', () => socket.write('hello'));
+          await new Promise((resolve) => socket.on('data', resolve));
+        };`,
+      'app.cjs': `const client = require('client'); client.untilClosed(); setTimeout(client.greet, 200);`,
+    };
+    const scenario = scenarioOf(files, (program) => ({
+      ...stuck,
+      machines: { store: program('store.cjs'), app: program('app.cjs') },
+    }));
+    const { explanation } = explain(
+      { scenario, faultSchedule: [{ atNs: 500e6, kind: 'crash', member: 1, mode: 'drop' }] },
+      quickly,
+    );
+    expect(findingsOf(explanation).filter((each) => each.startsWith('hang/waits'))).toEqual([
+      'hang/waits client/index.js:4',
+    ]);
+  });
+
   it('names a slow keep-alive and a timeout that is postponed forever, but never extendFaults', () => {
     const more = `socket.setKeepAlive(true, 600_000); const timeout = setTimeout(() => {}, 5000); setInterval(() => timeout.refresh(), 400);`;
     const { explanation } = explain(

@@ -8,6 +8,7 @@
  */
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Explanation, LocalStep, MessageFate, MessageStep, Step } from '../../sim/trace/explanation.ts';
+import type { Figure } from '../../sim/trace/figure.ts';
 import { dropReasons, Kind, type KindName, roleNames } from '../../sim/trace/kinds.ts';
 
 /** A request, a response, a datagram or a packet, as the trace has it. */
@@ -61,10 +62,30 @@ export function falseStatements(file: RunFile): string[] {
   const { explanation } = file.info;
   if (explanation === undefined) return ['the run has no explanation'];
   const checker = new StepChecker(file, explanation);
-  return explanation.steps.flatMap((step, at) => {
+  const rows = explanation.steps.flatMap((step, at) => {
     const problem = checker.checkPlace(step, at) ?? checker.checkContent(step);
     return problem === undefined ? [] : `row ${at}, "${step.label.message}" at ${step.atNs} ns: ${problem}`;
   });
+  const figures = (explanation.figures ?? []).flatMap((figure) =>
+    checkFigure(file, figure).map((problem) => `figure "${figure.title.message}": ${problem}`),
+  );
+  return [...rows, ...figures];
+}
+
+/** A table's moments are in order, and an operation's bar extends from a call to a return of the trace. */
+function checkFigure({ trace }: RunFile, figure: Figure): string[] {
+  if (figure.kind === 'table') {
+    const times = figure.groups.map(({ title }) => Number(title?.fields['atNs'] ?? 0));
+    return times.some((atNs, at) => atNs < (times[at - 1] ?? 0)) ? ['its moments are out of order'] : [];
+  }
+  if (figure.title.messageId !== 'etcd-figure/operations') return [];
+  const has = (kind: number, atNs: number): boolean =>
+    trace.kinds.some((each, event) => each === kind && trace.timesNs[event] === atNs);
+  return figure.bars
+    .filter(
+      ({ startNs, endNs }) => !has(Kind.invoke, startNs) || !(endNs === undefined || has(Kind.return, endNs)),
+    )
+    .map(({ label }) => `no operation has the times of "${label.message}"`);
 }
 
 function transmissionsOf({ trace }: RunFile): Transmission[] {

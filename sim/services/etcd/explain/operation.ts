@@ -5,6 +5,7 @@
 import type { ByteString } from '../../../../core/base/bytes.ts';
 import type { Entry } from '../../../../core/raft/entry.ts';
 import { msg, verbatim } from '../../../base/message.ts';
+import { abridge } from '../../../explain/action.ts';
 import type { BarsFigure } from '../../../trace/figure.ts';
 import { requestText, responseText } from '../checkers/history/call_format.ts';
 import {
@@ -320,7 +321,9 @@ export function operationBars(past: Past): BarsFigure[] {
     .map(({ id, client, request, outcome, callNs, returnNs }) => {
       const result = outcome?.status === 'ok' ? responseText(request, outcome.response as EtcdResponse) : '';
       return {
-        label: verbatim(`${client}: ${requestText(request)}${result}`.slice(0, 70)),
+        label: verbatim(
+          `${client}: ${abridge(requestText(request), 56)}${result && ` ${abridge(result, 32)}`}`,
+        ),
         startNs: callNs,
         ...(returnNs >= 0 && outcome?.status !== 'unknown' && { endNs: returnNs }),
         ...(id === operations[0] && { isMarked: true }),
