@@ -82,8 +82,19 @@ function printComparison(
       formatRunReport({ ...replayed.info, ...(explanation && { explanation }) }, { verbose, footer }, style),
     );
   }
+  const [violation] = recorded.info.verdict.violations;
+  const recurs = replayed.info.verdict.violations.some(({ id }) => id === violation?.id);
   const rows = [
     ...changes,
+    // The faults keep their times while a changed program's actions move, so its absence proves no fix.
+    ...(violation === undefined || recurs || changed.length === 0
+      ? []
+      : [
+          formatRow(
+            'violation',
+            `${violation.id} did not recur. To test a fix, use export-test or run more seeds.`,
+          ),
+        ]),
     ...(build === version ? [] : [formatRow('build', `recorded by ${build}, replayed by ${version}`)]),
     ...differenceLines(recorded, replayed).map((line) => `  ${line}`),
   ];

@@ -161,6 +161,18 @@ itLong('a scenario file is evaluated again after an edit to one of its imports',
   expect(loader.load(join(folder, 's.mjs')).description).toBe('two');
 });
 
+itLong('a replay on changed code says that the violation did not recur', () => {
+  const folder = project({
+    'app.mjs': `throw new Error('broken');`,
+    's.mjs': `import { node } from 'detcd'; export default { machines: { app: node('./app.mjs') }, durationMs: 100 };`,
+  });
+  detcdIn(folder, 'run', './s.mjs', '--out=a');
+  writeFileSync(join(folder, 'app.mjs'), `console.log('fixed');`);
+  expect(detcdIn(folder, 'replay', 'a', '--scenario=s.mjs').out).toContain(
+    'process/no-failure did not recur',
+  );
+});
+
 itLong('resuming, merging and replaying name the dependency that has changed', () => {
   const folder = project(swarmFiles);
   const swarm = (...flags: string[]) => detcdIn(folder, 'swarm', './s.mjs', '--seeds=2', '--out=a', ...flags);
