@@ -36,6 +36,8 @@ export interface Leg extends Moment {
   readonly framing?: StructuredMessage | undefined;
   /** If the receiver was given only a prefix of it: that prefix's length and its own. */
   readonly torn?: { readonly readBytes: number; readonly bytes: number } | undefined;
+  /** Whether its sender never wrote the end of it. */
+  readonly isUnfinished?: boolean | undefined;
   /** The cause of its loss or delay, as a noun phrase: `a partition`. */
   readonly obstacle?: StructuredMessage | undefined;
 }

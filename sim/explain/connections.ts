@@ -71,9 +71,9 @@ export function unansweredOn({ sent, lastRead }: Connection, order: number): Mes
 
 /** Whether this end takes the connection for established, although nothing can ever arrive on it. */
 export function isDead({ isOpen, state }: Connection): boolean {
-  const { fault, peerEndedNs, hasPeerEnded } = state;
+  const { fault, peerEndedNs, finNs } = state;
   const isCut = fault === 'blackhole' || fault === 'forgotten' || peerEndedNs !== null;
-  return isOpen && state.state === 'established' && !hasPeerEnded && isCut;
+  return isOpen && state.state === 'established' && finNs === null && isCut;
 }
 
 /** States what has killed a connection that `isDead`. */

@@ -10,7 +10,7 @@ import { Kind, logLevelNames } from '../trace/kinds.ts';
 import type { Violation } from '../trace/violation.ts';
 import { abridge, type Action, shapeOf, textOf } from './action.ts';
 import type { RunActions } from './run_actions.ts';
-import { connectionsOf, openingOf } from './connections.ts';
+import { type Connection, connectionsOf, openingOf } from './connections.ts';
 import { at, type DraftDiagnosis, type DraftFinding, placeOf } from './diagnosis.ts';
 
 /** The details with which a runtime states the kind of a crash. */
@@ -20,6 +20,8 @@ const changesMax = 3;
 const warningsMax = 3;
 const examinedMax = 20;
 const rightAfterNs = 20 * nsPerMs;
+/** A process handles a packet within this time, unless it is unusually late. */
+const wakeNs = 5 * nsPerMs;
 const warningLengthMax = 200;
 
 /** Returns the diagnosis of a crash, or undefined if the violation is none or nothing was found. */
@@ -27,13 +29,16 @@ export function diagnoseCrash(run: RunActions, violation: Violation): DraftDiagn
   const lane = run.capture.info.lanes.find(({ name }) => name === violation.fields['machine'])?.id;
   if (violation.id !== noFailure.id || lane === undefined) return undefined;
   const order = violation.evidence.at(-1) ?? Infinity;
+  const failed = failedConnection(run, violation, lane, order);
   const findings = [
     ...violation.details.filter(({ messageId }) => kindIds.has(messageId)).map((label) => ({ label })),
     ...droppedPromise(run, violation, lane),
-    ...failedConnection(run, violation, lane, order),
+    ...(failed ? [describeFailure(run, failed, violation.atNs)] : []),
     ...warnings(run, lane, order),
   ];
-  return findings.length === 0 ? undefined : { kind: 'crash', findings };
+  return findings.length === 0
+    ? undefined
+    : { kind: 'crash', findings, ...(failed && { lanes: new Set([lane, failed.peer]) }) };
 }
 
 function droppedPromise({ capture }: RunActions, { atNs }: Violation, lane: number): DraftFinding[] {
@@ -55,28 +60,52 @@ function droppedPromise({ capture }: RunActions, { atNs }: Violation, lane: numb
 }
 
 /** Finds the connection whose failure or end the process was handling. */
-function failedConnection(run: RunActions, { atNs }: Violation, lane: number, order: number): DraftFinding[] {
-  const { world, trace } = run.capture;
-  const failed = connectionsOf(run, { order, processes: [] }).findLast(
-    ({ state, lane: owner }) => owner === lane && state.failure !== null && state.endedNs === atNs,
+function failedConnection(
+  run: RunActions,
+  { atNs }: Violation,
+  lane: number,
+  order: number,
+): Connection | undefined {
+  const own = connectionsOf(run, { order, processes: [] }).filter((each) => each.lane === lane);
+  const isRecent = (otherNs = Infinity): boolean => otherNs <= atNs && atNs - otherNs < wakeNs;
+  // It is routine that a client closes its connection, or a server right after its response.
+  const isJustClosed = ({ state, lastRead }: Connection): boolean =>
+    !state.isAccepted &&
+    isRecent(state.finNs ?? undefined) &&
+    !isRecent(run.capture.trace.timesNs[Math.floor(lastRead)]);
+  return (
+    own.findLast(({ state }) => state.failure !== null && state.endedNs === atNs) ??
+    own.findLast(isJustClosed)
   );
-  if (failed === undefined) return [];
-  const { address, opened, state, sent, received } = failed;
+}
+
+function describeFailure(
+  { capture: { world, trace } }: RunActions,
+  failed: Connection,
+  atNs: number,
+): DraftFinding {
+  const { lane, address, opened, state, sent, received } = failed;
   const fields = {
     machine: world.nameOf(lane),
     address,
     time: formatShortTime(opened.atNs),
     place: at(opened.source),
-    code: state.failure,
   };
   const last = [...sent, ...received].sort((a, b) => a.order - b.order).at(-1);
   const fault = trace.kinds[state.faultEvent ?? -1] === Kind.fault ? state.faultEvent : undefined;
-  const label = msg(
-    'crash/connection',
-    "{machine}'s connection with {address}, opened at {time}{place}, had just failed with {code}.",
-    fields,
-  );
-  return [{ label, fault, source: opened.source, actions: [openingOf(failed), last] }];
+  const label =
+    state.failure === null || state.endedNs !== atNs
+      ? msg(
+          'crash/connection-closed',
+          "{machine}'s connection with {address}, opened at {time}{place}, had just been closed by the peer.",
+          fields,
+        )
+      : msg(
+          'crash/connection',
+          "{machine}'s connection with {address}, opened at {time}{place}, had just failed with {code}.",
+          { ...fields, code: state.failure },
+        );
+  return { label, fault, source: opened.source, actions: [openingOf(failed), last] };
 }
 
 /** Finds the last distinct warnings and errors that the process logged, also before its last restart. */
@@ -91,8 +120,8 @@ function warnings(
   const isWarning = (action: Action): boolean =>
     action.kind === 'log' &&
     trace.kinds[action.order] === Kind.log &&
-    // An indented line continues an earlier one.
-    !/^[\s}\]]/.test(textOf(action)) &&
+    // An indented line continues an earlier one. Programs also write their debug output to stderr.
+    !/^(?:[\s}\]]|\W*(?:debug|info|trace)\b)/i.test(textOf(action)) &&
     (['warning', 'error'].includes(logLevelNames[trace.arg(action.order, 0)] ?? '') ||
       /^\W*warn|"level":(?:"(?:warn|error)|[456]0\b)/i.test(textOf(action)));
   const logged = own.filter((action) => action.order > fromOrder && isWarning(action));

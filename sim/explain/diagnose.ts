@@ -9,7 +9,7 @@ import { diagnoseRace } from './race.ts';
 
 /** Returns the diagnosis of a hang, a crash or a race. A race may be the cause of the other two. */
 export function diagnose(run: RunActions, violation: Violation): DraftDiagnosis | undefined {
-  const effect = diagnoseCrash(run, violation) ?? diagnoseHang(run, violation);
+  const effect = diagnoseHang(run, violation) ?? diagnoseCrash(run, violation);
   const race = diagnoseRace(run, violation);
   if (effect === undefined || race === undefined) return effect ?? race;
   return { ...effect, findings: [...effect.findings, ...race.findings] };

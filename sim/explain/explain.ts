@@ -74,7 +74,9 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const selection = passing
     ? select({ ...input, passing: { ...passing, differing: passing.difference?.failing } })
     : draft;
-  const theirs = passing ? counterparts(selection, run, passing.run, passing.difference) : [];
+  // A service's steps have no counterparts, and a blank next to each would say that they do not happen.
+  const isCompared = passing !== undefined && given.length === 0;
+  const theirs = isCompared ? counterparts(selection, run, passing.run, passing.difference) : [];
   const failed = info.lanes.find(({ name }) => name === violation.fields['machine'])?.id;
   const lanes = [
     ...[...selection.actions, ...theirs].flatMap(lanesOf),
@@ -134,7 +136,11 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     columns: layout.columns.list,
     steps: steps.map(({ step }) => step),
     ...(figures.length > 0 && { figures }),
-    ...(passing && { passing: comparison(layout, steps, passing, theirs, selection, faultGroups) }),
+    ...(passing && {
+      passing: isCompared
+        ? comparison(layout, steps, passing, theirs, selection, faultGroups)
+        : { withoutFault: faultGroups.indexOf(passing.faultGroup), steps: [], rows: [] },
+    }),
     ...(window && { window }),
   };
   return {
@@ -201,7 +207,7 @@ function comparison(
     ({ step }) =>
       step.kind === 'fault' && shown.some((each) => each !== faultGroup && faultGroups[step.fault] === each),
   );
-  const steps = [...sourceLess, ...others].sort((a, b) => a.step.atNs - b.step.atNs);
+  const steps = [...sourceLess, ...others].sort((a, b) => a.step.atNs - b.step.atNs || a.order - b.order);
   const rows = align(failing, steps);
   const row = rows.findIndex(
     (each) =>

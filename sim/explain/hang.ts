@@ -18,6 +18,8 @@ import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { formatShortDuration } from '../faults/fault.ts';
 import { formatShortTime } from '../faults/schedule.ts';
+import { noFailure } from '../run/machines/process.ts';
+import { readSourceLines } from '../run/world/location.ts';
 import { type ArmedTimer, type BlockedTask, isLiveness, type Snapshot } from '../run/world/snapshot.ts';
 import type { Violation } from '../trace/violation.ts';
 import { timeoutMsMax } from '../world/timeouts.ts';
@@ -51,10 +53,12 @@ const repeatsMin = 3;
 
 /** Returns the diagnosis of a hang, or undefined if the violation is none or nothing was found. */
 export function diagnoseHang(run: RunActions, violation: Violation): DraftDiagnosis | undefined {
-  const isHang = isLiveness(violation.id);
+  const { snapshots } = run.capture.recorder;
+  // Go crashes when all its goroutines are blocked.
+  const isHang = isLiveness(violation.id) || snapshots.get(violation.id)?.atNs === violation.atNs;
   // A final check that cites nothing may also be about progress, but only a definite wait suggests so.
   const isFinal = violation.id === 'scenario/check' && violation.evidence.length <= 1;
-  const snapshot = run.capture.recorder.snapshots.get(isHang ? violation.id : '');
+  const snapshot = snapshots.get(isHang ? violation.id : '');
   if (snapshot === undefined || !(isHang || (isFinal && violation.atNs >= snapshot.atNs))) return undefined;
   return new HangDiagnoser(run, snapshot, violation).diagnose(isHang);
 }
@@ -79,7 +83,7 @@ class HangDiagnoser {
     this.run = run;
     this.snapshot = snapshot;
     this.violation = violation;
-    this.sinceNs = snapshot.atNs - Math.max(waitNsMin, calmNs / 2);
+    this.sinceNs = snapshot.atNs - (violation.id === noFailure.id ? 0 : Math.max(waitNsMin, calmNs / 2));
     this.connections = connectionsOf(run, snapshot);
     this.graph = new WaitGraph(run, snapshot, this.connections, this.sinceNs);
     this.actions = groupBy(
@@ -126,7 +130,7 @@ class HangDiagnoser {
   private suspects(): number[] {
     const { recorder, world, trace } = this.run.capture;
     const programs = this.programs();
-    const named = [this.violation.fields['clients'] ?? []].flat();
+    const named = [this.violation.fields['clients'] ?? this.violation.fields['machine'] ?? []].flat();
     if (named.length > 0) return programs.filter((lane) => named.includes(this.nameOf(lane)));
     const reads = recorder.failedReads.get(this.violation.id) ?? [];
     const topics = new Set(reads.flatMap((read) => ('topic' in read ? read.topic : [])));
@@ -138,7 +142,19 @@ class HangDiagnoser {
       );
     });
     const stalled = programs.filter((lane) => silent.includes(this.nameOf(lane)));
-    return stalled.length > 0 ? stalled : programs;
+    if (stalled.length > 0) return stalled;
+    const authors = programs.filter((lane) => this.hasInSource(lane, [...topics]));
+    return authors.length > 0 ? authors : programs;
+  }
+
+  /** Whether a string in the lane's code starts with one of the topics, so that it probably would log it. */
+  private hasInSource(lane: number, topics: readonly string[]): boolean {
+    const tasks = this.stuckTasks(lane).flatMap(([task]) => (task?.isInLibrary === false ? task : []));
+    const sources = [...tasks, ...(this.actions.get(lane) ?? [])].flatMap(({ source }) => source ?? []);
+    const starts = topics.flatMap((topic) => ["'", '"', '`'].map((mark) => mark + topic));
+    return [...new Map(sources.map((source) => [source.file, source])).values()].some((source) =>
+      readSourceLines(source)?.some((line) => starts.some((start) => line.includes(start))),
+    );
   }
 
   /** From 4 for a dead connection to a server, down to 0 for no sign of a wait. */
@@ -192,7 +208,15 @@ class HangDiagnoser {
     const waiter = waiters.find((node) => this.graph.next(node).length > 0) ?? waiters[0];
     if (this.addEnd(lane)) return this.addConnections(lane, own);
     if (dead?.state.isAccepted === false) return this.addDeadConnection(dead);
-    if (waiter !== undefined) return this.addChain(waiter);
+    if (waiter !== undefined) {
+      // A call that is older than each of the program's own waits may be a long poll, which blocks nothing.
+      const waits = this.stuckTasks(lane).flatMap(([task]) => (task?.isInLibrary === false ? task : []));
+      const isOlder =
+        waiter.kind === 'call' &&
+        waits.every(({ since }) => (since?.atNs ?? 0) > waiter.call.atNs + waitNsMin);
+      if (isOlder) this.addTasks(lane, waiter.call.atNs);
+      return this.addChain(waiter);
+    }
     if (this.addFailingCalls(lane, own)) return;
     const isBlocked = this.addTasks(lane);
     if (dead !== undefined) return this.addDeadConnection(dead, false);
@@ -272,7 +296,7 @@ class HangDiagnoser {
       (each) => each.lane === lane && each.order < opened.order && address.startsWith(`${each.name}:`),
     );
     const isOwnCode = this.stuckTasks(lane).some(([task]) => task?.isInLibrary === false);
-    if (hasTasks) this.addTasks(lane, isOwnCode ? 0 : (lookup ?? opened).atNs);
+    if (hasTasks) this.addTasks(lane, isOwnCode ? 0 : (lookup ?? opened).atNs, 'network');
     const fields = { machine: this.nameOf(lane), address };
     const exchanged = [...sent, ...received].filter(
       (each) => !pending.includes(each) && each.request.arrival,
@@ -301,7 +325,19 @@ class HangDiagnoser {
               '{machine} sent {call} to {address} at {time}, and {count} more on that connection, and has had no response.',
               { ...call, count: pending.length - 1 },
             );
-      this.add(label, { actions: [first, opening, last, pending.at(-1)] });
+      // Without this row, a later call on another connection looks like the response.
+      const { atNs, order } = this.snapshot;
+      const row = msg('explain/unanswered', 'still has no response to {call} of {time}', call);
+      const waiting: Action = {
+        kind: 'process',
+        lane,
+        atNs,
+        order,
+        cause: -1,
+        events: first.events,
+        label: row,
+      };
+      this.add(label, { actions: [first, waiting, opening, last, pending.at(-1)] });
     }
     this.addFate(connection);
   }
@@ -400,16 +436,21 @@ class HangDiagnoser {
     ].filter(([task]) => timeOf(task) <= this.sinceNs);
     // A server's main task waits from its start, so of two waits the later one is the more telling.
     const rankOf = ([task]: BlockedTask[]): number =>
-      (task?.reason === 'lock' || task?.reason === 'send' ? 4 : 0) +
+      (task?.reason === 'lock' ? 5 : task?.reason === 'send' ? 4 : 0) +
       (task?.isInLibrary === true ? 0 : 2) +
       (task?.since ? 1 : 0);
     return groups.sort((a, b) => rankOf(b) - rankOf(a) || timeOf(b[0]) - timeOf(a[0]));
   }
 
-  /** Reports where the lane's code has been blocked, from `fromNs` on. Returns whether any is. */
-  private addTasks(lane: number, fromNs = 0): boolean {
+  /**
+   * Reports where the lane's code has been blocked, from `fromNs` on, and returns whether any is. If some waits
+   * have the `preferred` reason, it reports only those.
+   */
+  private addTasks(lane: number, fromNs = 0, preferred?: BlockedTask['reason']): boolean {
     const isPoolReported = this.findings.some(({ label }) => label.messageId === 'hang/pool');
-    const all = this.stuckTasks(lane).filter(
+    const stuck = this.stuckTasks(lane);
+    const likely = stuck.filter(([task]) => task?.reason === preferred && task?.isInLibrary === false);
+    const all = (likely.length > 0 ? likely : stuck).filter(
       ([task]) => (task?.since?.atNs ?? 0) >= fromNs && !(task?.reason === 'pool' && isPoolReported),
     );
     const isInLibrary = all[0]?.[0]?.isInLibrary;
@@ -470,15 +511,21 @@ class HangDiagnoser {
     if (timers.length === 0)
       return [msg('hang/no-timer', '{machine} has no timeout or other timer armed', { machine })];
     const names = timers.map(({ durationMs, source, starts }) => {
-      const timer = formatShortDuration(durationMs * nsPerMs) + at(source);
+      const duration = formatShortDuration(durationMs * nsPerMs);
+      const place = source ? placeOf(source) : msg('hang/in-node', "Node's own");
       const isPostponed =
         starts >= repeatsMin * timers.filter((each) => each.durationMs === durationMs).length;
       return isPostponed
-        ? msg('hang/postponed-timer', '{timer}, which was set {starts} times in a row without firing', {
-            timer,
-            starts,
-          })
-        : msg('hang/timer', '{timer}', { timer });
+        ? msg(
+            'hang/postponed-timer',
+            '{duration} ({place}; started at least {starts} times without firing)',
+            {
+              duration,
+              place,
+              starts,
+            },
+          )
+        : msg('hang/timer', '{duration} ({place})', { duration, place });
     });
     const distinct = [...new Map(names.map((each) => [each.message, each])).values()];
     return [
@@ -532,9 +579,15 @@ class HangDiagnoser {
             }),
             { actions: [openingOf(last), last.sent.at(-1)] },
           );
-      } else if (live.length === 0) this.addLostConnection(last);
-      else this.addQuietConnection(live.at(-1) as Connection, all);
+      } else if (live.length > 0) this.addQuietConnection(live.at(-1) as Connection, all);
+      // A request that was answered, after which the program went on, has not lost its connection.
+      else if (last.state.failure !== null || !this.hasGoneOn(last)) this.addLostConnection(last);
     }
+  }
+
+  private hasGoneOn({ lane, sent }: Connection): boolean {
+    const answered = sent.at(-1)?.response?.arrival?.order ?? Infinity;
+    return this.actions.get(lane)?.some(({ kind, order }) => kind === 'message' && order > answered) === true;
   }
 
   private addLostConnection(last: Connection): void {
@@ -580,7 +633,14 @@ class HangDiagnoser {
       .flatMap((each) => each.sent.find((call) => !isHousekeeping(call)) ?? [])
       .find((call) => !shapes.has(shapeOfRequest(call)));
     const last = sent.at(-1);
-    if (omitted !== undefined) {
+    if (last?.response?.isUnfinished === true) {
+      const label = msg(
+        'hang/unfinished',
+        '{address} began its response to {call} at {time}, but has not finished it.',
+        { address, call: quote(last), time: formatShortTime(last.response.atNs) },
+      );
+      this.add(label, { source: last.response.source, actions: [last] });
+    } else if (omitted !== undefined) {
       const label = msg(
         'hang/omitted',
         '{machine} reconnected to {address} at {time}, but has not sent {call} on that connection, as it did on an earlier one.',
@@ -641,6 +701,7 @@ function describeReason(reason: BlockedTask['reason'], place: string | undefined
     select: msg('hang/for-select', 'a case of a select'),
     group: msg('hang/for-group', 'a WaitGroup or a Cond'),
     network: msg('hang/for-network', 'the network'),
+    sleep: msg('hang/for-sleep', 'the end of a sleep'),
   }[reason];
   return place === undefined ? what : msg('hang/inside', '{what} in {place}', { what, place });
 }

@@ -263,7 +263,7 @@ function describeExchange(
 function legOf(
   obstacles: Obstacles,
   { from, to, writes, reads }: ByteStream,
-  { start, end, marks, title }: WireMessage,
+  { start, end, marks, title, isUnfinished }: WireMessage,
   { label, ...payload }: Description,
   labelMax: number,
 ): Leg {
@@ -290,6 +290,7 @@ function legOf(
         [...pieces, ...marks.flatMap((mark) => transferAt(reads, mark) ?? [])].map(({ cause }) => cause),
       ),
     ],
+    isUnfinished,
     torn: arrival === undefined && readBytes > 0 ? { readBytes, bytes: end - start } : undefined,
     framing: isSplit
       ? msg('explain/split', 'read in pieces of {sizes} bytes', { sizes: abridge(sizes.join(' + '), 24) })

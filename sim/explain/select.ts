@@ -148,7 +148,9 @@ class Selector {
     if (this.cited.length + given.length === 0 && this.input.diagnosis === undefined) this.addLastActions();
     if (given.length === 0) this.addServiceEvents(faultGroups);
     this.addStalls();
-    this.nominate(passing?.differing, Score.differing);
+    // Where the diagnosis traces the failure to a fault, that fault's other effects only distract.
+    if (this.input.diagnosis?.findings.some(({ fault }) => fault !== undefined) !== true)
+      this.nominate(passing?.differing, Score.differing);
     return {
       actions: this.best(
         rowsMax - faultGroups.length - Math.ceil((this.input.diagnosis?.findings.length ?? 0) / 2),
@@ -414,7 +416,16 @@ class Selector {
     const lastNs = earlier.find(isBlamed)?.atNs ?? Infinity;
     const isRelevant = ({ faultGroup, score }: (typeof ranked)[number], rank: number): boolean =>
       earlier.length <= faultsMax || (faultGroup.atNs > lastNs ? score >= 8 : score >= 3 || rank < 2);
-    return ranked.filter(isRelevant).map(({ faultGroup }) => faultGroup);
+    // Once the decisive fault is known, those that miss the machines of the diagnosis are left out.
+    const within = passing && this.input.diagnosis?.lanes;
+    const isElsewhere = ({ lanes: own, isOnLinks }: FaultGroup): boolean =>
+      within !== undefined &&
+      own.length > 0 &&
+      own.filter((lane) => within.has(lane)).length < (isOnLinks ? 2 : 1);
+    return ranked
+      .filter(isRelevant)
+      .filter(({ faultGroup, score }) => score >= 8 || !isElsewhere(faultGroup))
+      .map(({ faultGroup }) => faultGroup);
   }
 
   private addConsequences(faultGroup: FaultGroup, penalty: number): void {

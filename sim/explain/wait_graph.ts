@@ -26,6 +26,16 @@ export type Waiter =
 const hopsMax = 12;
 const opensTransaction = /^\s*(?:begin|start\s+transaction)\b/i;
 const endsTransaction = /^\s*(?:commit|end|abort|rollback(?!\s+to))\b/i;
+const unlocks = /\bpg_advisory_unlock/i;
+
+const isInPoolOf = (lane: number, { opened, isOpen, ...own }: Connection): boolean =>
+  own.lane === lane && isOpen && opened.isPooled;
+
+/** Returns the object that a lock wait is about: `relation 5` for `ShareLock on relation 5`. */
+function lockedObjectOf(wait: Action | undefined): string | undefined {
+  const lock = wait?.kind === 'service' ? wait.label.fields['lock'] : undefined;
+  return typeof lock === 'string' ? lock.replace(/^\w+ on /, '') : undefined;
+}
 
 /** The waits of one snapshot that began before `sinceNs`. */
 export class WaitGraph {
@@ -56,7 +66,7 @@ export class WaitGraph {
       const queued = [...byLine.values()]
         .flatMap((same) => same.slice(hasSent(same[0] as BlockedTask)))
         .filter(({ since }) => since !== undefined && since.atNs <= sinceNs);
-      const hasSessions = sessions.some((each) => each.lane === lane && each.isOpen);
+      const hasSessions = sessions.some((each) => isInPoolOf(lane, each));
       return queued.length > 0 && hasSessions ? { kind: 'pool' as const, lane, tasks: queued } : [];
     });
     this.nodes = [
@@ -96,11 +106,11 @@ export class WaitGraph {
   }
 
   /** Returns the database's report of the lock that a statement waits for, if it does. */
-  lockWaitOf({ sql, order }: MessageAction): Action | undefined {
+  lockWaitOf({ sql, order, response }: MessageAction): Action | undefined {
     if (sql === undefined) return undefined;
+    const endOrder = Math.min(this.order, response?.order ?? Infinity);
     return this.run.all.findLast(
-      (each) =>
-        each.lockWait?.transaction === sql.transaction && each.order > order && each.order < this.order,
+      (each) => each.lockWait?.transaction === sql.transaction && each.order > order && each.order < endOrder,
     );
   }
 
@@ -124,7 +134,7 @@ export class WaitGraph {
       };
       const label = msg(
         'hang/pool',
-        '{machine} has waited at {place} since {time} for a connection from its pool ({pool}), which has {count} open.',
+        '{machine} has waited at {place} since {time} for a connection from its pool ({pool}). Its pools have {count} open.',
         fields,
       );
       const row = msg('explain/waits-for-pool', 'waits for a connection from its pool');
@@ -201,29 +211,51 @@ export class WaitGraph {
 
   private findNext(node: Waiter): Waiter[] {
     const sessions = this.nodes.filter((each) => each.kind === 'session');
-    if (node.kind === 'pool')
-      return sessions.filter(({ lane, connection }) => lane === node.lane && connection.isOpen);
+    if (node.kind === 'pool') return sessions.filter(({ connection }) => isInPoolOf(node.lane, connection));
     if (node.kind === 'session') {
       const { sent, isOpen } = node.connection;
       if (!isOpen || isDead(node.connection)) return [];
       const own = this.nodes.filter((each) => each.kind === 'call' && sent.includes(each.call));
       return own.length > 0 ? own : this.followersOf(sent.at(-1), node.lane);
     }
-    const wait = this.lockWaitOf(node.call)?.lockWait;
+    const wait = this.lockWaitOf(node.call);
     if (wait === undefined) return this.followersOf(node.call, node.call.to);
-    // A holder that has ended its transaction since then holds the lock no longer.
-    return sessions.filter(
-      ({ connection: { state, sent } }) =>
-        wait.sessions.some(
-          ({ machine, port }) => machine === state.local.machine && port === state.local.port,
-        ) &&
-        !sent.some(
-          ({ sql }) =>
-            sql?.result !== undefined &&
-            wait.holders.includes(sql.transaction) &&
-            endsTransaction.test(sql.text),
-        ),
+    return sessions.filter(({ connection }) => this.holds(connection, wait));
+  }
+
+  /**
+   * Whether a session holds the lock that `wait` is about. The database reports the holders only as a wait
+   * begins. Since then they may have released the lock, and a session that was ahead in the queue got it.
+   */
+  private holds({ state, sent }: Connection, wait: Action): boolean {
+    const { sessions = [], holders = [] } = wait.lockWait ?? {};
+    const doneAt = ({ response }: MessageAction): number => response?.order ?? Infinity;
+    const later = sent.filter((call) => doneAt(call) > wait.order && doneAt(call) < this.order);
+    const granted = later.findLast(
+      (call) =>
+        call.sql?.result?.error === undefined &&
+        lockedObjectOf(this.lockWaitOf(call)) === lockedObjectOf(wait),
     );
+    const wasHolder = sessions.some(
+      ({ machine, port }) => machine === state.local.machine && port === state.local.port,
+    );
+    if (granted === undefined && !wasHolder) return false;
+    // Only an advisory lock outlasts its transaction.
+    const isOfSession = /\bpg_advisory_lock/i.test(granted?.sql?.text ?? '');
+    const transactions = granted === undefined ? holders : isOfSession ? [] : [granted.sql?.transaction];
+    const isOwnTransaction =
+      granted !== undefined &&
+      !isOfSession &&
+      !sent.some(
+        ({ sql }) => sql?.transaction === granted.sql?.transaction && opensTransaction.test(sql?.text ?? ''),
+      );
+    const isAdvisory = lockedObjectOf(wait)?.startsWith('advisory') === true;
+    const releases = ({ sql, order }: MessageAction): boolean =>
+      sql !== undefined &&
+      order > (granted?.order ?? 0) &&
+      ((isAdvisory && unlocks.test(sql.text)) ||
+        (transactions.includes(sql.transaction) && endsTransaction.test(sql.text)));
+    return !isOwnTransaction && !later.some(releases);
   }
 
   /** Returns the waits on a lane that began in consequence of a statement's result or of a request. */

@@ -31,6 +31,8 @@ export interface WireMessage {
   readonly title: string;
   readonly headers?: HeaderList;
   body: string;
+  /** Whether its end was never written. */
+  readonly isUnfinished?: boolean;
 }
 
 /** A request with its response, or a message that stands alone. */
@@ -158,14 +160,14 @@ function readHttp(decoder: HttpDecoder, inputEnd: number): WireMessage | undefin
   const message = { start, end, marks: [end], title, headers, body: '' };
   for (const part of decoder) {
     message.end = part.kind === 'lastChunk' ? inputEnd : part.end;
-    if (part.kind === 'end') break;
+    if (part.kind === 'end') return message;
     if (part.kind !== 'body') continue;
     message.body += fromBytes(part.bytes);
     if (!head.isChunked) continue;
     message.end = Math.min(inputEnd, part.end + '\r\n'.length);
     message.marks.push(message.end);
   }
-  return message;
+  return { ...message, isUnfinished: true };
 }
 
 // --- HTTP/2 and gRPC

@@ -194,7 +194,10 @@ export interface PassingRun {
    * Its steps that correspond to the failing run's. Their `events` are empty, because its trace is not kept.
    */
   readonly steps: readonly Step[];
-  /** The steps of both runs, side by side. Each step of either run is in exactly one row, in order. */
+  /**
+   * The steps of both runs, side by side. Each step of either run is in exactly one row, in order. There are
+   * no rows and no `steps` if a service explains the violation, because its steps cannot be compared.
+   */
   readonly rows: readonly AlignedRow[];
   /** The first step in which a program behaves differently. Absent if no such step is shown. */
   readonly firstDifference?: { readonly row: number; readonly label: StructuredMessage };

@@ -120,7 +120,8 @@ export interface SocketState extends Omit<ConnectionEnd, 'path'>, Readonly<TcpPa
   readonly peerEndedNs: number | null;
   /** The error with which it failed at this end. */
   readonly failure: string | null;
-  readonly hasPeerEnded: boolean;
+  /** When the peer's FIN arrived, or null. */
+  readonly finNs: number | null;
   readonly isRetransmitting: boolean;
   /** Whether a write waits for room in the buffer. */
   readonly isBlocked: boolean;

@@ -138,6 +138,7 @@ export class TcpSocket {
 
   private keepAlive: KeepAlive | null = null;
   private lastHeardNs = 0;
+  private finNs: number | null = null;
   private endedNs: number | null = null;
   private failure: TcpErrorCode | null = null;
 
@@ -154,7 +155,7 @@ export class TcpSocket {
 
   /** @internal */
   inspect(): SocketState {
-    const { local, remote, isAccepted, state, keepAlive, endedNs, failure, hasPeerEnded, isBlocked } = this;
+    const { local, remote, isAccepted, state, keepAlive, endedNs, failure, finNs, isBlocked } = this;
     return {
       ...this.path,
       local,
@@ -165,7 +166,7 @@ export class TcpSocket {
       endedNs,
       peerEndedNs: this.peer?.endedNs ?? null,
       failure,
-      hasPeerEnded,
+      finNs,
       isRetransmitting: this.unsent.length > 0 || this.retries > 0,
       isBlocked,
       unreadBytes: this.unread.reduce((sum, { length }) => sum + length, 0),
@@ -581,7 +582,7 @@ export class TcpSocket {
     }
     for (let next: TcpSegment | undefined = segment; next; next = outOfOrder.get(this.receivedCount)) {
       outOfOrder.delete(this.receivedCount++);
-      if (next.type !== 'data') this.hasPeerEnded = true;
+      if (next.type !== 'data') [this.hasPeerEnded, this.finNs] = [true, this.lastHeardNs];
       else this.unread.push(this.partBytes === 0 ? next.bytes : next.bytes.subarray(this.partBytes));
       this.partBytes = 0;
     }

@@ -56,6 +56,7 @@ describe('a hang', () => {
       fields: { first: { messageId: 'hang/no-keep-alive' }, second: { messageId: 'hang/no-timer' } },
     });
     expect(outline(explanation)).toContainEqual('app > store delivered: hello');
+    expect(explanation.steps.map(({ label }) => label.messageId)).toContain('explain/unanswered');
     expect(decodeRunFile(encodeRunFile(file)).info.explanation?.diagnosis).toEqual(explanation.diagnosis);
   });
 
@@ -118,6 +119,56 @@ describe('a hang', () => {
     expect(findingsOf(explanation).filter((each) => each.startsWith('hang/unanswered'))).toHaveLength(3);
   });
 
+  it('does not count the timers of another line as restarts', () => {
+    const source = `for (let i = 0; i < 5; i++) clearTimeout(setTimeout(() => {}, 60_000));
+      setTimeout(() => {}, 60_000);`;
+    const { explanation } = explain({ scenario: scenarioOf({ 'app.cjs': source }, stuck) }, quickly);
+    expect(explanation.diagnosis?.findings.at(-1)?.label.fields['text']).toMatchObject({
+      fields: { timers: [{ messageId: 'hang/timer' }] },
+    });
+  });
+
+  it("states the program's own wait before an older long poll", () => {
+    const files = {
+      'settings.cjs': `require('http').createServer(() => {}).listen(80);`,
+      'app.mjs': `import http from 'node:http'; http.get('http://settings/watch');
+        await new Promise((resolve) => setTimeout(resolve, 1000));
+        await new Promise(() => {});`,
+    };
+    const { explanation } = explain({ scenario: scenarioOf(files, stuck) }, quickly);
+    expect(findingsOf(explanation).slice(0, 2)).toEqual([
+      'hang/waits app.mjs:3',
+      'hang/unanswered app.mjs:1',
+    ]);
+  });
+
+  it('starts at the program that would log what the property reads', () => {
+    const files = {
+      'store.cjs': store,
+      'bystander.mjs': app(),
+      'worker.mjs': `setInterval(() => {}, 1000); await new Promise(() => {}); console.log('ok');`,
+    };
+    const { explanation } = explain(
+      {
+        scenario: scenarioOf(files, stuck),
+        faultSchedule: [{ atNs: 500e6, kind: 'crash', member: 1, mode: 'drop' }],
+      },
+      quickly,
+    );
+    expect(findingsOf(explanation)[0]).toBe('hang/waits worker.mjs:1');
+  });
+
+  it('names a response that is never finished, and not an earlier connection that was done', () => {
+    const files = {
+      'done.cjs': `require('http').createServer((_, response) => response.end()).listen(80);`,
+      'slow.cjs': `require('http').createServer((_, response) => response.write('part')).listen(80);`,
+      'app.cjs': `const get = (url, next) => require('http').get(url, { agent: false }, (body) => body.resume().on('end', next));
+        setTimeout(() => get('http://done/', () => get('http://slow/', () => console.log('ok'))), 200);`,
+    };
+    const { explanation } = explain({ scenario: scenarioOf(files, stuck) }, quickly);
+    expect(findingsOf(explanation)[0]).toBe('hang/unfinished slow.cjs:1');
+  });
+
   it('shows what a client omits after it has reconnected', () => {
     const files = {
       'feed.cjs': `require('net').createServer((socket) => socket.on('data', () => setInterval(() => socket.write('news'), 300))).listen(7);`,
@@ -139,13 +190,31 @@ describe('a crash', () => {
 
   it("names the emitter of an 'error' event, and the warning before it", () => {
     const source = `class Client extends require('events') {}
-      console.warn('no spare connection');
+      console.warn('no spare connection'); console.error('debug: no warning');
       setTimeout(() => new Client().emit('error', new Error('lost')), 10);`;
     const { explanation } = explain({ scenario: scenarioOf({ 'app.cjs': source }) }, quickly);
     expect(explanation.diagnosis?.findings.map(({ label }) => label)).toMatchObject([
       { messageId: 'node/unhandled-event-at', fields: { emitter: 'Client', place: 'app.cjs:3' } },
       { messageId: 'crash/warning', fields: { text: 'no spare connection' } },
     ]);
+  });
+
+  it('names the connection that the server has just closed, and leaves out the other machines', () => {
+    const files = {
+      'store.cjs': `require('net').createServer().listen(7);`,
+      'app.cjs': `setTimeout(() => require('net').connect(7, 'store').on('end', () => { throw new Error('ended'); }).resume(), 100);`,
+      'other.cjs': `setInterval(() => console.log('tick'), 100);`,
+    };
+    const { explanation } = explain({
+      scenario: scenarioOf(files, { durationMs: 1000, recoveryMs: 0 }),
+      faultSchedule: [
+        { atNs: 300e6, kind: 'kill', member: 3 },
+        { atNs: 400e6, kind: 'restart', member: 3 },
+        { atNs: 500e6, kind: 'kill', member: 1 },
+      ],
+    });
+    expect(findingsOf(explanation)).toEqual(['crash/connection-closed app.cjs:1']);
+    expect(explanation.columns.map(({ name }) => name).sort()).toEqual(['app', 'store']);
   });
 
   it('names the call whose promise was dropped', () => {

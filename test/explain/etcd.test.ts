@@ -22,6 +22,13 @@ it('draws a failpoint when it fires, before the restart', () => {
   expect(steps[at + 1]?.label.fields['loaded']).toMatchObject({ messageId: 'etcd-step/recovers-other' });
 });
 
+it('names the decisive fault, but compares no steps with the passing run', () => {
+  const bug = 'compaction-forgets-revision';
+  const { scenario, seed } = injectedBugs.find(({ id }) => id === bug)?.script ?? expect.unreachable(bug);
+  const { passing } = explain({ scenario, seed, bugs: [bug] }, { replays: 1 }).explanation;
+  expect(passing).toEqual({ withoutFault: 0, steps: [], rows: [] });
+});
+
 it('shows the delete, the compaction and the watch that misses the delete', () => {
   const explanation = explainBug('compaction-drops-tombstone');
   expect(outline(explanation).join('\n')).toMatch(

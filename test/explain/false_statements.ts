@@ -165,6 +165,11 @@ class StepChecker {
     const { what } = step.label.fields;
     const label = typeof what === 'object' && what !== null && 'messageId' in what ? what : step.label;
     const expected = kindsByLabel[label.messageId];
+    if (label.messageId === 'explain/unanswered') {
+      const sent = step.events[0] ?? -1;
+      const isSent = lanes.includes(trace.lanes[sent] ?? -1) && this.timeOf(sent) < step.atNs;
+      return isSent ? undefined : 'its machine did not send the cited request before';
+    }
     // A row at the time of the violation may state what a process has been doing since its last event.
     if (
       step.kind === 'process' &&
@@ -296,11 +301,17 @@ class StepChecker {
     return this.checkFate(arrow, packets);
   }
 
-  /** A packet that is read in pieces is delivered with its last one. An earlier piece shows by its effects. */
+  /**
+   * A packet that is read in pieces is delivered with its last one. An earlier piece shows by its effects, or
+   * by the fault that tore the packet on its way, and whose event stands for the arrival of the first piece.
+   */
   private hasArrived({ event, to, deliveredNs = Infinity }: Transmission, byNs: number): boolean {
-    const { causes, lanes } = this.trace;
+    const { causes, lanes, kinds } = this.trace;
+    const tears = (kind: number, fault: number): boolean =>
+      kind === Kind.fault && fault > event && byNs >= this.timeOf(fault) && byNs - this.timeOf(fault) < 1e6;
     return (
       deliveredNs <= byNs ||
+      kinds.some(tears) ||
       causes.some((cause, effect) => cause === event && lanes[effect] === to && this.timeOf(effect) === byNs)
     );
   }

@@ -48,6 +48,28 @@ describe.runIf(canUseEngine('postgres'))('a hang in a database client', () => {
     expect(diagnosed({ app }).slice(0, 3)).toEqual(['hang/pool 3', 'hang/pool-holder 5', 'hang/idle-holder']);
   });
 
+  it('leaves out a connection that is not in the pool', () => {
+    const app = `${pool(1)} await (await open()).query('listen jobs');
+      await (await pool.connect()).query('begin');
+      await pool.query('select 1');`;
+    expect(diagnosed({ app }).toSorted()).toEqual(['hang/deadlock', 'hang/pool 5', 'hang/pool-holder 4']);
+  });
+
+  it.for([
+    ['select pg_advisory_lock(1)', 'select pg_advisory_unlock(1)'],
+    ['lock table pg_description', 'commit'],
+  ])('follows a lock that was handed on after the wait began: %s', ([lock, unlock]) => {
+    const take = (atMs: number): string =>
+      `const client = await open(); await sleep(${atMs}); await client.query('begin'); await client.query('${lock}');`;
+    const first = `${take(0)} await sleep(1500); await client.query('${unlock}');`;
+    const findings = diagnosed({
+      first,
+      second: `\n${take(500)}`,
+      third: `${take(1000)} console.log('done');`,
+    });
+    expect(findings).toEqual(['hang/lock 3', 'hang/holder 4', 'hang/idle-holder']);
+  });
+
   it('follows a lock to a holder that has lost power', () => {
     const holder = `if ((await (await open()).query('select pg_try_advisory_lock(1) as got')).rows[0].got) await sleep(1e6);`;
     const waiter = `await sleep(2600); await (await open()).query('select pg_advisory_lock(1)');`;

@@ -31,6 +31,12 @@ it('puts the unmatched steps of both runs side by side', () => {
   ]);
 });
 
+it('draws no later step of the passing run above the fault that it lacks', () => {
+  const explanation = comparison(['f', 'f', 'p'], -1);
+  const steps = explanation.steps.with(1, { kind: 'fault', fault: 0, atNs: 1 } as Step);
+  expect(reportRows({ ...explanation, steps }).map(({ passing }) => passing?.atNs)).toEqual([undefined, 2]);
+});
+
 it('keeps the order of both runs, their matched steps together, and one first difference', () => {
   fc.assert(
     fc.property(fc.array(fc.constantFrom('f', 'p', 'b'), { minLength: 1 }), fc.nat(), (letters, number) => {

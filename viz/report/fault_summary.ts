@@ -4,6 +4,7 @@ import type { Explanation, FaultWindow } from '../../sim/trace/explanation.ts';
 import { h, svg } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import { describeFaultDuration, formatStepTime, shortLabel } from './describe_step.ts';
+import { isCompared } from './rows.ts';
 
 /**
  * Unless all faults are necessary, the list has little more than those of the diagram. The timeline has all.
@@ -50,6 +51,15 @@ export function faultSummary(explanation: Explanation): HTMLElement {
     ),
     items.length === 0 ? h('p', {}, t`None: the run fails without any fault.`) : h('ul', {}, ...items),
     more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
+    passing === undefined || isCompared(explanation)
+      ? null
+      : h(
+          'p',
+          {},
+          faults.length > 1
+            ? t`Without fault ${passing.withoutFault + 1}, the run passes.`
+            : t`Without the fault, the run passes.`,
+        ),
     passing?.firstDifference === undefined
       ? null
       : h(

@@ -27,7 +27,7 @@ export function reportHeadline(
     h(
       'p',
       { class: 'report-message' },
-      name === undefined ? '' : `${name}: `,
+      name === undefined || (headline ?? violation).message.includes(name) ? '' : `${name}: `,
       translatedMessage(headline ?? violation),
     ),
     h(

@@ -23,9 +23,12 @@ export interface ReportRow {
   isFirstDifference: boolean;
 }
 
+/** Whether the diagram has a column for the passing run. */
+export const isCompared = ({ passing }: Explanation): boolean => (passing?.rows.length ?? 0) > 0;
+
 /** Returns the rows of the diagram, from top to bottom. */
 export function reportRows({ steps, passing }: Explanation): ReportRow[] {
-  if (passing === undefined)
+  if (passing === undefined || passing.rows.length === 0)
     return steps.map((failing) => ({ failing, isSame: false, isFirstDifference: false }));
   const rows: ReportRow[] = [];
   // The first row that can still take a step of each run without breaking that run's order.
@@ -38,6 +41,9 @@ export function reportRows({ steps, passing }: Explanation): ReportRow[] {
     // The first difference starts a row, so that nothing from after it is drawn above its mark.
     if (isFirstDifference || own.failing?.kind === 'violation') free.failing = free.passing = rows.length;
     const at = Math.max(...sides.map((side) => free[side]));
+    // The runs are the same up to the fault that the passing run lacks.
+    if (own.failing?.kind === 'fault' && own.failing.fault === passing.withoutFault)
+      free.passing = Math.max(free.passing, at);
     const row = (rows[at] ??= { isSame: aligned.isSame, isFirstDifference });
     for (const side of sides) {
       row[side] = own[side];

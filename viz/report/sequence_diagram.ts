@@ -18,7 +18,7 @@ import {
   formatStepTime,
   shortLabel,
 } from './describe_step.ts';
-import { type ReportRow, reportRows } from './rows.ts';
+import { isCompared, type ReportRow, reportRows } from './rows.ts';
 
 /** A step of the failing run, with the pixels that its button occupies in the SVG layer. */
 interface PlacedStep {
@@ -77,15 +77,17 @@ export class SequenceDiagram {
       ]),
     );
     this.body = h('div', { class: 'sequence-body' }, layer, list);
-    const isCompared = explanation.passing !== undefined;
     this.element = h(
       'section',
-      { class: `sequence ${isCompared ? 'compared' : ''}`, 'aria-label': t`Steps that lead to the failure` },
+      {
+        class: `sequence ${isCompared(explanation) ? 'compared' : ''}`,
+        'aria-label': t`Steps that lead to the failure`,
+      },
       h(
         'div',
         { class: 'sequence-head' },
         this.heads,
-        isCompared
+        isCompared(explanation)
           ? h(
               'p',
               { class: 'passing-head' },
@@ -148,8 +150,7 @@ export class SequenceDiagram {
   // --- The rows
 
   private row({ failing, passing, isSame, isFirstDifference }: ReportRow): HTMLElement {
-    const isVerdict =
-      failing?.kind === 'violation' && passing === undefined && this.explanation.passing !== undefined;
+    const isVerdict = failing?.kind === 'violation' && passing === undefined && isCompared(this.explanation);
     return h(
       'li',
       { class: `${isSame ? 'same' : ''} ${isFirstDifference ? 'first-difference' : ''}` },

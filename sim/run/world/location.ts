@@ -52,6 +52,10 @@ export interface StackFrame {
   readonly source: SourceLine;
 }
 
+/** Whether a frame is in a library's connection pool, going by the name of its package or file. */
+export const isInPool = ({ isDependency, source }: StackFrame): boolean =>
+  isDependency && /^(?:[^/]*pool[^/]*|tarn)\/|\/[\w-]*pool\.[cm]?js$/i.test(source.file);
+
 /** V8 puts this before a frame that awaits the one above it. */
 const asyncMark = 'async ';
 

@@ -12,7 +12,7 @@ import type { LockWait, SqlFacts } from '../../trace/sql.ts';
 import type { Trace } from '../../trace/trace.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import type { SocketState } from '../../world/tcp_segment.ts';
-import { locate } from './location.ts';
+import { framesOf, isInPool, locate } from './location.ts';
 import type { Moment, ProcessSnapshot, Snapshot } from './snapshot.ts';
 
 export type { Moment };
@@ -23,6 +23,8 @@ type OnLane<Facts> = Moment & Facts & { readonly lane: number };
 /** One end of a connection, from its creation. */
 export interface RecordedSocket extends Moment {
   readonly source: SourceLine | undefined;
+  /** Whether a library's connection pool opened it. */
+  readonly isPooled: boolean;
   /** Returns its state now, which is its final one after the run. */
   readonly inspect: () => SocketState;
 }
@@ -123,7 +125,7 @@ export class Recorder {
   readonly sockets: RecordedSocket[] = [];
   /** For each running process, a function that describes it. */
   readonly processes = new Set<() => ProcessSnapshot | undefined>();
-  /** By the id of a violated liveness property. One for the final check has the key ''. */
+  /** By the id of a property that a hang has violated. One for the final check has the key ''. */
   readonly snapshots = new Map<string, Snapshot>();
   /** The `log` events that are a runtime's report of a crash, such as a stack trace. */
   readonly crashLines = new Set<number>();
@@ -145,6 +147,7 @@ export class Recorder {
   private readonly trace: Trace;
   private readonly linesByFrame = new Map<string, SourceLine | undefined>();
   private source: SourceLine | undefined;
+  private stack = '';
   private bytes = 0;
   private lastOrder = -1;
 
@@ -160,12 +163,12 @@ export class Recorder {
       this.linesByFrame.set(stack, line.line > 0 ? line : undefined);
     }
     const [outer, first, source] = [this.source, this.trace.length, this.linesByFrame.get(stack)];
-    const { trace } = this;
-    this.source = source;
+    const { trace, stack: outerStack } = this;
+    [this.source, this.stack] = [source, stack];
     try {
       return work();
     } finally {
-      this.source = outer;
+      [this.source, this.stack] = [outer, outerStack];
       // A fault that lands inside the call, and what follows from it, is not the program's doing.
       for (let event = first; event < trace.length && trace.kinds[event] !== Kind.fault; event++)
         if (source !== undefined) this.sources.set(event, source);
@@ -188,10 +191,11 @@ export class Recorder {
 
   /** Called when a process connects or accepts. */
   onSocket(actor: Actor, inspect: () => SocketState): void {
-    this.sockets.push({ ...this.now(actor), source: this.source, inspect });
+    const isPooled = framesOf(this.stack).some(isInPool);
+    this.sockets.push({ ...this.now(actor), source: this.source, isPooled, inspect });
   }
 
-  /** Takes the snapshot for a property, unless it has one. Call it only between events. */
+  /** Takes the snapshot for a property, unless it has one. Call it only while no Node process runs. */
   takeSnapshot(id: string): void {
     if (this.snapshots.has(id)) return;
     const processes = [...this.processes].flatMap((describe) => describe() ?? []);

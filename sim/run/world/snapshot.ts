@@ -16,7 +16,8 @@ export interface Moment {
 
 /** A pending `await`, or a blocked goroutine. */
 export interface BlockedTask<Time = Moment> {
-  readonly reason: 'promise' | 'pool' | 'lock' | 'send' | 'receive' | 'select' | 'group' | 'network';
+  readonly reason:
+    'promise' | 'pool' | 'lock' | 'send' | 'receive' | 'select' | 'group' | 'network' | 'sleep';
   /** The innermost line of the user's code or, if `isInLibrary`, of a dependency. */
   readonly source: SourceLine;
   readonly isInLibrary: boolean;
@@ -31,7 +32,7 @@ export interface ArmedTimer {
   readonly durationMs: number;
   /** The line that set it, which may be a dependency's. */
   readonly source: SourceLine | undefined;
-  /** How often the process has set or restarted a timer of this duration since one last fired. */
+  /** How often, at least, that line has started a timer of this duration since one last fired. */
   readonly starts: number;
 }
 

@@ -11,10 +11,11 @@ import type { Memory } from './wasm.ts';
 /** The offsets of `stack.lo`, `stack.hi`, `sched.sp`, `sched.g`, `atomicstatus` and `waitreason` in a `g`. */
 const G = { stackStart: 0, stackEnd: 8, sp: 56, self: 72, status: 144, waitReason: 176 } as const;
 const waitingStatus = 4;
-/** By `waitReason`. The others are sleeps and the runtime's own waits. */
+/** By `waitReason`. The others are the runtime's own waits. */
 const reasons: Readonly<Record<number, BlockedTask['reason']>> = {
   2: 'network',
   13: 'lock',
+  14: 'sleep',
   15: 'receive',
   16: 'send',
   18: 'select',
@@ -48,8 +49,11 @@ export class Goroutines {
     this.passes.set(name, passes);
   }
 
-  /** If n goroutines are blocked at a line, one has been there at least since the line's nth last pass. */
-  blocked(): BlockedTask[] {
+  /**
+   * If n goroutines are blocked at a line, one has been there at least since the line's nth last pass. A sleep
+   * is no preemption point, but has lasted at least since `lastTurn`.
+   */
+  blocked(lastTurn: Moment | undefined): BlockedTask[] {
     const { memory } = this;
     const counts = new Map<string, number>();
     return this.descriptors().flatMap((g) => {
@@ -67,7 +71,7 @@ export class Goroutines {
         source: { file: own.file, line: own.line },
         isInLibrary: own.isDependency,
         inside: own === top ? undefined : { file: top.file, line: top.line },
-        since: passes.at(-count) ?? passes[0],
+        since: reason === 'sleep' ? lastTurn : (passes.at(-count) ?? passes[0]),
       };
     });
   }

@@ -4,7 +4,7 @@
  * a system call throws ProcessEnded through the module, and the instance is dropped.
  */
 import { msg } from '../../base/message.ts';
-import { fullySimulated, type Process, type ProcessHost } from '../../run/machines/process.ts';
+import { fullySimulated, noFailure, type Process, type ProcessHost } from '../../run/machines/process.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import { withLoopLimit } from '../../world/open_call.ts';
 import type { GoBuild } from './build.ts';
@@ -229,7 +229,12 @@ export class GoProcess implements Process, Kernel {
       poll_oneoff: () => 0,
       pid: () => host.pid,
       hostname: (into: number, room: number) => memory.setText(into, room, host.name),
-      crash: () => void (this.crashReport ??= this.fatalError === null ? [] : [this.fatalError]),
+      crash: () => {
+        // Go's report of a deadlock has the stack of only one goroutine.
+        if (this.fatalError?.includes('all goroutines are asleep') === true)
+          host.world.recorder?.takeSnapshot(noFailure.id);
+        this.crashReport ??= this.fatalError === null ? [] : [this.fatalError];
+      },
       proc_exit: (code: number) =>
         this.exit(code & 255, this.crashReport && parseCrash(start.build, this.crashReport)),
       set_signal: (signal: number, disposition: number) => void this.dispositions.set(signal, disposition),

@@ -66,6 +66,7 @@ export class GoScheduler {
   /** Null unless a recorder captures source lines. */
   private readonly goroutines: Goroutines | null = null;
   private moment: Moment | undefined;
+  private lastTurn: Moment | undefined;
   /** The end of the stalls that the recorder knows, and the lines that were reached since the last began. */
   private stall = { endNs: -1, lines: new Set<string>() };
 
@@ -79,7 +80,7 @@ export class GoScheduler {
     if (host.world.recorder?.hasSources !== true) return;
     const goroutines = (this.goroutines = new Goroutines(memory, symbols));
     host.describeWaits = (): RuntimeWaits => ({
-      tasks: goroutines.blocked(),
+      tasks: goroutines.blocked(this.lastTurn),
       timers: this.deadlineNs === Infinity ? [] : undefined,
     });
   }
@@ -142,6 +143,8 @@ export class GoScheduler {
 
   /** A negative delay has no limit. */
   private poll(delayNs: number): number {
+    if (this.goroutines !== null && this.lastTurn?.atNs !== this.host.world.trace.nowNs)
+      this.lastTurn = this.host.world.recorder?.now(this.host.machine);
     const event = this.events.shift();
     this.nextEvent = this.host.world.trace.length;
     if (event !== undefined || delayNs === 0) return event ?? noEvent;

@@ -10,7 +10,7 @@
  * The nearest stack with a frame of the user's own code wins. Stacks are formatted only when they are needed.
  */
 import { createHook, executionAsyncResource } from 'node:async_hooks';
-import { userFrames } from '../../run/world/location.ts';
+import { framesOf, isInPool, userFrames } from '../../run/world/location.ts';
 import type { NamedCall } from './protocol.ts';
 
 interface Origin {
@@ -85,7 +85,20 @@ const shownCalls =
 
 /** Adds its site to a system call. `stackOf` returns an error's stack with real paths. */
 export function withCallSite(call: NamedCall, stackOf: (error: Error) => string): NamedCall {
-  return shownCalls.test(call[0]) ? [call[0], call[1], findCallSite(stackOf)] : call;
+  const [name, args] = call;
+  if (!shownCalls.test(name)) return call;
+  const frames = [...(name === 'connect' ? findPool(stackOf) : []), findCallSite(stackOf) ?? []].flat();
+  return [name, args, frames.length > 0 ? frames.join('\n') : undefined];
+}
+
+/** Returns the frame of a connection pool, if one lies between the current code and the user's. */
+function findPool(stackOf: (error: Error) => string): string[] {
+  for (let origin: Origin | undefined = originHere(); origin; origin = origin.parent)
+    for (const frame of userFrames(stackOf(origin.error)).map((text) => `    ${text}`)) {
+      if (framesOf(frame).some(isInPool)) return [frame];
+      if (!frame.includes('node_modules')) return [];
+    }
+  return [];
 }
 
 /** Returns the stack frame of the user's code on whose behalf the current code runs, if there is one. */

@@ -11,13 +11,19 @@ const named = new Map<string, SourceFile>();
 
 /** Makes the source locations of this thread relative to the nearest package.json above each file. */
 export function useProjectPaths(): void {
-  setSourceFiles((path) => {
-    const file = named.get(path) ?? nameFile(path.startsWith('file:') ? fileURLToPath(path) : path);
-    named.delete(path);
-    named.set(path, file);
-    return file;
-  }, readProjectFile);
+  setSourceFiles(nameProjectFile, readProjectFile);
 }
+
+/** Names the file at a path or URL, so that `readProjectFile` finds it. */
+export function nameProjectFile(path: string): SourceFile {
+  const file = named.get(path) ?? nameFile(path.startsWith('file:') ? fileURLToPath(path) : path);
+  named.delete(path);
+  named.set(path, file);
+  return file;
+}
+
+/** Returns the paths that this thread has named, oldest first, for another thread that reads the files. */
+export const namedPaths = (): string[] => [...named.keys()];
 
 /** Returns the text of a file that a source location of this thread has named, or undefined. */
 export function readProjectFile({ file, package: name }: SourceFile): string | undefined {

@@ -22,7 +22,7 @@ export type CallbackId<Args extends readonly unknown[] = []> = number & { readon
 
 /**
  * A call by name, with its arguments. `site` is the stack frame of the user's code behind it, if it is
- * captured.
+ * captured. For a `connect` by a connection pool, that pool's frame precedes it.
  */
 export type NamedCall = readonly [name: string, args: readonly unknown[], site?: string | undefined];
 
@@ -126,7 +126,7 @@ export interface WorkerCalls {
    */
   turn(process: number, clocks: TurnClocks, event: TurnEvent): NamedCall[];
   /** Returns what a process is waiting for, without running it. Undefined unless it captures sources. */
-  describeWaits(process: number): RuntimeWaits<number> | undefined;
+  describeWaits(process: number): (RuntimeWaits<number> & { readonly paths: string[] }) | undefined;
   /** Frees the resources that Node still holds for processes that have ended. */
   release(processes: readonly number[]): void;
   /**

@@ -14,6 +14,7 @@ import {
   type TurnEvent,
   type WorldCalls,
 } from './protocol.ts';
+import { nameProjectFile } from './project_paths.ts';
 import { sessionOf, type WorkerSession } from './session.ts';
 
 let processCount = 0;
@@ -85,7 +86,8 @@ export class RemoteProcess implements WorldCalls {
   }
 
   private describeWaits(): RuntimeWaits {
-    const { tasks = [], timers } = this.session.describeWaits(this.id) ?? {};
+    const { tasks = [], timers, paths = [] } = this.session.describeWaits(this.id) ?? {};
+    for (const path of paths) nameProjectFile(path);
     return { tasks: tasks.map((task) => ({ ...task, since: this.moments[task.since ?? -1] })), timers };
   }
 

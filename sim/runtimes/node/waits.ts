@@ -10,7 +10,7 @@
  *     left out            `source`                  `inside`
  */
 import { promiseHooks } from 'node:v8';
-import { framesOf, type StackFrame } from '../../run/world/location.ts';
+import { framesOf, isInPool, type StackFrame } from '../../run/world/location.ts';
 import type { ArmedTimer, BlockedTask, RuntimeWaits } from '../../run/world/snapshot.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import { creationOf } from './call_sites.ts';
@@ -19,7 +19,7 @@ import { captureStack, currentOrNone, type NodeProcess, realStackOf } from './pr
 
 /** Formatting a stack is slow, so only this many of the oldest and of the newest promises are examined. */
 const promisesMax = 1000;
-const poolFile = /^(?:[^/]*pool[^/]*|tarn)\/|\/[\w-]*pool\.[cm]?js$/i;
+const startsMax = 100;
 
 const trackers = new Map<NodeProcess | null, WaitTracker>();
 let removeHooks = (): void => undefined;
@@ -48,8 +48,8 @@ class WaitTracker implements TimerWatcher {
   readonly pending = new Map<object, { readonly parent: object; readonly since: number }>();
   private readonly process: NodeProcess;
   private readonly timerStacks = new WeakMap<Timer, Error>();
-  /** By duration. See `ArmedTimer.starts`. */
-  private readonly starts = new Map<number, number>();
+  /** By duration: the stacks of the timers that were last started. See `ArmedTimer.starts`. */
+  private readonly starts = new Map<number, Error[]>();
   private moment = -1;
   private isMarked = false;
 
@@ -74,8 +74,13 @@ class WaitTracker implements TimerWatcher {
   }
 
   onTimerSet(timer: Timer, durationMs: number): void {
-    if (!this.timerStacks.has(timer)) this.timerStacks.set(timer, captureStack());
-    this.starts.set(durationMs, (this.starts.get(durationMs) ?? 0) + 1);
+    const [stack, stacks] = [
+      this.timerStacks.get(timer) ?? captureStack(),
+      this.starts.get(durationMs) ?? [],
+    ];
+    this.timerStacks.set(timer, stack);
+    if (stacks.push(stack) > startsMax) stacks.shift();
+    this.starts.set(durationMs, stacks);
   }
 
   onTimerFired({ _idleTimeout }: Timer): void {
@@ -91,10 +96,22 @@ class WaitTracker implements TimerWatcher {
 
   /** Call it while the process is the current one. */
   describe(): RuntimeWaits<number> {
+    const lineOf = (stack: Error | undefined): string => {
+      const [frame] = framesIn(stack);
+      return frame === undefined ? '' : keyOf(frame.source);
+    };
+    const linesByDuration = new Map<number, string[]>();
     const timers = this.process.own(loopOf).armed.map((timer): ArmedTimer => {
       const durationMs = Math.trunc(timer._idleTimeout);
-      const [frame] = framesIn(this.timerStacks.get(timer));
-      return { durationMs, source: frame?.source, starts: this.starts.get(durationMs) ?? 0 };
+      const stack = this.timerStacks.get(timer);
+      const lines = linesByDuration.get(durationMs) ?? (this.starts.get(durationMs) ?? []).map(lineOf);
+      linesByDuration.set(durationMs, lines);
+      const own = lineOf(stack);
+      return {
+        durationMs,
+        source: framesIn(stack)[0]?.source,
+        starts: lines.filter((each) => each === own).length,
+      };
     });
     return { tasks: this.tasks(), timers };
   }
@@ -130,7 +147,7 @@ class WaitTracker implements TimerWatcher {
       const { source, isDependency: isInLibrary } = top;
       if (callers.has(keyOf(source))) continue;
       const inside = insides.get(keyOf(source)) ?? [];
-      const pool = inside.findLast((frame) => poolFile.test(frame.source.file));
+      const pool = inside.findLast(isInPool);
       // One statement can create several promises, as `await fetch().then()` does.
       tasks.set(`${keyOf(source)} ${since}`, {
         reason: pool === undefined ? 'promise' : 'pool',

@@ -104,3 +104,15 @@ it.runIf(hasGo)('explains a hang by the lines at which goroutines are blocked', 
     time: expect.stringMatching(/^1\./),
   });
 });
+
+it.runIf(hasGo).for([
+  ['abba', 'the second lock'],
+  ['sleep', 'the long sleep'],
+])('explains the probe %s by %s', ([name = '', comment = '']) => {
+  const scenario = scenarioOf({
+    machines: { app: probe(name) },
+    eventually: { never: { withinMs: 2000, holds: () => false } },
+  });
+  const { explanation } = explain({ scenario }, { replays: 0 });
+  expect(findingsOf(explanation)).toContain(`hang/waits ${file}:${lineOf(comment).line}`);
+});

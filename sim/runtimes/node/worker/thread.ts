@@ -31,6 +31,8 @@ import {
   takeTurns,
   type Turn,
 } from '../process.ts';
+import type { RuntimeWaits } from '../../../run/world/snapshot.ts';
+import { namedPaths } from '../project_paths.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from '../protocol.ts';
 import { installBetterSqlite3 } from '../sqlite/better_sqlite3.ts';
 import { installNodeSqlite } from '../sqlite/node_sqlite.ts';
@@ -125,10 +127,10 @@ function* describeWaits(
   process: NodeProcess | undefined,
 ): Generator<Turn, ReturnType<WorkerCalls['describeWaits']>> {
   if (process === undefined) return undefined;
-  let waits: ReturnType<WorkerCalls['describeWaits']>;
+  let waits = undefined as RuntimeWaits<number> | undefined;
   switchTo(process);
   yield { process, work: () => (waits = waitTrackerOf(process)?.describe()) };
-  return waits;
+  return waits && { ...waits, paths: namedPaths() };
 }
 
 /** Each run uses thousands of the same inputs, and a number is much cheaper to send. */

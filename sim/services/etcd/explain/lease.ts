@@ -129,7 +129,7 @@ function addRevocation(account: Account, lease: LeaseId, revocation: JournalReco
   if (isRequested || past.cluster.clients.length === 0) return undefined;
   account.add(
     proposal,
-    Rank.turn,
+    isForwarded ? Rank.flaw : Rank.turn,
     isForwarded
       ? msg(
           'etcd-step/lease-forwards',

@@ -134,7 +134,8 @@ export function addSite(account: Account, site: JournalRecord<'site'>, rank: Ran
       : site.site === 'defragBeforeCopy'
         ? msg('etcd-step/defragments', 'starts to defragment its database, at entry {applied}', { applied })
         : msg('etcd-step/compacted', 'finishes the compaction to revision {compacted}', { compacted });
-  account.add(site, rank, label);
+  // A restart skips the entries up to the consistent index, so the data must have exactly those.
+  account.add(site, site.site === 'beforeCommit' && consistentIndex > applied ? Rank.flaw : rank, label);
 }
 
 /** Adds the last disk faults of a member up to `upTo`, in the files whose paths include `file`. */

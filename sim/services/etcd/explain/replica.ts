@@ -177,7 +177,7 @@ export function addApply(account: Account, apply: Apply, rank: Rank, hasSize = f
       : [
           isPlain
             ? msg('etcd-step/revision', 'revision {revision}', { revision })
-            : msg('etcd-step/changes', 'revision {revision} is {made}', { revision, made }),
+            : msg('etcd-step/changes', 'revision {revision} ({made})', { revision, made }),
         ]),
     ...(hasSize
       ? [msg('etcd-step/database-size', 'its database has {bytes} bytes', { bytes: apply.databaseBytes })]

@@ -40,6 +40,8 @@ var experiments = map[string]func(){
 	"recurse":  func() { report("depth", "sum", recurse(must(strconv.Atoi(os.Args[2])))) },
 	"noise":    noise,
 	"locks":    takeLocks,
+	"abba":     deadlock,
+	"sleep":    oversleep,
 }
 
 func main() {
@@ -136,9 +138,18 @@ func race() {
 	}
 }
 
-// takeLocks takes two locks in both orders.
+// takeLocks deadlocks beside a running goroutine, so that the runtime does not notice.
 func takeLocks() {
 	go tick()
+	deadlock()
+}
+
+func oversleep() {
+	time.Sleep(time.Hour) // the long sleep
+}
+
+// deadlock takes two locks in both orders.
+func deadlock() {
 	var first, second sync.Mutex
 	go func() {
 		first.Lock()
