@@ -21,6 +21,7 @@ export type { HttpRequest, HttpResponse } from '../run/workload/http_client.ts';
 export { none, unique } from '../run/verdict/findings.ts';
 export type { LogRecord } from '../run/world/logs.ts';
 export type { RestartPolicy } from '../run/machines/process_machine.ts';
+export type { ReadyCondition } from '../run/machines/readiness.ts';
 export {
   processes,
   type ProcessesOptions,

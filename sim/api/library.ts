@@ -23,7 +23,7 @@ import { withGateway } from '../services/etcd/gateway/gateway.ts';
 import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { KnownFailureCount } from '../trace/known_failure.ts';
-import type { RunSummary, RunWarning } from '../trace/run_info.ts';
+import type { Listener, RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { explainModuleState } from '../pool/confirm.ts';
 import { describeFailingPoints, summarizeSearch, verdictOfSearch } from '../report/crash_point_report.ts';
@@ -55,7 +55,7 @@ export { redis } from '../services/redis/service.ts';
 export type { CrashPointFault, CrashPointOptions } from '../search/crash_points.ts';
 export * from './browser.ts';
 export type { SimTest } from '../testing/sim_test.ts';
-export type { RunOverrides, WrittenFiles };
+export type { Listener, RunOverrides, WrittenFiles };
 
 /**
  * An etcd cluster. Programs reach its gRPC and HTTP endpoints on port 2379 of its name in `machines`. Throws
@@ -113,6 +113,8 @@ export interface Run {
   readonly checks: readonly CheckResult[];
   /** Differences from a real machine that the run survived, such as a missing optional add-on. */
   readonly warnings: readonly RunWarning[];
+  /** The TCP ports that the machines listened on, oldest first. Empty unless a service has `ready`. */
+  readonly listeners: readonly Listener[];
   /** The injected faults, in order. */
   readonly faultSchedule: readonly ScheduledFault[];
   /** The run's virtual duration, and its counts of operations, messages and faults. */
@@ -339,7 +341,14 @@ function resultOf<More extends object>(
   explainFile = (): RunFile => explained(request, file),
 ): Run & More {
   saveCodeCache();
-  const { verdict, faultSchedule, summary, digest, warnings = [] } = redactedInfo(request.scenario, file);
+  const {
+    verdict,
+    faultSchedule,
+    summary,
+    digest,
+    warnings = [],
+    listeners = [],
+  } = redactedInfo(request.scenario, file);
   const { passed, violations, knownFailures = [], checks } = verdict;
   let saved: RunFile | undefined;
   const complete = (): RunFile => (saved ??= explainFile());
@@ -357,6 +366,7 @@ function resultOf<More extends object>(
     knownFailures,
     checks,
     warnings,
+    listeners,
     faultSchedule,
     summary,
     digest,

@@ -103,7 +103,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     findWindow(
       faultGroups.indexOf(passing.faultGroup),
       passing.faultGroup.atNs,
-      faultsEndNsOf(info.options.durationMs, info.faultSchedule),
+      faultsEndNsOf((info.bootMs ?? 0) + info.options.durationMs, info.faultSchedule),
       Math.min(budget.left, movesMax),
       (atNs) => {
         const { faultGroup } = passing;

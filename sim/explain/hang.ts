@@ -126,11 +126,14 @@ class HangDiagnoser {
     return lanes.sort((a, b) => this.severityOf(b) - this.severityOf(a) || a - b);
   }
 
-  /** The clients that the violation names, or else the programs that have stopped logging what it read. */
+  /** The lanes that the violation names, or else the programs that have stopped logging what it read. */
   private suspects(): number[] {
     const { recorder, world, trace } = this.run.capture;
     const programs = this.programs();
-    const named = [this.violation.fields['clients'] ?? this.violation.fields['machine'] ?? []].flat();
+    const { id, fields } = this.violation;
+    const named = [
+      fields['clients'] ?? (id === 'scenario/check' ? undefined : fields['machine']) ?? [],
+    ].flat();
     if (named.length > 0) return programs.filter((lane) => named.includes(this.nameOf(lane)));
     const reads = recorder.failedReads.get(this.violation.id) ?? [];
     const topics = new Set(reads.flatMap((read) => ('topic' in read ? read.topic : [])));

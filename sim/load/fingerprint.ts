@@ -174,6 +174,7 @@ export class TestedCode {
     // By name, because a test runner may have its own `Object`. An instance of a class may have any state.
     const type =
       (Object.getPrototypeOf(value) as { constructor?: () => void } | null)?.constructor?.name ?? 'Object';
+    if (type === 'RegExp') return (value as RegExp).toString();
     if ((type !== 'Object' && type !== 'Array') || parents.includes(value)) return 'object';
     const fields = Object.entries(Object.getOwnPropertyDescriptors(value))
       .filter(([, each]) => each.enumerable === true && each.value !== undefined)

@@ -3,7 +3,8 @@
  *
  *     boot          the services start in order, each once the previous one is ready
  *     setup         each service prepares its data before the next one boots, and then the workload does
- *     faults        the workload and the nemesis run until `durationMs`, or until a long outage is over
+ *     faults        the workload and the nemesis run until `durationMs`, or until a long outage is over. If a
+ *                   process has a readiness condition, `durationMs` counts from here instead of from the boot
  *     recovery      all faults are healed, the workload ends, and liveness deadlines run
  *     final reads   the clients and then the services read the final state
  *     checks        the history, the services' properties and the scenario's `check`
@@ -50,6 +51,7 @@ import {
   watchLiveness,
   withEvidence,
 } from './verdict/properties.ts';
+import { listenersOf, ReadyCheck } from './verdict/ready_check.ts';
 import { Reads } from './verdict/reads.ts';
 import { awaitNetwork, livenessDeadlineMs } from './verdict/recovery.ts';
 import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
@@ -149,6 +151,9 @@ export class Run {
   /** Set if the workload is a program. */
   private readonly program: WorkloadRuntime | undefined;
   private readonly knownFailures: KnownFailures;
+  private readonly readyCheck: ReadyCheck;
+  /** The duration of the boot and setup phases, if `durationMs` counts from their end. */
+  private bootMs = 0;
   private readonly reads = new Reads();
   /** The coverage goals that have a predicate. */
   private readonly goals: readonly { readonly goal: string; holds(this: void, state: RunState): unknown }[];
@@ -225,7 +230,9 @@ export class Run {
       setup: this.scriptOf('setup'),
       finalReads: this.scriptOf('finalReads'),
     });
-    injector.isSuspended = this.phases.hasSetup;
+    this.readyCheck = new ReadyCheck(world, this.services);
+    world.faultsEndNs += this.readyCheck.limitMs * nsPerMs;
+    injector.isSuspended = this.phases.hasSetup || this.awaitsReadiness;
     this.options = this.services.reduce<RunOptions>(
       (options, { instance }) => ({ ...options, ...instance.recordedOptions }),
       {
@@ -276,11 +283,15 @@ export class Run {
     return this.awaited !== null;
   }
 
-  /** Whether a setup has yet to finish. Faults must not disturb it. */
+  private get awaitsReadiness(): boolean {
+    return this.readyCheck.limitMs > 0;
+  }
+
+  /** Whether a setup has yet to finish, or a process to become ready. Faults must not disturb that. */
   get isSettingUp(): boolean {
     const hasSetup =
       this.phases.hasSetup || this.services.some(({ instance }) => instance.setup !== undefined);
-    return hasSetup && this.awaited !== null;
+    return (hasSetup || this.awaitsReadiness) && this.awaited !== null;
   }
 
   /** The faults that were applied so far. */
@@ -314,22 +325,31 @@ export class Run {
   // --- boot, setup and faults
 
   private *boot(): Script {
-    const { services, world, phases } = this;
-    for (const [index, { name, service, members, instance }] of services.entries()) {
+    const { services, world, phases, readyCheck } = this;
+    for (const [index, group] of services.entries()) {
+      const { name, service, members, instance } = group;
       this.awaited = name;
       const machines = this.machines.filter(({ number }) => members.includes(number));
       // A fault schedule may have started one already.
       for (const machine of machines)
         if (machine.incarnation === 0) machine.scheduleBoot(world.drawBootDelayNs());
+      // The later services still boot after a failure, so that calls to them are not reported as well.
+      if (!readyCheck.hasFailed) yield* readyCheck.awaitBoot(group);
+      if (readyCheck.hasFailed) continue;
       const isReady = (): boolean =>
         instance.isReady?.() ?? machines.every(({ booting, incarnation }) => !booting || incarnation > 1);
       if (index < services.length - 1 || service.faultsDuringBoot !== true || phases.hasSetup)
         while (!(yield* until(isReady, 1000)));
       if (instance.setup !== undefined) yield* instance.setup();
     }
-    yield* phases.setup();
+    if (!readyCheck.hasFailed) yield* phases.setup();
     this.awaited = null;
-    if (phases.hasSetupFailed) return world.endFaultsEarly();
+    if (this.awaitsReadiness) {
+      this.bootMs = Math.ceil(this.nowNs / nsPerMs);
+      // The slice that is running must not outlast the phase.
+      world.planFaultsEnd(this.bootMs * nsPerMs + Math.max(this.options.durationMs * nsPerMs, sliceNs));
+    }
+    if (this.hasBootFailed) return world.endFaultsEarly();
     this.injector.isSuspended = false;
     for (const [name, holds] of Object.entries(this.request.scenario.always ?? {}))
       watchInvariant(world, {
@@ -340,6 +360,11 @@ export class Run {
     if (this.goals.length > 0) world.observe(() => this.evaluateGoals());
     if (this.request.faultSchedule === undefined) this.startNemesis();
     this.startWorkload();
+  }
+
+  /** Whether the workload and the faults never start. */
+  private get hasBootFailed(): boolean {
+    return this.readyCheck.hasFailed || this.phases.hasSetupFailed;
   }
 
   private evaluateGoals(): void {
@@ -421,13 +446,22 @@ export class Run {
           msg('service/not-ready', '{service} never became ready', { service: this.awaited }),
         );
       world.healedNs = this.nowNs;
-      const awaitLiveness = watchLiveness(world, scenario, this.state);
+      // Nothing can recover, and a process that keeps restarting costs real time.
+      const { hasFailed } = this.readyCheck;
+      const awaitLiveness = watchLiveness(
+        world,
+        hasFailed ? { ...scenario, eventually: {} } : scenario,
+        this.state,
+      );
       // A liveness property may need the workload. With `windDownMs`, the scripts decide when they end.
       if (windDownMs === 0) awaitLiveness();
       this.woundDown = this.clients.finish(windDownMs, () => livenessDeadlineMs(world, scenario.durationMs));
-      if (recoveryMs > 0) world.run(this.nowNs + recoveryMs * nsPerMs);
+      if (recoveryMs > 0 && !hasFailed) world.run(this.nowNs + recoveryMs * nsPerMs);
       awaitLiveness();
-      if (this.awaited === null) this.phases.finalReads();
+      if (this.awaited === null && !hasFailed) {
+        this.readyCheck.awaitRecovery(scenario.durationMs, this.bootMs);
+        this.phases.finalReads();
+      }
       this.program?.report();
       for (const { instance } of services) instance.finalReads?.();
     });
@@ -501,7 +535,7 @@ export class Run {
     world.end(servers.flatMap(({ machines }) => machines));
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
-    if (scenario.expectsRequests === true && this.isIdle() && !this.phases.hasSetupFailed)
+    if (scenario.expectsRequests === true && this.isIdle() && !this.hasBootFailed)
       world.report(
         notIdle,
         this.program === undefined
@@ -609,6 +643,7 @@ export class Run {
         faultDescriptions: Object.fromEntries(this.injector.descriptions),
       }),
       lanes: world.lanes,
+      ...(this.awaitsReadiness && { bootMs: this.bootMs, listeners: listenersOf(world) }),
       verdict,
       summary: this.summarize(),
       sometimes: Object.keys(scenario.sometimes ?? {}).map((goal) => ({

@@ -27,6 +27,8 @@ export interface RunCase {
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
+  /** See `RunInfo.bootMs`. It follows from the other fields. */
+  readonly bootMs?: number;
   readonly faultSchedule: readonly ScheduledFault[];
   /** One entry for each client whose operations were reduced, ordered by client number. */
   readonly load: readonly ClientLoad[];
@@ -36,7 +38,7 @@ export interface RunCase {
   readonly inputPath?: readonly number[];
 }
 
-export function caseOf({ options, faultSchedule }: RunInfo): RunCase {
+export function caseOf({ options, faultSchedule, bootMs }: RunInfo): RunCase {
   const { members, clients, durationMs, load, knobs, inputPath } = options;
   return {
     members,
@@ -46,11 +48,12 @@ export function caseOf({ options, faultSchedule }: RunInfo): RunCase {
     load: load ?? [],
     knobs: knobs ?? {},
     ...(inputPath && { inputPath }),
+    ...(bootMs !== undefined && { bootMs }),
   };
 }
 
 /** Builds the request that runs a case, with the scenario and seed of `base`. */
-export function requestOfCase(base: RunRequest, { load, ...sizes }: RunCase): RunRequest {
+export function requestOfCase(base: RunRequest, { load, bootMs: _, ...sizes }: RunCase): RunRequest {
   const { load: before, ...rest } = base;
   const left = load.length === 0 ? {} : { load };
   return before === undefined && load.length === 0 ? { ...rest, ...sizes } : { ...rest, ...sizes, ...left };

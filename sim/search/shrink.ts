@@ -330,9 +330,10 @@ function removeEntries(
       const kept = new Set(rest);
       const faultSchedule = current.faultSchedule.filter((each) => kept.has(each) || !selects(each));
       const last = mayExtend ? faultSchedule.findLast(({ trigger }) => trigger !== undefined) : undefined;
+      const { bootMs = 0 } = current;
       // A fault after `durationMs` has the time that its `extendFaults` provides.
-      const isPlanned = last !== undefined && last.atNs <= current.durationMs * nsPerMs;
-      const neededMs = isPlanned ? Math.ceil(last.atNs / nsPerMs) + triggerSlackMs : 0;
+      const isPlanned = last !== undefined && last.atNs <= (bootMs + current.durationMs) * nsPerMs;
+      const neededMs = isPlanned ? Math.ceil(last.atNs / nsPerMs) + triggerSlackMs - bootMs : 0;
       return { ...current, faultSchedule, durationMs: Math.max(current.durationMs, neededMs) };
     });
     const position = search.attemptFirst(candidates, allows);
@@ -479,14 +480,15 @@ function shortenRun(search: Search): void {
   ] as const) {
     // Repeat this fraction for as long as the violation reproduces.
     for (;;) {
-      const endMs = Math.floor((endMsOf(search.current) * numerator) / denominator);
-      if (endMs < 1 || !search.attempt(endingAt(search.current, endMs))) break;
+      const { bootMs = 0 } = search.current;
+      const endMs = bootMs + Math.floor(((endMsOf(search.current) - bootMs) * numerator) / denominator);
+      if (endMs <= bootMs || !search.attempt(endingAt(search.current, endMs))) break;
     }
   }
 }
 
-function endMsOf({ durationMs, faultSchedule }: RunCase): number {
-  return faultsEndNsOf(durationMs, faultSchedule) / nsPerMs;
+function endMsOf({ bootMs = 0, durationMs, faultSchedule }: RunCase): number {
+  return faultsEndNsOf(bootMs + durationMs, faultSchedule) / nsPerMs;
 }
 
 function endingAt(from: RunCase, endMs: number): RunCase {
@@ -496,7 +498,8 @@ function endingAt(from: RunCase, endMs: number): RunCase {
     .map((each) =>
       each.kind === 'extendFaults' ? { ...each, forNs: Math.min(each.forNs, endNs - each.atNs) } : each,
     );
-  return { ...from, durationMs: Math.min(from.durationMs, endMs), faultSchedule };
+  const durationMs = Math.min(from.durationMs, Math.max(1, endMs - (from.bootMs ?? 0)));
+  return { ...from, durationMs, faultSchedule };
 }
 
 /** Shortens the gaps between faults and operations, including the gap before the first one. */

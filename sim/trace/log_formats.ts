@@ -78,7 +78,8 @@ export function parseLogLine(text: string, json: string | undefined, following: 
   };
 }
 
-function withoutColours(text: string): string {
+/** Removes the colour codes of a terminal. */
+export function withoutColours(text: string): string {
   return text.replaceAll(colours, '');
 }
 

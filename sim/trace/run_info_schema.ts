@@ -259,6 +259,8 @@ const runInfo = z.object({
   linearizations: arrayOf(z.object({ key: text, operations: arrayOf(integer) })),
   messageTypes: z.optional(arrayOf(name)),
   fingerprint: z.optional(z.record(text, text)),
+  bootMs: z.optional(integer),
+  listeners: z.optional(arrayOf(z.object({ machine: text, port: integer, isLocal: z.boolean() }))),
   stalledLines: z.optional(arrayOf(text)),
   warnings: z.optional(arrayOf(warningSchema)),
   faultDescriptions: z.record(text, text).optional(),

@@ -310,6 +310,7 @@ export class TcpSockets {
       },
     };
     this.listeners.add(listener);
+    this.owner.onListen?.(address.port, options.ip ?? '::');
     return listener;
   }
 

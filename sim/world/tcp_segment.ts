@@ -72,6 +72,8 @@ export interface TcpOwner {
   boundary(kind: BoundaryKind, peer: number): void;
   /** Is called when the process starts to connect, and may return an observer for that connection. */
   onConnect?(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined;
+  /** Is called when the process has started to listen. */
+  onListen?(port: SocketAddress['port'], ip: string): void;
   /** Is called for each new socket, with a function that returns its state at any later time. */
   readonly onSocket?: ((inspect: () => SocketState) => void) | undefined;
   /** Is called when the keep-alive probes of a socket start. */

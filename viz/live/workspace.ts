@@ -144,7 +144,10 @@ export class Workspace {
     { name, rest, how }: ForkChoice,
   ): Promise<void> {
     const { faultSchedule, ...spec } = specOf(shown.info);
-    const endNs = faultsEndNsOf(shown.info.options.durationMs, shown.info.faultSchedule);
+    const endNs = faultsEndNsOf(
+      (shown.info.bootMs ?? 0) + shown.info.options.durationMs,
+      shown.info.faultSchedule,
+    );
     if (atNs >= endNs)
       throw new Error(t`a fork must start before the workload ends, at ${formatShortDuration(endNs)}`);
     await this.keepLive();

@@ -174,6 +174,14 @@ interface ProcessIdentity {
   readonly threadId?: number;
 }
 
+/** Follows one start of a process towards its readiness condition (readiness.ts). */
+interface ReadinessObserver {
+  /** Whether the condition has held since the process started. */
+  readonly wasReached: boolean;
+  onListen(owner: ProcessHost, port: SocketAddress['port'], ip: string): void;
+  onLog(text: string): void;
+}
+
 /** An event that waits for a paused process. */
 interface PausedEvent {
   readonly cause: number;
@@ -230,6 +238,11 @@ export class ProcessHost {
    * @internal
    */
   describeWaits: (() => RuntimeWaits) | undefined;
+  /**
+   * Set on a supervised process that has a readiness condition. Its descendants use that of `root`.
+   * @internal
+   */
+  readiness: ReadinessObserver | undefined;
   /** @internal */
   onSocket: TcpOwner['onSocket'];
   private readonly randomLabel: string;
@@ -346,6 +359,11 @@ export class ProcessHost {
   }
 
   /** @internal */
+  onListen(port: SocketAddress['port'], ip: string): void {
+    this.root.readiness?.onListen(this, port, ip);
+  }
+
+  /** @internal */
   onTransfer(
     local: SocketAddress,
     remote: SocketAddress,
@@ -433,6 +451,7 @@ export class ProcessHost {
     const { number, cause } = this.machine;
     const event = trace.add(Kind.log, number, cause, logLevelNames.indexOf(level), trace.string(text));
     logs.add({ machine: this.name, process: this.processName, atNs: trace.nowNs, event, text, fields });
+    this.root.readiness?.onLog(text);
     this.boundary('log', '', text);
   }
 

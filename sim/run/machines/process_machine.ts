@@ -20,6 +20,7 @@ import { Kind } from '../../trace/kinds.ts';
 import { typeNameOf } from './datagrams.ts';
 import { bootDelayNs, VirtualMachine } from './machine.ts';
 import { noFailure, type Process, ProcessHost, type Runtime, sigkillCode, sigtermCode } from './process.ts';
+import { type GatedProcess, Readiness, type ReadyCondition } from './readiness.ts';
 import { type FailedStart, StartRecord } from './start_record.ts';
 import { checkView } from './view_recorder.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
@@ -36,6 +37,8 @@ export interface SpawnOptions {
   readonly graceMs?: number | undefined;
   /** The limit on the descriptors of the process, and of each of its children (default: none). */
   readonly openFilesMax?: number | undefined;
+  /** The condition that the boot phase waits for, and that must hold after the faults (default: none). */
+  readonly ready?: ReadyCondition | undefined;
   /** The process's name, if the machine has several (default `main`). */
   readonly process?: string | undefined;
   /** The version's name, if the process has several. The version that is spawned first is installed. */
@@ -143,6 +146,24 @@ export class ProcessMachine extends VirtualMachine {
         return { program: this.sharedWorld.nameOf(this.number) + suffix, failures: starts.failures };
       }),
     );
+  }
+
+  /** The processes whose current version has a readiness condition. */
+  get gatedProcesses(): GatedProcess[] {
+    return this.units.flatMap(({ name, running, installed, readiness, startCount, isFinished }) => {
+      const { ready: condition } = running ?? installed;
+      if (condition === undefined) return [];
+      const process = this.isShared ? name : undefined;
+      return {
+        name: this.sharedWorld.nameOf(this.number) + (this.isShared ? `/${name}` : ''),
+        machine: this.number,
+        process,
+        condition,
+        readiness,
+        startCount,
+        isFinished,
+      };
+    });
   }
 
   override inspect(): MachineView | null {
@@ -285,7 +306,11 @@ class Unit implements ProcessTarget {
   startsAfterExit = false;
   /** It has exited for good, so the recovery phase does not restart it. */
   isFinished = false;
-  private installed: Program;
+  /** The version of its next start. */
+  installed: Program;
+  /** That of its current or last start, if that has a condition. */
+  readiness: Readiness | undefined;
+  startCount = 0;
   private readonly world: World;
   private readonly machine: ProcessMachine;
 
@@ -335,6 +360,8 @@ class Unit implements ProcessTarget {
     const name = machine.isShared ? this.name : undefined;
     const host = new ProcessHost(world, machine, (code) => this.exited(code), { name, incarnation });
     host.descriptors.limit = installed.openFilesMax ?? Infinity;
+    host.readiness = this.readiness = installed.ready && new Readiness(host, installed.ready);
+    this.startCount++;
     [this.host, this.running, this.isFinished] = [host, installed, false];
     machine.firesTimersFirst ||= installed.runtime.firesTimersFirst === true;
     if (machine.isShared) cause = host.record('started', cause);

@@ -1,8 +1,8 @@
 /** The workload's HTTP/1.1 client, on the world's TCP. Each request has a connection of its own. */
-import { type ByteString, fromBytes, fromText, toBytes, toText } from '../../../core/base/bytes.ts';
+import { type ByteString, fromBytes, toText } from '../../../core/base/bytes.ts';
 import { UsageError } from '../../base/input.ts';
-import { HttpDecoder } from '../../protocols/http1.ts';
-import { TcpStream } from '../../world/tcp_stream.ts';
+import type { HttpDecoder } from '../../protocols/http1.ts';
+import { parseHttpUrl, startExchange } from '../machines/http_exchange.ts';
 import type { ProcessHost } from '../machines/process.ts';
 import { type Operation } from '../../checkers/history/operation.ts';
 
@@ -33,43 +33,29 @@ export interface HttpResponse {
  */
 export function sendHttp(
   host: ProcessHost,
-  { method, url, headers = {}, body = '' }: HttpRequest,
+  { url, ...request }: HttpRequest,
   then: (result: HttpResponse | 'refused' | 'unknown') => void,
 ): () => void {
-  const [, name = '', port = '80', path = '/'] = /^http:\/\/([^/:]+)(?::(\d+))?(\/\S*)?$/.exec(url) ?? [];
-  const machines = host.world.dns.resolve(name);
-  if (machines.length === 0)
+  const target = parseHttpUrl(url);
+  const machines = host.world.dns.resolve(target?.name ?? '');
+  if (target === null || machines.length === 0)
     throw new UsageError(
       `client.fetch(): expected http://HOST:PORT/PATH with a host from \`machines\`, found "${url}".`,
     );
-  const fields = {
-    host: `${name}:${port}`,
-    ...headers,
-    connection: 'close',
-    'content-length': fromText(body).length,
-  };
-  const lines = [
-    `${method} ${path} HTTP/1.1`,
-    ...Object.entries(fields).map((field) => field.join(': ')),
-    '',
-    body,
-  ];
-  const responses = new HttpDecoder('response');
-  responses.isResponseToHead = method === 'HEAD';
   const {
     machine,
     world: { recorder },
   } = host;
-  const socket = host.tcp.connect({ machine: host.random.pick(machines), port: Number(port) });
-  recorder?.addFacts(machine, recorder.beginCall(machine, machine.cause), { port: socket.local.port });
-  const stream = new TcpStream(socket, {
-    onData(bytes) {
-      if (bytes === null) return then(readResponse(responses.close()) ?? 'unknown');
-      responses.push(bytes);
+  const stream = startExchange(
+    host,
+    { machine: host.random.pick(machines), port: target.port },
+    { ...target, ...request },
+    {
+      onData: (responses, hasEnded) => void (hasEnded && then(readResponse(responses) ?? 'unknown')),
+      onError: then,
     },
-    onError: (_, syscall) => then(syscall === 'connect' ? 'refused' : 'unknown'),
-  });
-  stream.write(toBytes(fromText(lines.join('\r\n'))));
+  );
+  recorder?.addFacts(machine, recorder.beginCall(machine, machine.cause), { port: stream.socket.local.port });
   return () => stream.close();
 }
 

@@ -411,6 +411,14 @@ export class World implements Topology {
   }
 
   /**
+   * Moves the planned end of the fault phase, unless a violation has set the end.
+   * @internal
+   */
+  planFaultsEnd(endNs: number): void {
+    if (this.plannedEndNs >= 0) [this.faultsEndNs, this.plannedEndNs] = [endNs, Infinity];
+  }
+
+  /**
    * Makes the fault phase last for `forNs` more, and perhaps slows the workload down meanwhile.
    * @internal
    */

@@ -11,6 +11,7 @@ import { graceMsMax } from '../../faults/process.ts';
 import { defaultOpenFilesMax, openFilesRange } from '../../world/descriptors.ts';
 import { ProcessHost } from '../../run/machines/process.ts';
 import type { RestartPolicy } from '../../run/machines/process_machine.ts';
+import { type ReadyCondition, readyConditionSchema } from '../../run/machines/readiness.ts';
 import type { Service, ServiceContext, ServiceInstance } from '../../run/scenario/service.ts';
 import { reportErrorExit, Supervision } from '../supervision.ts';
 import { findProgram, writeFiles } from '../node/node.ts';
@@ -44,6 +45,12 @@ export interface GoOptions {
   readonly env?: PerMachine<Readonly<Record<string, string>>>;
   /** The initial contents of each disk, by path. A relative path starts at /app, the working directory. */
   readonly files?: PerMachine<Readonly<Record<string, string>>>;
+  /**
+   * The condition under which a process is ready, such as `{ port: 3000 }` (default: once it has started).
+   * Later services, the workload and the faults wait for it, and `durationMs` counts from then. It must hold
+   * again after the faults. Otherwise the run violates `service/ready`.
+   */
+  readonly ready?: ReadyCondition;
   /** Whether a process that exits by itself is restarted (default `on-failure`). */
   readonly restart?: RestartPolicy;
   /** The time between SIGTERM and SIGKILL (default 10,000, as in Docker; at most 600,000). */
@@ -79,6 +86,7 @@ const optionsSchema = z
     args: z.union([strings, syncFunction]),
     env: z.union([stringsByName, syncFunction]),
     files: z.union([stringsByName, syncFunction]),
+    ready: readyConditionSchema,
     restart: z.enum(['on-failure', 'always', 'never']),
     graceMs: wholeNumber(0, graceMsMax),
     openFilesMax: wholeNumber(...openFilesRange),
@@ -158,7 +166,12 @@ function createInstance(
       if (!supervision.hadFaults(host.startedAtNs)) reportErrorExit(host, code);
     },
   });
-  for (const { machine, number } of context.spawn(runtime, { restart, graceMs, openFilesMax })) {
+  for (const { machine, number } of context.spawn(runtime, {
+    restart,
+    graceMs,
+    openFilesMax,
+    ready: options.ready,
+  })) {
     const host = new ProcessHost(world, machine, () => undefined);
     writeFiles('go', host, settings.get(world.nameOf(number))?.files ?? {});
   }

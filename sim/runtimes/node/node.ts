@@ -14,6 +14,7 @@ import { defaultOpenFilesMax, openFilesRange } from '../../world/descriptors.ts'
 import { userFrames } from '../../run/world/location.ts';
 import { fullySimulated, ProcessHost } from '../../run/machines/process.ts';
 import type { RestartPolicy } from '../../run/machines/process_machine.ts';
+import { type ReadyCondition, readyConditionSchema } from '../../run/machines/readiness.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import { sessionOf } from './session.ts';
@@ -38,6 +39,12 @@ export interface NodeOptions {
    * path, and is resolved from the program's entry module.
    */
   readonly replace?: Readonly<Record<string, string>>;
+  /**
+   * The condition under which a process is ready, such as `{ port: 3000 }` (default: once it has started).
+   * Later services, the workload and the faults wait for it, and `durationMs` counts from then. It must hold
+   * again after the faults. Otherwise the run violates `service/ready`.
+   */
+  readonly ready?: ReadyCondition;
   /** Whether a process that exits by itself is restarted (default `on-failure`). */
   readonly restart?: RestartPolicy;
   /** The time between SIGTERM and SIGKILL (default 10,000, as in Docker; at most 600,000). */
@@ -73,6 +80,7 @@ const optionsSchema = z
     args: strings,
     files: stringsByName,
     replace: z.record(z.string().min(1), z.string().min(1)),
+    ready: readyConditionSchema,
     restart: z.enum(['on-failure', 'always', 'never']),
     graceMs: wholeNumber(0, graceMsMax),
     openFilesMax: wholeNumber(...openFilesRange),
@@ -119,7 +127,12 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       session.compile(file, { replace, files });
       world.declare(fullySimulated);
       const runtime = new NodeRuntime(context, { program: file, args, env, replace }, mayFail);
-      for (const { machine } of context.spawn(runtime, { restart, graceMs, openFilesMax }))
+      for (const { machine } of context.spawn(runtime, {
+        restart,
+        graceMs,
+        openFilesMax,
+        ready: options.ready,
+      }))
         writeFiles('node', new ProcessHost(world, machine, () => undefined), files);
       return {
         finalReads: () => runtime.supervision.reportUnreachable(absent),

@@ -1,0 +1,68 @@
+/** One HTTP/1.1 request on a connection of its own, for detcd's own clients. */
+import { fromText, toBytes } from '../../../core/base/bytes.ts';
+import { HttpDecoder } from '../../protocols/http1.ts';
+import type { SocketAddress } from '../../world/ports.ts';
+import { TcpStream } from '../../world/tcp_stream.ts';
+import type { ProcessHost } from './process.ts';
+
+/** The parts of an `http://` URL. */
+export interface HttpTarget {
+  readonly name: string;
+  readonly port: number;
+  /** The path with its query. */
+  readonly path: string;
+}
+
+/** Splits `http://HOST:PORT/PATH`, whose port and path are optional. Returns null for any other string. */
+export function parseHttpUrl(url: string): HttpTarget | null {
+  const [, name, port = '80', path = '/'] = /^http:\/\/([^/:]+)(?::(\d+))?(\/\S*)?$/.exec(url) ?? [];
+  return name === undefined ? null : { name, port: Number(port), path };
+}
+
+/** A request to send. */
+export interface OutgoingRequest extends HttpTarget {
+  readonly method: string;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  readonly body?: string | undefined;
+}
+
+/** Receives the events of an exchange. */
+export interface ExchangeHandler {
+  /** Called when `responses` has new bytes. If `hasEnded`, no more follow. */
+  onData(responses: HttpDecoder, hasEnded: boolean): void;
+  /** `refused` means that no connection was made, so that the request certainly had no effect. */
+  onError(outcome: 'refused' | 'unknown', code: string): void;
+}
+
+/** Connects to `remote` and sends the request. The caller must close the stream that it returns. */
+export function startExchange(
+  host: ProcessHost,
+  remote: SocketAddress,
+  { method, name, port, path, headers = {}, body = '' }: OutgoingRequest,
+  handler: ExchangeHandler,
+): TcpStream {
+  const fields = {
+    host: `${name}:${port}`,
+    ...headers,
+    connection: 'close',
+    'content-length': fromText(body).length,
+  };
+  const lines = [
+    `${method} ${path} HTTP/1.1`,
+    ...Object.entries(fields).map((field) => field.join(': ')),
+    '',
+    body,
+  ];
+  const responses = new HttpDecoder('response');
+  responses.isResponseToHead = method === 'HEAD';
+  const stream = new TcpStream(host.tcp.connect(remote), {
+    onData(bytes) {
+      if (bytes === null) responses.close();
+      else responses.push(bytes);
+      handler.onData(responses, bytes === null);
+    },
+    onError: (code, syscall) => handler.onError(syscall === 'connect' ? 'refused' : 'unknown', code),
+  });
+  stream.write(toBytes(fromText(lines.join('\r\n'))));
+  return stream;
+}
