@@ -262,7 +262,7 @@ const groups = [
   // `minShareCount` keeps code that only a few commands need out of the shared chunk.
   {
     name: 'simulator',
-    test: /\/(core\/(?!serve\/|host\/)|sim\/(?!(?:api|files|load|pool|report|testing|watchdog)\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
+    test: /\/(core\/(?!serve\/|host\/)|sim\/(?!(?:api|files|load|pool|report|testing|watchdog)\/|runtimes\/(?:go|node)\/|services\/(?:http_workload|postgres|redis|etcd\/(?:gateway|upstream))\/))/,
     priority: 1,
     minShareCount: 7,
   },
@@ -286,6 +286,34 @@ const programThread = (mode) => ({
   },
 });
 
+/**
+ * fast-check and yaml get a CommonJS bundle, which sim/services/http_workload/libraries.ts loads synchronously
+ * and only on demand.
+ * @type {Plugin}
+ */
+const openApiLibraries = {
+  name: 'openapi-libraries',
+  async closeBundle() {
+    await build({
+      root,
+      configFile: false,
+      logLevel: 'warn',
+      publicDir: false,
+      ssr: { noExternal: true },
+      build: {
+        ssr: at('sim/services/http_workload/libraries_main.ts'),
+        outDir: at('dist/program/openapi'),
+        target: 'node20',
+        license: { fileName: 'LICENSES.md' },
+        rolldownOptions: {
+          checks: { pluginTimings: false },
+          output: { format: 'cjs', entryFileNames: 'index.cjs', comments: { legal: true, jsdoc: false } },
+        },
+      },
+    });
+  },
+};
+
 /** A script cannot call `import()`. The program's thread never does, but other threads load users' files. */
 const mainChunks = cachedChunks((script, code) => (/[^.\w]import\(/.test(code) ? null : `#chunk/${script}`));
 
@@ -295,7 +323,13 @@ export default defineConfig(({ mode }) =>
     : configOf({
         input: program,
         groups,
-        plugins: [copiedAssets, mainChunks, programThread(mode), mode !== 'quick' && listedScenarios],
+        plugins: [
+          copiedAssets,
+          mainChunks,
+          programThread(mode),
+          openApiLibraries,
+          mode !== 'quick' && listedScenarios,
+        ],
         mode,
       }),
 );

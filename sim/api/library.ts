@@ -44,6 +44,7 @@ export { hasGo } from '../runtimes/go/toolchain.ts';
 export type { AsyncClient, OperationSignal } from '../runtimes/node/async_client.ts';
 export { node, type NodeOptions } from '../runtimes/node/node.ts';
 export { nodeWorkload, type NodeWorkloadOptions } from '../runtimes/node/workload.ts';
+export { httpWorkload, type HttpWorkloadOptions } from '../services/http_workload/workload.ts';
 export type { SqlParameter, SqlRow } from '../services/postgres/client.ts';
 export type { PostgresState, QueryOptions } from '../services/postgres/queries.ts';
 export type { PostgresSettings } from '../services/postgres/server.ts';

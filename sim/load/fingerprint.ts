@@ -21,7 +21,7 @@ type Entry = readonly [name: string, value: string];
 
 const hashDigits = 12;
 /** The options whose values may be paths on the host. */
-const pathOptions = ['program', 'setup', 'version', 'etcd'];
+const pathOptions = ['program', 'setup', 'version', 'etcd', 'openApi'];
 /** The files of editors, and the directory in which a failing test stores its failure. */
 const incidentalName = /^\.|~$|^testdata$/;
 const sourceName = /\.(?:[cm]?[jt]sx?|go|sql)$/;

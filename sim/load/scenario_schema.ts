@@ -149,6 +149,7 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
       given.input === undefined &&
       (typeof workload === 'function' ? workload.length > 0 : workload !== undefined),
     rejectsVacuousPass: true,
+    ...(typeof workload === 'object' && workload.operationKind && { operationKind: workload.operationKind }),
     ...given,
     name: name ?? defaultName,
     description: given.description ?? `A simulation of ${Object.keys(machines).join(', ')}.`,

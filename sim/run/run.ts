@@ -223,12 +223,17 @@ export class Run {
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential', (inputs) =>
         commonKindOf(inputs, scenario.operationKind),
       );
-    const program =
-      typeof scenario.workload === 'object' ? scenario.workload.create({ world, injector }) : undefined;
+    const context = {
+      world,
+      injector,
+      livenessDeadlineMs: () => livenessDeadlineMs(world, scenario.durationMs),
+    };
+    const program = typeof scenario.workload === 'object' ? scenario.workload.create(context) : undefined;
     this.program = program;
     this.phases = new WorkloadPhases(world, this.clients, {
       setup: this.scriptOf('setup'),
       finalReads: this.scriptOf('finalReads'),
+      checksOwnPhases: program?.checksOwnPhases,
     });
     this.readyCheck = new ReadyCheck(world, this.services);
     world.faultsEndNs += this.readyCheck.limitMs * nsPerMs;

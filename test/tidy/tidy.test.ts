@@ -17,6 +17,7 @@ const nodeOnly = [
   'sim/services/etcd/gateway/',
   'sim/services/etcd/upstream/',
   'sim/services/postgres/',
+  'sim/services/http_workload/',
   'sim/services/redis/',
   ...library,
   'sim/api/',

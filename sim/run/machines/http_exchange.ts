@@ -29,7 +29,7 @@ export interface OutgoingRequest extends HttpTarget {
 /** Receives the events of an exchange. */
 export interface ExchangeHandler {
   /** Called when `responses` has new bytes. If `hasEnded`, no more follow. */
-  onData(responses: HttpDecoder, hasEnded: boolean): void;
+  onData(responses: HttpDecoder, hasEnded: boolean, receivedBytes: number): void;
   /** `refused` means that no connection was made, so that the request certainly had no effect. */
   onError(outcome: 'refused' | 'unknown', code: string): void;
 }
@@ -55,11 +55,12 @@ export function startExchange(
   ];
   const responses = new HttpDecoder('response');
   responses.isResponseToHead = method === 'HEAD';
+  let receivedBytes = 0;
   const stream = new TcpStream(host.tcp.connect(remote), {
     onData(bytes) {
       if (bytes === null) responses.close();
       else responses.push(bytes);
-      handler.onData(responses, bytes === null);
+      handler.onData(responses, bytes === null, (receivedBytes += bytes?.length ?? 0));
     },
     onError: (code, syscall) => handler.onError(syscall === 'connect' ? 'refused' : 'unknown', code),
   });

@@ -229,7 +229,8 @@ function requestText(input: unknown): string {
   return isHttp(input) ? `${input.method} ${input.url}` : dataText(input).slice(0, responseCharsMax);
 }
 
-function explainNoListener(world: World, input: unknown): StructuredMessage | undefined {
+/** Explains the failure of an HTTP request to an address that no client could ever reach. */
+export function explainNoListener(world: World, input: unknown): StructuredMessage | undefined {
   const [, name, port = '80'] = (isHttp(input) && /^http:\/\/([^/:]+)(?::(\d+))?/.exec(input.url)) || [];
   if (name === undefined) return undefined;
   const machines = world.dns.resolve(name);

@@ -89,6 +89,11 @@ export class DrawnInput {
   }
 }
 
+/** Generates one value of an arbitrary, without a bias towards extreme values. */
+export function generateFrom<Value>(arbitrary: InputArbitrary<Value>, stream: RandomStream): Value {
+  return arbitrary.generate(new FastCheckRandom(stream) as never, undefined).value;
+}
+
 /** A large integer, as fast-check 3 passes it: 32-bit words, the most significant first. */
 interface ArrayInt {
   readonly sign: number;

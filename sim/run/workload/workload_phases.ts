@@ -8,7 +8,7 @@
  * Their operations are part of the history. The shrinker never removes them, because the scenario's checks
  * rely on them.
  */
-import { nsPerMs } from '../../../core/limits.ts';
+import { durationMsMax, nsPerMs } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { argument, Kind, statusNames } from '../../trace/kinds.ts';
@@ -34,8 +34,10 @@ const deadlineMs = 30_000;
 export interface PhaseScripts {
   readonly setup?: ((client: unknown) => Script) | undefined;
   readonly finalReads?: ((client: unknown) => Script) | undefined;
+  /** See `WorkloadRuntime.checksOwnPhases`. */
+  readonly checksOwnPhases?: boolean | undefined;
 }
-type Phase = keyof PhaseScripts;
+type Phase = 'setup' | 'finalReads';
 
 /** A phase that has started. */
 interface PhaseRun {
@@ -69,11 +71,15 @@ export class WorkloadPhases {
     return this.scripts.setup !== undefined;
   }
 
+  private get limitMs(): number {
+    return this.scripts.checksOwnPhases === true ? durationMsMax : deadlineMs;
+  }
+
   /** Runs the setup, as a part of the boot script. */
   *setup(): Script {
     const run = this.start('setup', setupCompletes);
     if (run === null) return;
-    yield* until(run.hasEnded, deadlineMs);
+    yield* until(run.hasEnded, this.limitMs);
     this.hasSetupFailed = !run.conclude();
   }
 
@@ -82,7 +88,7 @@ export class WorkloadPhases {
     const { world } = this;
     const run = this.hasSetupFailed ? null : this.start('finalReads', finalReadsComplete);
     if (run === null) return;
-    if (!run.hasEnded()) world.run(world.scheduler.nowNs + deadlineMs * nsPerMs, run.hasEnded);
+    if (!run.hasEnded()) world.run(world.scheduler.nowNs + this.limitMs * nsPerMs, run.hasEnded);
     run.conclude();
   }
 
@@ -93,7 +99,7 @@ export class WorkloadPhases {
     const before = { events: world.trace.length, logs: world.clientLogCount, found: world.violations.length };
     const running = new Set(Array.from({ length: world.sizes.clients }, (_, i) => i + 1));
     const names = (): string[] => [...running].map((number) => `c${number}`);
-    world.declare(property);
+    if (this.scripts.checksOwnPhases !== true) world.declare(property);
     this.clients.start(function* (client, number) {
       if (phase === 'finalReads' || number === 1) yield* script(client);
       running.delete(number);
@@ -106,6 +112,8 @@ export class WorkloadPhases {
       const unanswered = this.collectOperations(phase, before.events);
       this.logCount += world.clientLogCount - before.logs;
       const failure = findFailure();
+      if (this.scripts.checksOwnPhases === true && failure === undefined)
+        return !world.violations.some(({ id }) => id === property.id);
       if (failure !== undefined) {
         const { messageId, fields, message, location, cause, details, evidence } = failure;
         const reason = { messageId, fields, message };

@@ -28,7 +28,7 @@ import type { ProcessHost } from '../machines/process.ts';
 import type { FaultInjector } from '../machines/fault_injector.ts';
 import { type World } from '../world/world.ts';
 
-/** A scenario's `workload` that runs as a program on each client's machine. `nodeWorkload` creates one. */
+/** A scenario's `workload` that runs as a program on each client's machine. See `nodeWorkload` and `httpWorkload`. */
 export interface WorkloadProgram {
   /** The runtime that executes it, such as `node`. */
   readonly runtime: string;
@@ -40,20 +40,35 @@ export interface WorkloadProgram {
    */
   readonly options?: object;
   /**
+   * The default of the scenario's `operationKind`.
+   * @internal
+   */
+  readonly operationKind?: (input: unknown) => string | null;
+  /**
    * Prepares one run.
    * @internal
    */
-  create(context: { readonly world: World; readonly injector: FaultInjector }): WorkloadRuntime;
+  create(context: WorkloadContext): WorkloadRuntime;
+}
+
+/** The parts of a run that a workload program uses. */
+export interface WorkloadContext {
+  readonly world: World;
+  readonly injector: FaultInjector;
+  /** Returns the time that a correct system may need after the faults. It can grow during the run. */
+  readonly livenessDeadlineMs: () => number;
 }
 
 /** Executes a workload program in one run. */
 export interface WorkloadRuntime {
+  /** Whether it ends its setup and its final reads in time, and reports their failures (default false). */
+  readonly checksOwnPhases?: boolean;
   /**
    * Runs a phase in the host's process, and starts the program first if necessary. Returns a function that
    * tells the program that the phase is over. Both are called from a callback of the host.
    */
   run(host: ProcessHost, phase: WorkloadPhase, client: ProgramClient): () => void;
-  /** Reports the violations that show only at the end of the run. */
+  /** Reports the violations that show only at the end of the run. It may call `world.run`. */
   report(): void;
   /** Releases the runtime's resources outside the simulation. */
   dispose(): void;

@@ -1,0 +1,265 @@
+/** The properties of `httpWorkload`, with their violations and warnings. */
+import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import type { HttpTarget } from '../../run/machines/http_exchange.ts';
+import { ProcessMachine } from '../../run/machines/process_machine.ts';
+import { explainNoListener } from '../../run/verdict/operation_kinds.ts';
+import { readiness } from '../../run/verdict/root_cause.ts';
+import { setupCompletes } from '../../run/workload/workload_phases.ts';
+import { tcpOf } from '../../run/world/tcp_bridge.ts';
+import type { World } from '../../run/world/world.ts';
+import type { Property } from '../../trace/violation.ts';
+import type { OpenRequest, Outcome } from './open_request.ts';
+import { nameOf, type Route } from './routes.ts';
+
+/** A request that a client has started. */
+export interface SentRequest {
+  readonly route: Route;
+  /** The whole path, with its query. */
+  readonly path: string;
+  readonly connection: OpenRequest;
+  /** Null while it is open. */
+  outcome: Outcome | null;
+}
+
+const noHang: Property = {
+  id: 'http/no-hang',
+  guarantee:
+    'Once all faults have ended, the server responds to every request that reached it, or closes its connection (liveness).',
+};
+
+const servesAgain: Property = {
+  id: 'http/serves-again',
+  guarantee:
+    'Once all faults have ended, every route that was served before gets a status below 500 again (liveness).',
+};
+
+const bodyCharsMax = 120;
+
+/** Collects what the clients of one run observe, and reports it. */
+export class HttpVerdict {
+  private readonly world: World;
+  private readonly target: HttpTarget;
+  private readonly deadlineMs: () => number;
+  private readonly statuses = new Set<number>();
+  /** The attempts at the route that was not served again. */
+  private unserved: readonly SentRequest[] = [];
+  private hasRecovered = false;
+
+  constructor(world: World, target: HttpTarget, deadlineMs: () => number) {
+    this.world = world;
+    this.target = target;
+    this.deadlineMs = deadlineMs;
+  }
+
+  noteStatus(status: number): void {
+    if (this.world.healedNs === Infinity) this.statuses.add(status);
+  }
+
+  /** Warns about a path of the user's that fails before any fault. */
+  noteBaseline(route: Route, status: number): void {
+    if (route.serverPath !== undefined || status < 400 || status === Infinity) return;
+    this.world.warn(
+      msg(
+        'http/failing-path',
+        'httpWorkload: {route} had the status {status} before any fault, so it tests little. Pass `paths` that succeed, `headers` with credentials, or `openApi`.',
+        { route: nameOf(route), status },
+      ),
+    );
+  }
+
+  noteUnserved(attempts: readonly SentRequest[]): void {
+    this.unserved = attempts;
+  }
+
+  /** Reports a setup in which no request got a response. */
+  reportNoResponse(last: SentRequest | undefined, withinNs: number): void {
+    const { world, target } = this;
+    const url = `http://${target.name}:${target.port}`;
+    const reason = explainNoListener(world, { method: 'GET', url });
+    world.report(
+      setupCompletes,
+      msg('http/no-response', '{url} did not respond within {seconds} s, before any fault: {reason}', {
+        url,
+        seconds: withinNs / nsPerSecond,
+        reason: reason ?? describeOutcome(last?.outcome ?? null),
+      }),
+      {
+        details:
+          reason === undefined
+            ? []
+            : [
+                msg(
+                  'http/no-listener-hint',
+                  'Correct the port of httpWorkload(), let the server listen on 0.0.0.0, or give it `ready` if it boots slowly.',
+                ),
+              ],
+      },
+    );
+  }
+
+  /** Returns whether the served routes need a check. They do not if the server is known to be stuck. */
+  startFinalReads(servedCount: number): boolean {
+    const { world } = this;
+    this.hasRecovered = !world.violations.some(({ id }) => id === readiness.id);
+    if (!this.hasRecovered || servedCount === 0) return false;
+    if (world.violations.some(({ id }) => id === 'workload/progress')) return false;
+    world.declare(servesAgain);
+    return true;
+  }
+
+  /** Runs the world until the open requests have ended or missed their deadline, and reports the results. */
+  conclude(open: ReadonlySet<SentRequest>): void {
+    if (!this.hasRecovered) return;
+    const { world } = this;
+    world.declare(noHang);
+    const hung = this.awaitHung(open);
+    const last =
+      this.unserved.findLast(({ outcome }) => typeof outcome?.status === 'number') ?? this.unserved.at(-1);
+    const peers = hung.length > 0 || last !== undefined ? this.findDownPeers() : [];
+    if (peers.length > 0)
+      world.warn(
+        msg(
+          'http/peer-down',
+          'httpWorkload: the recovery of {server} was not checked, because {peers} stayed down after the faults.',
+          { server: this.target.name, peers },
+        ),
+      );
+    else if (hung.length > 0) this.reportHang(hung);
+    else if (last !== undefined) this.reportUnserved(last);
+    const isWarned = [...world.warnings.values()].some(({ messageId }) => messageId === 'http/failing-path');
+    if (!isWarned && [...this.statuses].every((status) => status >= 400))
+      world.warn(
+        msg(
+          'http/no-success',
+          'httpWorkload: no request succeeded, so the run tested little. The statuses were {statuses}. Check the base path, or pass `headers` with credentials.',
+          { statuses: [...this.statuses].sort((a, b) => a - b) },
+        ),
+      );
+  }
+
+  /** Returns the requests that still wait for the server when the oldest of them misses its deadline. */
+  private awaitHung(open: ReadonlySet<SentRequest>): SentRequest[] {
+    const { world } = this;
+    for (;;) {
+      const waiting = [...open].filter(
+        ({ route, connection }) => route.isEventStream !== true && connection.awaitsServer,
+      );
+      const oldest = waiting[0]?.connection;
+      if (oldest === undefined) return [];
+      // The deadline can grow meanwhile, because the server may set a longer timeout.
+      const dueNs = Math.max(world.healedNs, oldest.startedNs) + this.deadlineMs() * nsPerMs;
+      if (world.scheduler.nowNs >= dueNs) return waiting;
+      world.run(Math.min(dueNs, world.scheduler.nowNs + nsPerSecond));
+    }
+  }
+
+  /** Returns the other servers that have exited for good. The server cannot be expected to work without them. */
+  private findDownPeers(): string[] {
+    const { world } = this;
+    const own = world.dns.resolve(this.target.name);
+    const servers = new Set([...tcpOf(world).everBound.values()].map(({ machine }) => machine));
+    return [...servers].flatMap((number) => {
+      const machine = world.endpoints[number];
+      const isDown = machine instanceof ProcessMachine && machine.isFinished && !own.includes(number);
+      return isDown ? world.nameOf(number) : [];
+    });
+  }
+
+  private reportHang(hung: readonly SentRequest[]): void {
+    const { world } = this;
+    const { route, path, connection } = hung[0] as SentRequest;
+    const fields = {
+      machine: world.nameOf(connection.server),
+      request: `${route.method} ${path}`,
+      clients: [connection.host.name],
+      sentNs: connection.startedNs,
+      seconds: Math.floor((world.scheduler.nowNs - world.healedNs) / nsPerSecond),
+    };
+    world.report(
+      noHang,
+      connection.hasHead
+        ? msg(
+            'http/unfinished',
+            '{machine} had not finished its response to {request}, which {clients} sent at {sentNs}, {seconds} s after all faults had ended',
+            fields,
+          )
+        : msg(
+            'http/hang',
+            '{machine} had not responded to {request}, which {clients} sent at {sentNs}, {seconds} s after all faults had ended',
+            fields,
+          ),
+      {
+        cause: { route: nameOf(route) },
+        evidence: [connection.event],
+        details: [
+          msg('http/connection-alive', 'The connection between them works, and both ends keep it open.'),
+          ...(hung.length === 1
+            ? []
+            : [
+                msg('http/also-waiting', 'Later requests that also wait: {count}.', {
+                  count: hung.length - 1,
+                }),
+              ]),
+          ...world.timeouts.describeAllowance(),
+        ],
+      },
+    );
+  }
+
+  private reportUnserved({ route, connection, outcome }: SentRequest): void {
+    const { world, unserved } = this;
+    const machine = world.nameOf(connection.server);
+    const statuses = unserved.map((each) => each.outcome?.status);
+    // A slow response may have arrived since the last attempt.
+    if (statuses.some((status) => typeof status === 'number' && status < 500 && status !== 429)) return;
+    if (statuses.includes(429))
+      return world.warn(
+        msg(
+          'http/rate-limited',
+          'httpWorkload: the recovery of {server} was not checked, because it limits the rate of requests (status 429). Raise its limit for the test.',
+          { server: this.target.name },
+        ),
+      );
+    const line = world.logs.lines.findLast((each) => each.machine === machine && /^[^\s}]/.test(each.text));
+    world.report(
+      servesAgain,
+      msg(
+        'http/not-served',
+        '{machine} still failed {route} {seconds} s after all faults had ended, although it had served it before: {outcome}',
+        {
+          machine,
+          route: nameOf(route),
+          seconds: Math.floor((connection.startedNs - world.healedNs) / nsPerSecond),
+          outcome: describeOutcome(outcome),
+        },
+      ),
+      {
+        cause: { route: nameOf(route) },
+        evidence: [connection.event],
+        details: [
+          msg('http/attempts', 'All {count} attempts after the recovery failed.', { count: unserved.length }),
+          ...(line === undefined
+            ? []
+            : [
+                msg('scenario/log-line', 'at {atNs}  {machine}: {text}', {
+                  atNs: line.atNs,
+                  machine,
+                  text: line.text,
+                }),
+              ]),
+          ...world.timeouts.describeAllowance(),
+        ],
+      },
+    );
+  }
+}
+
+function describeOutcome(outcome: Outcome | null): StructuredMessage {
+  if (outcome === null) return msg('http/outcome-open', 'the last request got no response');
+  if ('reason' in outcome)
+    return msg('http/outcome-error', 'the last request failed ({reason})', { reason: outcome.reason });
+  return msg('http/outcome-status', 'the last response was {response}', {
+    response: `${outcome.status} ${outcome.body.replaceAll(/\s+/g, ' ').slice(0, bodyCharsMax)}`.trim(),
+  });
+}

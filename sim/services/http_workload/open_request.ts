@@ -1,0 +1,127 @@
+/**
+ * One request of `httpWorkload`, from its connection to its outcome. The client never closes a connection on
+ * which the server could still respond, because that would hide a hang. It ends in one of these ways:
+ *
+ *     a complete response           its status
+ *     a stream that goes on         its status: a body without a length need never end
+ *     an error or an early close    no response, as when the server is killed
+ *     a dead connection             no response. Only the simulator knows this, and it is not the server's fault
+ */
+import { type ByteString, fromBytes, toText } from '../../../core/base/bytes.ts';
+import { nsPerMs } from '../../../core/limits.ts';
+import type { HttpDecoder, HttpHead } from '../../protocols/http1.ts';
+import { type OutgoingRequest, startExchange } from '../../run/machines/http_exchange.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
+import type { TcpStream } from '../../world/tcp_stream.ts';
+
+/** The end of a request. */
+export type Outcome =
+  | { readonly status: number; readonly body: string; readonly location: string | undefined }
+  | { readonly status: 'refused' | 'unknown'; readonly reason: string };
+
+const checkIntervalNs = 1000 * nsPerMs;
+/** The client stops reading a response of this size, because a stream may be endless. */
+const responseBytesMax = 1024 * 1024;
+
+/** A request that has been started. */
+export class OpenRequest {
+  readonly host: ProcessHost;
+  /** The number of the server's machine. */
+  readonly server: number;
+  readonly startedNs: number;
+  /** The trace event of its operation. */
+  readonly event: number;
+  private readonly stream: TcpStream;
+  private readonly onEnd: (outcome: Outcome) => void;
+  private head: HttpHead | undefined;
+  private body = '';
+  private hasEnded = false;
+
+  /** `onEnd` is not called if the client's process ends first. */
+  constructor(
+    host: ProcessHost,
+    server: number,
+    request: OutgoingRequest,
+    onEnd: (outcome: Outcome) => void,
+  ) {
+    const { machine, world } = host;
+    const { recorder } = world;
+    this.host = host;
+    this.server = server;
+    this.startedNs = world.scheduler.nowNs;
+    this.event = machine.cause;
+    this.onEnd = onEnd;
+    this.stream = startExchange(host, { machine: server, port: request.port }, request, {
+      onData: (responses, hasEnded, receivedBytes) => this.onData(responses, hasEnded, receivedBytes),
+      onError: (status, reason) => this.end({ status, reason }),
+    });
+    recorder?.addFacts(machine, recorder.beginCall(machine, this.event), {
+      port: this.stream.socket.local.port,
+    });
+    host.post(() => this.check(), checkIntervalNs);
+  }
+
+  /** Whether it has no outcome yet. */
+  get isOpen(): boolean {
+    return !this.hasEnded && !this.host.hasEnded;
+  }
+
+  /** Whether only the server keeps it from ending: its connection works, and all of it has been delivered. */
+  get awaitsServer(): boolean {
+    const { state, isRetransmitting } = this.stream.socket.inspect();
+    return this.isOpen && state === 'established' && !isRetransmitting && !this.isDead;
+  }
+
+  /** Whether the response's headers have arrived. */
+  get hasHead(): boolean {
+    return this.head !== undefined;
+  }
+
+  /** Closes the connection. */
+  abandon(reason: string): void {
+    this.end({ status: 'unknown', reason });
+  }
+
+  private get isDead(): boolean {
+    const { socket } = this.stream;
+    const { fault, peerEndedNs } = socket.inspect();
+    return !socket.isReadable && (fault === 'blackhole' || fault === 'forgotten' || peerEndedNs !== null);
+  }
+
+  private check(): void {
+    if (this.hasEnded) return;
+    if (this.head !== undefined && headerOf(this.head, 'content-length') === undefined)
+      this.accept(this.head);
+    else if (this.isDead) this.abandon('the connection is half-open');
+    else this.host.post(() => this.check(), checkIntervalNs);
+  }
+
+  private onData(responses: HttpDecoder, hasEnded: boolean, receivedBytes: number): void {
+    for (const part of responses) {
+      if (part.kind === 'head') this.head = part.status >= 200 ? part : undefined;
+      else if (part.kind === 'body') this.body += fromBytes(part.bytes);
+      else if (part.kind === 'end' && this.head !== undefined) return this.accept(this.head);
+    }
+    if (hasEnded) this.abandon('the server closed the connection without a complete response');
+    else if (receivedBytes > responseBytesMax && this.head !== undefined) this.accept(this.head);
+  }
+
+  private accept(head: HttpHead): void {
+    this.end({
+      status: head.status,
+      body: toText(this.body as ByteString),
+      location: headerOf(head, 'location'),
+    });
+  }
+
+  private end(outcome: Outcome): void {
+    if (!this.isOpen) return;
+    this.hasEnded = true;
+    this.stream.close();
+    this.onEnd(outcome);
+  }
+}
+
+function headerOf({ headers }: HttpHead, name: string): string | undefined {
+  return headers.find((header) => header[0].toLowerCase() === name)?.[1];
+}

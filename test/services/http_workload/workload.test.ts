@@ -1,0 +1,133 @@
+import { describe, expect, it } from 'vitest';
+import { explained } from '../../../sim/report/explained_run.ts';
+import { runScenario } from '../../../sim/run/run.ts';
+import type { CompleteScenario, Scenario } from '../../../sim/run/scenario/scenario.ts';
+import { withVacuityCheck } from '../../../sim/run/verdict/vacuity.ts';
+import { shrink } from '../../../sim/search/shrink.ts';
+import { httpWorkload, type HttpWorkloadOptions } from '../../../sim/services/http_workload/workload.ts';
+import type { RunInfo } from '../../../sim/trace/run_info.ts';
+import { itLong } from '../../runs.ts';
+import { scenarioOf } from '../../runtimes/node/project.ts';
+
+/** Responds to each chunk after 300 ms. */
+const store = `import { createServer } from 'node:net';
+  createServer((socket) => socket.on('error', () => {}).on('data', () => setTimeout(() => socket.write('ok'), 300))).listen(7000);
+  if (process.env.QUIT) setTimeout(() => process.exit(0), 1000);`;
+
+/** Gets a value from the store, without a timeout. */
+const viaStore = `connect(7000, 'store').on('error', () => response.writeHead(502).end())
+  .on('data', function () { this.destroy(); response.end(); }).write('get')`;
+
+/** `handler` is the body of the server's handler. `isLate` is true from 1 s after its start. */
+function service(
+  handler: string,
+  {
+    nemesis = { faults: [] },
+    env = {},
+    count = 1,
+    ...options
+  }: HttpWorkloadOptions & Pick<Scenario, 'nemesis'> & { env?: Record<string, string>; count?: number } = {},
+): CompleteScenario {
+  const api = `import { createServer } from 'node:http'; import { connect } from 'node:net';
+    let isLate = false; setTimeout(() => (isLate = true), 1000);
+    createServer((request, response) => { ${handler} }).listen(3000, process.env.IP);`;
+  return scenarioOf({ 'api.mjs': api, 'store.mjs': store }, (program) => ({
+    machines: {
+      store: program('store.mjs', { env }),
+      api: program('api.mjs', { ready: { port: true }, env, count }),
+    },
+    workload: httpWorkload('http://api:3000', options),
+    durationMs: 2000,
+    recoveryMs: 0,
+    nemesis,
+  }));
+}
+
+const infoOf = (scenario: CompleteScenario): RunInfo =>
+  withVacuityCheck(runScenario({ scenario, seed: '1' })).info;
+const warningsOf = ({ warnings = [] }: RunInfo): string[] => warnings.map(({ messageId }) => messageId);
+
+const powerLoss = (machine: string): Scenario['nemesis'] =>
+  function* (nemesis) {
+    nemesis.clockStep('api', 5);
+    yield* nemesis.sleep(800);
+    nemesis.crash(machine);
+    yield* nemesis.sleep(100);
+    nemesis.restart(machine);
+  };
+
+describe('a correct server passes', () => {
+  it.each<[string, string, string[]]>([
+    ['with 200', 'response.end()', []],
+    ['with 404', 'response.writeHead(404).end()', ['http/failing-path']],
+    ['with 500', 'response.writeHead(500).end()', ['http/failing-path']],
+    ['with 429 after a while', 'response.writeHead(isLate ? 429 : 200).end()', ['http/rate-limited']],
+    ['with an endless stream', "response.write('data: 1\\n\\n')", []],
+    ['after 20 s', 'setTimeout(() => response.end(), 20_000)', []],
+  ])('if it responds %s', (_, handler, warnings) => {
+    const info = infoOf(service(handler));
+    expect(info.verdict).toMatchObject({ passed: true, violations: [] });
+    expect(warningsOf(info)).toEqual(warnings);
+  });
+
+  it("if its power loss leaves the clients' connections half-open", () => {
+    const info = infoOf(service(viaStore, { nemesis: powerLoss('api') }));
+    expect(info.verdict).toMatchObject({ passed: true, violations: [] });
+    expect(info.summary.operations.unknown).toBeGreaterThan(0);
+  });
+
+  it('if its peer stays down', () => {
+    const info = infoOf(service(viaStore, { env: { QUIT: '1' } }));
+    expect(info.verdict.violations).toEqual([]);
+    expect(warningsOf(info)).toEqual(['http/peer-down']);
+  });
+
+  it('if it requires a header', () => {
+    const handler = "response.writeHead(request.headers.authorization === 'Bearer a' ? 200 : 401).end()";
+    expect(warningsOf(infoOf(service(handler, { headers: { Authorization: 'Bearer a' } })))).toEqual([]);
+  });
+});
+
+describe('a violation', () => {
+  it('names the route that is no longer served, even on one machine of several', () => {
+    const handler =
+      "response.writeHead(isLate && request.url === '/b' && process.env.HOSTNAME === 'api-2' ? 500 : 200).end()";
+    expect(infoOf(service(handler, { paths: ['/a', '/b'], count: 2 })).verdict.violations).toMatchObject([
+      { id: 'http/serves-again', fields: { machine: 'api-2', route: 'GET /b' } },
+    ]);
+  });
+
+  it('names a response that lacks a part of its declared length', () => {
+    const handler =
+      "request.url === '/b' ? response.writeHead(200, { 'content-length': 2 }).write('a') : response.end()";
+    expect(infoOf(service(handler, { paths: ['/a', '/b'] })).verdict.violations).toMatchObject([
+      { id: 'http/no-hang', messageId: 'http/unfinished', cause: { route: 'GET /b' } },
+    ]);
+  });
+
+  it('says that the server listens only on localhost', () => {
+    expect(infoOf(service('response.end()', { env: { IP: '127.0.0.1' } })).verdict.violations).toMatchObject([
+      { id: 'workload/setup', fields: { reason: { fields: { listening: ['localhost:3000'] } } } },
+    ]);
+  });
+
+  itLong('of a hang replays, shrinks, and is explained by what the server waits for', () => {
+    const request = { scenario: service(viaStore, { nemesis: powerLoss('store') }), seed: '1' };
+    const file = runScenario(request);
+    const { verdict, faultSchedule, digest } = file.info;
+    expect(verdict.violations).toMatchObject([{ id: 'http/no-hang', messageId: 'http/hang' }]);
+    expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);
+    const findings = explained(request, file).info.explanation?.diagnosis?.findings ?? [];
+    expect(findings.map(({ label }) => label.messageId)).toContain('hang/peer-lost-power');
+    const { info } = shrink(request, { attempts: 100 }).file;
+    expect(info.faultSchedule).toMatchObject([{ kind: 'crash' }]);
+    expect(info.options.clients).toBe(1);
+  });
+});
+
+it('rejects a URL or a path that cannot work', () => {
+  expect(() => httpWorkload('https://api')).toThrow('a URL such as http://api:3000');
+  expect(() => httpWorkload('http://api', { paths: ['users'] })).toThrow('starts with /');
+  const scenario = scenarioOf({ 'api.mjs': '' }, { workload: httpWorkload('http://localhost:3000') });
+  expect(() => infoOf(scenario)).toThrow('"localhost" is not a name in `machines`');
+});
