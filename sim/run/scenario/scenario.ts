@@ -70,7 +70,7 @@ export interface Scenario<
   readonly primary?: Primary;
   /**
    * Virtual time from the start of the run until all faults are healed (default 20,000). A long outage of the
-   * default nemesis extends it.
+   * default nemesis extends it. If a service has `ready`, it counts from the end of the boot and the setup.
    */
   readonly durationMs?: number;
   /**
@@ -86,8 +86,8 @@ export interface Scenario<
    */
   readonly input?: InputArbitrary<Input>;
   /**
-   * The code that each client runs: a script, or an async module from `nodeWorkload`. Its operations are
-   * recorded as the history.
+   * The code that each client runs: a script, an async module from `nodeWorkload`, or `httpWorkload`. Its
+   * operations are recorded as the history.
    */
   readonly workload?: Callback<PrimaryClient, Script> | WorkloadProgram;
   /** The script that the first client runs before the workload and the faults start. It has 30 s. */
