@@ -216,7 +216,7 @@ export class HttpClients implements WorkloadRuntime {
           own.outcome = outcome;
           this.open.delete(own);
           pending.delete(complete);
-          this.record(request, outcome, complete);
+          this.record(route, request, outcome, complete);
         });
         const own: SentRequest = (sent = { route, path, connection, outcome: null });
         this.open.add(own);
@@ -233,11 +233,16 @@ export class HttpClients implements WorkloadRuntime {
     return sent;
   }
 
-  private record(request: RouteRequest, outcome: Outcome, complete: PendingOperation['complete']): void {
+  private record(
+    route: Route,
+    request: RouteRequest,
+    outcome: Outcome,
+    complete: PendingOperation['complete'],
+  ): void {
     if ('reason' in outcome) return complete({ status: outcome.status }, outcome.reason);
     const { status, body, location } = outcome;
     this.hasResponse = true;
-    this.verdict.noteStatus(status);
+    this.verdict.noteStatus(route, status);
     if (status < 300) request.onSuccess?.(body, location);
     complete({ status: 'ok', response: { status, body } });
   }

@@ -42,6 +42,8 @@ export class HttpVerdict {
   private readonly target: HttpTarget;
   private readonly deadlineMs: () => number;
   private readonly statuses = new Set<number>();
+  /** The routes that have had a response. */
+  private readonly responsive = new Set<Route>();
   /** The attempts at the route that was not served again. */
   private unserved: readonly SentRequest[] = [];
   private hasRecovered = false;
@@ -52,7 +54,8 @@ export class HttpVerdict {
     this.deadlineMs = deadlineMs;
   }
 
-  noteStatus(status: number): void {
+  noteStatus(route: Route, status: number): void {
+    this.responsive.add(route);
     if (this.world.healedNs === Infinity) this.statuses.add(status);
   }
 
@@ -113,20 +116,15 @@ export class HttpVerdict {
     if (!this.hasRecovered) return;
     const { world } = this;
     world.declare(noHang);
-    const hung = this.awaitHung(open);
-    const last =
-      this.unserved.findLast(({ outcome }) => typeof outcome?.status === 'number') ?? this.unserved.at(-1);
-    const peers = hung.length > 0 || last !== undefined ? this.findDownPeers() : [];
-    if (peers.length > 0)
-      world.warn(
-        msg(
-          'http/peer-down',
-          'httpWorkload: the recovery of {server} was not checked, because {peers} stayed down after the faults.',
-          { server: this.target.name, peers },
-        ),
-      );
-    else if (hung.length > 0) this.reportHang(hung);
-    else if (last !== undefined) this.reportUnserved(last);
+    const reported = new Set<Route | null>();
+    for (let hung; (hung = this.awaitHung(open, reported)).length > 0;) {
+      reported.add(this.suspectOf(hung[0] as SentRequest));
+      if (!this.excusesDownPeers()) this.reportHang(hung);
+    }
+    const failed = this.unserved.findLast(({ outcome }) => typeof outcome?.status === 'number');
+    // Attempts without any response only repeat a hang that was reported.
+    const last = failed ?? (reported.has(null) ? undefined : this.unserved.at(-1));
+    if (last !== undefined && !this.excusesDownPeers()) this.reportUnserved(last);
     const isWarned = [...world.warnings.values()].some(({ messageId }) => messageId === 'http/failing-path');
     if (!isWarned && [...this.statuses].every((status) => status >= 400))
       world.warn(
@@ -139,11 +137,14 @@ export class HttpVerdict {
   }
 
   /** Returns the requests that still wait for the server when the oldest of them misses its deadline. */
-  private awaitHung(open: ReadonlySet<SentRequest>): SentRequest[] {
+  private awaitHung(open: ReadonlySet<SentRequest>, reported: ReadonlySet<Route | null>): SentRequest[] {
     const { world } = this;
     for (;;) {
       const waiting = [...open].filter(
-        ({ route, connection }) => route.isEventStream !== true && connection.awaitsServer,
+        (each) =>
+          each.route.isEventStream !== true &&
+          each.connection.awaitsServer &&
+          !reported.has(this.suspectOf(each)),
       );
       const oldest = waiting[0]?.connection;
       if (oldest === undefined) return [];
@@ -154,21 +155,39 @@ export class HttpVerdict {
     }
   }
 
-  /** Returns the other servers that have exited for good. The server cannot be expected to work without them. */
-  private findDownPeers(): string[] {
+  /**
+   * Returns a hung request's route if that has never responded. Otherwise the request only happened to meet a
+   * fault, and the same bug hits another route in the next seed.
+   */
+  private suspectOf({ route }: SentRequest): Route | null {
+    return this.responsive.has(route) ? null : route;
+  }
+
+  /** Warns if other servers have exited for good, because the server cannot be expected to work without them. */
+  private excusesDownPeers(): boolean {
     const { world } = this;
     const own = world.dns.resolve(this.target.name);
     const servers = new Set([...tcpOf(world).everBound.values()].map(({ machine }) => machine));
-    return [...servers].flatMap((number) => {
+    const peers = [...servers].flatMap((number) => {
       const machine = world.endpoints[number];
       const isDown = machine instanceof ProcessMachine && machine.isFinished && !own.includes(number);
       return isDown ? world.nameOf(number) : [];
     });
+    if (peers.length > 0)
+      world.warn(
+        msg(
+          'http/peer-down',
+          'httpWorkload: the recovery of {server} was not checked, because {peers} stayed down after the faults.',
+          { server: this.target.name, peers },
+        ),
+      );
+    return peers.length > 0;
   }
 
   private reportHang(hung: readonly SentRequest[]): void {
     const { world } = this;
-    const { route, path, connection } = hung[0] as SentRequest;
+    const oldest = hung[0] as SentRequest;
+    const { route, path, connection } = oldest;
     const fields = {
       machine: world.nameOf(connection.server),
       request: `${route.method} ${path}`,
@@ -190,7 +209,7 @@ export class HttpVerdict {
             fields,
           ),
       {
-        cause: { route: nameOf(route) },
+        cause: this.suspectOf(oldest) === null ? { service: this.target.name } : { route: nameOf(route) },
         evidence: [connection.event],
         details: [
           msg('http/connection-alive', 'The connection between them works, and both ends keep it open.'),

@@ -115,7 +115,9 @@ describe('a violation', () => {
     const request = { scenario: service(viaStore, { nemesis: powerLoss('store') }), seed: '1' };
     const file = runScenario(request);
     const { verdict, faultSchedule, digest } = file.info;
-    expect(verdict.violations).toMatchObject([{ id: 'http/no-hang', messageId: 'http/hang' }]);
+    expect(verdict.violations).toMatchObject([
+      { id: 'http/no-hang', messageId: 'http/hang', cause: { service: 'api' } },
+    ]);
     expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);
     const findings = explained(request, file).info.explanation?.diagnosis?.findings ?? [];
     expect(findings.map(({ label }) => label.messageId)).toContain('hang/peer-lost-power');
