@@ -39,11 +39,11 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
   const { workload, setup, finalReads, nemesis, model, sometimes } = scenario;
   if (typeof workload === 'object' && (setup ?? finalReads) !== undefined) {
     const field = setup === undefined ? 'finalReads' : 'setup';
-    const problem =
+    const advice =
       workload.runtime === 'http'
         ? `httpWorkload() has its own \`${field}\`. Remove this one, or write the workload as a script.`
         : `the workload is a module, so export \`${field}\` from that module as an async function.`;
-    throw new UsageError(`${findField(file, [field])}: ${problem}`, [field]);
+    throw new UsageError(`${findField(file, [field])}: ${advice}`, [field]);
   }
   const { clientRules } = layoutOf(scenario).primary.service;
   return {

@@ -53,7 +53,8 @@ export function caseOf({ options, faultSchedule, bootMs }: RunInfo): RunCase {
 }
 
 /** Builds the request that runs a case, with the scenario and seed of `base`. */
-export function requestOfCase(base: RunRequest, { load, bootMs: _, ...sizes }: RunCase): RunRequest {
+export function requestOfCase(base: RunRequest, from: RunCase): RunRequest {
+  const { load, bootMs: _, ...sizes } = from;
   const { load: before, ...rest } = base;
   const left = load.length === 0 ? {} : { load };
   return before === undefined && load.length === 0 ? { ...rest, ...sizes } : { ...rest, ...sizes, ...left };

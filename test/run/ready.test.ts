@@ -4,8 +4,10 @@ import { runScenario } from '../../sim/run/run.ts';
 import { processes, versions } from '../../sim/run/scenario/deployment.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import { inconclusiveReasons } from '../../sim/run/verdict/vacuity.ts';
+import type { Client } from '../../sim/run/workload/clients.ts';
 import { node } from '../../sim/runtimes/node/node.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
+import { itLong } from '../runs.ts';
 import { scenarioOf, simulated } from '../runtimes/node/project.ts';
 
 /** Listens after `DELAY` ms, and is healthy 500 ms later. With `ONCE`, only its first start gets that far. */
@@ -59,7 +61,7 @@ describe('the boot phase', () => {
   it('names the port that the process listens on instead', () => {
     const { violations } = simulated(files, (program) => ({
       machines: { api: program('api.mjs', { ready: { port: 8080 }, env: { IP: '127.0.0.1' } }) },
-      *workload(client) {
+      *workload(client: Client) {
         yield* client.fetch('http://api:8080/');
       },
     }));
@@ -160,7 +162,7 @@ describe('after the faults', () => {
     expect(violationsWith(3001)).toMatchObject([{ messageId: 'ready/not-again' }]);
   });
 
-  it('a scenario without a workload earns a pass, and replays', () => {
+  itLong('a scenario without a workload earns a pass, and replays', () => {
     const scenario = scenarioOf(files, (program) => ({
       machines: { api: program('api.mjs', { ready: { url: 'http://localhost:3000/' }, count: 2 }) },
       nemesis: {},

@@ -28,7 +28,7 @@ import type { ProcessHost } from '../machines/process.ts';
 import type { FaultInjector } from '../machines/fault_injector.ts';
 import { type World } from '../world/world.ts';
 
-/** A scenario's `workload` that runs as a program on each client's machine. See `nodeWorkload` and `httpWorkload`. */
+/** A scenario's `workload` that is a program on each client's machine: `nodeWorkload` or `httpWorkload`. */
 export interface WorkloadProgram {
   /** The runtime that executes it, such as `node`. */
   readonly runtime: string;

@@ -186,7 +186,7 @@ export class HttpClients implements WorkloadRuntime {
 
   // --- One request
 
-  /** Sends a request, and waits up to `waitMs` for its outcome. Returns nothing if the shrinker removed it. */
+  /** Sends a request, and waits up to `waitMs` for its end. Returns nothing if the shrinker removed it. */
   private *send(
     { host, client, pending }: Caller,
     route: Route,

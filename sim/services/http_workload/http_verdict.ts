@@ -163,7 +163,7 @@ export class HttpVerdict {
     return this.responsive.has(route) ? null : route;
   }
 
-  /** Warns if other servers have exited for good, because the server cannot be expected to work without them. */
+  /** Warns if other servers have exited for good, because the server may not work without them. */
   private excusesDownPeers(): boolean {
     const { world } = this;
     const own = world.dns.resolve(this.target.name);

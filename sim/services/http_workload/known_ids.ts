@@ -27,7 +27,7 @@ const singular = (name: string): string =>
 export class KnownIds {
   private readonly values = new Map<string, Id[]>();
 
-  /** Stores the fields of a response's body. `resource` is the route's last fixed segment, such as `users`. */
+  /** Stores the fields of a response. `resource` is the route's last fixed segment, such as `users`. */
   learn(resource: string, body: unknown, depth = 0): void {
     if (typeof body !== 'object' || body === null || depth > depthMax) return;
     if (Array.isArray(body))

@@ -5,7 +5,7 @@
  *     a complete response           its status
  *     a stream that goes on         its status: a body without a length need never end
  *     an error or an early close    no response, as when the server is killed
- *     a dead connection             no response. Only the simulator knows this, and it is not the server's fault
+ *     a dead connection             no response. Only the simulator can tell it from a hang
  */
 import { type ByteString, fromBytes, toText } from '../../../core/base/bytes.ts';
 import { nsPerMs } from '../../../core/limits.ts';

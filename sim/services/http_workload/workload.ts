@@ -11,11 +11,14 @@ import { type Route, routeOfPath, routesOfDocument } from './routes.ts';
 
 /** Options of `httpWorkload`. */
 export interface HttpWorkloadOptions {
-  /** The paths to get, such as `/users?limit=5`, after that of the base URL (default `/`, or none with `openApi`). */
+  /**
+   * The paths to get, such as `/users?limit=5`, after the path of the base URL (default `/`, or none with
+   * `openApi`).
+   */
   readonly paths?: readonly string[];
   /**
-   * An OpenAPI 3 document in JSON or YAML, relative to the calling file (default: none). Requests are generated
-   * from its operations. The path of its first server applies, unless the base URL has a path.
+   * An OpenAPI 3 document in JSON or YAML, relative to the calling file (default: none). Requests are
+   * generated from its operations. The path of its first server applies, unless the base URL has one.
    */
   readonly openApi?: string;
   /** The headers of every request, such as `authorization` (default: none). Reports redact credentials. */

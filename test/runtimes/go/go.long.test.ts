@@ -230,6 +230,13 @@ describe.runIf(hasGo)('the network', () => {
     expect(violations).toEqual([]);
   });
 
+  it('is ready only once it listens on the port of `ready`', () => {
+    const violationsWith = (port: number) =>
+      simulated({ machines: { echo: probe('echo', { ready: { port } }) } }).violations;
+    expect(violationsWith(7)).toEqual([]);
+    expect(violationsWith(8)).toMatchObject([{ id: 'service/ready', messageId: 'ready/never' }]);
+  });
+
   it('is subject to faults of DNS, links and processes', () => {
     const { state, violations } = simulated({
       machines: { echo: probe('echo'), client: probe('dial echo:7') },

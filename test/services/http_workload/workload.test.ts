@@ -47,7 +47,7 @@ const infoOf = (scenario: CompleteScenario): RunInfo =>
   withVacuityCheck(runScenario({ scenario, seed: '1' })).info;
 const warningsOf = ({ warnings = [] }: RunInfo): string[] => warnings.map(({ messageId }) => messageId);
 
-const powerLoss = (machine: string): Scenario['nemesis'] =>
+const powerLoss = (machine: string): NonNullable<Scenario['nemesis']> =>
   function* (nemesis) {
     nemesis.clockStep('api', 5);
     yield* nemesis.sleep(800);
