@@ -287,8 +287,8 @@ const programThread = (mode) => ({
 });
 
 /**
- * fast-check and yaml get a CommonJS bundle, which sim/services/http_workload/libraries.ts loads synchronously
- * and only on demand.
+ * fast-check and yaml get a CommonJS bundle, which sim/services/http_workload/libraries.ts loads
+ * synchronously and only on demand.
  * @type {Plugin}
  */
 const openApiLibraries = {
