@@ -8,7 +8,11 @@
  *
  * Without `--verbose`, the report of a passing built-in scenario fits 24 lines.
  */
-import { describeWarning } from '../../sim/report/warnings.ts';
+import {
+  describeWarning,
+  failureObstacleLines,
+  warningsBesidesObstacles,
+} from '../../sim/report/warnings.ts';
 import { pathToFileURL } from 'node:url';
 import { formatViolation, plural, seconds, type Style, wrapped } from '../../sim/report/format.ts';
 import type { WrittenFiles } from '../../sim/files/run_files.ts';
@@ -74,6 +78,7 @@ export function printOpening(
 function formatOpening(info: RunInfo, options: Omit<ReportOptions, 'footer'>, style: Style): string {
   const { verbose = false, rows = [] } = options;
   const [violation] = info.verdict.violations;
+  const obstacles = failureObstacleLines(info);
   const sections = [
     [
       style(`${info.scenario}  seed ${info.seed}  ${sizesOf(info).join('  ')}`, 'bold'),
@@ -88,8 +93,9 @@ function formatOpening(info: RunInfo, options: Omit<ReportOptions, 'footer'>, st
       ...rows,
       ...goalRows(info, verbose),
       ...checkRows(info.verdict, verbose, style),
-      ...(info.warnings ?? []).map((warning) => wrappedRow('warning', describeWarning(warning))),
+      ...warningsBesidesObstacles(info).map((warning) => wrappedRow('warning', describeWarning(warning))),
     ],
+    ...(obstacles.length === 0 ? [] : [obstacles.map((line) => `  ${line}`)]),
     ...(violation === undefined ? [] : [formatStatement(violation, info, style)]),
   ];
   return sections.map((lines) => lines.join('\n')).join('\n\n');

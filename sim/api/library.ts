@@ -24,6 +24,7 @@ import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../serv
 import type { RunFile } from '../trace/codec.ts';
 import type { KnownFailureCount } from '../trace/known_failure.ts';
 import type { Listener, RunSummary, RunWarning } from '../trace/run_info.ts';
+import type { Obstacle } from '../trace/obstacle.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { explainModuleState } from '../pool/confirm.ts';
 import { describeFailingPoints, summarizeSearch, verdictOfSearch } from '../report/crash_point_report.ts';
@@ -106,6 +107,8 @@ export interface Run {
    * then has the reason, with the status `unknown`.
    */
   readonly passed: boolean;
+  /** The native add-ons, unanswered addresses and APIs that the simulation lacks, each with its fix. */
+  readonly obstacles: readonly Obstacle[];
   /** The violated guarantees, with credentials redacted. Empty if the run passed. */
   readonly violations: readonly Violation[];
   /** The known failures that applied, and whether each occurred. `violations` does not have theirs. */
@@ -349,6 +352,7 @@ function resultOf<More extends object>(
     digest,
     warnings = [],
     listeners = [],
+    obstacles = [],
   } = redactedInfo(request.scenario, file);
   const { passed, violations, knownFailures = [], checks } = verdict;
   let saved: RunFile | undefined;
@@ -368,6 +372,7 @@ function resultOf<More extends object>(
     checks,
     warnings,
     listeners,
+    obstacles,
     faultSchedule,
     summary,
     digest,

@@ -16,6 +16,7 @@ import {
   injectedBugLines,
   shrunkValueLines,
 } from './violation_text.ts';
+import { failureObstacleLines } from './warnings.ts';
 import { writeRunFiles } from '../files/run_files.ts';
 
 /** Under a debugger each seed runs only once, so that a breakpoint is hit only once. */
@@ -40,6 +41,7 @@ export function explainFailure(request: RunRequest, file: RunFile, options: Fail
     const inconclusive = checks.filter(({ status }) => status === 'violated' || status === 'unknown');
     return [
       ...inconclusive.map(({ id, status, detail }) => `${id}: ${status} ${detail?.message ?? ''}`),
+      ...failureObstacleLines(shown.info),
       writeTimeline(shown, directory),
     ];
   }
@@ -56,6 +58,8 @@ export function explainFailure(request: RunRequest, file: RunFile, options: Fail
     ...headlineLines(shown, verdict.violations),
     `${id}${location === undefined ? '' : ` (${location.file}:${location.line})`}: ${message}`,
     ...detailsBesides(shown, explanation),
+    // The shrunk run may end before it meets them all.
+    ...failureObstacleLines(redacted(request, file).info),
     ...injectedBugLines(file.info.options.bugs),
     ...shrunkValueLines(redactorOf(request.scenario, file)(violation), shown),
     '',

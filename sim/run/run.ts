@@ -39,6 +39,7 @@ import { FaultInjector } from './machines/fault_injector.ts';
 import { DrawnInput } from './workload/input.ts';
 import { layoutOf, type ServiceGroup } from './scenario/layout.ts';
 import { VirtualMachine } from './machines/machine.ts';
+import { warningsOf } from './machines/obstacles.ts';
 import { commonKindOf, countOperations } from './verdict/operation_kinds.ts';
 import { paced } from './workload/pace.ts';
 import { limitOperations } from './workload/partial_workload.ts';
@@ -545,10 +546,15 @@ export class Run {
         notIdle,
         this.program === undefined
           ? msg('workload/idle', 'no client sent a request: is a yield* missing in the workload?')
-          : msg(
-              'workload/no-operation',
-              'no client performed an operation: put each call inside client.operation()',
-            ),
+          : this.phases.operations.length > 0
+            ? msg(
+                'workload/no-operation-in-faults',
+                "the workload's default export performed no operation, so nothing was tested under faults: `setup` and `finalReads` do not count. Put its calls inside client.operation()",
+              )
+            : msg(
+                'workload/no-operation',
+                'no client performed an operation: put each call inside client.operation()',
+              ),
       );
     const historyReports = services.flatMap(({ instance }) => instance.checkHistory?.() ?? []);
     const modelReport = checkModel(scenario, () => this.clients.history());
@@ -635,6 +641,7 @@ export class Run {
       options,
       request: { scenario, seed },
     } = this;
+    const warnings = warningsOf(world);
     const unscriptedOperations = [...(this.clients.unscriptedOperations ?? []), ...this.phases.operations];
     return {
       build: version,
@@ -658,7 +665,8 @@ export class Run {
       linearizations,
       ...(unscriptedOperations.length > 0 && { unscriptedOperations }),
       ...(world.messageTypes.length > 0 && { messageTypes: [...world.messageTypes] }),
-      ...(world.warnings.size > 0 && { warnings: [...world.warnings.values()] }),
+      ...(warnings.length > 0 && { warnings }),
+      ...(world.obstacles.size > 0 && { obstacles: [...world.obstacles.values()] }),
       ...(world.stalledLines.size > 0 && { stalledLines: [...world.stalledLines] }),
       digest: world.trace.digestText,
     };

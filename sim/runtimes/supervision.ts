@@ -1,23 +1,21 @@
 /**
  * The checks that all runtimes of users' programs share. An exit with an error is a violation unless a fault
  * explains it. So is a connection to an address where nothing ever listens, because a run with a wrong
- * address would otherwise pass without testing anything.
+ * address would otherwise pass without testing anything. A handled call to an outside host is only a warning.
  */
-import { nsPerSecond } from '../../core/limits.ts';
-import { msg } from '../base/message.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
 import { isAnnotation } from '../faults/schedule.ts';
 import type { ViolationContext } from '../trace/violation.ts';
 import type { SocketAddress } from '../world/ports.ts';
 import { fullySimulated, noFailure, type ProcessHost } from '../run/machines/process.ts';
 import type { ServiceContext } from '../run/scenario/service.ts';
+import { reportObstacle } from '../run/machines/obstacles.ts';
+import { aftermathNs, FailedStarts } from './failed_starts.ts';
+import { adviseStub, findMeantHost } from './outside_hosts.ts';
 import { tcpOf } from '../run/world/tcp_bridge.ts';
 
-/**
- * A process that starts more than this long after all faults were healed counts as unaffected by them. Its
- * exit with an error code is then a violation.
- */
-const aftermathNs = 3 * nsPerSecond;
 const linesShown = 5;
+const linesSearched = 50;
 
 /** An attempt of the machine `caller` to reach an address. */
 export interface ConnectionAttempt {
@@ -35,43 +33,71 @@ export interface ConnectionAttempt {
 
 /** Watches the processes of one service in one run. */
 export class Supervision {
+  readonly starts: FailedStarts;
   private readonly context: Pick<ServiceContext, 'world' | 'injector'>;
   /** The functions that take the service's options, for advice: `go()`. */
   private readonly functions: string;
   /** The first attempt to reach each address. */
   private readonly attempts = new Map<string, ConnectionAttempt>();
+  /** The last words of the processes that failed by themselves. */
+  private readonly failures = new Set<string>();
 
   constructor(context: Pick<ServiceContext, 'world' | 'injector'>, functions: string) {
     this.context = context;
     this.functions = functions;
+    this.starts = new FailedStarts(context);
   }
 
-  /** Remembers an attempt for `reportUnreachable`. */
+  /** Remembers an attempt for `conclude`. */
   noteAttempt(attempt: ConnectionAttempt): void {
     const { name, port } = attempt;
     const address = port === null ? name : `${name}:${port}`;
     if (!this.attempts.has(address)) this.attempts.set(address, attempt);
   }
 
+  /** Remembers why a process failed, to tell whether it handled a failed call. `texts` describe its error. */
+  noteFailure({ world, name }: ProcessHost, texts: readonly string[]): void {
+    const lines = world.logs.lines
+      .slice(-linesSearched)
+      .filter(({ machine, atNs }) => machine === name && atNs === world.scheduler.nowNs);
+    // A line before an uncaught error may be about an error that the program did handle.
+    for (const text of texts.length > 0 ? texts : lines.map((line) => line.text)) this.failures.add(text);
+  }
+
+  /** Makes the checks that need the end of the run. */
+  conclude(absent: readonly string[]): void {
+    this.starts.awaitRecovery();
+    this.reportUnreachable(absent);
+  }
+
   /**
-   * Reports a violation for each address that the program tried to connect to but that never had a listener.
+   * Handles an exit with an error code but without a crash. It is a violation if the process has met its
+   * `ready` condition, or if no fault explains it.
+   */
+  checkErrorExit(host: ProcessHost, code: number): void {
+    const wasReady = host.readiness?.wasReached === true;
+    if (!wasReady && this.hadFaults(host.startedAtNs)) {
+      const reason = msg('process/exit-code', 'it exited with code {code}', { code });
+      this.starts.excuse(host, { reason, context: host.causeOfFailure({}, { exitCode: code }) });
+      return;
+    }
+    this.starts.forget(host);
+    reportErrorExit(host, code, wasReady);
+  }
+
+  /**
+   * Reports an obstacle for each address that the program tried to connect to but that never had a listener.
    * Addresses in `absent` are exempt.
    */
-  reportUnreachable(absent: readonly string[]): void {
+  private reportUnreachable(absent: readonly string[]): void {
     const { world } = this.context;
     const tcp = tcpOf(world);
     const listening = [...tcp.everBound.values()].map(({ machine, port, isLocal }) => {
       const address = `${world.nameOf(machine)}:${port}`;
       return isLocal ? msg('node/local-listener', '{address} (on localhost only)', { address }) : address;
     });
-    const details = [
-      ...(listening.length === 0 ? [] : [msg('node/listeners', 'Listening: {listening}.', { listening })]),
-      msg(
-        'node/unanswered-hint',
-        "Add a machine with that name (localhost is the caller's own machine), or list the address in the `absent` option of {functions}.",
-        { functions: this.functions },
-      ),
-    ];
+    const listeners =
+      listening.length === 0 ? [] : [msg('node/listeners', 'Listening: {listening}.', { listening })];
     for (const [address, { caller, name, aliases = [], port, machines, where }] of this.attempts) {
       const isExpected =
         name.endsWith('.invalid') ||
@@ -80,14 +106,55 @@ export class Supervision {
       const wasReachable =
         port !== null && machines.some((machine) => tcp.wasReachable({ machine, port }, caller));
       if (isExpected || wasReachable || this.blameServer(world.dns.resolve(name), address)) continue;
-      const fields = { machine: world.nameOf(caller), address };
-      const message = msg(
-        'node/unanswered',
-        '{machine} calls {address}, where nothing ever listens: real sockets cannot be reached',
-        fields,
-      );
-      world.report(fullySimulated, message, { ...where, details });
+      const machine = world.nameOf(caller);
+      // Machine 0 stands for an IP address that no machine has.
+      const isOutside = name !== 'localhost' && machines.every((each) => each === 0);
+      const meant = isOutside ? findMeantHost(world, name, caller) : undefined;
+      const [advice, isBlocking] =
+        isOutside && meant === undefined
+          ? [adviseStub(name), this.hasFailedOn(name)]
+          : [this.adviseOnAddress(name, port, meant), true];
+      const fields = { machine, address, advice };
+      const message = isBlocking
+        ? msg('node/unanswered', '{machine} calls {address}, where nothing ever listens: {advice}', fields)
+        : msg(
+            'node/outside-host',
+            '{machine} calls the outside host {address}, and handles the failure: {advice}',
+            fields,
+          );
+      const obstacle = { ...message, kind: 'host', name: address, machine, isBlocking } as const;
+      reportObstacle(world, obstacle, { ...where, details: listeners });
     }
+  }
+
+  private hasFailedOn(name: string): boolean {
+    return [...this.failures].some((text) =>
+      text.split(/[^\w.-]+/).some((word) => word.replace(/\.$/, '') === name),
+    );
+  }
+
+  /** Returns the fix for an address inside the simulation. `meant` is the host that it may stand for. */
+  private adviseOnAddress(
+    name: string,
+    port: ConnectionAttempt['port'],
+    meant: string | undefined,
+  ): StructuredMessage {
+    const { world } = this.context;
+    const server = [...tcpOf(world).everBound.values()].find((each) => each.port === port && !each.isLocal);
+    const other =
+      meant ?? (name === 'localhost' && server ? `${world.nameOf(server.machine)}:${port}` : undefined);
+    const { functions } = this;
+    return other === undefined
+      ? msg(
+          'node/advice-address',
+          "correct the address (localhost is the caller's own machine), or list it in the `absent` option of {functions}",
+          { functions },
+        )
+      : msg(
+          'node/advice-meant',
+          'did you mean {other}? Otherwise add a machine for it, or list it in the `absent` option of {functions}',
+          { other, functions },
+        );
   }
 
   /**
@@ -134,14 +201,19 @@ export class Supervision {
   }
 }
 
-/** Reports an exit that no fault explains, with the machine's last lines. */
-export function reportErrorExit(host: ProcessHost, code: number): void {
+/** Reports an exit with an error code, with the machine's last lines. */
+function reportErrorExit(host: ProcessHost, code: number, wasReady: boolean): void {
   const { world, name: machine } = host;
   const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
-  const message = msg('node/error-exit', '{machine} exited with code {code} without any fault', {
-    machine,
-    code,
-  });
+  const message = wasReady
+    ? msg('process/exit-after-ready', '{machine} exited with code {code} after it had become ready', {
+        machine,
+        code,
+      })
+    : msg('node/error-exit', '{machine} exited with code {code} without any fault', {
+        machine,
+        code,
+      });
   // One handler may print every error and exit, so only that line tells its bugs apart.
   const last = lines.findLast(
     (line) => line.atNs === world.scheduler.nowNs && /^[^\s}]/.test(line.text),

@@ -142,10 +142,17 @@ export class Redactor {
 
   /** Redacts the parts of a run's description that can quote the program. */
   info(info: RunInfo): RunInfo {
-    const { verdict, explanation, detail, input, activity, warnings } = info;
-    const shown = Object.entries({ verdict, explanation, detail, input, activity, warnings }).flatMap(
-      ([name, value]) =>
-        value === undefined ? [] : [[name, this.value(value, { name, isOwn: true, depth: 0 })]],
+    const { verdict, explanation, detail, input, activity, warnings, obstacles } = info;
+    const shown = Object.entries({
+      verdict,
+      explanation,
+      detail,
+      input,
+      activity,
+      warnings,
+      obstacles,
+    }).flatMap(([name, value]) =>
+      value === undefined ? [] : [[name, this.value(value, { name, isOwn: true, depth: 0 })]],
     );
     const faultSchedule = info.faultSchedule.map((fault) => this.fault(fault));
     return { ...info, ...(Object.fromEntries(shown) as object), faultSchedule };

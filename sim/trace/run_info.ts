@@ -13,6 +13,7 @@ import type { Fingerprint } from './fingerprint.ts';
 import type { CheckResult, SourceLine, Violation } from './violation.ts';
 import { MessageError, type StructuredMessage } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
+import type { Obstacle } from './obstacle.ts';
 import type { KnownFailure, KnownFailureCount } from './known_failure.ts';
 
 /** Something that does not fail a run, but may limit what it shows, such as a missing native add-on. */
@@ -59,6 +60,8 @@ export interface RunInfo {
   readonly messageTypes?: readonly string[];
   /** Differences from a real machine that the run met and survived. Absent if there are none. */
   readonly warnings?: readonly RunWarning[];
+  /** The add-ons, addresses and APIs that programs missed in the simulation. Absent if there are none. */
+  readonly obstacles?: readonly Obstacle[];
   /**
    * The ids of client operations that are not steps of a workload script, such as lease renewals and
    * authentication. The operation numbers in `ClientLoad` skip them.

@@ -263,6 +263,16 @@ const runInfo = z.object({
   listeners: z.optional(arrayOf(z.object({ machine: text, port: integer, isLocal: z.boolean() }))),
   stalledLines: z.optional(arrayOf(text)),
   warnings: z.optional(arrayOf(warningSchema)),
+  obstacles: z.optional(
+    arrayOf(
+      warningSchema.extend({
+        kind: z.enum(['add-on', 'host', 'api']),
+        name: text,
+        machine: name,
+        isBlocking: flag,
+      }),
+    ),
+  ),
   faultDescriptions: z.record(text, text).optional(),
   unscriptedOperations: z.optional(arrayOf(integer)),
   explanation: explanation.optional(),

@@ -29,6 +29,14 @@ export class Dns {
     return true;
   }
 
+  /**
+   * The names and addresses that have a record.
+   * @internal
+   */
+  get names(): string[] {
+    return [...this.records.keys()];
+  }
+
   /** Returns the machines with this name or address, or an empty list. */
   resolve(name: string): readonly number[] {
     return this.records.get(name.toLowerCase()) ?? [];

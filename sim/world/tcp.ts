@@ -64,6 +64,8 @@ export class TcpNetwork {
    * 127.0.0.1.
    */
   readonly everBound = new Map<string, SocketAddress & { readonly isLocal: boolean }>();
+  /** The machines that have ever accepted a connection. */
+  readonly everCalled = new Set<number>();
   /** The sockets that some kernel still holds, oldest first. */
   readonly live = new Set<TcpSocket>();
   /** The socket whose I/O boundary is being passed, or null. */
@@ -299,7 +301,12 @@ export class TcpSockets {
     const { ports, everBound } = this.tcp;
     const machine = this.owner.machine.number;
     const address = { machine, port: port === 0 ? ports.allocate(machine) : port };
-    const binding: Binding = { sockets: this, accept, lastTurn: 0 };
+    const onAccept = (socket: TcpSocket): void => {
+      this.tcp.everCalled.add(machine);
+      this.owner.onAccept?.(address);
+      accept(socket);
+    };
+    const binding: Binding = { sockets: this, accept: onAccept, lastTurn: 0 };
     if (!ports.bind(address, binding, options)) return null;
     const isLocal = isLoopback(options.ip ?? '::') && everBound.get(keyOf(address))?.isLocal !== false;
     everBound.set(keyOf(address), { ...address, isLocal });

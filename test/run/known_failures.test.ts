@@ -190,7 +190,7 @@ itLong("applies to etcd's checkers, which then leave some checks undecided", () 
 
 it('never tolerates a program that cannot be simulated', () => {
   const knownFailures = [{ id: 'process/fully-simulated', reason: 'r' }];
-  const { info } = simulated({ 'a.js': "fetch('http://nowhere').catch(() => {})" }, { knownFailures });
+  const { info } = simulated({ 'a.js': "fetch('http://localhost:81').catch(() => {})" }, { knownFailures });
   expect(info.verdict.violations).toMatchObject([{ id: 'process/fully-simulated' }]);
 });
 

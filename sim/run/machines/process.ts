@@ -182,6 +182,19 @@ interface ReadinessObserver {
   onLog(text: string): void;
 }
 
+/**
+ * Follows the network activity of one start of a process (runtimes/failed_starts.ts).
+ * @internal
+ */
+export interface StartObserver {
+  onListen(): void;
+  onAccept(): void;
+  /** The process has looked up this machine, connected to it or written to it. */
+  onCall(machine: number): void;
+  /** It has read data from this machine. */
+  onResponse(machine: number): void;
+}
+
 /** An event that waits for a paused process. */
 interface PausedEvent {
   readonly cause: number;
@@ -243,6 +256,11 @@ export class ProcessHost {
    * @internal
    */
   readiness: ReadinessObserver | undefined;
+  /**
+   * A runtime may set it on a supervised process. Its descendants use that of `root`.
+   * @internal
+   */
+  startObserver: StartObserver | undefined;
   /** @internal */
   onSocket: TcpOwner['onSocket'];
   private readonly randomLabel: string;
@@ -355,12 +373,29 @@ export class ProcessHost {
 
   /** @internal */
   onConnect(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined {
+    this.root.startObserver?.onCall(remote.machine);
     return connectionTaps.get(this.world)?.get(`${remote.machine}:${remote.port}`)?.(this, local.port);
   }
 
   /** @internal */
   onListen(port: SocketAddress['port'], ip: string): void {
     this.root.readiness?.onListen(this, port, ip);
+    if (typeof port === 'number') this.root.startObserver?.onListen();
+  }
+
+  /** @internal */
+  onAccept({ port }: SocketAddress): void {
+    if (typeof port === 'number') this.root.startObserver?.onAccept();
+  }
+
+  /**
+   * Reports that the program has looked up a host name. It does not change the run.
+   * @internal
+   */
+  noteLookUp(name: string): void {
+    // Any other lookup is followed by a connection, or is not that of a dependency.
+    if (this.world.resolver.modes.has(this.machine.number))
+      this.root.startObserver?.onCall(this.world.dns.resolve(name)[0] ?? 0);
   }
 
   /** @internal */
@@ -371,6 +406,8 @@ export class ProcessHost {
     bytes: Uint8Array,
   ): void {
     this.world.timeouts.onIo(local, direction);
+    if (direction === 'write') this.root.startObserver?.onCall(remote.machine);
+    else this.root.startObserver?.onResponse(remote.machine);
     if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
     else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
   }
@@ -566,10 +603,11 @@ export class ProcessHost {
     const { cause } = this.machine;
     this.world.report(
       noFailure,
-      msg('process/uncaught-error', '{machine} threw {name}: {text}', {
+      msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {
         machine: this.name,
         name,
         text: message,
+        escape: '',
       }),
       {
         ...this.causeOfFailure(locate(stack), { error: name }),

@@ -8,6 +8,7 @@
  *
  * Only (time, sequence) decides which event is next, and every event is handled synchronously.
  */
+import type { Obstacle } from '../../trace/obstacle.ts';
 import type { RunWarning } from '../../trace/run_info.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { endAfterExtension } from '../../faults/extension.ts';
@@ -199,6 +200,11 @@ export class World implements Topology {
   readonly messageTypes: string[] = [];
   /** See `RunInfo.warnings`. */
   readonly warnings = new Map<string, RunWarning>();
+  /**
+   * See `RunInfo.obstacles`.
+   * @internal
+   */
+  readonly obstacles = new Map<string, Obstacle>();
   /**
    * Set only in a replay that captures detail for an explanation.
    * @internal

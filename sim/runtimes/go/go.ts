@@ -13,11 +13,11 @@ import { ProcessHost } from '../../run/machines/process.ts';
 import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import { type ReadyCondition, readyConditionSchema } from '../../run/machines/readiness.ts';
 import type { Service, ServiceContext, ServiceInstance } from '../../run/scenario/service.ts';
-import { reportErrorExit, Supervision } from '../supervision.ts';
+import { Supervision } from '../supervision.ts';
 import { findProgram, writeFiles } from '../node/node.ts';
 import { buildGo, isReleased } from './build.ts';
 import { startPreemptions } from './preemption.ts';
-import { GoRuntime } from './runtime.ts';
+import { contextOfCrash, GoRuntime } from './runtime.ts';
 
 /** One machine of a `go()` service. */
 export interface GoMachine {
@@ -60,11 +60,14 @@ export interface GoOptions {
    * hard limit). One more fails with EMFILE. A low limit, such as 64, finds a leak within a short run.
    */
   readonly openFilesMax?: number;
-  /** Allows panics and error exits, for programs that rely on being restarted (default false). */
+  /**
+   * Allows all panics and error exits, which also hides real crashes (default false). A start that fails
+   * during a fault does not need it: that is only a warning if a restart recovers.
+   */
   readonly mayFail?: boolean;
   /**
    * Addresses (`host` or `host:port`) that the program may try to connect to although nothing ever listens
-   * there. Connecting to any other such address is reported as a violation.
+   * there, such as an optional agent on localhost. They cause neither a violation nor a warning.
    */
   readonly absent?: readonly string[];
 }
@@ -76,6 +79,10 @@ export interface GoService extends Service<undefined> {
   /** The options that were passed to `go`. `program` is a real path, or `package@version`. */
   readonly options: GoOptions & { readonly program: string };
 }
+
+/** These crashes come from a bug in the code, and are no deliberate way to give up. */
+const bugText =
+  /^(?:fatal error|panic: (?:runtime error|assignment to entry|interface conversion|(?:send on|close of) (?:closed|nil) channel|sync:))/;
 
 const strings = z.array(z.string());
 const stringsByName = z.record(z.string(), z.string());
@@ -162,8 +169,19 @@ function createInstance(
     mayFail,
     onAttempt: (attempt) => supervision.noteAttempt(attempt),
     onExit(host, code, crash) {
-      if (code === 0 || crash !== null || mayFail || host.isTerminating) return;
-      if (!supervision.hadFaults(host.startedAtNs)) reportErrorExit(host, code);
+      if (code !== 0 && !host.isTerminating)
+        supervision.noteFailure(host, crash === null ? [] : [crash.text]);
+      if (code !== 0 && crash === null && !mayFail && !host.isTerminating)
+        supervision.checkErrorExit(host, code);
+    },
+    onStart(host) {
+      if (!mayFail && restart !== 'never') supervision.starts.watch(host);
+    },
+    excuses(host, crash) {
+      const failure = { reason: crash.text, context: contextOfCrash(host, crash) };
+      if (!bugText.test(crash.text) && supervision.starts.excuse(host, failure)) return true;
+      supervision.starts.forget(host);
+      return false;
     },
   });
   for (const { machine, number } of context.spawn(runtime, {
@@ -186,6 +204,6 @@ function createInstance(
         machines.filter((machine) => generic.includes(machine)),
       );
     },
-    finalReads: () => supervision.reportUnreachable(absent),
+    finalReads: () => supervision.conclude(absent),
   };
 }

@@ -4,6 +4,7 @@
  * a system call throws ProcessEnded through the module, and the instance is dropped.
  */
 import { msg } from '../../base/message.ts';
+import { reportObstacle } from '../../run/machines/obstacles.ts';
 import { fullySimulated, noFailure, type Process, type ProcessHost } from '../../run/machines/process.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import { withLoopLimit } from '../../world/open_call.ts';
@@ -128,9 +129,13 @@ export class GoProcess implements Process, Kernel {
         feature,
       },
     );
-    world.report(fullySimulated, message, {
-      ...(site && { location: { file: site.file, line: site.line } }),
-    });
+    reportObstacle(
+      world,
+      { ...message, kind: 'api', name: feature, machine, isBlocking: true },
+      {
+        ...(site && { location: { file: site.file, line: site.line } }),
+      },
+    );
   }
 
   private runTurn(): void {

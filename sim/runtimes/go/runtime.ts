@@ -11,6 +11,7 @@ import {
 } from '../../run/machines/process.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import type { World } from '../../run/world/world.ts';
+import type { ViolationContext } from '../../trace/violation.ts';
 import type { GoBuild } from './build.ts';
 import type { GoCrash } from './output.ts';
 import { GoProcess } from './process.ts';
@@ -31,6 +32,10 @@ export interface GoRuntimeOptions {
   readonly optionalFeatures?: readonly string[];
   /** The IP addresses to which connections get no response, as if a firewall dropped them (default: none). */
   readonly blockedIps?: readonly string[];
+  /** Called just before a process starts. */
+  onStart?(host: ProcessHost): void;
+  /** Whether this panic is no violation (default: each is one). */
+  excuses?(host: ProcessHost, crash: GoCrash): boolean;
   /** Called just before a process exits by itself. `crash` is null unless it panicked. */
   onExit?(host: ProcessHost, code: number, crash: GoCrash | null): void;
   /** Called for each connection that a process starts, and for each name that it cannot find. */
@@ -54,6 +59,7 @@ export class GoRuntime implements Runtime {
     const { options } = this;
     const { build, args = [], env = {}, mayFail = false } = options;
     const name = basename(build.program.replace(/(?:\/v\d+)?@[^/\\]*$/, ''));
+    options.onStart?.(host);
     return new GoProcess(host, {
       build,
       argv: [name, ...(typeof args === 'function' ? args(host) : args)],
@@ -68,7 +74,8 @@ export class GoRuntime implements Runtime {
       onAttempt: (attempt) => options.onAttempt?.(attempt),
       onExit(code, crash) {
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.
-        if (crash !== null && !mayFail && !host.isTerminating) reportCrash(host, crash);
+        if (crash !== null && !mayFail && !host.isTerminating && options.excuses?.(host, crash) !== true)
+          reportCrash(host, crash);
         options.onExit?.(host, code, crash);
       },
     });
@@ -77,9 +84,14 @@ export class GoRuntime implements Runtime {
 
 /** Reports a panic or a fatal error as a violation, with Go's stack. */
 export function reportCrash(host: ProcessHost, crash: GoCrash): void {
-  const [{ world, name: machine }, { text, stack }] = [host, crash];
-  world.report(noFailure, msg('go/crash', '{machine} crashed with {text}', { machine, text }), {
+  const message = msg('go/crash', '{machine} crashed with {text}', { machine: host.name, text: crash.text });
+  host.world.report(noFailure, message, contextOfCrash(host, crash));
+}
+
+/** Returns the location and the stack of a crash. */
+export function contextOfCrash(host: ProcessHost, crash: GoCrash): ViolationContext {
+  return {
     ...host.causeOfFailure(crash),
-    details: stack.slice(0, callsShown).map((call) => verbatim(`at ${call}`)),
-  });
+    details: crash.stack.slice(0, callsShown).map((call) => verbatim(`at ${call}`)),
+  };
 }

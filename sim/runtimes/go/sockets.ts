@@ -205,6 +205,7 @@ export function socketCalls(
         respond(['127.0.0.1']);
         return 0;
       }
+      host.noteLookUp(name);
       const { result, delayNs } = world.resolver.lookUp(machine, name);
       if (result === 'EAI_NONAME') onAttempt({ caller: machine, name, port: null, machines: [] });
       if (typeof result !== 'string') {

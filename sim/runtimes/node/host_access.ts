@@ -2,13 +2,12 @@
  * Closes the remaining routes from a program to the real disk, network and process. This guards against
  * accidents. It is not a security sandbox: all code shares one realm with the runtime.
  *
- * A probe for an optional feature, such as a native add-on, throws an ordinary error that the library can
+ * A probe for an optional feature, such as the inspector, throws an ordinary error that the library can
  * catch, and the run gets a warning. The use of a feature that a program cannot do without fails the run.
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { defineBuiltin, overrideBuiltin } from './builtins.ts';
 import { internalBinding } from './internals.ts';
-import { loadAddOn } from './add_ons.ts';
 import { current, locationOf, type NodeProcess, notSimulatedStub, unavailableError } from './process.ts';
 
 const realDisk = msg('node/advice-real-disk', 'it would write to the real disk');
@@ -34,7 +33,7 @@ function ignored(prefix: string, names: readonly string[]): object {
 }
 
 /** Adds the members of `process` that lead to native code. */
-export function closeProcessRoutes({ api }: NodeProcess): void {
+export function closeProcessRoutes({ api }: NodeProcess, loadAddOn: (filename: string) => object): void {
   const binding = (name: string): object => {
     if (name === 'natives')
       return { ...(internalBinding('builtins') as { readonly natives: object }).natives };

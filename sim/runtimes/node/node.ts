@@ -54,11 +54,14 @@ export interface NodeOptions {
    * hard limit). One more fails with EMFILE. A low limit, such as 64, finds a leak within a short run.
    */
   readonly openFilesMax?: number;
-  /** Allows uncaught errors and error exits, for programs that rely on being restarted (default false). */
+  /**
+   * Allows all uncaught errors and error exits, which also hides real crashes (default false). A start that
+   * fails during a fault does not need it: that is only a warning if a restart recovers.
+   */
   readonly mayFail?: boolean;
   /**
    * Addresses (`host` or `host:port`) that the program may try to connect to although nothing ever listens
-   * there. Connecting to any other such address is reported as a violation.
+   * there, such as an optional agent on localhost. They cause neither a violation nor a warning.
    */
   readonly absent?: readonly string[];
 }
@@ -126,7 +129,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       const session = sessionOf(world);
       session.compile(file, { replace, files });
       world.declare(fullySimulated);
-      const runtime = new NodeRuntime(context, { program: file, args, env, replace }, mayFail);
+      const runtime = new NodeRuntime(context, { program: file, args, env, replace }, { mayFail, restart });
       for (const { machine } of context.spawn(runtime, {
         restart,
         graceMs,
@@ -135,7 +138,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       }))
         writeFiles('node', new ProcessHost(world, machine, () => undefined), files);
       return {
-        finalReads: () => runtime.supervision.reportUnreachable(absent),
+        finalReads: () => runtime.supervision.conclude(absent),
         dispose: () => session.close(),
       };
     },

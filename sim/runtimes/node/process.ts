@@ -91,6 +91,7 @@ export class Exit extends Error {}
  * The minimum duration of a thread pool operation. An exponential delay with the same mean is added to it.
  */
 const operationNs = 100_000;
+const causesMax = 8;
 
 export class NodeProcess {
   readonly spec: ProcessSpec;
@@ -334,6 +335,7 @@ export class NodeProcess {
         stack: realStackOf({ stack: text(thrown.stack ?? thrown.message) }),
         escape,
         hasCause: thrown.cause !== undefined,
+        causes: causesOf(thrown),
         emitted: emissionOf(thrown),
       },
       bySignal,
@@ -346,6 +348,15 @@ export class NodeProcess {
     this.isOver = true;
     this.onOver?.();
   }
+}
+
+/** Returns the messages of the errors that this one wraps. */
+function causesOf(error: Error): string[] {
+  const errors = new Set([error]);
+  for (const each of errors)
+    for (const cause of [each.cause, each instanceof AggregateError ? each.errors : []].flat())
+      if (cause instanceof Error && errors.size < causesMax) errors.add(cause);
+  return [...errors].slice(1).map(({ message }) => (typeof message === 'string' ? message : ''));
 }
 
 /** Node marks an error that `emit` throws, so that it can print where it was emitted. */
@@ -498,9 +509,9 @@ export function replace(
 }
 
 /** Captures a stack that is deep enough to reach the user's code through its libraries. */
-export function captureStack(): Error {
+export function captureStack(framesMax = 40): Error {
   const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = 40;
+  Error.stackTraceLimit = framesMax;
   const error = new Error();
   Error.stackTraceLimit = stackTraceLimit;
   return error;
@@ -548,17 +559,20 @@ export function notSimulatedStub(api: string, advice?: StructuredMessage): () =>
             api,
             advice,
           });
-    system.send.notSimulated(message, locationOf());
+    system.send.reportObstacle({ ...message, kind: 'api', name: api, isBlocking: true }, locationOf());
     throw Object.assign(new Error(`${api} is not simulated`), { code: 'ENOSYS' });
   };
 }
 
 /**
- * Returns the error for a feature that libraries probe for and can do without, such as a native add-on. The
+ * Returns the error for a feature that libraries probe for and can do without, such as the inspector. The
  * program can catch it. The run gets a warning, and fails only if the program does.
  */
-export function unavailableError(api: string, advice: StructuredMessage, code = 'ENOSYS'): Error {
+export function unavailableError(api: string, advice: StructuredMessage): Error {
   const message = msg('node/unavailable', '{api} is not simulated: {advice}', { api, advice });
-  current().system.send.warn(message, locationOf());
-  return Object.assign(new Error(message.message), { code });
+  current().system.send.reportObstacle(
+    { ...message, kind: 'api', name: api, isBlocking: false },
+    locationOf(),
+  );
+  return Object.assign(new Error(message.message), { code: 'ENOSYS' });
 }

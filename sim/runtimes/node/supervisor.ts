@@ -2,8 +2,9 @@
 import { constants } from 'node:os';
 import { formatUserFrames, framesOf, locate } from '../../run/world/location.ts';
 import { noFailure, type Process, type ProcessHost, type Runtime } from '../../run/machines/process.ts';
+import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import type { ServiceContext } from '../../run/scenario/service.ts';
-import { reportErrorExit, Supervision } from '../supervision.ts';
+import { Supervision } from '../supervision.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { Task } from './tasks.ts';
 import type { Executable } from './protocol.ts';
@@ -16,6 +17,12 @@ const bugName = /^(?:Type|Range|Reference|Syntax|Assertion)Error$/;
 
 type RuntimeContext = Pick<ServiceContext, 'world' | 'injector'>;
 
+/** The options of `node` that decide which failures are violations. */
+interface FailurePolicy {
+  readonly mayFail: boolean;
+  readonly restart: RestartPolicy | undefined;
+}
+
 /** The runtime of one `node()` service or workload in one run. */
 export class NodeRuntime implements Runtime {
   readonly name = 'node';
@@ -26,16 +33,17 @@ export class NodeRuntime implements Runtime {
   readonly firesTimersFirst = true;
   readonly supervision: Supervision;
   private readonly executable: Executable;
-  private readonly mayFail: boolean;
+  private readonly policy: FailurePolicy;
 
-  constructor(context: RuntimeContext, executable: Executable, mayFail: boolean) {
+  constructor(context: RuntimeContext, executable: Executable, policy: FailurePolicy) {
     this.supervision = new Supervision(context, 'node() or nodeWorkload()');
     this.executable = executable;
-    this.mayFail = mayFail;
+    this.policy = policy;
   }
 
   /** `createCalls` adds to the process's system calls, or replaces some. */
   start(host: ProcessHost, createCalls?: (process: RemoteProcess) => object): Process {
+    if (!this.policy.mayFail && this.policy.restart !== 'never') this.supervision.starts.watch(host);
     const task = new Task(host, (child, executable, setup) =>
       child.process.start(executable, this.callsOf(child), setup),
     );
@@ -50,18 +58,20 @@ export class NodeRuntime implements Runtime {
   /** Creates the system calls of the supervised process, or of one of its children or threads. */
   private callsOf(task: Task): object {
     const { host, process } = task;
-    const bootNs = host.world.scheduler.nowNs;
-    const isWorkload = 'isWorkload' in this.executable;
     const own = createSystemCalls(process, (text, options) => host.log(text, options));
     const calls = { ...own, ...task.createCalls(own) };
     const supervisor: Supervisor = {
       exit: (given, thrown, bySignal = false) => {
         const code = task.isThread ? given : given & 255;
         if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
+        if (code !== 0 && !host.isTerminating)
+          this.supervision.noteFailure(host, thrown === undefined ? [] : [thrown.message, ...thrown.causes]);
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow. A child's exit
         // code is its parent's concern.
-        if (!this.mayFail && !host.isTerminating && (task.parent === null || thrown !== undefined))
-          reportExit(host, this.supervision.hadFaults(bootNs), isWorkload, code, thrown);
+        if (!this.policy.mayFail && !host.isTerminating) {
+          if (thrown !== undefined) this.checkUncaught(host, thrown);
+          else if (code !== 0 && task.parent === null) this.supervision.checkErrorExit(host, code);
+        }
         task.end(code, bySignal);
       },
       unreachable: (name, port, machines, where) =>
@@ -70,6 +80,54 @@ export class NodeRuntime implements Runtime {
     };
     return { ...calls, ...supervisor };
   }
+
+  /** Reports an uncaught error, unless it is a failed start that a fault explains. */
+  private checkUncaught(host: ProcessHost, thrown: FatalError): void {
+    const { supervision } = this;
+    const { name, stack, hasCause } = thrown;
+    const text = thrown.message.split('\n')[0] ?? '';
+    const details = [
+      ...describeEscape(thrown),
+      ...formatUserFrames(stack).slice(0, linesShown).map(verbatim),
+    ];
+    // An error of Node's own, such as ECONNRESET, has no frame of the program.
+    const context = { ...host.causeOfFailure(locate(stack), { error: thrown.code ?? name }), details };
+    const isBug = bugName.test(name) && !hasCause;
+    if (!isBug && supervision.starts.excuse(host, { reason: `${name}: ${text}`, context })) return;
+    const advice = !isBug && supervision.hadFaults(host.startedAtNs) ? this.adviseOn(host, thrown) : [];
+    const isRejection = thrown.escape === 'rejection' && thrown.emitted === undefined;
+    supervision.starts.forget(host);
+    host.world.report(
+      noFailure,
+      msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {
+        machine: host.name,
+        name,
+        text,
+        escape: isRejection ? msg('node/as-rejection', ' (an unhandled rejection)') : '',
+      }),
+      { ...context, details: [...details, ...advice] },
+    );
+  }
+
+  /** Returns the advice for an error that a fault may have caused, if following it could help. */
+  private adviseOn(host: ProcessHost, { escape, emitted }: FatalError): StructuredMessage[] {
+    // An operation catches only the errors of the promise that it awaits.
+    if (escape === 'workload' && emitted === undefined)
+      return [
+        msg(
+          'node/workload-failure-hint',
+          'If faults may make this call fail, put it inside client.operation().',
+        ),
+      ];
+    return this.supervision.starts.mayBeStarting(host)
+      ? [
+          msg(
+            'node/ready-hint',
+            'If the process was still starting, pass `ready` to node(). A start that fails during a fault is only a warning.',
+          ),
+        ]
+      : [];
+  }
 }
 
 function logKill(host: ProcessHost, handles: Parameters<Supervisor['outlivedGrace']>[0]): void {
@@ -77,35 +135,6 @@ function logKill(host: ProcessHost, handles: Parameters<Supervisor['outlivedGrac
     location === undefined ? what : `${what} (${location.file}:${location.line})`,
   );
   host.log(`SIGKILL ${JSON.stringify({ handles: [...new Set(names)] })}`, { level: 'warning' });
-}
-
-function reportExit(
-  host: ProcessHost,
-  hadFaults: boolean,
-  isWorkload: boolean,
-  ...[code, thrown]: Parameters<Supervisor['exit']>
-): void {
-  const { world, name: machine } = host;
-  if (thrown !== undefined) {
-    const { stack } = thrown;
-    world.report(
-      noFailure,
-      msg('process/uncaught-error', '{machine} threw {name}: {text}', {
-        machine,
-        name: thrown.name,
-        text: thrown.message.split('\n')[0] ?? '',
-      }),
-      {
-        // An error of Node's own, such as ECONNRESET, has no frame of the program.
-        ...host.causeOfFailure(locate(stack), { error: thrown.code ?? thrown.name }),
-        details: [
-          ...describeEscape(thrown),
-          ...formatUserFrames(stack).slice(0, linesShown).map(verbatim),
-          ...(hadFaults ? adviseOn(thrown, isWorkload) : []),
-        ],
-      },
-    );
-  } else if (code !== 0 && !hadFaults) reportErrorExit(host, code);
 }
 
 /** States how an error got out of the program, unless it was simply thrown. */
@@ -134,28 +163,4 @@ function describeEscape({ escape, emitted }: FatalError): StructuredMessage[] {
           { emitter, place: `${frame.source.file}:${frame.source.line}` },
         ),
   ];
-}
-
-/** Returns the advice for an error that a fault may have caused, if following it could help. */
-function adviseOn(error: FatalError, isWorkload: boolean): StructuredMessage[] {
-  const { name, stack, hasCause, escape, emitted } = error;
-  if (emitted !== undefined || (bugName.test(name) && !hasCause)) return [];
-  // A promise that a library has dropped is no deliberate way to exit.
-  if (escape === 'rejection' && framesOf(stack).every(({ isDependency }) => isDependency)) return [];
-  if (!isWorkload)
-    return [
-      msg(
-        'node/may-fail-hint',
-        'If it is meant to exit on such errors and be restarted, pass `mayFail: true` to node().',
-      ),
-    ];
-  // An operation catches only the errors of the promise that it awaits.
-  return escape === 'workload'
-    ? [
-        msg(
-          'node/workload-failure-hint',
-          'If faults may make this call fail, put it inside client.operation().',
-        ),
-      ]
-    : [];
 }

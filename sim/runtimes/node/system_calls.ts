@@ -2,7 +2,9 @@
  * The system calls of a Node process. They run in the simulation's thread, on the process's `ProcessHost`.
  */
 import type { LogLevel } from '../../../core/ports.ts';
-import { fullySimulated, type ProcessHost } from '../../run/machines/process.ts';
+import { reportObstacle } from '../../run/machines/obstacles.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
+import type { Obstacle } from '../../trace/obstacle.ts';
 import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import type { SourceLine, SourceLocation } from '../../trace/violation.ts';
@@ -34,6 +36,8 @@ export type Escape = 'throw' | 'rejection' | 'workload';
 export interface FatalError extends Pick<NodeJS.ErrnoException, 'name' | 'message' | 'stack' | 'code'> {
   readonly escape: Escape;
   readonly hasCause: boolean;
+  /** The messages of the errors that it wraps. */
+  readonly causes: readonly string[];
   /** Set for an `error` event without a listener: the emitter's class, and the stack of the `emit`. */
   readonly emitted?: { readonly emitter: string; readonly stack: string } | undefined;
 }
@@ -87,8 +91,8 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     mount: (path: string, folder: string): void => mounts.add(path, folder),
     /** Adds a warning to the run. Equal warnings are listed once. */
     warn: (message: StructuredMessage, where: Located = {}): void => host.world.warn(message, where),
-    notSimulated: (message: StructuredMessage, where: Located = {}): void =>
-      host.world.report(fullySimulated, message, where),
+    reportObstacle: (obstacle: Omit<Obstacle, 'machine'>, where: Located = {}): void =>
+      reportObstacle(host.world, { ...obstacle, machine: host.name }, where),
   };
 }
 

@@ -6,7 +6,7 @@
  * (cached_run.ts). Only the Node runtime records that, so the image of another program stays in this thread.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
-import { UsageError } from '../../base/input.ts';
+import { msg } from '../../base/message.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
 import { openRun, type Run } from '../../run/run.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
@@ -21,27 +21,36 @@ import { isNodeService } from '../../runtimes/node/node.ts';
 import { addInputs } from '../../runtimes/node/host_inputs.ts';
 import { decodeImage, encodeImage } from '../../runtimes/posix/file_image.ts';
 import { captureImage, type FileImage, loadEngine } from '../../runtimes/posix/posix.ts';
+import type { Obstacle } from '../../trace/obstacle.ts';
 import { deterministic } from '../../world/guard.ts';
 import { Cluster } from './cluster.ts';
 import { privateSettings, type ServerOptions } from './server.ts';
+import { createSetupError } from './setup_error.ts';
 
 /** An image, and everything that determines it. */
 export interface PreparedImage {
   readonly key: readonly string[];
+  /** The obstacles that the programs of its steps met and survived. */
+  readonly obstacles: readonly Obstacle[];
   /** Computes the image, or takes it from a cache. */
   load(): FileImage;
+}
+
+interface ProgramResult {
+  /** The encoded image. */
+  readonly bytes: Uint8Array;
+  readonly obstacles: readonly Obstacle[];
 }
 
 type Migrated = RecordedResult<PreparedImage>;
 
 const durationSeconds = 300;
 const dayNs = 86_400 * nsPerSecond;
-const linesShown = 8;
 /** Each takes about 25 MB. */
 const imagesMax = 4;
 const migrated = new Map<string, Migrated>();
 
-/** Returns the image after `program` has run against it. Throws UsageError unless it exits with code 0. */
+/** Returns the image after `program` has run against it. Throws SetupError unless it exits with code 0. */
 export function migrate(
   name: string,
   options: ServerOptions,
@@ -53,14 +62,18 @@ export function migrate(
   let known = migrated.get(id);
   if (known !== undefined && !hasSameInputs(known)) known = undefined;
   known ??= withoutWatchdog(() => {
-    const run = (): Uint8Array => encodeImage(runProgram(name, options, before.load(), program));
-    const { result, inputs } = isNodeService(program)
-      ? cachedRun([loadEngine('postgres').hash, ...key], run)
-      : recordInputs(run);
+    const run = (): ProgramResult => runProgram(name, options, before.load(), program);
+    const {
+      result: { bytes, obstacles },
+      inputs,
+    } = isNodeService(program) ? cachedRun([loadEngine('postgres').hash, ...key], run) : recordInputs(run);
     // If a later step is cached, nothing needs this image.
     let image: FileImage | undefined;
-    const load = (): FileImage => (image ??= decodeImage(result));
-    return { inputs, result: { key: [...key, contentHash(result)], load } };
+    const load = (): FileImage => (image ??= decodeImage(bytes));
+    return {
+      inputs,
+      result: { key: [...key, contentHash(bytes)], obstacles: [...before.obstacles, ...obstacles], load },
+    };
   });
   // Without its options, one program could be mistaken for another.
   if (program.options !== undefined) migrated.set(id, known);
@@ -69,7 +82,12 @@ export function migrate(
   return known.result;
 }
 
-function runProgram(name: string, options: ServerOptions, image: FileImage, program: AnyService): FileImage {
+function runProgram(
+  name: string,
+  options: ServerOptions,
+  image: FileImage,
+  program: AnyService,
+): ProgramResult {
   const server: Service<Cluster> = {
     kind: 'postgres',
     members: 1,
@@ -91,49 +109,47 @@ function runProgram(name: string, options: ServerOptions, image: FileImage, prog
     },
   });
   try {
-    return deterministic(() => runToExit(run, name, machine));
+    return deterministic(() => runToExit(run, name, machine, program));
   } finally {
     run.dispose();
   }
 }
 
-function runToExit(run: Run, name: string, machine: string): FileImage {
+function runToExit(run: Run, name: string, machine: string, program: AnyService): ProgramResult {
   const { world } = run;
   const { primary } = run.state.services[name] as Cluster;
   for (const each of run.machines) each.clock.step(-dayNs);
   const findExit = () => world.exits.find((exit) => exit.machine === machine);
   world.run(world.faultsEndNs, () => findExit() !== undefined);
   const code = findExit()?.code;
-  if (code !== 0) {
+  // A Node or Go program reports its unanswered addresses here.
+  run.services.find((service) => service.name === machine)?.instance.finalReads?.();
+  const obstacles = [...world.obstacles.values()].map((each): Obstacle => {
+    if (each.kind !== 'host') return each;
+    // The scenario's other machines are missing from this world, so a handled call to one is no error.
+    const message = msg(
+      'postgres/setup-host',
+      '{machine} calls {address}, but a setup program can reach only {name}:5432: correct the address, or make the program skip the call',
+      { machine, address: each.name, name },
+    );
+    return { ...each, ...message, isBlocking: each.isBlocking && code !== 0 };
+  });
+  if (code !== 0 || obstacles.some(({ isBlocking }) => isBlocking)) {
     const problem =
       code === undefined
         ? `has not exited after ${durationSeconds} s of virtual time. Close its connections when it is done`
-        : `exited with code ${code}`;
-    throw new UsageError(
-      [`machines.${name}: the \`setup\` program ${problem}.`, ...reasonsOf(run, machine)].join('\n'),
-    );
+        : code === 0
+          ? 'needs something that is not simulated'
+          : `exited with code ${code}`;
+    throw createSetupError(`machines.${name}: the \`setup\` program ${problem}.`, {
+      world,
+      machine,
+      program,
+      obstacles,
+    });
   }
   const { spawned } = primary;
   spawned.machine.terminate(-1);
   world.run(world.scheduler.nowNs + dayNs, () => !spawned.isUp);
-  return captureImage(spawned.machine, '/data');
-}
-
-/** Returns the program's uncaught error with its line, or else its last output. */
-function reasonsOf({ world }: Run, machine: string): string[] {
-  const errors = world.violations.flatMap(({ location, message, fields }) =>
-    'text' in fields
-      ? `${location === undefined ? '' : `${location.file}:${location.line}: `}${message}`
-      : [],
-  );
-  const lines = world.logs.lines
-    .filter((line) => line.machine === machine)
-    .flatMap(({ text }) => text.split('\n'));
-  const serverError = world.logs.lines.findLast(({ text }) =>
-    /^postgres\[\d+\]: (?:ERROR|FATAL):/.test(text),
-  );
-  return [
-    ...(errors.length > 0 ? errors : lines.filter((line) => !/^\s+at /.test(line)).slice(-linesShown)),
-    ...(serverError === undefined ? [] : [serverError.text]),
-  ].map((line) => `  ${line}`);
+  return { bytes: encodeImage(captureImage(spawned.machine, '/data')), obstacles };
 }

@@ -10,6 +10,7 @@ import * as z from 'zod';
 import { membersMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Service } from '../../run/scenario/service.ts';
+import { reportObstacle } from '../../run/machines/obstacles.ts';
 import { inputsOf, recordIn } from '../../runtimes/node/host_inputs.ts';
 import { findProgram } from '../../runtimes/node/node.ts';
 import { Cluster } from './cluster.ts';
@@ -114,7 +115,8 @@ export function postgres(
     faults: replicas > 0 ? replicationFaults(failover) : [],
     create(context) {
       const { name, world } = context;
-      const image = recordIn(inputsOf(world), () => prepareImage(name, serverOptions, steps));
+      const { image, obstacles } = recordIn(inputsOf(world), () => prepareImage(name, serverOptions, steps));
+      for (const each of obstacles) reportObstacle(world, each);
       const cluster = new Cluster(context, { ...serverOptions, image, lagMs });
       const queries = new Queries(name, cluster);
       return {

@@ -12,6 +12,7 @@ import { UsageError } from '../../base/input.ts';
 import type { AnyService } from '../../run/scenario/service.ts';
 import { hostFiles } from '../../runtimes/node/host_inputs.ts';
 import { cachedImage, type FileImage, loadEngine, Sandbox } from '../../runtimes/posix/posix.ts';
+import type { Obstacle } from '../../trace/obstacle.ts';
 import { type Client, StatementError } from './client.ts';
 import { migrate, type PreparedImage } from './migration.ts';
 import { PrivateServer, StartError } from './private_server.ts';
@@ -34,15 +35,23 @@ interface Script {
 }
 
 /**
- * Returns the files of the service `name` after these steps, whose paths must be absolute. Throws UsageError
- * if a step fails or the server rejects a setting.
+ * Returns the files of the service `name` after these steps, whose paths must be absolute, and the obstacles
+ * that their programs met. Throws UsageError if a step fails or the server rejects a setting.
  */
-export function prepareImage(name: string, options: ServerOptions, steps: readonly SetupStep[]): FileImage {
+export function prepareImage(
+  name: string,
+  options: ServerOptions,
+  steps: readonly SetupStep[],
+): { readonly image: FileImage; readonly obstacles: readonly Obstacle[] } {
   const engine = loadEngine('postgres');
   const { user, database } = options;
-  const next = (before: readonly string[], content: unknown, create: () => FileImage): PreparedImage => {
-    const key = [...before, JSON.stringify(content)];
-    return { key, load: () => cachedImage(engine, key, create) };
+  const next = (
+    before: Omit<PreparedImage, 'load'>,
+    content: unknown,
+    create: () => FileImage,
+  ): PreparedImage => {
+    const key = [...before.key, JSON.stringify(content)];
+    return { key, obstacles: before.obstacles, load: () => cachedImage(engine, key, create) };
   };
   const withSessions = (
     image: FileImage,
@@ -62,21 +71,20 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
     }
   };
   try {
-    const empty = next([], initdbArguments, initdb);
-    const first = next(empty.key, options, () =>
+    const empty = next({ key: [], obstacles: [] }, initdbArguments, initdb);
+    const first = next(empty, options, () =>
       withSessions(empty.load(), { user: 'postgres' }, [(client) => createAccount(client, options)]),
     );
-    return steps
-      .reduce((before, step, at) => {
-        if (typeof step !== 'string' && 'create' in step) return migrate(name, options, before, step);
-        const scripts =
-          typeof step === 'string' ? readScripts(step) : [{ name: `setup[${at}].sql`, text: step.sql }];
-        const texts = scripts.map(({ text }) => text);
-        // A script's SET must not reach the next one. A dump, for example, empties the search path.
-        const sessions = scripts.map((each) => (client: Client) => runScript(client, each));
-        return next(before.key, texts, () => withSessions(before.load(), { user, database }, sessions));
-      }, first)
-      .load();
+    const last = steps.reduce((before, step, at) => {
+      if (typeof step !== 'string' && 'create' in step) return migrate(name, options, before, step);
+      const scripts =
+        typeof step === 'string' ? readScripts(step) : [{ name: `setup[${at}].sql`, text: step.sql }];
+      const texts = scripts.map(({ text }) => text);
+      // A script's SET must not reach the next one. A dump, for example, empties the search path.
+      const sessions = scripts.map((each) => (client: Client) => runScript(client, each));
+      return next(before, texts, () => withSessions(before.load(), { user, database }, sessions));
+    }, first);
+    return { image: last.load(), obstacles: last.obstacles };
   } catch (error) {
     if (!(error instanceof StartError || error instanceof StatementError)) throw error;
     throw new UsageError(`machines.${name}: Postgres cannot be set up with these options: ${error.message}`);

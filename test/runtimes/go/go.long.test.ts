@@ -111,7 +111,7 @@ describe.runIf(hasGo)('a failure', () => {
     ['deadlock', { id: 'process/no-failure', fields: { text: expect.stringContaining('deadlock') } }],
     ['exit', { id: 'process/no-failure', fields: { code: 3 } }],
     ['overflow', { id: 'process/fully-simulated', fields: { path: '/data/mapped', mebibytes: 256 } }],
-    ['dial nowhere:7', { id: 'process/fully-simulated', fields: { address: 'nowhere' } }],
+    ['dial apq:7', { id: 'process/fully-simulated', fields: { address: 'apq' } }],
     [
       'spawn',
       {

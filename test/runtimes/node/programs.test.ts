@@ -234,7 +234,7 @@ it.each([() => Promise.resolve(false), () => 0, () => [[false]]])('the check %s 
 });
 
 it.each([
-  ['process/fully-simulated', `require('net').connect(1, 'nowhere').on('error', () => {})`],
+  ['process/fully-simulated', `require('net').connect(1, 'a').on('error', () => {})`],
   ['scenario/check', `console.log('paid', { id: 1 })`],
   ['process/no-failure', 'null.x'],
 ])('only "%s" is violated, whenever its bug occurs', (name, bug) => {
@@ -264,7 +264,7 @@ it('a writer waits while the reader does not read', () => {
 it('node() passes env, args and durable files, and honours restart, mayFail and absent', () => {
   const files = {
     'a.js': `console.log(process.env.X, process.argv[2], require('fs').readFileSync('conf/z', 'utf8'));
-      require('net').connect(1, 'nowhere').on('error', () => setTimeout(() => null.x, 2000));`,
+      require('net').connect(1, 'localhost').on('error', () => setTimeout(() => null.x, 2000));`,
   };
   const options = {
     env: { X: 'x' },
@@ -272,7 +272,7 @@ it('node() passes env, args and durable files, and honours restart, mayFail and 
     files: { 'conf/z': 'z' },
     restart: 'never',
     mayFail: true,
-    absent: ['nowhere'],
+    absent: ['localhost'],
   } as const;
   const { lines, exits, violations } = simulated(files, (program) => ({
     machines: { a: program('a.js', options) },
@@ -348,15 +348,11 @@ describe('errors are reported', () => {
       `require('net').connect(5432).on('error', () => {})`,
       { ...unsimulated, fields: { address: 'localhost:5432' }, location },
     ],
+    ['a.js', `fetch('https://example.com')`, { ...unsimulated, fields: { address: 'example.com' } }],
     [
       'a.js',
-      `fetch('https://example.com').catch(() => {})`,
-      { ...unsimulated, fields: { address: 'example.com' } },
-    ],
-    [
-      'a.js',
-      `require('./fast.node')`,
-      { ...failure, fields: { text: expect.stringContaining('native add-on /app/fast.node') } },
+      `require('./fast.node').run()`,
+      { ...unsimulated, fields: { name: '/app/fast.node', member: 'run' }, location },
     ],
   ])('%s: %s', (name, text, violation) => {
     const { violations } = simulated({ [name]: text, 'fast.node': '' }, (program) => ({

@@ -255,6 +255,13 @@ describe('a workload that tests nothing fails', () => {
     expect(violations).toMatchObject([{ id: 'workload/not-idle', messageId: 'workload/no-operation' }]);
   });
 
+  it('if only its setup performs an operation', () => {
+    const { violations } = runClients(`exports.setup = read; exports.default = async () => {};`);
+    expect(violations).toMatchObject([
+      { id: 'workload/not-idle', messageId: 'workload/no-operation-in-faults' },
+    ]);
+  });
+
   it('if it only logs, and no property reads the lines', () => {
     const { violations } = runClients(
       `module.exports = async (client) => client.log('got', { body: await get('/') });`,

@@ -1,6 +1,6 @@
 /** `postgres()`: its options, its setup, the queries of properties, and what the trace shows. */
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/input.ts';
 import { processes } from '../../../sim/run/scenario/deployment.ts';
@@ -8,6 +8,7 @@ import { unique } from '../../../sim/run/verdict/findings.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { PostgresState } from '../../../sim/services/postgres/queries.ts';
 import { postgres, type PostgresOptions } from '../../../sim/services/postgres/service.ts';
+import type { SetupError } from '../../../sim/services/postgres/setup_error.ts';
 import { eventsOfKind } from '../../../sim/trace/trace.ts';
 import { canUseEngine } from '../../engines.ts';
 import { explain, outline } from '../../explain/support.ts';
@@ -140,6 +141,35 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       ['await open();', /has not exited/],
     ] as const)('reports a program that does `%s`', ([body, message]) => {
       expect(() => firstRow({ setup: inlineProgram(body) }, 'select')).toThrow(message);
+    });
+
+    it('shows the error, the obstacles and the whole log of a program that fails', () => {
+      const setup = inlineProgram(`for (let line = 0; line < 40; line++) console.log('step', line);
+        process.dlopen({}, '/fast.node');
+        await fetch('https://schemas.example').catch(() => console.error('no schema'));
+        process.exit(2);`);
+      let error: SetupError | undefined;
+      try {
+        firstRow({ setup }, 'select');
+      } catch (thrown) {
+        error = thrown as SetupError;
+      }
+      const { message = '', obstacles, logPath } = error ?? {};
+      expect(obstacles).toMatchObject([{ kind: 'add-on' }, { kind: 'host', name: 'schemas.example' }]);
+      expect(message).toMatch(/code 2[^]*no schema[^]*fast\.node[^]*schemas\.example[^]*log: /);
+      expect(readFileSync(logPath ?? '', 'utf8')).toContain('step 0\n');
+      rmSync(dirname(logPath ?? ''), { recursive: true });
+    });
+
+    it('lists the obstacles of a program that succeeds, also from the cache', () => {
+      const db = postgres({ setup: inlineProgram(`process.dlopen({}, '/fast.node');`) });
+      for (const seed of ['1', '2']) {
+        const { obstacles } = runScenario({
+          scenario: complete({ machines: { db }, durationMs: 100 }),
+          seed,
+        }).info;
+        expect(obstacles).toMatchObject([{ kind: 'add-on', machine: 'db-setup', isBlocking: false }]);
+      }
     });
   });
 

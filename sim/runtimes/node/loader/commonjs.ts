@@ -11,7 +11,8 @@ import { fileURLToPath } from 'node:url';
 import { msg } from '../../../base/message.ts';
 import { builtinOf, isBuiltin } from '../builtins.ts';
 import { type Callback, locationOf, type NodeProcess, unavailableError } from '../process.ts';
-import { loadAddOn, simulatedAddOnOf } from '../add_ons.ts';
+import { simulatedAddOnOf } from '../add_ons.ts';
+import type { AddOnLoader } from './add_on_loader.ts';
 import { nodeModulePaths, type Resolver } from './resolve.ts';
 
 /** The object that a program sees as `module`. */
@@ -48,6 +49,7 @@ export interface ModuleClass {
 export interface CommonJsHost {
   readonly process: NodeProcess;
   readonly resolver: Resolver;
+  readonly addOns: AddOnLoader;
   absolute(path: string): string;
   nodePath(): string[];
   runAsRequired(module: CommonJsModule, text: string, filename: string): unknown;
@@ -151,7 +153,7 @@ function onlyIfInNode(members: object): object {
 }
 
 function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
-  const { process, resolver } = loader;
+  const { process, resolver, addOns } = loader;
   const lookupPaths = (request: string, parent: Parent): string[] | null => {
     if (isBuiltin(request)) return null;
     if (request.startsWith('.')) return [posix.dirname(parent?.filename ?? './x')];
@@ -192,14 +194,18 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
       const module = (Module._cache[filename] = new Module(filename, parent));
       if (isMain) Object.assign(process.api, { mainModule: Object.assign(module, { id: '.' }) });
       let hasLoaded = false;
+      addOns.evaluating.push(filename);
       // Catching and throwing again would move the place at which a debugger stops.
       try {
         module.load(filename);
         hasLoaded = true;
       } finally {
+        addOns.evaluating.pop();
         if (!hasLoaded) {
           delete Module._cache[filename];
           if (parent?.children) parent.children = parent.children.filter((each) => each !== module);
+          // oxlint-disable-next-line no-unsafe-finally -- The second evaluation replaces the error.
+          if (addOns.retries(filename)) return Module._load(request, parent, isMain);
         }
       }
       return module.exports;
@@ -254,7 +260,7 @@ function instanceMethods(loader: CommonJsHost, Module: ModuleClass): object & Th
   };
 }
 
-function extensionsOf({ resolver }: CommonJsHost): ModuleClass['_extensions'] {
+function extensionsOf({ resolver, addOns }: CommonJsHost): ModuleClass['_extensions'] {
   return {
     '.js': (module, filename) => void module._compile(resolver.read(filename), filename),
     '.json'(module, filename) {
@@ -267,7 +273,7 @@ function extensionsOf({ resolver }: CommonJsHost): ModuleClass['_extensions'] {
       }
     },
     '.node'(module, filename) {
-      module.exports = loadAddOn(filename);
+      module.exports = addOns.load(filename);
     },
   };
 }

@@ -5,6 +5,7 @@
  * An import is a copy that its `Binding` keeps current (see esm_transform.ts). So an import that is read
  * before its initialization is undefined, where Node throws a ReferenceError.
  */
+import type { AddOnLoader } from './add_on_loader.ts';
 import { type CompiledModule, syntaxError } from './compile.ts';
 import type { ImportEntry, ModuleRecord } from './esm_transform.ts';
 
@@ -13,7 +14,7 @@ type Setter = (value: unknown) => void;
 
 /** An exported variable, and the imports that copy it. */
 class Binding {
-  readonly get: () => unknown;
+  get: () => unknown;
   private readonly setters: Setter[] = [];
   /** Reading a variable before its declaration has run would throw. */
   private isReadable: boolean;
@@ -103,6 +104,7 @@ async function* oneGeneratorStep(): AsyncGenerator<undefined> {
 export interface EsModuleHost {
   readonly filename: string;
   readonly compiled: CompiledModule;
+  readonly addOns: AddOnLoader;
   /** Returns the module for one of its requests, without linking or evaluating it. */
   dependency(specifier: string, line: number): EsModule | ForeignModule;
   createMeta(): object;
@@ -273,7 +275,10 @@ export class EsModule {
       const binding = this.bindingOf(name, new Set()) ?? this.lateBindingOf(name);
       if (binding !== null) bindings.set(name, binding);
     }
-    defineExports(namespace, bindings.keys(), (name) => (bindings.get(name) as Binding).get);
+    defineExports(namespace, bindings.keys(), (name) => {
+      const binding = bindings.get(name) as Binding;
+      return () => binding.get();
+    });
     return this.state === 'finished' ? Object.preventExtensions(namespace) : namespace;
   }
 
@@ -297,10 +302,31 @@ export class EsModule {
   }
 
   private run(): Promise<void> | undefined {
-    const step = this.body?.next();
+    const { addOns, filename } = this.host;
+    let step;
+    addOns.evaluating.push(filename);
+    try {
+      step = this.body?.next();
+    } finally {
+      addOns.evaluating.pop();
+      // oxlint-disable-next-line no-unsafe-finally -- The second evaluation replaces the error.
+      if (step === undefined && addOns.retries(filename)) return this.runAgain();
+    }
     if (step instanceof Promise) return step.then(() => this.finish());
     this.finish();
     return undefined;
+  }
+
+  /** Evaluates a new body, behind the bindings that the importers already hold. */
+  private runAgain(): Promise<void> | undefined {
+    const { variables } = this;
+    this.body = null;
+    this.instantiate();
+    for (const [at, binding] of variables.entries()) binding.get = (this.variables[at] as Binding).get;
+    this.variables = variables;
+    for (const [at, binding] of this.resolveImports().entries())
+      binding?.subscribe(this.setters[at] as Setter);
+    return this.run();
   }
 
   private finish(): void {

@@ -5,6 +5,7 @@
 import { posix } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { builtinOf, isBuiltin } from '../builtins.ts';
+import { AddOnLoader } from './add_on_loader.ts';
 import { coverageCollector } from './coverage_collector.ts';
 import type { Mounts } from '../files.ts';
 import { reachGlobals } from '../isolation.ts';
@@ -35,6 +36,7 @@ export class Loader implements CommonJsHost {
   readonly process: NodeProcess;
   readonly mounts: Mounts;
   readonly resolver: Resolver;
+  readonly addOns: AddOnLoader;
   readonly Module: ModuleClass;
   /** The simulated path of the entry module. */
   main = '';
@@ -45,6 +47,7 @@ export class Loader implements CommonJsHost {
     this.process = process;
     this.mounts = mounts;
     this.resolver = resolver;
+    this.addOns = new AddOnLoader(process, (filename) => resolver.read(filename));
     this.Module = createModuleClass(this);
   }
 
@@ -90,7 +93,14 @@ export class Loader implements CommonJsHost {
     // Let the importer's own code finish first.
     await Promise.resolve();
     const module = this.moduleOf(specifier, from);
-    await (module instanceof EsModule ? module.import() : module.evaluate());
+    const pending = { specifier, from };
+    // The importer of a path is more likely to start the whole program than to probe for a package.
+    if (!specifier.startsWith('.')) this.addOns.imports.add(pending);
+    try {
+      await (module instanceof EsModule ? module.import() : module.evaluate());
+    } finally {
+      this.addOns.imports.delete(pending);
+    }
     return module.namespace;
   }
 
@@ -110,6 +120,7 @@ export class Loader implements CommonJsHost {
     const module = new EsModule({
       filename,
       compiled,
+      addOns: this.addOns,
       dependency: (specifier) => this.moduleOf(specifier, filename),
       createMeta: () => this.metaOf(filename, suffix),
       commonJsScope: compiled.isTypeScript ? this.typeScriptScopeOf(filename) : [],

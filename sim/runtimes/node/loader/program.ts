@@ -80,7 +80,7 @@ export function startProgram(process: NodeProcess, start: ProgramOptions): Reado
   // `process` and its standard streams lead to these.
   reachBuiltin(process, 'stream');
   populateProcessApi(process, { ...start, program: entry });
-  closeProcessRoutes(process);
+  closeProcessRoutes(process, (filename) => loader.addOns.load(filename));
   const started = runEntry(loader, entry, start);
   if (started.done === undefined) return started;
   process.isLoading = true;

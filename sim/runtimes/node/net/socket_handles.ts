@@ -326,6 +326,8 @@ export class TcpHandle extends SocketHandle {
     // Linux does not route from a loopback address to another machine.
     if (bound !== null && isLoopback(bound.ip) && remote.machine !== this.process.spec.machine)
       return errno('EINVAL');
+    // Nothing responds at an outside address, so the program may give up before the connection fails.
+    if (remote.machine === 0 && !isFormerAddress(address)) this.reportUnreachable(address, port, []);
     return this.connectTo(request, remote, {
       ...(bound !== null && !isWildcard(bound.ip) && { ip: bound.ip }),
       ...(bound !== null && bound.port !== 0 && { port: bound.port }),
