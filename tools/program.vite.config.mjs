@@ -58,6 +58,7 @@ const bundled = [
   'bcryptjs',
   'marked',
   'seedrandom',
+  'shell-quote',
   'sorted-btree',
   '@bcoe/v8-coverage',
   // As a package, it is about 100 modules, and loading them takes a fifth of the time of importing detcd.

@@ -21,7 +21,7 @@ type Entry = readonly [name: string, value: string];
 
 const hashDigits = 12;
 /** The options whose values may be paths on the host. */
-const pathOptions = ['program', 'setup', 'version', 'etcd', 'openApi'];
+const pathOptions = ['program', 'setup', 'version', 'etcd', 'envFile', 'nodeArgs', 'replace', 'openApi'];
 /** The files of editors, and the directory in which a failing test stores its failure. */
 const incidentalName = /^\.|~$|^testdata$/;
 const sourceName = /\.(?:[cm]?[jt]sx?|go|sql)$/;
@@ -180,7 +180,9 @@ export class TestedCode {
       .filter(([, each]) => each.enumerable === true && each.value !== undefined)
       .map(([name, each]) => {
         const holdsPath = type === 'Array' ? isPath : pathOptions.includes(name);
-        return `${name}:${this.textOf(each.value, holdsPath, [...parents, value])}`;
+        // The keys of `replace` are packages, so only a list passes on that its values are paths.
+        const field: unknown = name === 'replace' ? Object.entries(Object(each.value) as object) : each.value;
+        return `${name}:${this.textOf(field, holdsPath, [...parents, value])}`;
       });
     return `{${fields.join()}}`;
   }

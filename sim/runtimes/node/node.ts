@@ -3,20 +3,19 @@
  * and a worker thread executes the programs' code (see protocol.ts). The world's side is in node, supervisor,
  * system_calls, remote_process, session and workload. The worker's side starts at worker/thread.ts.
  */
-import { existsSync, realpathSync } from 'node:fs';
-import { dirname, posix, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { posix } from 'node:path';
 import * as z from 'zod';
 import { machinesMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import { graceMsMax } from '../../faults/process.ts';
 import { defaultOpenFilesMax, openFilesRange } from '../../world/descriptors.ts';
-import { userFrames } from '../../run/world/location.ts';
 import { fullySimulated, ProcessHost } from '../../run/machines/process.ts';
 import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import { type ReadyCondition, readyConditionSchema } from '../../run/machines/readiness.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
 import { FileError } from '../../world/disk/inodes.ts';
+import { HostPaths } from './host_paths.ts';
+import { ProgramStart } from './program_start.ts';
 import { sessionOf } from './session.ts';
 import { NodeRuntime } from './supervisor.ts';
 
@@ -27,16 +26,34 @@ export interface NodeOptions {
    * NAME is the service's key in `machines`. The host name `NAME` resolves to all of them.
    */
   readonly count?: number;
-  /** The program's environment variables. `process.env` has only these, plus HOSTNAME and HOME. */
+  /**
+   * The script of the directory's package.json to run, as `npm run` would (default: `start`, or else the
+   * package's `main` or `bin`). Its build steps, such as `tsc`, are skipped with a warning.
+   */
+  readonly script?: string;
+  /**
+   * The program's environment variables. They override those of the script and of env files. `process.env`
+   * has nothing of the host's environment, but it has HOSTNAME and HOME.
+   */
   readonly env?: Readonly<Record<string, string>>;
-  /** The command-line arguments. */
+  /**
+   * Env files, such as `.env.example`, relative to the calling file (default: none). A later file overrides
+   * an earlier one. They also override, or stand in for, the env files that the script names.
+   */
+  readonly envFile?: string | readonly string[];
+  /** The command-line arguments. They are appended to a script, as by `npm run SCRIPT -- ARGS`. */
   readonly args?: readonly string[];
+  /**
+   * Node's own flags, such as `['--import', './tracing.js']` (default: none). A path is relative to the
+   * calling file. They apply to each command of a script.
+   */
+  readonly nodeArgs?: readonly string[];
   /** The initial contents of each disk, by path. A relative path starts at /app, the program's project. */
   readonly files?: Readonly<Record<string, string>>;
   /**
    * Packages to load instead of others, such as `{ bcrypt: 'bcryptjs' }` for a native add-on (default: none).
-   * It applies to every import of the package, also in dependencies. A replacement is a package or a relative
-   * path, and is resolved from the program's entry module.
+   * It applies to every import of the package, also in dependencies. A replacement is a package of the
+   * program's project, or a path relative to the calling file.
    */
   readonly replace?: Readonly<Record<string, string>>;
   /**
@@ -70,7 +87,7 @@ export interface NodeOptions {
 export interface NodeService extends Service<undefined> {
   /** Always `node`. */
   readonly kind: 'node';
-  /** The options that were passed to `node`. `program` is the real path of the entry module. */
+  /** The options that were passed to `node`. Their paths on the host are absolute, like `program`. */
   readonly options: NodeOptions & { readonly program: string };
 }
 
@@ -79,8 +96,11 @@ const stringsByName = z.record(z.string(), z.string());
 const optionsSchema = z
   .strictObject({
     count: wholeNumber(1, machinesMax),
+    script: z.string().min(1),
     env: stringsByName,
+    envFile: z.union([z.string().min(1), z.array(z.string().min(1))]),
     args: strings,
+    nodeArgs: strings,
     files: stringsByName,
     replace: z.record(z.string().min(1), z.string().min(1)),
     ready: readyConditionSchema,
@@ -93,8 +113,10 @@ const optionsSchema = z
   .partial();
 
 /**
- * Runs a Node program: TypeScript or JavaScript, ESM or CommonJS. The path is relative to the calling file,
- * or else to the working directory. Throws UsageError if the file does not exist or an option is invalid.
+ * Runs a Node program: TypeScript or JavaScript, ESM or CommonJS. The path is that of a module, or of a
+ * directory whose `script` starts the program. It is relative to the calling file, or else to the working
+ * directory. Throws UsageError if a file does not exist, an option is invalid, or the script cannot be
+ * simulated.
  *
  * @example
  * import { etcd, node, scenario } from 'detcd';
@@ -107,29 +129,38 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
   checkInput(z.object({ program: z.string().min(1) }), { program }, 'node()');
   const {
     count = 1,
-    args = [],
-    env = {},
     files = {},
-    replace = {},
     restart,
     graceMs,
     openFilesMax = defaultOpenFilesMax,
     mayFail = false,
     absent = [],
   } = checkInput(optionsSchema, options, `node('${program}')`);
-  const file = findProgram('node', program, new Error().stack);
+  const paths = new HostPaths(`node('${program}')`, new Error().stack);
+  const { envFile, nodeArgs, replace, ...others } = options;
+  const resolved = {
+    ...others,
+    program: paths.find(program),
+    ...(envFile && { envFile: [envFile].flat().map((path) => paths.find(path, 'envFile')) }),
+    ...(nodeArgs && { nodeArgs: paths.inNodeArgs(nodeArgs) }),
+    ...(replace && { replace: paths.inReplacements(replace) }),
+  };
+  const start = new ProgramStart(`node('${program}')`, resolved.program, resolved);
   return {
     kind: 'node',
-    options: { ...options, program: file },
-    env,
+    options: resolved,
+    get env() {
+      return start.env;
+    },
     members: count,
     recoveryMs: 10_000,
     create(context) {
       const { world } = context;
       const session = sessionOf(world);
-      session.compile(file, { replace, files });
+      const steps = start.stepsIn(world);
+      for (const { executable } of steps) session.compile(executable.program, { ...executable, files });
       world.declare(fullySimulated);
-      const runtime = new NodeRuntime(context, { program: file, args, env, replace }, { mayFail, restart });
+      const runtime = new NodeRuntime(context, steps, { mayFail, restart });
       for (const { machine } of context.spawn(runtime, {
         restart,
         graceMs,
@@ -152,14 +183,7 @@ export function isNodeService(service: AnyService): service is NodeService {
 
 /** Returns the real path of the `program` that `api` was called with. `stack` locates the calling file. */
 export function findProgram(api: string, program: string, stack: string | undefined): string {
-  const [, caller] = /^at (?:.*? \()?(.*):\d+:\d+\)?$/.exec(userFrames(stack)[0] ?? '') ?? [];
-  const folder =
-    caller === undefined ? '.' : dirname(caller.startsWith('file:') ? fileURLToPath(caller) : caller);
-  const candidates = [...new Set([resolve(folder, program), resolve(program)])];
-  const found = candidates.find((path) => existsSync(path));
-  if (found === undefined)
-    throw new UsageError(`${api}('${program}'): file not found: ${candidates.join(' or ')}.`);
-  return realpathSync(found);
+  return new HostPaths(`${api}('${program}')`, stack).find(program);
 }
 
 /** Puts the `files` option of `api` on a machine's disk. Throws UsageError if two of them conflict. */

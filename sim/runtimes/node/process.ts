@@ -134,6 +134,8 @@ export class NodeProcess {
   isLoading = false;
   /** See `process.setUncaughtExceptionCaptureCallback`. */
   captureUncaught: Callback | null = null;
+  /** The value of `--unhandled-rejections`. */
+  rejectionMode = 'throw';
   /** Set by `markOver`. */
   isOver = false;
   /** Called when the process ends, before its stack unwinds. */
@@ -277,7 +279,13 @@ export class NodeProcess {
   onUnhandled(reason: unknown, promise: Promise<unknown>): void {
     if (this.isOver) return;
     this.attempt(() => {
-      if (this.api.emit('unhandledRejection', reason, promise)) return;
+      const mode = this.rejectionMode;
+      if ((mode !== 'strict' && this.api.emit('unhandledRejection', reason, promise)) || mode === 'none')
+        return;
+      if (mode.startsWith('warn')) {
+        if (mode === 'warn-with-error-code') this.api.exitCode = 1;
+        return this.system.send.log('warning', `UnhandledPromiseRejectionWarning: ${inspect(reason)}`);
+      }
       const creation = creationOf(promise);
       if (creation !== undefined)
         this.system.send.addRejection(framesOf(realStackOf(creation)).map(({ source }) => source));

@@ -180,9 +180,9 @@ function addExiting(process: NodeProcess): void {
 }
 
 /** Adds the working directory, the umask, the user and `abort`. A worker thread can change none of them. */
-function addProcessState(process: NodeProcess): void {
+function addProcessState(process: NodeProcess, cwd: string): void {
   const { api, spec } = process;
-  let folder = spec.child?.cwd ?? '/app';
+  let folder = cwd;
   let umask = 0o022;
   const methods = {
     cwd: () => folder,
@@ -311,7 +311,10 @@ function copyOf(original: object): object {
 }
 
 /** Fills in the object that a program sees as `process`. `program` is the entry module's simulated path. */
-export function populateProcessApi(process: NodeProcess, { program, args, env }: ProgramOptions): void {
+export function populateProcessApi(
+  process: NodeProcess,
+  { program, args, env, launch }: ProgramOptions,
+): void {
   const { api, spec } = process;
   const { child } = spec;
   // A child has only the variables that its parent passes.
@@ -327,10 +330,10 @@ export function populateProcessApi(process: NodeProcess, { program, args, env }:
     {
       [Symbol.toStringTag]: 'process',
       env: environmentOf(variables),
-      argv: [execPath, ...(child?.isEval === true ? [] : [program]), ...args],
+      argv: [execPath, ...(child?.isEval === true || launch?.source !== undefined ? [] : [program]), ...args],
       argv0: 'node',
       execPath,
-      execArgv: [...(child?.execArgv ?? [])],
+      execArgv: [...(child?.execArgv ?? launch?.execArgv ?? [])],
       pid: spec.pid,
       ppid: child?.parentPid ?? 1,
       debugPort: 9229,
@@ -350,7 +353,7 @@ export function populateProcessApi(process: NodeProcess, { program, args, env }:
   defineLazily(api, 'allowedNodeEnvironmentFlags', () => thread.allowedNodeEnvironmentFlags);
   addMethods(process, variables);
   addExiting(process);
-  addProcessState(process);
+  addProcessState(process, child?.cwd ?? launch?.cwd ?? '/app');
   addWarnings(process);
   for (const hook of startHooks) hook(process);
 }

@@ -7,7 +7,7 @@ import type { ServiceContext } from '../../run/scenario/service.ts';
 import { Supervision } from '../supervision.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { Task } from './tasks.ts';
-import type { Executable } from './protocol.ts';
+import { type ChainStep, startChain } from './script_chain.ts';
 import type { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type FatalError, type Supervisor } from './system_calls.ts';
 
@@ -32,23 +32,31 @@ export class NodeRuntime implements Runtime {
    */
   readonly firesTimersFirst = true;
   readonly supervision: Supervision;
-  private readonly executable: Executable;
+  private readonly steps: readonly ChainStep[];
   private readonly policy: FailurePolicy;
 
-  constructor(context: RuntimeContext, executable: Executable, policy: FailurePolicy) {
+  constructor(context: RuntimeContext, steps: readonly ChainStep[], policy: FailurePolicy) {
     this.supervision = new Supervision(context, 'node() or nodeWorkload()');
-    this.executable = executable;
+    this.steps = steps;
     this.policy = policy;
   }
 
   /** `createCalls` adds to the process's system calls, or replaces some. */
   start(host: ProcessHost, createCalls?: (process: RemoteProcess) => object): Process {
     if (!this.policy.mayFail && this.policy.restart !== 'never') this.supervision.starts.watch(host);
+    return startChain(host, this.steps, (own, step) => this.startStep(own, step, createCalls));
+  }
+
+  private startStep(
+    host: ProcessHost,
+    step: ChainStep,
+    createCalls?: (process: RemoteProcess) => object,
+  ): Process {
     const task = new Task(host, (child, executable, setup) =>
-      child.process.start(executable, this.callsOf(child), setup),
+      child.process.start(executable, this.callsOf(child, step), setup),
     );
     const { process } = task;
-    process.start(this.executable, { ...this.callsOf(task), ...createCalls?.(process) });
+    process.start(step.executable, { ...this.callsOf(task, step), ...createCalls?.(process) });
     return {
       onTerminate: () => process.turn('signal', constants.signals.SIGTERM),
       onGraceExpired: () => process.turn('graceExpired'),
@@ -56,7 +64,7 @@ export class NodeRuntime implements Runtime {
   }
 
   /** Creates the system calls of the supervised process, or of one of its children or threads. */
-  private callsOf(task: Task): object {
+  private callsOf(task: Task, step: ChainStep): object {
     const { host, process } = task;
     const own = createSystemCalls(process, (text, options) => host.log(text, options));
     const calls = { ...own, ...task.createCalls(own) };
@@ -68,9 +76,10 @@ export class NodeRuntime implements Runtime {
           this.supervision.noteFailure(host, thrown === undefined ? [] : [thrown.message, ...thrown.causes]);
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow. A child's exit
         // code is its parent's concern.
-        if (!this.policy.mayFail && !host.isTerminating) {
-          if (thrown !== undefined) this.checkUncaught(host, thrown);
-          else if (code !== 0 && task.parent === null) this.supervision.checkErrorExit(host, code);
+        if (!this.policy.mayFail && step.onFailure === undefined && !host.isTerminating) {
+          // A command of a script fails the start of the supervised process.
+          if (thrown !== undefined) this.checkUncaught(task.parent === null ? host.root : host, thrown);
+          else if (code !== 0 && task.parent === null) this.supervision.checkErrorExit(host.root, code);
         }
         task.end(code, bySignal);
       },

@@ -14,7 +14,8 @@ import type {
 import { fullySimulated, type ProcessHost } from '../../run/machines/process.ts';
 import type { ProgramClient, WorkloadProgram, WorkloadRuntime } from '../../run/workload/workload_program.ts';
 import { Kind, logLevelNames } from '../../trace/kinds.ts';
-import { findProgram, type NodeOptions } from './node.ts';
+import { HostPaths } from './host_paths.ts';
+import type { NodeOptions } from './node.ts';
 import type { CallbackId } from './protocol.ts';
 import type { RemoteProcess } from './remote_process.ts';
 import { sessionOf } from './session.ts';
@@ -59,20 +60,21 @@ export function nodeWorkload(program: string, options: NodeWorkloadOptions = {})
   const {
     env = {},
     absent = [],
-    replace = {},
     openFilesMax = defaultOpenFilesMax,
   } = checkInput(optionsSchema, options, `nodeWorkload('${program}')`);
-  const file = findProgram('nodeWorkload', program, new Error().stack);
+  const paths = new HostPaths(`nodeWorkload('${program}')`, new Error().stack);
+  const file = paths.find(program);
+  const replace = paths.inReplacements(options.replace ?? {});
   return {
     runtime: 'node',
     env,
-    options: { ...options, program: file },
+    options: { ...options, program: file, replace },
     create(context): WorkloadRuntime {
       const session = sessionOf(context.world);
-      session.compile(file, { replace });
+      session.compile(file, { replace, env });
       context.world.declare(fullySimulated);
       const executable = { program: file, args: [], env, replace, isWorkload: true };
-      const runtime = new NodeRuntime(context, executable, { mayFail: false, restart: 'never' });
+      const runtime = new NodeRuntime(context, [{ executable }], { mayFail: false, restart: 'never' });
       const processes = new WeakMap<ProcessHost, WorkloadProcess>();
       return {
         run(host, phase, client) {

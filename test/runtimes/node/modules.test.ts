@@ -171,8 +171,9 @@ describe('a native add-on', () => {
 
   it('is replaced in the program and in its dependencies', () => {
     const main = `import a from 'bcrypt'; import b from 'user'; import c from 'absent'; console.log(a, b, c)`;
-    const files = { 'a.mjs': main, 'stub.mjs': `export default 'stub'`, ...packages };
-    const { lines, info } = runMain(files, { replace: { bcrypt: 'bcryptjs', absent: './stub.mjs' } });
+    const files = { 'a.mjs': main, ...packages };
+    const absent = join(project({ 'stub.mjs': `export default 'stub'` }), 'stub.mjs');
+    const { lines, info } = runMain(files, { replace: { bcrypt: 'bcryptjs', absent } });
     expect([lines, info.warnings]).toEqual([['replaced replaced stub'], undefined]);
   });
 });

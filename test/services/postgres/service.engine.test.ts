@@ -1,11 +1,12 @@
 /** `postgres()`: its options, its setup, the queries of properties, and what the trace shows. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/input.ts';
 import { processes } from '../../../sim/run/scenario/deployment.ts';
 import { unique } from '../../../sim/run/verdict/findings.ts';
 import { runScenario } from '../../../sim/run/run.ts';
+import { node } from '../../../sim/runtimes/node/node.ts';
 import type { PostgresState } from '../../../sim/services/postgres/queries.ts';
 import { postgres, type PostgresOptions } from '../../../sim/services/postgres/service.ts';
 import type { SetupError } from '../../../sim/services/postgres/setup_error.ts';
@@ -133,6 +134,22 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
         writeFileSync(migration, `create table t as select ${n} as n, now() as at`);
         const row = firstRow({ setup }, `select n, at < '2026-01-01' as is_past from t`);
         expect(row).toEqual({ n: n + 1, is_past: true });
+      }
+    });
+
+    it('runs the commands of a script, and again when its env file changes', () => {
+      const { program } = inlineProgram(`const client = await open();
+        await client.query(process.argv[2]);
+        await client.end();`).options;
+      const [folder, run] = [dirname(program), `node ${basename(program)}`];
+      const migrate = `${run} 'create table t (n int)' && ${run} "insert into t values ($N)"`;
+      writeFileSync(join(folder, 'package.json'), JSON.stringify({ type: 'module', scripts: { migrate } }));
+      const envFile = join(folder, '.env');
+      for (const n of [10, 20]) {
+        writeFileSync(envFile, `N=${n}`);
+        expect(firstRow({ setup: node(folder, { script: 'migrate', envFile }) }, 'select n from t')).toEqual({
+          n,
+        });
       }
     });
 

@@ -10,6 +10,7 @@ import { posix } from 'node:path';
 import { msg } from '../../../base/message.ts';
 import { builtinOf, defineBuiltin } from '../builtins.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from '../internals.ts';
+import { evalName, evalSourceOf, nodeValueFlags, splitFlags } from '../flags.ts';
 import { childProgram } from '../loader/program.ts';
 import { errno } from '../net/addresses.ts';
 import { TcpHandle } from '../net/socket_handles.ts';
@@ -47,35 +48,7 @@ const refuseSharedPath = notSimulatedStub(
   msg('node/advice-shared-port', 'listen on a port'),
 );
 
-/** Node's options whose value may be the next argument. */
-const takesValue = /^(?:-[erpC]|-pe|--(?:eval|print|require|import|conditions|title|env-file|input-type))$/;
-
 const isNode = (file: string): boolean => posix.basename(file) === 'node';
-
-/**
- * Returns a file name for code that was given as text. Its syntax decides its format, not the project's
- * `type`.
- */
-export const evalName = (source: string): string =>
-  `[eval].${/^\s*(?:import|export)\s/m.test(source) ? 'mjs' : 'cjs'}`;
-
-/** Splits Node's command line into its own options, and the script with its arguments. */
-function parseCommandLine(words: readonly string[]): {
-  execArgv: string[];
-  source: string | undefined;
-  rest: string[];
-} {
-  let at = 0;
-  while (words[at]?.startsWith('-') === true && words[at] !== '--')
-    at += takesValue.test(words[at] as string) ? 2 : 1;
-  const execArgv = words.slice(0, at);
-  const flag = execArgv.findIndex((word) => /^(?:-e|-p|-pe|--eval|--print)$/.test(word));
-  const text = flag < 0 ? undefined : execArgv[flag + 1];
-  const source = /^--?p/.test(execArgv[flag] ?? '')
-    ? `require('node:console').log(eval(${JSON.stringify(text)}))`
-    : text;
-  return { execArgv, source, rest: words.slice(words[at] === '--' ? at + 1 : at) };
-}
 
 /** Stands in for Node's native Process. */
 class ProcessHandle implements ActiveHandle {
@@ -95,7 +68,8 @@ class ProcessHandle implements ActiveHandle {
 
   private start({ file, args, cwd, envPairs = [], stdio }: SpawnOptions): number {
     const { process } = this;
-    const { execArgv, source, rest } = parseCommandLine(args.slice(1));
+    const { flags, rest } = splitFlags(args.slice(1), nodeValueFlags);
+    const [execArgv, source] = [flags.flatMap(({ words }) => words), evalSourceOf(flags)];
     const folder = posix.resolve(cwd ?? '');
     const isRunnable = isNode(file) && (source ?? rest[0]) !== undefined;
     if (!isRunnable) unavailableError(`starting ${commandOf(file, args)}`, onlyNode);

@@ -5,6 +5,7 @@
 import { createRequire } from 'node:module';
 import { posix } from 'node:path';
 import thread from 'node:process';
+import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from '../builtins.ts';
 import { Mounts, packageOf } from '../files.ts';
@@ -13,13 +14,23 @@ import { closeProcessRoutes } from '../host_access.ts';
 import { HostCache } from '../host_inputs.ts';
 import { internalBinding } from '../internals.ts';
 import { installIsolation, reachLanguageCore } from '../isolation.ts';
+import {
+  envFileFlags,
+  type Flag,
+  hasFlag,
+  isTypeScriptHook,
+  loaderFlags,
+  nodeFlagsOf,
+  requireFlags,
+  valuesOf,
+} from '../flags.ts';
 import { compileModule } from './compile.ts';
 import { importExtensions, Loader, parseSpecifier } from './loader.ts';
 import { type PeekResult, Resolver } from './resolve.ts';
 import { installStackTraces } from './stacks.ts';
 import { type Callback, current, currentOrNone, type NodeProcess } from '../process.ts';
 import { populateProcessApi } from '../process_object.ts';
-import type { ProgramFiles, ProgramOptions } from '../protocol.ts';
+import { hostNameMark, type ProgramFiles, type ProgramOptions } from '../protocol.ts';
 
 /** A program's entry module. */
 export interface StartedProgram {
@@ -65,23 +76,28 @@ export function childProgram(
 
 /** Sets up a new process's globals and runs its program's entry module. */
 export function startProgram(process: NodeProcess, start: ProgramOptions): Readonly<StartedProgram> {
-  const { program, child, replace = {} } = start;
-  const mounts = new Mounts(process.system.send.mount);
-  for (const [path, folder] of child?.mounts ?? [['/app', packageOf(program)] as const])
-    mounts.add(path, folder);
+  const { program, launch, replace = {} } = start;
+  const place = start.child ?? launch;
+  const flags = nodeFlagsOf(start.env, (process.spec.child ?? launch)?.execArgv);
+  const mounts = mountsOf(program, place, process.system.send.mount);
   const peek = (path: string): PeekResult => {
     const result = process.system.call.file(['peek', [path]]);
     return 'value' in result ? (result.value as PeekResult) : null;
   };
-  const loader = new Loader(process, mounts, new Resolver(mounts, peek, program, replace));
-  const entry = child?.entry ?? mounts.simulatedPathOf(program);
+  const loader = new Loader(
+    process,
+    mounts,
+    new Resolver(mounts, peek, program, replace, conditionsOf(flags)),
+  );
+  const entry = place?.entry ?? mounts.simulatedPathOf(program);
   programs.set(process, { loader, start });
   reachLanguageCore(process);
   // `process` and its standard streams lead to these.
   reachBuiltin(process, 'stream');
-  populateProcessApi(process, { ...start, program: entry });
+  populateProcessApi(process, { ...start, ...(launch && withHostName(start, process.name)), program: entry });
   closeProcessRoutes(process, (filename) => loader.addOns.load(filename));
-  const started = runEntry(loader, entry, start);
+  applyFlags(loader, flags);
+  const started = runEntry(loader, entry, place?.source, flags);
   if (started.done === undefined) return started;
   process.isLoading = true;
   started.done
@@ -90,22 +106,53 @@ export function startProgram(process: NodeProcess, start: ProgramOptions): Reado
   return started;
 }
 
-/** Returns the values of one of Node's options, from NODE_OPTIONS and then from the command line. */
-function optionValues({ api }: NodeProcess, { env }: ProgramOptions, names: readonly string[]): string[] {
-  const words = (env['NODE_OPTIONS']?.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) =>
-    word.replaceAll('"', ''),
-  );
-  const all = [...words, ...((Reflect.get(api, 'execArgv') ?? []) as string[])].flatMap((word) =>
-    word.split(/(?<=^--\w+)=/),
-  );
-  return all.filter((_, at) => names.includes(all[at - 1] ?? ''));
+function withHostName({ args, env }: ProgramOptions, name: string): Pick<ProgramOptions, 'args' | 'env'> {
+  const fill = (text: string): string => text.replaceAll(hostNameMark, name);
+  const variables = Object.entries(env).map(([key, value]) => [key, fill(value)] as const);
+  return { args: args.map(fill), env: Object.fromEntries(variables) };
 }
 
-function runEntry(loader: Loader, entry: string, start: ProgramOptions): StartedProgram {
-  const { process, Module, resolver } = loader;
-  for (const request of optionValues(process, start, ['--require', '-r']))
-    new Module('internal/preload').require(request);
-  const text = start.child?.source;
+function mountsOf(
+  program: string,
+  place: ProgramOptions['child'],
+  onAdd?: (path: string, folder: string) => void,
+): Mounts {
+  const mounts = new Mounts(onAdd);
+  for (const [path, folder] of place?.mounts ?? [['/app', packageOf(program)] as const])
+    mounts.add(path, folder);
+  return mounts;
+}
+
+const conditionsOf = (flags: readonly Flag[]): string[] => valuesOf(flags, '--conditions', '-C');
+
+/** Applies those of Node's flags that change a program's behaviour, except for the preloads. */
+function applyFlags(loader: Loader, flags: readonly Flag[]): void {
+  const { process, resolver } = loader;
+  process.rejectionMode = valuesOf(flags, '--unhandled-rejections').at(-1) ?? 'throw';
+  if (hasFlag(flags, '--expose-gc', '--expose_gc')) Reflect.set(globalThis, 'gc', () => undefined);
+  for (const hook of valuesOf(flags, ...loaderFlags).filter((each) => !isTypeScriptHook(each)))
+    process.system.send.warn(
+      msg('node/loader-hooks-ignored', '{api} has no effect: loader hooks do not run', {
+        api: `--loader ${hook}`,
+      }),
+    );
+  // A supervised process has the variables of its env files already, and a thread has its parent's.
+  const { child } = process.spec;
+  if (child === undefined || child.thread !== undefined) return;
+  for (const path of valuesOf(flags, ...envFileFlags).toReversed())
+    if (resolver.kindOf(loader.absolute(path)) === 'file') (process.api as NodeJS.Process).loadEnvFile(path);
+}
+
+function runEntry(
+  loader: Loader,
+  entry: string,
+  text: string | undefined,
+  flags: readonly Flag[],
+): StartedProgram {
+  const { Module, resolver } = loader;
+  const preloads = (...names: string[]): string[] =>
+    valuesOf(flags, ...names).filter((specifier) => !isTypeScriptHook(specifier));
+  for (const request of preloads(...requireFlags)) new Module('internal/preload').require(request);
   const filename = (loader.main = text === undefined ? Module._resolveFilename(entry, null, true) : entry);
   const started: StartedProgram = { exports: undefined };
   const run = (): Promise<unknown> | undefined => {
@@ -120,7 +167,7 @@ function runEntry(loader: Loader, entry: string, start: ProgramOptions): Started
     else Object.assign(new Module(filename), { filename, paths })._compile(text, filename);
     return undefined;
   };
-  const imports = optionValues(process, start, ['--import']);
+  const imports = preloads('--import');
   const preload = async (): Promise<void> => {
     for (const specifier of imports) await loader.import(specifier, loader.absolute('[import]'));
   };
@@ -134,23 +181,30 @@ const checkedPrograms = new HostCache<void>();
  * Compiles a program's entry module and its static imports. Throws UsageError for a syntax error or a missing
  * import.
  */
-export function checkProgram(program: string, { replace = {}, files = {} }: ProgramFiles): void {
-  checkedPrograms.get(JSON.stringify([program, replace, files]), () =>
-    compileImports(program, replace, files),
+export function checkProgram(
+  program: string,
+  { replace = {}, files = {}, env = {}, launch }: ProgramFiles,
+): void {
+  if (launch?.source !== undefined) return;
+  const conditions = conditionsOf(nodeFlagsOf(env, launch?.execArgv));
+  checkedPrograms.get(JSON.stringify([program, replace, files, launch?.mounts, conditions]), () =>
+    compileImports(mountsOf(program, launch), program, { replace, files, conditions }),
   );
 }
 
 type Strings = Readonly<Record<string, string>>;
 
-function compileImports(program: string, replace: Strings, files: Strings): void {
-  const mounts = new Mounts();
-  mounts.add('/app', packageOf(program));
+function compileImports(
+  mounts: Mounts,
+  program: string,
+  { replace, files, conditions }: { replace: Strings; files: Strings; conditions: readonly string[] },
+): void {
   const given = new Map(
     Object.entries(files).map(([name, text]) => [posix.resolve('/app', name), Buffer.from(text)]),
   );
   const isFolder = (path: string): boolean => [...given.keys()].some((each) => each.startsWith(`${path}/`));
   const peek = (path: string): PeekResult => given.get(path) ?? (isFolder(path) ? 'directory' : 'lower');
-  const resolver = new Resolver(mounts, peek, program, replace);
+  const resolver = new Resolver(mounts, peek, program, replace, conditions);
   const filenames = new Set([mounts.simulatedPathOf(program)]);
   for (const filename of filenames) {
     let line = '1';

@@ -50,7 +50,10 @@ interface FileView {
 }
 
 const { defaultResolve } = requireInternal('internal/modules/esm/resolve') as {
-  readonly defaultResolve: (specifier: string, context: { parentURL: string }) => { readonly url: string };
+  readonly defaultResolve: (
+    specifier: string,
+    context: { parentURL: string; conditions?: readonly string[] },
+  ) => { readonly url: string };
 };
 
 function memoized<Value>(cache: Map<string, Value>, key: string, compute: () => Value): Value {
@@ -166,9 +169,32 @@ function recordPackageLookup(request: string, from: string): void {
   );
 }
 
+/**
+ * Resolves a package with the conditions of `--conditions`, which only Node's resolver for imports accepts.
+ * Returns null if the ordinary resolvers must decide, as for a package without `exports`.
+ */
+function resolveWithConditions(request: string, from: string, kind: RequestKind, own: readonly string[]) {
+  const { getDefaultConditions } = requireInternal('internal/modules/esm/utils') as {
+    readonly getDefaultConditions: () => readonly string[];
+  };
+  const conditions = [...getDefaultConditions().map((each) => (each === 'import' ? kind : each)), ...own];
+  try {
+    return fileURLToPath(defaultResolve(request, { parentURL: pathToFileURL(from).href, conditions }).url);
+  } catch {
+    return null;
+  }
+}
+
 /** Resolves a package with Node's resolvers. Returns null if it is not installed. */
-function resolvePackage(request: string, from: string, kind: RequestKind): string | null {
+function resolvePackage(
+  request: string,
+  from: string,
+  kind: RequestKind,
+  conditions: readonly string[],
+): string | null {
   recordPackageLookup(request, from);
+  const chosen = conditions.length === 0 ? null : resolveWithConditions(request, from, kind, conditions);
+  if (chosen !== null) return chosen;
   const resolvers = [
     () => createRequire(from).resolve(request),
     () => {
@@ -196,7 +222,13 @@ function aliasesOf(request: string, from: string): string[] {
   return (tsconfig && createPathsMatcher(tsconfig)?.(request)) ?? [];
 }
 
-function resolveOnRealDisk(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
+function resolveOnRealDisk(
+  request: string,
+  from: string,
+  kind: RequestKind,
+  extensions: readonly string[],
+  conditions: readonly string[],
+) {
   const find = (path: string): string | null => {
     const found = probe(realDisk, path, extensions);
     return found === null ? null : hostFiles.realPath(found);
@@ -204,7 +236,7 @@ function resolveOnRealDisk(request: string, from: string, kind: RequestKind, ext
   if (isRelative(request) || isAbsolute(request))
     return find(absolute(dirname(from), request) + (/(?:^|\/)\.{0,2}$/.test(request) ? '/' : ''));
   const aliases = !needsSwc(from) ? [] : outsideProcesses(() => aliasesOf(request, from));
-  return aliases.map(find).find((each) => each !== null) ?? resolvePackage(request, from, kind);
+  return aliases.map(find).find((each) => each !== null) ?? resolvePackage(request, from, kind, conditions);
 }
 
 /** One process's view of its modules' files. */
@@ -215,6 +247,8 @@ export class Resolver implements FileView {
   private readonly replacements: Readonly<Record<string, string>>;
   /** The real path of the machine's program. */
   private readonly program: string;
+  /** The values of `--conditions`. */
+  private readonly conditions: readonly string[];
   private readonly resolutions = new Map<string, string>();
   private readonly packageTypes = new Map<string, unknown>();
   /** The file that was just resolved, to save the system call when it is read next. */
@@ -225,7 +259,9 @@ export class Resolver implements FileView {
     peek: Resolver['peek'],
     program: string,
     replacements: Resolver['replacements'],
+    conditions: readonly string[],
   ) {
+    this.conditions = conditions;
     this.mounts = mounts;
     this.peek = peek;
     this.program = program;
@@ -255,17 +291,20 @@ export class Resolver implements FileView {
     return found;
   }
 
-  /** Resolves the package that the `replace` option names instead, from the program's own directory. */
+  /** Resolves what the `replace` option names instead: a real path, or a package of the program. */
   private replacementOf(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
     const name = Object.keys(this.replacements).find((each) => `${request}/`.startsWith(`${each}/`));
     if (name === undefined) return null;
     const target = `${this.replacements[name]}${request.slice(name.length)}`;
     if (isBuiltin(target)) return target;
-    const found = resolveCached(target, this.program, kind, extensions);
+    const found = resolveCached(target, this.program, kind, extensions, this.conditions);
     if (found === null)
-      throw Object.assign(new Error(`Cannot find module '${target}', which replaces '${request}'`), {
-        code: 'MODULE_NOT_FOUND',
-      });
+      throw Object.assign(
+        new Error(`Cannot find module '${this.mounts.hideRealPaths(target)}', which replaces '${request}'`),
+        {
+          code: 'MODULE_NOT_FOUND',
+        },
+      );
     // A replacement may wrap the original.
     const path = this.mounts.simulatedPathOf(found);
     return path === from ? null : path;
@@ -300,7 +339,7 @@ export class Resolver implements FileView {
       : request;
     if (target === null || (realFrom === null && isRelative(request))) return null;
     try {
-      return resolveCached(target, realFrom ?? this.program, kind, extensions);
+      return resolveCached(target, realFrom ?? this.program, kind, extensions, this.conditions);
     } catch (error) {
       const { message, code } = error as NodeJS.ErrnoException;
       throw Object.assign(new Error(this.mounts.hideRealPaths(message)), { code });
@@ -350,8 +389,9 @@ export class Resolver implements FileView {
   }
 }
 
-function resolveCached(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
-  return realResolutions.get(`${kind}\n${from}\n${request}\n${extensions.join()}`, () =>
-    resolveOnRealDisk(request, from, kind, extensions),
+function resolveCached(...args: Parameters<typeof resolveOnRealDisk>) {
+  const [request, from, kind, extensions, conditions] = args;
+  return realResolutions.get(`${kind}\n${from}\n${request}\n${extensions.join()}\n${conditions.join()}`, () =>
+    resolveOnRealDisk(...args),
   );
 }

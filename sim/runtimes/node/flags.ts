@@ -1,0 +1,86 @@
+/** Reads the flags on a command line: Node's own, and those of the tools that start Node. */
+
+/** A flag. `words` is its text: `['-r', 'x']` or `['--require=x']`. */
+export interface Flag {
+  readonly name: string;
+  readonly value: string | undefined;
+  readonly words: readonly string[];
+}
+
+/** Node's flags whose value may be the next word. */
+export const nodeValueFlags: readonly string[] =
+  `-e -p -pe -r -C --eval --print --require --import --conditions
+  --env-file --env-file-if-exists --loader --experimental-loader --run --title --input-type --watch-path
+  --watch-kill-signal --disable-warning --disable-proto --dns-result-order --unhandled-rejections --inspect-port
+  --max-http-header-size --icu-data-dir --openssl-config --tls-cipher-list --redirect-warnings --diagnostic-dir
+  --heapsnapshot-signal --report-dir --report-directory --report-signal --localstorage-file
+  --experimental-specifier-resolution --experimental-default-type --allow-fs-read --allow-fs-write`.split(
+    /\s+/,
+  );
+
+export const requireFlags = ['--require', '-r'];
+export const loaderFlags = ['--loader', '--experimental-loader'];
+export const envFileFlags = ['--env-file', '--env-file-if-exists'];
+
+/** Splits off the flags before the first operand or `--`. Those in `valueFlags` take a value. */
+export function splitFlags(
+  words: readonly string[],
+  valueFlags: readonly string[],
+): { flags: Flag[]; rest: string[] } {
+  const flags: Flag[] = [];
+  const rest = [...words];
+  while (rest[0]?.startsWith('-') === true) {
+    const word = rest.shift() as string;
+    if (word === '--') break;
+    const [, name = word, value] = /^([^=]+)=(.*)$/s.exec(word) ?? [];
+    const next = value === undefined && valueFlags.includes(name) ? rest.splice(0, 1) : [];
+    flags.push({ name, value: value ?? next[0], words: [word, ...next] });
+  }
+  return { flags, rest };
+}
+
+/** Returns the values of the flags that have one of these names, in order. */
+export function valuesOf(flags: readonly Flag[], ...names: readonly string[]): string[] {
+  return flags.flatMap(({ name, value }) => (names.includes(name) ? (value ?? []) : []));
+}
+
+export function hasFlag(flags: readonly Flag[], ...names: readonly string[]): boolean {
+  return flags.some(({ name }) => names.includes(name));
+}
+
+/** Returns the flags of a Node process: those in NODE_OPTIONS, and then those on its command line. */
+export function nodeFlagsOf(env: Readonly<Record<string, string>>, execArgv: readonly string[] = []): Flag[] {
+  const words = (env['NODE_OPTIONS']?.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) =>
+    word.replaceAll('"', ''),
+  );
+  const flags: Flag[] = [];
+  // The value of a flag that `nodeValueFlags` lacks must not hide the flags after it.
+  for (let left = [...words, ...execArgv]; left.length > 0;) {
+    const split = splitFlags(left, nodeValueFlags);
+    flags.push(...split.flags);
+    left = split.rest.slice(1);
+  }
+  return flags;
+}
+
+/** Returns the code that `--eval` or `--print` runs, if there is such a flag. */
+export function evalSourceOf(flags: readonly Flag[]): string | undefined {
+  const flag = flags.find(({ name }) => /^(?:-e|-p|-pe|--eval|--print)$/.test(name));
+  return /^--?p/.test(flag?.name ?? '')
+    ? `require('node:console').log(eval(${JSON.stringify(flag?.value)}))`
+    : flag?.value;
+}
+
+/**
+ * Returns a file name for code that was given as text. Its syntax decides its format, not the project's
+ * `type`.
+ */
+export const evalName = (source: string): string =>
+  `[eval].${/^\s*(?:import|export)\s/m.test(source) ? 'mjs' : 'cjs'}`;
+
+/** Whether a preloaded module only adds TypeScript to Node. The simulated loader has that built in. */
+export function isTypeScriptHook(specifier: string): boolean {
+  return /^(?:tsx|ts-node|tsm|jiti|sucrase|esbuild-register|@swc-node\/register|@esbuild-kit\/\w+-loader)(?:\/|$)/.test(
+    specifier,
+  );
+}

@@ -1,0 +1,74 @@
+/** Connects the options of `node` to the translation of scripts (script.ts). */
+import { statSync } from 'node:fs';
+import { msg } from '../../base/message.ts';
+import { UsageError } from '../../base/usage_error.ts';
+import type { World } from '../../run/world/world.ts';
+import { withoutGuard } from '../../world/guard.ts';
+import { type InputLog, inputsOf, recordIn } from './host_inputs.ts';
+import type { ProgramOptions } from './protocol.ts';
+import { planScript, type ScriptOptions, type ScriptPlan, type ScriptProblem } from './script.ts';
+import type { ChainStep } from './script_chain.ts';
+import type { Variables } from './script_shell.ts';
+
+/** The way in which one `node()` service starts. */
+export class ProgramStart {
+  /** The variables of its commands, for redaction. */
+  env: Variables;
+  private readonly call: string;
+  private readonly path: string;
+  private readonly options: ScriptOptions;
+  /** Whether it is a module that needs no translation. */
+  private readonly isPlain: boolean;
+
+  /** `call` names the service in errors. Throws UsageError if it cannot start. */
+  constructor(call: string, path: string, options: ScriptOptions) {
+    const { script, envFile = [], nodeArgs = [], env = {} } = options;
+    const isModule = !statSync(path).isDirectory();
+    if (isModule && script !== undefined)
+      throw new UsageError(
+        `${call}: \`script\` needs the directory of a package.json, but this is a file. Write node('.', { script: '${script}' }), or remove \`script\`.`,
+      );
+    [this.call, this.path, this.options, this.env] = [call, path, options, env];
+    this.isPlain = isModule && envFile.length + nodeArgs.length === 0;
+    if (!this.isPlain) this.plan(null);
+  }
+
+  /** Returns the steps for a run, from the project's files as they are now. Throws like the constructor. */
+  stepsIn(world: World): (ChainStep & { readonly executable: ProgramOptions })[] {
+    const { args = [], env = {}, replace = {} } = this.options;
+    if (this.isPlain) return [{ executable: { program: this.path, args, env, replace } }];
+    const { commands, skipped } = this.plan(inputsOf(world));
+    for (const { script = '', part } of skipped)
+      world.warn(
+        msg(
+          'node/build-skipped',
+          'The script "{script}" has the build step `{part}`, which does not run. The run uses the files as they are, so build before you test.',
+          { script, part },
+        ),
+      );
+    return commands.map(({ onFailure, script: _script, part: _part, ...command }) => ({
+      executable: { ...command, replace },
+      onFailure,
+    }));
+  }
+
+  private plan(log: InputLog | null): ScriptPlan {
+    const plan = withoutGuard(() => recordIn(log, () => planScript(this.path, this.options)));
+    if (plan.problems.length > 0)
+      throw new UsageError(plan.problems.map((each) => `${this.call}: ${formatProblem(each)}`).join('\n'));
+    // One name may have several secret values, so all but those of the last command get a prefix.
+    const named = [...plan.envFiles, ...plan.commands.map(({ env }) => env)]
+      .toReversed()
+      .flatMap((env, at) =>
+        Object.entries(env).map(([name, value]) => [at === 0 ? name : `${at}_${name}`, value] as const),
+      );
+    // Redaction would take the working directory for a password.
+    this.env = Object.fromEntries(named.filter(([name]) => !/^(?:\d+_)?PWD$/.test(name)));
+    return plan;
+  }
+}
+
+function formatProblem({ script, part, message }: ScriptProblem): string {
+  if (script === undefined) return message;
+  return `cannot run ${part === '' ? '' : `\`${part}\` in `}the script "${script}". ${message}`;
+}

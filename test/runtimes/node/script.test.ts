@@ -1,0 +1,140 @@
+/** The translation of npm scripts into Node commands. launch.test.ts runs them. */
+import { mkdirSync, realpathSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { type NodeCommand, planScript, type ScriptOptions } from '../../../sim/runtimes/node/script.ts';
+import { project } from './project.ts';
+
+type Strings = Readonly<Record<string, string>>;
+
+const others = {
+  build: 'node build.js',
+  migrate: 'node migrate.js',
+  'seed:a': 'node a.js',
+  'seed:b': 'node b.js',
+};
+const base = {
+  ...Object.fromEntries(['a.js', 'b.js', 'migrate.js', 'src/main.ts', 'sub/c.js'].map((name) => [name, ''])),
+  '.env': 'A=file\nURL=db/${A}',
+  '.env.local': 'A=local',
+  'node_modules/dotenv/config.js': '',
+  'node_modules/knex/cli': '#!/usr/bin/env -S node --no-warnings\n',
+  'node_modules/fastify-cli/cli.js': '',
+  'node_modules/.bin/fastify': '#!/bin/sh\nexec node  "$basedir/../fastify-cli/cli.js" "$@"',
+  'start.sh': '#!/bin/sh',
+};
+
+function plan(start: string | undefined, options: ScriptOptions = {}, files: Strings = {}) {
+  const manifest = JSON.stringify({ scripts: { start, ...others }, dependencies: { 'sequelize-cli': '6' } });
+  const folder = realpathSync(project({ ...base, 'package.json': manifest, ...files }));
+  mkdirSync(join(folder, 'node_modules/.bin'), { recursive: true });
+  symlinkSync('../knex/cli', join(folder, 'node_modules/.bin/knex'));
+  const envFile = options.envFile?.map((name) => join(folder, name));
+  return planScript(folder, { ...options, envFile });
+}
+
+const lineOf = ({ launch, args }: NodeCommand): string =>
+  [...launch.execArgv, launch.entry.replace('/app/', ''), ...args].join(' ');
+
+it.for([
+  ['node a', 'a.js'],
+  [
+    'node --watch --enable-source-maps -r dotenv/config a.js --x',
+    '--enable-source-maps -r dotenv/config a.js --x',
+  ],
+  ['node $FLAGS a.js --port ${PORT:-3000} "$NONE" x', 'a.js --port 3000  x'],
+  ['export F="--a --b" && node $F $PWD/a.js', '--a --b a.js'],
+  ['node a.js 2>&1 | pino-pretty -c', 'a.js'],
+  [
+    'tsx watch --clear-screen=false --ignore x --env-file .env src/main.ts y',
+    '--env-file .env src/main.ts y',
+  ],
+  ['node --import tsx src/main.ts', '--import tsx src/main.ts'],
+  ['node --no-warnings ./node_modules/.bin/ts-node -T -P x.json src/main', '--no-warnings src/main.ts'],
+  ['ts-node-dev --respawn --watch src src/main.ts', 'src/main.ts'],
+  [`nodemon -w src -e ts --exec 'ts-node -r dotenv/config' src/main.ts`, '-r dotenv/config src/main.ts'],
+  ['nodemon --inspect a.js --ignore x -- -w', '--inspect a.js -w'],
+  ['nest start --watch', 'src/main.ts'],
+  ['npx --yes knex@3 migrate:latest', '--no-warnings node_modules/knex/cli migrate:latest'],
+  ['pnpm exec fastify start -l info a.js', 'node_modules/fastify-cli/cli.js start -l info a.js'],
+  ['yarn fastify start', 'node_modules/fastify-cli/cli.js start'],
+  ['npm run migrate -s -- --up && yarn migrate --down', 'migrate.js --up; migrate.js --down'],
+  ['pnpm run migrate x && node --run migrate && npm run none --if-present', 'migrate.js x; migrate.js'],
+  ['run-s migrate seed:*', 'migrate.js; a.js; b.js'],
+  [`echo hi && sh -c 'cd sub && exec node c.js' && node a.js`, 'sub/c.js; a.js'],
+] as const)('translates %s', ([line, expected]) => {
+  const { commands, problems } = plan(line);
+  expect([problems, commands.map(lineOf).join('; ')]).toEqual([[], expected]);
+});
+
+it.for([
+  ['A=1 DEBUG=app:* node a.js', { A: '1', DEBUG: 'app:*' }],
+  ['cross-env A="x y" node a.js', { A: 'x y' }],
+  ['dotenv -- node a.js', { A: 'file', URL: 'db/file' }],
+  ['dotenv -e .env.local -e .env -e none -- node a.js', { A: 'local', URL: 'db/local' }],
+  ['dotenv -c -- node a.js', { A: 'local' }],
+  ['dotenvx run -f .env .env.local --overload -- node a.js', { A: 'local' }],
+  ['env-cmd -f .env node a.js', { A: 'file', URL: 'db/${A}' }],
+  ['node --env-file=.env --env-file=.env.local --env-file-if-exists=none a.js', { A: 'local' }],
+  ['A=1 dotenv -- npm run migrate', { A: '1', npm_lifecycle_event: 'migrate' }],
+] as const)('sets the variables of %s', ([line, env]) => {
+  expect(plan(line)).toMatchObject({ commands: [{ env }], problems: [] });
+});
+
+it("ranks `env` above the script's assignments, those above `envFile`, and that above the script's files", () => {
+  const files = { one: 'A=1\nB=1\nC=1\nE=${A}/$B/${NONE}', two: 'C=2', '.env': 'A=0\nB=0\nC=0\nD=0' };
+  const options = { env: { A: 'env' }, envFile: ['one', 'two'] };
+  const { commands } = plan('A=s B=s node --env-file=.env --env-file=none a.js', options, files);
+  expect(commands).toMatchObject([{ env: { A: 'env', B: 's', C: '2', D: '0', E: 'env/$B/${NONE}' } }]);
+});
+
+it('skips build steps, and whole build scripts', () => {
+  const { commands, skipped } = plan(
+    'rimraf dist && npm run build && npx tsc -p . && prisma generate && node a.js',
+  );
+  expect([commands.map(lineOf), skipped.length]).toEqual([['a.js'], 4]);
+});
+
+describe('a directory', () => {
+  it.for([
+    [{ main: 'b.js', bin: 'a.js' }, 'b.js'],
+    [{ main: 'none.js', bin: { tool: 'a.js' } }, 'a.js'],
+    [{ scripts: { start: 'nodemon' }, main: 'b.js' }, 'b.js'],
+    [{ scripts: { start: 'nodemon' }, nodemonConfig: { exec: 'tsx src/main.ts' } }, 'src/main.ts'],
+    [{ scripts: { start: 'npm start -w sub' } }, 'sub/c.js'],
+  ] as const)('with %j runs %s', ([manifest, expected]) => {
+    const files = {
+      'package.json': JSON.stringify(manifest),
+      'sub/package.json': '{"scripts":{"start":"node c"}}',
+    };
+    expect(plan(undefined, {}, files).commands.map(lineOf)).toEqual([expected]);
+  });
+
+  it('with a malformed package.json has a problem', () => {
+    expect(plan('', {}, { 'package.json': '{' }).problems).toMatchObject([{ kind: 'invalid-json' }]);
+  });
+});
+
+it.for([
+  [undefined, { kind: 'no-program' }],
+  ['tsc', { kind: 'no-program' }],
+  ['npm start', { kind: 'no-program', part: 'npm start' }],
+  ['node dist/main.js', { kind: 'not-built', buildScript: 'build' }],
+  ['node -r ./dist/trace.js a.js', { kind: 'not-built' }],
+  ['node none.js', { kind: 'missing-file' }],
+  ['node --env-file=none a.js', { kind: 'missing-env-file' }],
+  ['node --import none/register a.js', { kind: 'not-installed' }],
+  ['sequelize db:migrate', { kind: 'not-installed' }],
+  ['npm run migrat', { kind: 'missing-script' }],
+  ['./start.sh', { kind: 'not-node' }],
+  ['docker compose up -d && node a.js', { kind: 'not-node', part: 'docker compose up -d' }],
+  ['next dev', { kind: 'not-node' }],
+  ['prisma migrate deploy && node a.js', { kind: 'native-migration', part: 'prisma migrate deploy' }],
+  ['node a.js & node b.js', { kind: 'several-programs' }],
+  ['concurrently "node a.js" "node b.js"', { kind: 'several-programs' }],
+  ['node a.js "$(cat x)"', { kind: 'shell-syntax' }],
+  ['node a.js ${A%x}', { kind: 'shell-syntax' }],
+  ['node a.js || node b.js', { kind: 'shell-syntax' }],
+] as const)('reports why %s cannot run', ([line, problem]) => {
+  expect(plan(line).problems).toMatchObject([problem]);
+});
