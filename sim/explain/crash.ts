@@ -14,7 +14,12 @@ import { type Connection, connectionsOf, openingOf } from './connections.ts';
 import { at, type DraftDiagnosis, type DraftFinding, placeOf } from './diagnosis.ts';
 
 /** The details with which a runtime states the kind of a crash. */
-const kindIds = new Set(['node/unhandled-rejection', 'node/unhandled-event', 'node/unhandled-event-at']);
+const kindIds = new Set([
+  'node/in-child',
+  'node/unhandled-rejection',
+  'node/unhandled-event',
+  'node/unhandled-event-at',
+]);
 const startIds = new Set(['explain/starts', 'explain/restarts']);
 const changesMax = 3;
 const warningsMax = 3;

@@ -446,8 +446,8 @@ class HangDiagnoser {
   }
 
   /**
-   * Reports where the lane's code has been blocked, from `fromNs` on, and returns whether any is. If some waits
-   * have the `preferred` reason, it reports only those.
+   * Reports where the lane's code has been blocked, from `fromNs` on, and returns whether any is. If some
+   * waits have the `preferred` reason, it reports only those.
    */
   private addTasks(lane: number, fromNs = 0, preferred?: BlockedTask['reason']): boolean {
     const isPoolReported = this.findings.some(({ label }) => label.messageId === 'hang/pool');

@@ -26,6 +26,8 @@ export interface GuidedOptions {
 interface CorpusEntry {
   readonly seed: string;
   readonly faultSchedule: readonly ScheduledFault[];
+  /** See `RunInfo.bootMs`. */
+  readonly bootMs: number;
   /** The number of abstract states that no earlier run had reached. */
   readonly newStates: number;
 }
@@ -65,7 +67,7 @@ class Yield {
 export function exploreGuided(request: RunRequest, options: GuidedOptions): GuidedResult {
   const random = new RandomStream(`explore/${options.seed}`);
   const members = layoutOf(request.scenario, request).groups.flatMap((group) => group.members);
-  const endNs = (request.durationMs ?? request.scenario.durationMs) * nsPerMs;
+  const durationMs = request.durationMs ?? request.scenario.durationMs;
   const states = new Set<string>();
   const corpus: CorpusEntry[] = [];
   const failures = new Map<string, RunFile>();
@@ -87,7 +89,7 @@ export function exploreGuided(request: RunRequest, options: GuidedOptions): Guid
             faultSchedule: mutateSchedule(
               parent.faultSchedule,
               random.pick(corpus).faultSchedule,
-              { members, endNs },
+              { members, endNs: (parent.bootMs + durationMs) * nsPerMs },
               random,
             ),
           };
@@ -98,7 +100,8 @@ export function exploreGuided(request: RunRequest, options: GuidedOptions): Guid
     for (const state of coverageOf(file)) states.add(state);
     const newStates = states.size - before;
     (parent === null ? ofSeeds : ofMutants).add(newStates);
-    if (newStates > 0) corpus.push({ seed, faultSchedule: file.info.faultSchedule, newStates });
+    const { faultSchedule, bootMs = 0 } = file.info;
+    if (newStates > 0) corpus.push({ seed, faultSchedule, bootMs, newStates });
     for (const violation of file.info.verdict.violations) {
       const signature = violationKey(violation);
       if (!failures.has(signature)) failures.set(signature, file);

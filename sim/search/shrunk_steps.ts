@@ -157,7 +157,7 @@ export function loadCalls(file: RunFile): readonly LoadCall[] {
 }
 
 function watchesOpened(file: RunFile): readonly LoadCall[] {
-  const endNs = file.info.options.durationMs * nsPerMs;
+  const endNs = ((file.info.bootMs ?? 0) + file.info.options.durationMs) * nsPerMs;
   const watches: LoadCall[] = [];
   for (const { atNs, client, json } of clientEvents(file, 'watched')) {
     const { kind, key, rangeEnd, startRevision } = JSON.parse(json) as WatchText;

@@ -125,11 +125,12 @@ export class Timeline {
       'a timeline needs at least one keyframe and a positive keyframe spacing',
     );
     this.request = request;
-    this.endNs = (request.durationMs ?? request.scenario.durationMs) * nsPerMs;
     this.keyframesMax = keyframesMax;
     this.clock = clock;
     this.bytesMax = megabytes * 1_000_000;
     this.survey = { run: openRun(request), nowNs: 0, eventsCounted: 0, work: 0, workAt: [0], diskBytes: 0 };
+    // This allows for the longest boot that `ready` permits. The survey finds the real end.
+    this.endNs = this.survey.run.world.faultsEndNs;
   }
 
   /** The number of copies of the run in memory. */

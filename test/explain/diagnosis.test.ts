@@ -217,6 +217,12 @@ describe('a crash', () => {
     expect(explanation.columns.map(({ name }) => name).sort()).toEqual(['app', 'store']);
   });
 
+  it('names the child process that threw', () => {
+    const source = `require('child_process').spawn('node', ['-e', 'null.field']);`;
+    const { explanation } = explain({ scenario: scenarioOf({ 'app.cjs': source }) }, quickly);
+    expect(explanation.diagnosis?.findings[0]?.label.fields).toEqual({ process: 'main#1' });
+  });
+
   it('names the call whose promise was dropped', () => {
     const source = `async function save() { await null; throw new Error('full'); }
       setTimeout(() => { save(); }, 10);`;

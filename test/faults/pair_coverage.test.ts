@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { PairCoverage } from '../../sim/faults/pair_coverage.ts';
 import { summarizePass } from '../../sim/report/pass_summary.ts';
 import { runScenario } from '../../sim/run/run.ts';
+import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import type { SwarmResult } from '../../sim/search/swarm.ts';
 import { ProtocolStep } from '../../sim/world/protocol_step.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
@@ -44,12 +45,17 @@ const files = {
   let replies = 0;
   s.on('data', () => (++replies === 1 ? s.write('auth') : setTimeout(() => s.write('get'), 200)));
   s.on('error', () => {}).on('close', () => {
-    if (isFirst && replies === 1) throw new Error('no session');
+    if (isFirst && replies === 1) console.log('no-session');
     setTimeout(open, 20);
   });
 })();`,
 };
-const fields = { nemesis: { faults: ['connection' as const] }, durationMs: 1500, recoveryMs: 0 };
+const fields: Scenario = {
+  nemesis: { faults: ['connection'] },
+  durationMs: 1500,
+  recoveryMs: 0,
+  check: ({ logs }) => logs('no-session').length === 0,
+};
 
 it.each([1, 100, 1000])("hits one step of a program's first handshake, from seed %i", (first) => {
   const scenario = scenarioOf(files, fields);

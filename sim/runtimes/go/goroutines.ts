@@ -50,8 +50,8 @@ export class Goroutines {
   }
 
   /**
-   * If n goroutines are blocked at a line, one has been there at least since the line's nth last pass. A sleep
-   * is no preemption point, but has lasted at least since `lastTurn`.
+   * If n goroutines are blocked at a line, one has been there at least since the line's nth last pass. A
+   * sleep is no preemption point, but has lasted at least since `lastTurn`.
    */
   blocked(lastTurn: Moment | undefined): BlockedTask[] {
     const { memory } = this;

@@ -96,6 +96,13 @@ export class NodeRuntime implements Runtime {
     const { name, stack, hasCause } = thrown;
     const text = thrown.message.split('\n')[0] ?? '';
     const details = [
+      ...(host.root === host
+        ? []
+        : [
+            msg('node/in-child', 'It was thrown in {process}, which the program had started.', {
+              process: host.processName ?? '',
+            }),
+          ]),
       ...describeEscape(thrown),
       ...formatUserFrames(stack).slice(0, linesShown).map(verbatim),
     ];
