@@ -101,12 +101,20 @@ export class Resolver {
     this.pointed.set(name.toLowerCase(), machines);
   }
 
+  /**
+   * Returns the machines to which a name points now, whatever faults DNS has.
+   * @internal
+   */
+  machinesOf(name: string): readonly number[] {
+    return this.pointed.get(name.toLowerCase()) ?? this.dns.resolve(name);
+  }
+
   /** Looks up a name for a process on `machine`. Its own name is in /etc/hosts, so no fault affects that. */
   lookUp(machine: number, name: string): Lookup {
     const random = this.streams.get(machine) ?? this.random.fork(`dns/n${machine}`);
     this.streams.set(machine, random);
     const bare = name.replace(/\.$/, '');
-    const machines = random.shuffle(this.pointed.get(bare.toLowerCase()) ?? this.dns.resolve(bare));
+    const machines = random.shuffle(this.machinesOf(bare));
     const [first] = machines;
     const mode = machines.length === 1 && first === machine ? undefined : this.modes.get(machine);
     if (mode !== undefined) this.disturbedLookups.set(machine, (this.disturbedLookups.get(machine) ?? 0) + 1);

@@ -77,6 +77,7 @@ export class TcpNetwork {
   readonly disturbedReads = new Map<number, number>();
   /** The number of segments that a connection's `fault` has stopped. */
   readonly pathDrops = new WeakMap<TcpPath, number>();
+  private readonly forwards = new Map<string, () => SocketAddress>();
   private readonly transits = new Set<Transit>();
   private readonly unpowered = new Set<number>();
   private readonly readStreams = new Map<number, RandomStream>();
@@ -93,10 +94,21 @@ export class TcpNetwork {
     return binding;
   }
 
+  /** Sends each new connection to a port, on any of its machine's addresses, to `target()` instead. */
+  forward(address: SocketAddress, target: () => SocketAddress): void {
+    this.forwards.set(keyOf(address), target);
+  }
+
+  /** Returns the target of a forwarded port, or undefined for any other. */
+  forwardOf(address: SocketAddress): SocketAddress | undefined {
+    return this.forwards.size === 0 ? undefined : this.forwards.get(keyOf(address))?.();
+  }
+
   /** Whether the address has had a listener that the machine `from` could connect to. */
   wasReachable(address: SocketAddress, from: number): boolean {
-    const bound = this.everBound.get(keyOf(address));
-    return bound !== undefined && (!bound.isLocal || from === address.machine);
+    const target = this.forwardOf(address);
+    const bound = this.everBound.get(keyOf(target ?? address));
+    return bound !== undefined && (!bound.isLocal || from === address.machine || target?.ip !== undefined);
   }
 
   /** The random stream that decides how a machine's reads are split and delayed. */
@@ -308,7 +320,10 @@ export class TcpSockets {
     };
     const binding: Binding = { sockets: this, accept: onAccept, lastTurn: 0 };
     if (!ports.bind(address, binding, options)) return null;
-    const isLocal = isLoopback(options.ip ?? '::') && everBound.get(keyOf(address))?.isLocal !== false;
+    const isLocal =
+      isLoopback(options.ip ?? '::') &&
+      everBound.get(keyOf(address))?.isLocal !== false &&
+      this.tcp.forwardOf(address)?.ip === undefined;
     everBound.set(keyOf(address), { ...address, isLocal });
     const listener: TcpListener = {
       port: address.port,
@@ -340,10 +355,11 @@ export class TcpSockets {
    * local end has an ephemeral port, and a loopback address if the remote end has one.
    */
   connect(remote: SocketAddress, from: Partial<Pick<SocketAddress, 'ip' | 'port'>> = {}): TcpSocket {
+    const target = this.tcp.forwardOf(remote) ?? remote;
     const machine = this.owner.machine.number;
-    const local = { ...sourceFor(remote, machine, from.port ?? this.tcp.ports.allocate(machine)), ...from };
-    const socket = new TcpSocket(this.tcp, this, local, remote);
-    socket.tap = this.owner.onConnect?.(local, remote);
+    const local = { ...sourceFor(target, machine, from.port ?? this.tcp.ports.allocate(machine)), ...from };
+    const socket = new TcpSocket(this.tcp, this, local, target);
+    socket.tap = this.owner.onConnect?.(local, target);
     socket.startHandshake();
     return socket;
   }

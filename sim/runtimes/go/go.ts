@@ -14,6 +14,7 @@ import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import { type ReadyCondition, readyConditionSchema } from '../../run/machines/readiness.ts';
 import type { Service, ServiceContext, ServiceInstance } from '../../run/scenario/service.ts';
 import { Supervision } from '../supervision.ts';
+import { forwardPorts, forwardSchema } from '../forwarded_ports.ts';
 import { findProgram, writeFiles } from '../node/node.ts';
 import { buildGo, isReleased } from './build.ts';
 import { startPreemptions } from './preemption.ts';
@@ -70,6 +71,12 @@ export interface GoOptions {
    * there, such as an optional agent on localhost. They cause neither a violation nor a warning.
    */
   readonly absent?: readonly string[];
+  /**
+   * Sends the TCP connections to a port of the machine on to `host` or `host:port` (default: none). With
+   * `{ 5432: 'db' }`, the program reaches `db` at `localhost:5432`. With `{ 3000: 'localhost' }`, other
+   * machines reach a server that listens only on localhost.
+   */
+  readonly forward?: Readonly<Record<number, string>>;
 }
 
 /** A group of machines that run one Go program. */
@@ -99,6 +106,7 @@ const optionsSchema = z
     openFilesMax: wholeNumber(...openFilesRange),
     mayFail: z.boolean(),
     absent: strings,
+    forward: forwardSchema,
   })
   .partial();
 
@@ -151,6 +159,7 @@ function createInstance(
 ): ServiceInstance<undefined> {
   const { world, machines, nemesisOptions } = context;
   const { restart, graceMs, openFilesMax = defaultOpenFilesMax, mayFail = false, absent = [] } = options;
+  forwardPorts(context, options.forward);
   const names = machines.map((number) => world.nameOf(number));
   const settings = new Map(
     names.map((name, index) => {

@@ -14,6 +14,7 @@ import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import { type ReadyCondition, readyConditionSchema } from '../../run/machines/readiness.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
 import { FileError } from '../../world/disk/inodes.ts';
+import { forwardPorts, forwardSchema } from '../forwarded_ports.ts';
 import { HostPaths } from './host_paths.ts';
 import { ProgramStart } from './program_start.ts';
 import { sessionOf } from './session.ts';
@@ -81,6 +82,12 @@ export interface NodeOptions {
    * there, such as an optional agent on localhost. They cause neither a violation nor a warning.
    */
   readonly absent?: readonly string[];
+  /**
+   * Sends the TCP connections to a port of the machine on to `host` or `host:port` (default: none). With
+   * `{ 5432: 'db' }`, the program reaches `db` at `localhost:5432`. With `{ 3000: 'localhost' }`, other
+   * machines reach a server that listens only on localhost.
+   */
+  readonly forward?: Readonly<Record<number, string>>;
 }
 
 /** A group of machines that run one Node program. */
@@ -109,6 +116,7 @@ const optionsSchema = z
     openFilesMax: wholeNumber(...openFilesRange),
     mayFail: z.boolean(),
     absent: strings,
+    forward: forwardSchema,
   })
   .partial();
 
@@ -156,6 +164,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
     recoveryMs: 10_000,
     create(context) {
       const { world } = context;
+      forwardPorts(context, options.forward);
       const session = sessionOf(world);
       const steps = start.stepsIn(world);
       for (const { executable } of steps) session.compile(executable.program, { ...executable, files });

@@ -121,3 +121,40 @@ describe('UDP', () => {
     expect(lines).toHaveLength(count);
   });
 });
+
+describe('forward', () => {
+  const files = (host: string, address: string) => ({
+    'server.js': `require('net').createServer((socket) => socket.end('hello')).listen(1, '${host}')`,
+    'client.js': `setTimeout(() => require('net').connect(${address}).on('data', (text) => console.log(String(text))), 100)`,
+  });
+
+  it("lets a program reach another machine's port on localhost", () => {
+    const { lines, violations } = simulated(files('::', "2, 'localhost'"), (program) => ({
+      machines: {
+        server: program('server.js'),
+        client: program('client.js', { forward: { 2: 'server:1' } }),
+      },
+    }));
+    expect({ lines, violations }).toEqual({ lines: ['hello'], violations: [] });
+  });
+
+  it('lets other machines reach a server that listens on localhost', () => {
+    const { lines, violations } = simulated(files('localhost', "1, 'server'"), (program) => ({
+      machines: {
+        server: program('server.js', { forward: { 1: 'localhost' } }),
+        client: program('client.js'),
+      },
+    }));
+    expect({ lines, violations }).toEqual({ lines: ['hello'], violations: [] });
+  });
+
+  it.each([
+    [{ 1: 'nowhere' }, '`forward` sends port 1 to "nowhere", but no machine has that name'],
+    [{ 1: 'a:0' }, '`host` or `host:port`'],
+    [{ 70_000: 'a' }, 'forward'],
+  ])('rejects %o', (forward, message) => {
+    expect(() =>
+      simulated({ 'a.js': '' }, (program) => ({ machines: { a: program('a.js', { forward }) } })),
+    ).toThrow(message);
+  });
+});
