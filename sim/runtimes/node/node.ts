@@ -29,7 +29,8 @@ export interface NodeOptions {
   readonly count?: number;
   /**
    * The script of the directory's package.json to run, as `npm run` would (default: `start`, or else the
-   * package's `main` or `bin`). Its build steps, such as `tsc`, are skipped with a warning.
+   * package's `main` or `bin`). Its build steps, such as `tsc`, are skipped with a warning. It can also be a
+   * command line, such as `knex migrate:latest`.
    */
   readonly script?: string;
   /**

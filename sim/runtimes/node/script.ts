@@ -151,10 +151,11 @@ class Planner implements Translator {
         });
       if (!isDirectory(path)) return this.addCommand(scope, path, [], args);
       const manifest = readJson(join(path, 'package.json'));
-      if (script !== undefined || (manifest !== undefined && 'start' in stringsOf(manifest['scripts']))) {
-        const assigned = { INIT_CWD: this.simulatedFolder(path) };
-        this.runScript({ ...scope, cwd: path, assigned }, script ?? 'start', args);
-      } else this.runNode(scope, [], [this.defaultEntryOf(path), ...args]);
+      const scripts = stringsOf(manifest?.['scripts']);
+      const inPackage = { ...scope, cwd: path, assigned: { INIT_CWD: this.simulatedFolder(path) } };
+      if (script?.includes(' ') === true && !(script in scripts)) this.runLine(inPackage, script, args);
+      else if (script !== undefined || 'start' in scripts) this.runScript(inPackage, script ?? 'start', args);
+      else this.runNode(scope, [], [this.defaultEntryOf(path), ...args]);
     });
     if (this.commands.length > 0 || this.problems.length > 0) return;
     const message = `It starts no Node program. Name the script that starts the service in \`script\`.`;

@@ -36,6 +36,11 @@ function plan(start: string | undefined, options: ScriptOptions = {}, files: Str
 const lineOf = ({ launch, args }: NodeCommand): string =>
   [...launch.execArgv, launch.entry.replace('/app/', ''), ...args].join(' ');
 
+it('`script` can be a command line', () => {
+  const { commands } = plan('node a', { script: 'node migrate.js && npm start --', args: ['-v'] });
+  expect(commands.map(lineOf)).toEqual(['migrate.js', 'a.js -v']);
+});
+
 it.for([
   ['node a', 'a.js'],
   [
