@@ -26,6 +26,13 @@ interface CommandEntry {
 
 /** The commands under their headings, in the order in which `detcd --help` shows them. */
 const groups: Readonly<Record<string, readonly CommandEntry[]>> = {
+  'Test your service': [
+    {
+      name: 'init',
+      summary: 'write a first test for the service in a directory, and boot it',
+      load: async () => (await import('./commands/init.ts')).defineInit,
+    },
+  ],
   'Run a scenario': [
     {
       name: 'list',

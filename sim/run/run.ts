@@ -305,6 +305,11 @@ export class Run {
     return this.injector.record;
   }
 
+  /** The operations of the clients so far. */
+  get history(): ReturnType<ClientPool<unknown>['history']> {
+    return this.clients.history();
+  }
+
   get disks(): readonly VirtualDisk[] {
     return this.machines.map(({ disk }) => disk);
   }

@@ -26,6 +26,9 @@ npx detcd fleet status --db team`,
 npx detcd replay runs/billing-1/trace.detcd --scenario billing.ts --inspect  # until ws://
 echo '{ "name": "billing", "version": "1.0.0", "type": "module" }' > package.json
 npx detcd fleet submit ./billing.ts --forever`,
+  'docs/reference/init.md': `
+mkdir shop && echo {} > shop/package.json && echo "require('http').createServer((_, it) => it.end()).listen(80)" > shop/server.js
+npx detcd init shop`,
   'docs/reference/recipes.md': `
 npx detcd run recipe-lock --seed 1`,
   'docs/reference/scenarios.md': `

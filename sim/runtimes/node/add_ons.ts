@@ -1,4 +1,15 @@
-/** The native add-ons that are simulated. loader/add_on_loader.ts handles all others. */
+/** The native add-ons that are simulated or have an equivalent. loader/add_on_loader.ts loads them. */
+
+/** Packages in JavaScript or WebAssembly that have the same API as an add-on. */
+export const equivalents: ReadonlyMap<string, string> = new Map([
+  ['bcrypt', 'bcryptjs'],
+  ['@node-rs/bcrypt', 'bcryptjs'],
+  ['sodium-native', 'sodium-javascript'],
+  ['node-sass', 'sass'],
+  ['lightningcss', 'lightningcss-wasm'],
+  ['@swc/core', '@swc/wasm'],
+  ['rollup', '@rollup/wasm-node'],
+]);
 
 const simulatedAddOns: { readonly paths: RegExp; readonly create: () => object }[] = [];
 

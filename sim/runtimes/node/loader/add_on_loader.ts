@@ -10,20 +10,9 @@
  * because packages ask their add-on for versions and defaults then.
  */
 import { msg, type StructuredMessage } from '../../../base/message.ts';
-import { simulatedAddOnOf } from '../add_ons.ts';
+import { equivalents, simulatedAddOnOf } from '../add_ons.ts';
 import { captureStack, locationOf, type NodeProcess, stackPosition } from '../process.ts';
 import { guardsOf, isGuardedAt } from './guards.ts';
-
-/** Packages in JavaScript or WebAssembly that have the same API as an add-on. */
-const equivalents = new Map([
-  ['bcrypt', 'bcryptjs'],
-  ['@node-rs/bcrypt', 'bcryptjs'],
-  ['sodium-native', 'sodium-javascript'],
-  ['node-sass', 'sass'],
-  ['lightningcss', 'lightningcss-wasm'],
-  ['@swc/core', '@swc/wasm'],
-  ['rollup', '@rollup/wasm-node'],
-]);
 
 /** Packages that only find or hold the binary of another. */
 const helperPackage =

@@ -1,0 +1,392 @@
+/**
+ * The plan of a first test: what `detcd init` has read in a project, and its guesses. corrections.ts revises
+ * the guesses after each boot, and test_source.ts turns the plan into a test.
+ */
+import { posix } from 'node:path';
+import { realpathSync } from 'node:fs';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import { planScript, type ScriptPlan } from '../../sim/runtimes/node/script.ts';
+import { routesOfDocument } from '../../sim/services/http_workload/routes.ts';
+import type { Application, Launch } from './application.ts';
+import { type ComposeFile, type ComposeService, lineOf, readCompose, wordsOf } from './compose.ts';
+import { connect, type Database, databaseKinds, findDatabases, kindOfImage } from './databases.ts';
+import { type Directory, isAuxiliary } from './directory.ts';
+import { findMigrationScripts, findSqlMigrations, type Migration } from './migrations.ts';
+import {
+  argumentsWithoutSecrets,
+  dummySecret,
+  isOwnSecret,
+  isPlaceholder,
+  withoutSecrets,
+} from './secrets.ts';
+import { unsimulatedSystems } from './unsimulated.ts';
+import { findEnvFiles, findMentions, readVariables, type Variable, variablesOfService } from './variables.ts';
+
+type Strings = Readonly<Record<string, string>>;
+
+export interface TestPlan {
+  readonly application: Application;
+  /** The name of the service's machine. */
+  readonly machine: string;
+  /** The way to start the service, and then the alternatives that are left. */
+  readonly launches: readonly [Launch, ...Launch[]];
+  /** The commands that the program's source defines for serving, such as `start`. */
+  readonly commands: readonly string[];
+  readonly databases: readonly Database[];
+  /** The way to create the schema of the first Postgres, and then the alternatives that are left. */
+  readonly migrations: readonly Migration[];
+  /** The variables of the project. Each has the value that the program would get. */
+  readonly variables: readonly Variable[];
+  readonly envFiles: readonly string[];
+  /** The variables that the test sets, besides those for the databases. */
+  readonly env: Strings;
+  readonly forward: Readonly<Record<number, string>>;
+  readonly replace: Strings;
+  readonly absent: readonly string[];
+  /** The project's files that the test puts on the machine, by their path there. */
+  readonly files: Strings;
+  /** Undefined for a program that listens on none. */
+  readonly port: number | undefined;
+  /** Undefined for a program that does not serve HTTP. */
+  readonly requests: Requests | undefined;
+  /** The path of the health check that the project declares. */
+  readonly healthPath: string | undefined;
+  /** Statements for the report, about what the test leaves out. */
+  readonly omissions: readonly string[];
+}
+
+/** The options of `httpWorkload`. */
+export interface Requests {
+  readonly paths: readonly string[];
+  readonly openApi?: string;
+}
+
+/** The parts of a Dockerfile's last stage that describe the service. */
+interface Dockerfile {
+  readonly command: readonly string[];
+  readonly port: number | undefined;
+  readonly healthCheck: string;
+}
+
+const sourceBytesMax = 32 * 1024 * 1024;
+const routesMax = 5;
+const serveCommand = /(?<=\bcommand(?:\(|: )["'`])(?:start|serve|server)(?=["'` ])/g;
+
+/** Throws UsageError if a file is malformed, or if there is no way to start the service. */
+export function planTest(application: Application): TestPlan {
+  const { directory, folders } = application;
+  checkInstalled(application);
+  const { example, own } = findEnvFiles(application);
+  const examples = example === undefined ? [] : readVariables(directory, example, false);
+  const compose = readCompose(directory, folders, valuesOf(examples));
+  const service = findOwnService(application, compose);
+  const envFiles = [
+    ...(example === undefined ? own.slice(0, 1) : [example]),
+    ...(service?.envFiles ?? []).filter(
+      (file) => directory.hasFile(file) && ![example, ...own].includes(file),
+    ),
+  ];
+  const fromCompose = service === undefined ? [] : variablesOfService(service, compose?.path ?? '');
+  const sources = readSources(application);
+  const variables = firstOfEachName([
+    ...fromCompose,
+    // The program may load the developer's own files by itself.
+    ...[...envFiles.toReversed(), ...own].flatMap((file) => readVariables(directory, file, file !== example)),
+    ...findMentions(sources),
+  ]);
+  const databases = findDatabases(application, variables, compose, service);
+  const env = Object.fromEntries([
+    ...variables
+      .filter(({ name, value }) => value !== undefined && isOwnSecret(name) && isPlaceholder(value))
+      .map(({ name }) => [name, dummySecret] as const),
+    ...fromCompose
+      .filter(({ name, value }) => value !== '' && !/^(?:PATH|HOME)$/.test(name))
+      .map(({ name, value = '' }) => [name, withoutSecrets(name, value)] as const),
+  ]);
+  const dockerfile = readDockerfile(directory);
+  const translate = (launch: Launch): ScriptPlan =>
+    planScript(realpathSync(directory.resolve(launch.path)), {
+      ...launch,
+      env,
+      envFile: envFiles.map((file) => directory.resolve(file)),
+    });
+  const commands = [dockerfile.command, service?.command ?? []].filter(({ length }) => length > 0);
+  const { launches, omissions } =
+    application.runtime === 'go'
+      ? goLaunches(application, commands)
+      : nodeLaunches(application, commands, translate);
+  const scripts = application.runtime === 'go' ? [] : findMigrationScripts(application);
+  const [, healthPath] =
+    /(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::[^/\s]+)?(\/[\w/.-]*)/.exec(
+      `${service?.healthCheck} ${dockerfile.healthCheck}`,
+    ) ?? [];
+  const { openApi, problems } = findOpenApi(directory);
+  return {
+    application,
+    machine: machineName(service?.name ?? 'api', databases),
+    launches,
+    commands: [...sources.values()].flatMap((text) => text.match(serveCommand) ?? []),
+    databases,
+    migrations: [
+      ...scripts
+        .filter((script) => translate({ path: '.', script }).problems.length === 0)
+        .map((script) => ({ script })),
+      ...findSqlMigrations(application),
+    ],
+    variables,
+    envFiles,
+    env,
+    forward: {},
+    replace: {},
+    absent: [],
+    files: {},
+    port: guessPort(variables, sources, service?.ports[0]?.target ?? dockerfile.port),
+    requests:
+      openApi === undefined
+        ? { paths: findRoutes(sources, healthPath) }
+        : { paths: healthPath === undefined ? [] : [healthPath], openApi },
+    healthPath,
+    omissions: [...omissions, ...problems, ...findOmissions(application, variables, compose, service)],
+  };
+}
+
+/** Returns the variables that the test sets, and the ports that it forwards. */
+export function settingsOf(plan: TestPlan): Pick<TestPlan, 'env' | 'forward'> {
+  const { env, unconfigured } = connect(plan.databases, plan.variables, plan.application.runtime);
+  const isInEnvFile = ([name, value]: readonly [string, string]): boolean =>
+    plan.variables.some(
+      (each) => each.name === name && each.value === value && plan.envFiles.includes(each.file),
+    );
+  return {
+    env: Object.fromEntries(Object.entries({ ...plan.env, ...env }).filter((each) => !isInEnvFile(each))),
+    forward: {
+      ...Object.fromEntries(unconfigured.map(({ kind, name }) => [databaseKinds[kind].port, name])),
+      ...plan.forward,
+    },
+  };
+}
+
+export function describeLaunch({ path, script, args = [] }: Launch): string {
+  const start = script === undefined ? path : script.includes(' ') ? script : `npm run ${script}`;
+  return `\`${[start, ...args].join(' ')}\``;
+}
+
+export function describeMigration(migration: Migration): string {
+  return 'script' in migration ? describeLaunch({ path: '.', ...migration }) : migration.paths.join(', ');
+}
+
+function checkInstalled({ runtime, manifest, directory }: Application): void {
+  const names = Object.keys(manifest.dependencies).filter((name) => !/^(?:detcd|vitest)$/.test(name));
+  if (runtime === 'node' && names.length > 0 && !names.some((name) => directory.findPackage(name)))
+    throw new UsageError(
+      `The dependencies of ${directory.shown('package.json')} are not installed. Run \`npm install\`, and try again.`,
+    );
+}
+
+function valuesOf(variables: readonly Variable[]): Strings {
+  return Object.fromEntries(
+    variables.flatMap(({ name, value }) => (value === undefined ? [] : [[name, value]])),
+  );
+}
+
+function firstOfEachName(variables: readonly Variable[]): Variable[] {
+  const byName = new Map<string, Variable>();
+  for (const each of variables) {
+    const known = byName.get(each.name);
+    if (known === undefined || (known.value === undefined && each.value !== undefined))
+      byName.set(each.name, each);
+  }
+  return [...byName.values()];
+}
+
+function machineName(wanted: string, databases: readonly Database[]): string {
+  return databases.some(({ name }) => name === wanted) ? `${wanted}-service` : wanted;
+}
+
+/** Returns the compose service that runs the application. A worker or a migration has no ports. */
+function findOwnService({ name, launches }: Application, compose?: ComposeFile): ComposeService | undefined {
+  const services = compose?.services.filter(({ image }) => kindOfImage(image) === undefined) ?? [];
+  const own = [
+    ...services.filter(({ buildDirectories }) =>
+      buildDirectories.some((each) => each === '.' || each === launches[0]?.path),
+    ),
+    ...services.filter((each) => each.name === name || [name, 'node'].includes(posix.basename(each.image))),
+  ];
+  return (
+    own.find(({ ports }) => ports.length > 0) ?? own.find(({ command }) => command.length === 0) ?? own[0]
+  );
+}
+
+function readSources({ directory, runtime }: Application): Map<string, string> {
+  const extensions =
+    runtime === 'go' ? /\.go$/ : /(?<!\.d|\.min)\.[cm]?[jt]s$|\.prisma$|^config\/.*\.(?:json|ya?ml)$/;
+  const sources = new Map<string, string>();
+  let bytes = 0;
+  for (const file of directory.files()) {
+    if (!extensions.test(file) || isAuxiliary(file) || /(?:^|\/)(?:public|static|assets)\//.test(file))
+      continue;
+    const size = directory.sizeOf(file);
+    if (bytes + size > sourceBytesMax) continue;
+    bytes += size;
+    sources.set(file, directory.text(file) ?? '');
+  }
+  return sources;
+}
+
+function readDockerfile(directory: Directory): Dockerfile {
+  const stages = (directory.text('Dockerfile') ?? '').replaceAll(/\\\r?\n/g, ' ').split(/^FROM /im);
+  const last = (instruction: string): string =>
+    [...(stages.at(-1) ?? '').matchAll(new RegExp(`^${instruction}\\s+(.*)`, 'gim'))].at(-1)?.[1] ?? '';
+  const words = (text: string): readonly string[] =>
+    wordsOf(text.replace(/^\[(.*)\]\s*$/, (_, list: string) => list.replaceAll(/"\s*,\s*"/g, '" "')));
+  // An entry point that is a shell script or an init process usually ends by running the command.
+  const entry = /\.sh\b|\btini\b|dumb-init/.test(last('ENTRYPOINT')) ? [] : words(last('ENTRYPOINT'));
+  return {
+    command: [...entry, ...words(last('CMD'))],
+    port: Number.parseInt(last('EXPOSE'), 10) || undefined,
+    healthCheck: last('HEALTHCHECK'),
+  };
+}
+
+type Launches = Pick<TestPlan, 'launches' | 'omissions'>;
+
+function goLaunches({ launches }: Application, commands: readonly (readonly string[])[]): Launches {
+  const plain = launches[0] as Launch;
+  // The arguments follow the name of the binary, which a compose file omits if the image has an entry point.
+  const [args = []] = commands
+    .filter(([name]) => !/^(?:\S*\/)?(?:sh|bash|go|air)$|\.sh$/.test(name ?? ''))
+    .map((words) => words.slice(/^-|^serve/.test(words[0] ?? '') ? 0 : 1));
+  return {
+    launches: args.length === 0 ? [plain] : [{ ...plain, args: argumentsWithoutSecrets(args) }, plain],
+    omissions: [],
+  };
+}
+
+function nodeLaunches(
+  application: Application,
+  commands: readonly (readonly string[])[],
+  translate: (launch: Launch) => ScriptPlan,
+): Launches {
+  const { directory } = application;
+  const isStart = ({ script }: Launch): boolean => script !== undefined && !script.includes('dev');
+  const candidates = [
+    ...application.launches.filter(isStart),
+    ...commands
+      .filter(({ length }) => length > 1)
+      .map((words) => ({ path: '.', script: lineOf(argumentsWithoutSecrets(words)) })),
+    ...application.launches.filter((each) => !isStart(each)),
+  ];
+  const byCommands = new Map<string, Launch>();
+  const omissions: string[] = [];
+  for (const candidate of candidates) {
+    if (candidate.script === undefined && !directory.hasFile(candidate.path)) {
+      if (byCommands.size === 0)
+        omissions.push(`${candidate.path} does not exist. Build the project, and try again.`);
+      continue;
+    }
+    const first = translate(candidate);
+    if (byCommands.size === 0)
+      omissions.push(
+        ...first.problems.map(({ part, message }) => (part === '' ? message : `\`${part}\`: ${message}`)),
+      );
+    const launch = first.problems.length === 0 ? candidate : withoutNativeSteps(first);
+    if (launch === undefined) continue;
+    const { commands: steps, problems } = launch === candidate ? first : translate(launch);
+    const key = JSON.stringify(steps.map(({ program, args }) => [program, args]));
+    if (problems.length === 0 && !byCommands.has(key)) byCommands.set(key, launch);
+  }
+  const [launch, ...others] = byCommands.values();
+  if (launch === undefined)
+    throw new UsageError([`The service in ${directory.path} cannot be started:`, ...omissions].join('\n  '));
+  return { launches: [launch, ...others], omissions };
+}
+
+/** Leaves out the steps of a script that only prepare the databases, because the test has its own. */
+function withoutNativeSteps({ commands, problems }: ScriptPlan): Launch | undefined {
+  const isPreparation = problems.every(
+    ({ kind, part }) => kind === 'native-migration' || /^docker|wait-(?:for|on)/.test(part),
+  );
+  const script = [...new Set(commands.map(({ part }) => part))].join(' && ');
+  return isPreparation && script.includes(' ') && withoutSecrets('', script) === script
+    ? { path: '.', script }
+    : undefined;
+}
+
+/** A wrong guess costs only another boot. */
+function guessPort(
+  variables: readonly Variable[],
+  sources: ReadonlyMap<string, string>,
+  exposed?: number,
+): number {
+  const declared = variables.find(
+    ({ name, value }) => /^(?:(?:APP|HTTP|SERVER|API)_)?PORT$/.test(name) && value,
+  );
+  const written = [...sources.values()]
+    .map(
+      (text) =>
+        /(?:\bPORT\)? *(?:\|\||\?\?) *["']?|\.listen\(|ListenAndServe\(":)(\d{2,5})\b/.exec(text)?.[1],
+    )
+    .find((port) => port !== undefined);
+  const ports = [declared?.value, exposed, written].map(Number);
+  return ports.find((port) => Number.isInteger(port) && port > 0 && port < 65_536) ?? 3000;
+}
+
+/** Returns the project's OpenAPI document, or the reason why the workload cannot use it. */
+function findOpenApi(directory: Directory): { readonly openApi?: string; readonly problems: string[] } {
+  const openApi = directory
+    .files()
+    .filter((file) => /(?:openapi|swagger|(?:^|\/)api(?:-docs|-spec)?)[^/]*\.(?:ya?ml|json)$/i.test(file))
+    .filter((file) => !isAuxiliary(file.replace(/(?<=^|\/)docs?\//, '')))
+    .find((file) => /(?:^|[{,])\s*"?openapi"?\s*:\s*["']?3/m.test(directory.text(file) ?? ''));
+  if (openApi === undefined) return { problems: [] };
+  try {
+    routesOfDocument(directory.resolve(openApi), openApi);
+    return { openApi, problems: [] };
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    return { problems: [error.message] };
+  }
+}
+
+/** Returns `/`, and some paths without parameters that the source has a GET handler for. */
+function findRoutes(sources: ReadonlyMap<string, string>, healthPath: string | undefined): string[] {
+  const route = /(?<=(?:\.(?:get|Get|GET|HandleFunc)\(\s{0,20}["'`]|"GET ))\/[\w/-]+(?=["'`])/g;
+  const found = [...sources.values()].flatMap((text) => text.match(route) ?? []);
+  const harmless = found.filter(
+    (path) => !/shutdown|exit|stop|kill|restart|crash|events|stream|sse/i.test(path),
+  );
+  return [...new Set(['/', healthPath ?? '/', ...harmless])].slice(0, 1 + routesMax);
+}
+
+/** Lists the systems and containers that the project uses and the test lacks. */
+function findOmissions(
+  { dependencies }: Application,
+  variables: readonly Variable[],
+  compose: ComposeFile | undefined,
+  own: ComposeService | undefined,
+): string[] {
+  const others =
+    compose?.services.filter((each) => each !== own && kindOfImage(each.image) === undefined) ?? [];
+  const systems = unsimulatedSystems.flatMap(({ name, words, clients, nearest }) => {
+    const service = others.find(({ image }) => words.test(image));
+    const variable = variables.find(
+      (each) =>
+        Boolean(each.value) &&
+        (words.test(each.name) || words.test(/^[\w+]+(?=:\/\/)/.exec(each.value ?? '')?.[0] ?? '')),
+    );
+    const evidence =
+      (service && `${service.name} in ${compose?.path}`) ??
+      (variable && `${variable.name} in ${variable.file}`) ??
+      dependencies.find((each) => clients.test(each));
+    return evidence === undefined ? [] : `${name} (${evidence}): ${nearest}.`;
+  });
+  const containers = others
+    .filter(({ image }) => !unsimulatedSystems.some(({ words }) => words.test(image)))
+    .filter(({ name, buildDirectories }) => buildDirectories.length > 0 || own?.dependsOn.includes(name))
+    .filter(({ name }) => !/migrat/.test(name))
+    .map(
+      ({ name, buildDirectories }) =>
+        `${name} in ${compose?.path}: ${buildDirectories.length > 0 ? 'add a node() or go() for it to `machines`' : 'httpStub() can stand in for an HTTP API'}.`,
+    );
+  return [...systems, ...containers];
+}

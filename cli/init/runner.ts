@@ -1,0 +1,91 @@
+/** Chooses the test runner, and a name for the test that the runner's configuration includes. */
+import { posix } from 'node:path';
+import { shellQuote } from '../../core/host/printing.ts';
+import { version } from '../../core/version.ts';
+import type { Application } from './application.ts';
+
+/** The place of the test, and the way to run it. */
+export interface TestTarget {
+  readonly runner: 'vitest' | 'Jest' | 'node:test';
+  /** Relative to the project. */
+  readonly path: string;
+  /** The commands that install what is missing and run the test, in the project's directory. */
+  readonly commands: readonly string[];
+}
+
+/**
+ * JavaScript, also in a TypeScript project: another `.ts` file in the root would change where `tsc` puts its
+ * output. The extension makes it an ES module whatever the package's `type`.
+ */
+const defaultPath = 'detcd.test.mjs';
+/** Earlier versions do not look for `.mjs` files. */
+const jestMajorMin = 30;
+
+export function chooseTarget(application: Application): TestTarget {
+  const { directory, manifest } = application;
+  const runner = chooseRunner(application);
+  const path = runner === 'vitest' ? (pathForVitest(application) ?? defaultPath) : defaultPath;
+  const missing = [
+    ...(directory.findPackage('detcd') === undefined ? [`./detcd-${version}.tgz`] : []),
+    ...(runner === 'vitest' && directory.findPackage('vitest') === undefined
+      ? [`vitest@${manifest.devDependencies['vitest'] ?? 4}`]
+      : []),
+  ];
+  const run = {
+    vitest: 'npx vitest run',
+    Jest: 'NODE_OPTIONS=--experimental-vm-modules npx jest --transform={}',
+    'node:test': 'node --test',
+  }[runner];
+  const commands = [
+    ...(missing.length === 0 ? [] : [`npm install --save-dev ${missing.map(shellQuote).join(' ')}`]),
+    `${run} ${path}`,
+  ];
+  return { runner, path, commands };
+}
+
+/** node:test needs no installation, so it serves every project whose own runner cannot run the test. */
+function chooseRunner(application: Application): TestTarget['runner'] {
+  const { directory, manifest } = application;
+  const script = manifest.scripts['test'] ?? '';
+  const declares = (name: string): boolean => name in manifest.devDependencies;
+  if (/\bvitest\b/.test(script)) return 'vitest';
+  if (/\s--test\b/.test(script)) return 'node:test';
+  if ((/\bjest\b/.test(script) || (declares('jest') && !declares('vitest'))) && jestFindsTest(application))
+    return 'Jest';
+  return declares('vitest') || directory.findPackage('vitest') !== undefined ? 'vitest' : 'node:test';
+}
+
+function jestFindsTest({ directory, manifest }: Application): boolean {
+  const installed = directory.findPackage('jest');
+  const { version: found = '0' } = Object(installed && directory.json(`${installed}/package.json`)) as {
+    readonly version?: string;
+  };
+  const settings = directory
+    .names()
+    .filter((name) => name.startsWith('jest.config.'))
+    .map((name) => directory.text(name))
+    .concat(JSON.stringify(manifest.jest));
+  return (
+    Number.parseInt(found, 10) >= jestMajorMin &&
+    !/\b(?:testMatch|testRegex|roots|rootDir|projects|moduleFileExtensions)["']?\s*:/.test(settings.join())
+  );
+}
+
+/** Returns a path that the first `include` pattern of the project's configuration matches, if it has one. */
+function pathForVitest({ directory }: Application): string | undefined {
+  const names = directory.names();
+  const config = [/^vitest\.config\./, /^vite\.config\./]
+    .map((pattern) => names.find((name) => pattern.test(name)))
+    .find((name) => name !== undefined);
+  const text = directory.text(config ?? '') ?? '';
+  const [, pattern] =
+    /\binclude\s*:\s*\[\s*["'`]([^"'`]*\*[^"'`]*(?:test|spec)[^"'`]*|tests?\/[^"'`]*)/.exec(text) ?? [];
+  if (pattern === undefined) return undefined;
+  const [, root = '.'] = /\broot\s*:\s*["']([\w./]+)["']/.exec(text) ?? [];
+  const path = pattern
+    .replaceAll(/\?\([^)]*\)|\*\*\//g, '')
+    .replaceAll(/\{([^,}]*)[^}]*\}|[@+]?\(([^|)]*)[^)]*\)|\[(\w)\w*\]/g, '$1$2$3')
+    .replaceAll('*', 'detcd')
+    .replace(/(?<!\.(?:test|spec))\.(?=\w+$)(?<=detcd\.)/, '.test.');
+  return /^[\w./-]+\.m?[jt]s$/.test(path) ? posix.join(root, path) : undefined;
+}

@@ -1,0 +1,78 @@
+/** `detcd init` with the real Postgres and Valkey. */
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { canUseEngine } from '../../engines.ts';
+import { root } from '../../tidy/sources.ts';
+import { type Files, httpServer, initIn, service } from './projects.ts';
+
+const withPg = (files: Files, manifest = {}) =>
+  initIn(service(files, manifest), (folder) =>
+    symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules')),
+  );
+const query = (settings: string, sql: string, then: string): string =>
+  `const client = new (require('pg').Client)(${settings});
+  client.connect().then(() => client.query('${sql}')).then(() => { ${then} });`;
+const example = { '.env.example': 'DATABASE_URL=postgres://shop:pw@localhost/shop' };
+const url = 'process.env.DATABASE_URL';
+const itWithPostgres = it.runIf(canUseEngine('postgres'));
+
+itWithPostgres('a fixed address, user and database reach the server, also from the migration', () => {
+  const settings = "'postgres://me:pw@localhost/orders'";
+  const { code, out, test } = withPg({
+    'migrate.js': query(settings, 'create table a ()', 'client.end()'),
+    'server.js': query(settings, 'select from a', httpServer()),
+  });
+  expect(code, out).toBe(0);
+  for (const part of [
+    "user: 'me'",
+    "database: 'orders'",
+    "script: 'node migrate.js'",
+    "forward: { 5432: 'db' }",
+  ])
+    expect(test).toContain(part);
+});
+
+itWithPostgres('a failing migration script is reported, and the SQL files take its place', () => {
+  const { code, out, test } = withPg({
+    ...example,
+    'migrate.js': "throw new Error('no way')",
+    'migrations/1.sql': 'create table a ();',
+    'server.js': query(url, 'select from a', httpServer()),
+  });
+  expect(code, out).toBe(0);
+  expect(out).toContain('no way');
+  expect(test).toContain("setup: './migrations'");
+});
+
+itWithPostgres('a program that creates its own tables gets no setup', () => {
+  const { code, out, test } = withPg({
+    ...example,
+    'schema.sql': 'create table a ();',
+    'server.js': query(url, 'create table a ()', httpServer()),
+  });
+  expect(code, out).toBe(0);
+  expect(test).not.toContain('setup');
+});
+
+itWithPostgres('a program gets its switches for TLS and for migrations, and no failing init script', () => {
+  const settings = `{ connectionString: ${url}, ssl: process.env.DATABASE_SSL !== 'false' }`;
+  const { code, out, test } = withPg({
+    ...example,
+    'compose.yaml':
+      "services: { db: { image: postgres, volumes: ['./a.sql:/docker-entrypoint-initdb.d/a.sql'] } }",
+    'a.sql': '\\connect other',
+    'server.js': query(settings, "' + (process.env.RUN_MIGRATIONS ? '' : 'select from a') + '", httpServer()),
+  });
+  expect(code, out).toBe(0);
+  expect(out).toContain('a.sql fails');
+  for (const part of ["DATABASE_SSL: 'false'", "RUN_MIGRATIONS: 'true'"]) expect(test).toContain(part);
+});
+
+it.runIf(canUseEngine('valkey'))("a fixed host name becomes the name of Redis' machine", () => {
+  const { code, out, test } = initIn(
+    service({ 'server.js': `require('net').connect(6379, 'my-redis', () => { ${httpServer()} });` }),
+  );
+  expect(code, out).toBe(0);
+  expect(test).toContain("'my-redis': redis()");
+});
