@@ -96,7 +96,7 @@ export function describeDeath(
             )
           : msg(
               'hang/forgotten',
-              'That connection is dead: a NAT forgot it at {time}, which {machine} learns only if it sends something.',
+              'That connection is dead: a NAT or firewall on its path forgot it at {time}, which {machine} learns only if it sends something.',
               { time, machine: names.machine },
             ),
     };

@@ -18,7 +18,7 @@ type Redact = NonNullable<AnchorOptions['redact']>;
 /** A schedule with more entries is shrunk further, even if the budget for its report has run out. */
 const reviewableLength = 6;
 /** The budget for that. It is spent once, and the result is kept for years. */
-const budget = { attempts: 100, eventsMax: 4_000_000 };
+export const stepsBudget = { attempts: 100, eventsMax: 4_000_000 };
 
 /** Whether a shrunk run still has the machines, the workload and the input of the run that it came from. */
 export function hasSameWorkload({ options }: RunInfo, { options: original }: RunInfo): boolean {
@@ -45,7 +45,7 @@ export function shrinkToSteps(
 ): StoredFailure | null {
   const isShort =
     smallest.info.faultSchedule.filter((each) => !isAnnotation(each)).length <= reviewableLength;
-  const options = { ...budget, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
+  const options = { ...stepsBudget, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
   const shrunk = isShort ? smallest : shrink(requestOfCase(request, caseOf(smallest.info)), options).file;
   const isFailure = hasViolation(smallest.info.verdict.violations[0] as Violation);
   // A violation may depend on the early end of the shrunk run.

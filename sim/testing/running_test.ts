@@ -23,7 +23,7 @@ import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { summarizePass } from '../report/pass_summary.ts';
 import { warningLines } from '../report/warnings.ts';
 import { FailureStore } from './stored_failures.ts';
-import { hasSameWorkload } from '../search/anchor_failure.ts';
+import { hasSameWorkload, stepsBudget } from '../search/anchor_failure.ts';
 import { claimDirectory, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
 import type { CoverageReporter } from '../files/coverage_files.ts';
@@ -328,7 +328,9 @@ class RunningTest {
         : problem;
     if (search === null && problem === null && this.options.shrinkAttempts !== 0 && !isDebugging())
       stored.addSteps(seed, request, { original: file, smallest: smallest ?? file }, ({ tried }) =>
-        this.progress.update(`shrinking the stored failure of seed ${seed}, attempt ${tried}`),
+        this.progress.update(
+          `shrinking the stored failure of seed ${seed}, attempt ${tried} of at most ${stepsBudget.attempts}`,
+        ),
       );
     const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
     if (search !== null)

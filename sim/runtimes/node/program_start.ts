@@ -9,6 +9,7 @@ import type { ProgramOptions } from './protocol.ts';
 import { planScript, type ScriptOptions, type ScriptPlan, type ScriptProblem } from './script.ts';
 import type { ChainStep } from './script_chain.ts';
 import type { Variables } from './script_shell.ts';
+import { warnIfStale } from './stale_build.ts';
 
 /** The way in which one `node()` service starts. */
 export class ProgramStart {
@@ -36,8 +37,12 @@ export class ProgramStart {
   /** Returns the steps for a run, from the project's files as they are now. Throws like the constructor. */
   stepsIn(world: World): (ChainStep & { readonly executable: ProgramOptions })[] {
     const { args = [], env = {}, replace = {} } = this.options;
-    if (this.isPlain) return [{ executable: { program: this.path, args, env, replace } }];
+    if (this.isPlain) {
+      warnIfStale(world, this.path);
+      return [{ executable: { program: this.path, args, env, replace } }];
+    }
     const { commands, skipped } = this.plan(inputsOf(world));
+    for (const { program } of commands) warnIfStale(world, program);
     for (const { script = '', part } of skipped)
       world.warn(
         msg(

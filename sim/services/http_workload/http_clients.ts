@@ -146,6 +146,7 @@ export class HttpClients implements WorkloadRuntime {
   }
 
   private *workload(caller: Caller, streams: RandomStream): Steps {
+    this.verdict.noteWorkloadStart();
     const weighted = this.plan.routes.flatMap((route) =>
       route.method === 'DELETE' ? [route] : [route, route, route],
     );

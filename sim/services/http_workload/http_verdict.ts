@@ -8,6 +8,7 @@ import { readiness } from '../../run/verdict/root_cause.ts';
 import { setupCompletes } from '../../run/workload/workload_phases.ts';
 import { tcpOf } from '../../run/world/tcp_bridge.ts';
 import type { World } from '../../run/world/world.ts';
+import { Kind } from '../../trace/kinds.ts';
 import type { Property } from '../../trace/violation.ts';
 import type { OpenRequest, Outcome } from './open_request.ts';
 import { nameOf, type Route } from './routes.ts';
@@ -35,6 +36,7 @@ const servesAgain: Property = {
 };
 
 const bodyCharsMax = 120;
+const databases = ['postgres', 'redis', 'etcd'];
 
 /** Collects what the clients of one run observe, and reports it. */
 export class HttpVerdict {
@@ -47,6 +49,8 @@ export class HttpVerdict {
   /** The attempts at the route that was not served again. */
   private unserved: readonly SentRequest[] = [];
   private hasRecovered = false;
+  /** The first trace event after the setup. */
+  private firstEvent: number | undefined;
 
   constructor(world: World, target: HttpTarget, deadlineMs: () => number) {
     this.world = world;
@@ -65,7 +69,7 @@ export class HttpVerdict {
     this.world.warn(
       msg(
         'http/failing-path',
-        'httpWorkload: {route} had the status {status} before any fault, so it tests little. Pass `paths` that succeed, `headers` with credentials, or `openApi`.',
+        'httpWorkload: {route} had the status {status} before any fault, so it tests little. Pass `paths` that succeed, `headers` with credentials, or `openApi`, or add its data in the `setup` of the database.',
         { route: nameOf(route), status },
       ),
     );
@@ -125,6 +129,7 @@ export class HttpVerdict {
     // Attempts without any response only repeat a hang that was reported.
     const last = failed ?? (reported.has(null) ? undefined : this.unserved.at(-1));
     if (last !== undefined && !this.excusesDownPeers()) this.reportUnserved(last);
+    this.warnOfIdleDatabases();
     const isWarned = [...world.warnings.values()].some(({ messageId }) => messageId === 'http/failing-path');
     if (!isWarned && [...this.statuses].every((status) => status >= 400))
       world.warn(
@@ -132,6 +137,38 @@ export class HttpVerdict {
           'http/no-success',
           'httpWorkload: no request succeeded, so the run tested little. The statuses were {statuses}. Check the base path, or pass `headers` with credentials.',
           { statuses: [...this.statuses].sort((a, b) => a - b) },
+        ),
+      );
+  }
+
+  /** Call it when the faults begin. */
+  noteWorkloadStart(): void {
+    this.firstEvent ??= this.world.trace.length;
+  }
+
+  /** A health check passes under any fault of the database, because it never calls it. */
+  private warnOfIdleDatabases(): void {
+    const { world, target, firstEvent = world.trace.length } = this;
+    const { trace, lanes } = world;
+    const own = world.dns.resolve(target.name);
+    const idle = new Set(
+      lanes.flatMap(({ service = '', group }) => (databases.includes(service) ? (group ?? []) : [])),
+    );
+    for (let event = firstEvent; event < trace.length && idle.size > 0; event++) {
+      const isSent = trace.kinds[event] === Kind.send && own.includes(trace.lanes[event] as number);
+      if (isSent && (trace.timesNs[event] as number) < world.healedNs)
+        idle.delete(lanes[trace.arg(event, 0)]?.group ?? '');
+    }
+    // Under some faults, a server rightly calls only a part of them.
+    if (
+      idle.size > 0 &&
+      lanes.every(({ service = '', group = '' }) => !databases.includes(service) || idle.has(group))
+    )
+      world.warn(
+        msg(
+          'http/idle-databases',
+          'httpWorkload: {server} sent nothing to {databases} during the workload, so its use of them was not tested. Pass `paths` that read data, `headers` with credentials, or `openApi`.',
+          { server: target.name, databases: [...idle] },
         ),
       );
   }
@@ -212,7 +249,7 @@ export class HttpVerdict {
         cause: this.suspectOf(oldest) === null ? { service: this.target.name } : { route: nameOf(route) },
         evidence: [connection.event],
         details: [
-          msg('http/connection-alive', 'The connection between them works, and both ends keep it open.'),
+          msg('http/connection-alive', "The client's connection works, and both ends keep it open."),
           ...(hung.length === 1
             ? []
             : [

@@ -4,6 +4,8 @@ import { runScenario } from '../../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { withVacuityCheck } from '../../../sim/run/verdict/vacuity.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
+import { withGateway } from '../../../sim/services/etcd/gateway/gateway.ts';
+import { etcd } from '../../../sim/services/etcd/service.ts';
 import { httpWorkload, type HttpWorkloadOptions } from '../../../sim/services/http_workload/workload.ts';
 import type { RunInfo } from '../../../sim/trace/run_info.ts';
 import { itLong } from '../../runs.ts';
@@ -55,6 +57,22 @@ const powerLoss = (machine: string): NonNullable<Scenario['nemesis']> =>
     yield* nemesis.sleep(100);
     nemesis.restart(machine);
   };
+
+it('warns if the server never calls its database', () => {
+  const warningsFor = (handler: string): string[] => {
+    const api = `require('http').createServer((_, response) => { ${handler}; response.end(); }).listen(80);`;
+    const scenario = scenarioOf({ 'api.cjs': api }, (program) => ({
+      machines: { etcd: withGateway(etcd({ members: 1 })), api: program('api.cjs', { ready: { port: 80 } }) },
+      primary: 'api',
+      workload: httpWorkload('http://api'),
+      durationMs: 1000,
+      recoveryMs: 0,
+    }));
+    return warningsOf(infoOf(scenario));
+  };
+  expect(warningsFor('')).toEqual(['http/idle-databases']);
+  expect(warningsFor("require('http').get('http://etcd:2379/health', (body) => body.resume())")).toEqual([]);
+});
 
 describe('a correct server passes', () => {
   it.each<[string, string, string[]]>([
