@@ -45,6 +45,8 @@ export interface Boot {
   readonly listeners: readonly Listener[];
   /** The status of the last response for each path. Undefined if its requests got none. */
   readonly statuses: ReadonlyMap<string, number | undefined>;
+  /** The other paths that returned the page of `/`, as every unknown path of a single-page app does. */
+  readonly fallbacks: readonly string[];
   /** The databases that the program connected to. */
   readonly calledDatabases: readonly string[];
   readonly obstacles: readonly Obstacle[];
@@ -81,7 +83,7 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
       exitCode: exit?.code,
       readyMs: bootMs,
       listeners: own,
-      statuses: statusesOf(run),
+      ...responsesOf(run),
       calledDatabases: [...tcpOf(world).everCalled].map((machine) => world.lanes[machine]?.group ?? ''),
       wallMs: performance.now() - openedMs,
       ...redactorOf(
@@ -105,6 +107,7 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
       readyMs: 0,
       listeners: [],
       statuses: new Map(),
+      fallbacks: [],
       calledDatabases: [],
       obstacles: error instanceof SetupError ? error.obstacles : [],
       violations: [],
@@ -145,14 +148,20 @@ function evaluate(plan: TestPlan, target: TestTarget, path: string): object {
   return scenario;
 }
 
-function statusesOf({ history }: Run): Map<string, number | undefined> {
+function responsesOf({ history }: Run): Pick<Boot, 'statuses' | 'fallbacks'> {
+  const pages = new Map<string, string>();
   const statuses = new Map<string, number | undefined>();
   for (const { input, outcome } of history) {
     const { url } = Object(input) as { readonly url?: string };
-    const { status } = Object(outcome.status === 'ok' && outcome.output) as { readonly status?: number };
+    const { status, body = '' } = Object(outcome.status === 'ok' && outcome.output) as {
+      readonly status?: number;
+      readonly body?: string;
+    };
     if (url === undefined) continue;
     const { pathname } = new URL(url);
     statuses.set(pathname, status ?? statuses.get(pathname));
+    if (/^\s*<(?:!doctype|html)/i.test(body)) pages.set(pathname, body);
   }
-  return statuses;
+  const fallbacks = [...pages.keys()].filter((path) => path !== '/' && pages.get(path) === pages.get('/'));
+  return { statuses, fallbacks };
 }

@@ -3,6 +3,7 @@
  * hold the real secrets. Here only the example file and the defaults fill it.
  */
 import { posix } from 'node:path';
+import { parse } from 'shell-quote';
 import * as z from 'zod';
 import { shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -115,17 +116,24 @@ export function interpolate(text: string, values: Values): string {
   );
 }
 
-/** Splits a command that is written as one string. */
+/** Splits a command that is written as one string. Operators and variables stay, as `&&` and `${NAME}`. */
 export function wordsOf(command: string | readonly string[]): readonly string[] {
   if (typeof command !== 'string') return command;
-  return (command.match(/(?:[^\s"']|"[^"]*"|'[^']*')+/g) ?? []).map((word) =>
-    word.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2'),
-  );
+  try {
+    return parse(command, (name) => (name === '' ? '$' : `\${${name}}`)).flatMap((token) => {
+      if (typeof token === 'string') return token;
+      return 'comment' in token ? [] : token.op === 'glob' ? token.pattern : token.op;
+    });
+  } catch {
+    // A malformed substitution. The project has other ways to start.
+    return [];
+  }
 }
 
-/** Joins words to a command line. */
+/** Joins the words of `wordsOf` to a command line. */
 export function lineOf(words: readonly string[]): string {
-  return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : shellQuote(word))).join(' ');
+  const plain = /^(?:(?:[\w@%+=:,./-]|\$\{[\w:-]+\})+|&&|\|\||;)$/;
+  return words.map((word) => (plain.test(word) ? word : shellQuote(word))).join(' ');
 }
 
 function serviceOf(

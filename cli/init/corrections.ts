@@ -8,6 +8,7 @@
  */
 import { posix } from 'node:path';
 import { shellQuote } from '../../core/host/printing.ts';
+import { errorLines } from '../../sim/base/usage_text.ts';
 import { equivalents } from '../../sim/runtimes/node/add_ons.ts';
 import { hasEngine } from '../../sim/runtimes/posix/engine.ts';
 import type { Launch } from './application.ts';
@@ -15,8 +16,9 @@ import { type Boot, stages } from './boot.ts';
 import { connect, createDatabase, type Database, databaseKinds, kindOfPort } from './databases.ts';
 import { isAuxiliary } from './directory.ts';
 import { describeLaunch, describeMigration, settingsOf, type TestPlan } from './plan.ts';
+import { bestRoutes } from './routes.ts';
 import { dummySecret, isSecret } from './secrets.ts';
-import { type DatabaseKind, kindOf, roleOf } from './variables.ts';
+import { type DatabaseKind, kindOf, roleOf, type Variable } from './variables.ts';
 
 /** A plan with its boot. */
 export interface Attempt {
@@ -29,6 +31,8 @@ export interface Attempt {
 interface Correction {
   readonly description: string;
   readonly change: Partial<TestPlan>;
+  /** Whether nothing in the output suggests this guess. Another error is then no reason to keep it. */
+  readonly isBlind?: boolean;
 }
 
 type Rule = (plan: TestPlan, boot: Boot) => Correction | undefined;
@@ -52,7 +56,10 @@ export function settle(first: TestPlan, run: (plan: TestPlan) => Boot): Attempt 
     if (boots >= bootsMax) break;
     const other = improve({ ...first, launches: [launch] }, counted);
     if (other.boot.stage !== 'listening') continue;
-    const reason = `${describeLaunch(first.launches[0])} does not serve, so the test starts ${describeLaunch(launch)}`;
+    const [failed, working] = [first.launches[0], launch].map((each) =>
+      describeLaunch(each, first.application.runtime),
+    );
+    const reason = `${failed} does not serve, so the test starts ${working}`;
     return finish({ ...other, corrections: [reason, ...other.corrections] });
   }
   return finish(usual);
@@ -79,7 +86,7 @@ function improve(plan: TestPlan, run: (plan: TestPlan) => Boot): Attempt {
     if (descriptions.length === 0) break;
     const next = run(revised);
     const gain = rankOf(next) - rankOf(boot);
-    if (!isGuess || gain > 0 || (gain === 0 && next.output !== boot.output))
+    if (!isGuess || gain > 0 || (gain === 0 && guess?.isBlind !== true && next.output !== boot.output))
       best = { plan: revised, boot: next, corrections: [...best.corrections, ...descriptions] };
   }
   return best;
@@ -92,16 +99,16 @@ function finish(attempt: Attempt): Attempt {
   const { plan, boot } = attempt;
   if (boot.stage === 'running' && isHealthy(boot))
     return { ...attempt, plan: { ...plan, port: undefined, requests: undefined } };
-  if (boot.stage !== 'listening') return attempt;
-  const isBelow = (limit: number, path = ''): boolean => (boot.statuses.get(path) ?? limit) < limit;
-  const healthPath = isBelow(400, plan.healthPath) ? plan.healthPath : undefined;
-  if (plan.requests === undefined || plan.requests.openApi !== undefined || boot.statuses.size === 0)
-    return { ...attempt, plan: { ...plan, healthPath } };
-  const all = plan.requests.paths;
-  const paths = [400, 500]
-    .map((limit) => all.filter((path) => isBelow(limit, path)))
-    .find(({ length }) => length > 0);
-  return { ...attempt, plan: { ...plan, healthPath, requests: { paths: paths ?? all } } };
+  const isHealthPathWrong =
+    boot.stage === 'listening' && (boot.statuses.get(plan.healthPath ?? '') ?? 400) >= 400;
+  const requests =
+    plan.requests === undefined || plan.requests.openApi !== undefined
+      ? plan.requests
+      : { paths: bestRoutes(plan.requests.paths, boot) };
+  return {
+    ...attempt,
+    plan: { ...plan, healthPath: isHealthPathWrong ? undefined : plan.healthPath, requests },
+  };
 }
 
 // --- Facts
@@ -219,9 +226,49 @@ const dropRequests: Rule = ({ port, requests }, { stage, statuses, listeners }) 
       };
 };
 
+/** A service that is mounted below a path usually prints its URL. */
+const useBasePath: Rule = ({ port, requests }, { statuses, output }) => {
+  const [, base] = new RegExp(`https?://[^\\s/]+:${port}((?:/[\\w-]+)+)`).exec(output) ?? [];
+  const isUnknown = statuses.size > 0 && [...statuses.values()].every((status) => status === 404);
+  if (base === undefined || !isUnknown || requests === undefined || requests.openApi !== undefined)
+    return undefined;
+  return {
+    description: `it serves below ${base}`,
+    change: { requests: { paths: requests.paths.map((path) => base + path) } },
+  };
+};
+
+/** Several URLs of one server, of which the project sets none, each belong to an optional feature. */
+const dropOptionalDatabase: Rule = (
+  { databases, variables, application },
+  { stage, statuses, calledDatabases },
+) => {
+  const unused = databases.find((each) => {
+    const names = Object.keys(connect([each], variables, application.runtime).env);
+    const settings = variables.filter(({ name }) => names.includes(name));
+    return (
+      !calledDatabases.includes(each.name) &&
+      each.compose === undefined &&
+      settings.every(({ value }) => value === undefined) &&
+      settings.filter((setting) => roleOf(setting) === 'url').length > 2
+    );
+  });
+  if (
+    stage !== 'listening' ||
+    unused === undefined ||
+    [...statuses.values()].every((status) => status === undefined)
+  )
+    return undefined;
+  return {
+    description: `only optional features use ${databaseKinds[unused.kind].title}, so the test runs without`,
+    change: { databases: databases.filter((each) => each !== unused) },
+  };
+};
+
 const facts: readonly Rule[] = [
   // It comes before `usePort`, because it judges the port that the boot has tried.
   dropRequests,
+  useBasePath,
   usePort,
   exposePort,
   replaceAddOns,
@@ -230,6 +277,7 @@ const facts: readonly Rule[] = [
   serveAddress('etcd'),
   createAccount,
   allowAbsent,
+  dropOptionalDatabase,
 ];
 
 // --- Guesses
@@ -262,7 +310,7 @@ const connectionSuffixes = ['HOST', 'PORT', 'USER', 'PASSWORD', 'DATABASE'];
 /** Sets the variables that the program's errors name. */
 const setNamedVariables: Rule = (plan, { output }) => {
   const { env } = settingsOf(plan);
-  const lines = output.split('\n').slice(-100);
+  const lines = errorLines(output).slice(-100);
   // Validators often print the name on one line and the problem on the next.
   const text = lines
     .filter((_, at) => complaint.test(lines.slice(Math.max(0, at - 2), at + 3).join()))
@@ -314,27 +362,78 @@ const withArguments = ({ launches: [launch] }: TestPlan, ...args: string[]): Par
   launches: [{ ...launch, args: [...(launch.args ?? []), ...args] }],
 });
 
+const variableName = (word: string): string => word.replaceAll(/-|(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase();
+
 function valueForArgument(word: string, plan: TestPlan): string | undefined {
-  const given = word.replaceAll(/-|(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase();
+  const given = variableName(word);
   const name = /^(?:CONNECTION|CONNECTION_STRING|DATABASE|DB|DSN)$/.test(given) ? 'DATABASE_URL' : given;
   const { env } = connect(plan.databases, [{ name, value: '', file: '' }], plan.application.runtime);
   return env[name] ?? valueFor(given, plan);
 }
 
-/** Passes the flags that yargs, commander or cobra report as missing. */
+/** `appId` is the flag `--app-id`, but `-d` and `-D` differ. */
+const flagKey = (name: string): string => (name.length === 1 ? name : variableName(name));
+
+/** Returns the longest name of each flag in a usage text, by each of its names. */
+function flagsIn(output: string): Map<string, string> {
+  const lists = output.match(/(?<=^[ \t]+)--?\w[\w-]*(?:,? --?\w[\w-]*)*/gm) ?? [];
+  return new Map(
+    lists.flatMap((list) => {
+      const names = list.split(/,? /).sort((a, b) => b.length - a.length);
+      return names.map((name) => [flagKey(name.replace(/^-+/, '')), names[0] as string] as const);
+    }),
+  );
+}
+
+/** Returns the words of the last lines in which a program complains. */
+function wordsOfComplaints(output: string): string[] {
+  const lines = errorLines(output).filter((line) => complaint.test(line) && !/warn|deprecat/i.test(line));
+  return [
+    ...new Set(
+      lines
+        .slice(-3)
+        .join(' ')
+        .match(/\w[\w-]*/g),
+    ),
+  ];
+}
+
+/** Passes the flags that yargs, commander or cobra report as missing, or else those that an error mentions. */
 const passRequiredFlags: Rule = (plan, { output }) => {
-  const [, list = ''] =
+  const [, list] =
     /(?:Missing required arguments?: |required option '(?:-\w,? )?--|required flag\(s\) )([\w", -]+)/.exec(
       output,
     ) ?? [];
-  const pairs = (list.match(/\w[\w-]+/g) ?? []).flatMap((flag) => {
-    const value = valueForArgument(flag, plan);
-    return value === undefined ? [] : [[`--${flag}`, value] as const];
+  const known = flagsIn(output);
+  const flags =
+    list?.match(/\w[\w-]*/g)?.map((word) => known.get(flagKey(word)) ?? `--${word}`) ??
+    wordsOfComplaints(output).flatMap((word) => (word.length > 1 && known.get(flagKey(word))) || []);
+  const pairs = [...new Set(flags)].flatMap((flag) => {
+    const value = valueForArgument(flag.replace(/^-+/, ''), plan);
+    return value === undefined || plan.launches[0].args?.includes(flag) ? [] : [[flag, value] as const];
   });
   if (pairs.length === 0) return undefined;
   return {
     description: `it requires ${pairs.map(([flag]) => flag).join(', ')}`,
     change: withArguments(plan, ...pairs.flat()),
+  };
+};
+
+/** An error may name an option as the code does, such as `masterKey` for the variable `SHOP_MASTER_KEY`. */
+const setNamedOptions: Rule = (plan, { output }) => {
+  const { env } = settingsOf(plan);
+  const names = plan.variables.map(({ name }) => name).sort((a, b) => a.length - b.length);
+  const pairs = wordsOfComplaints(output)
+    .filter((word) => /[a-z][A-Z]/.test(word))
+    .flatMap((word) => {
+      const name = names.find((each) => `_${each}`.endsWith(`_${variableName(word)}`));
+      const value = valueForArgument(word, plan);
+      return name === undefined || name in env || value === undefined ? [] : [[name, value] as const];
+    });
+  if (pairs.length === 0) return undefined;
+  return {
+    description: `it asks for ${pairs.map(([name]) => name).join(', ')}`,
+    change: { env: { ...plan.env, ...Object.fromEntries(pairs) } },
   };
 };
 
@@ -391,6 +490,31 @@ const supplyFiles: Rule = ({ application: { directory, runtime }, files }, { out
     : { description: `it reads ${Object.keys(added).join(', ')}`, change: { files: { ...files, ...added } } };
 };
 
+/** Returns the configuration file that a program misses, if it does not serve and reports that. */
+export function wantedConfigFile(
+  { configFiles, emptyFile, files }: TestPlan,
+  { stage, output }: Boot,
+): string | undefined {
+  if (stage === 'listening' || stage === 'rejected') return undefined;
+  const missing =
+    /not (?:be )?(?:found|exist)|no such file|ENOENT|(?:not|n't|unable to) (?:find|open|read|load)|missing|\bno conf/i;
+  const lines = errorLines(output).filter((line) => missing.test(line));
+  const named = configFiles.find((name) => !(name in files) && lines.some((line) => line.includes(name)));
+  const isWanted = lines.some((line) => /(?:config\w*|settings) file/i.test(line));
+  return emptyFile ?? named ?? (isWanted ? (configFiles[0] ?? 'PATH') : undefined);
+}
+
+/** Many programs require their configuration file, but have a default for each setting in it. */
+const supplyEmptyFile: Rule = (plan, boot) => {
+  const emptyFile = wantedConfigFile(plan, boot);
+  return emptyFile !== undefined && plan.configFiles.includes(emptyFile)
+    ? {
+        description: `it requires ${emptyFile}, which the test creates without settings`,
+        change: { emptyFile },
+      }
+    : undefined;
+};
+
 const fillSecrets: Rule = (plan) => {
   const { env } = settingsOf(plan);
   const names = plan.variables
@@ -402,6 +526,20 @@ const fillSecrets: Rule = (plan) => {
   return {
     description: `it needs values for the empty secrets ${names.join(', ')}`,
     change: { env: { ...plan.env, ...Object.fromEntries(names.map((name) => [name, dummySecret])) } },
+  };
+};
+
+/** A variable that the source only mentions may need a setting that the test lacks. */
+const useDefaultAddresses: Rule = (plan, { stage }) => {
+  const { env } = settingsOf(plan);
+  const guessed = plan.variables.filter(
+    ({ name, value }) => value === undefined && name in env && !(name in plan.env),
+  );
+  if (stage !== 'exited' || guessed.length === 0) return undefined;
+  return {
+    description: `it fails with ${guessed.map(({ name }) => name).join(', ')}, so it gets its default addresses`,
+    change: { variables: plan.variables.filter((each) => !guessed.includes(each)) },
+    isBlind: true,
   };
 };
 
@@ -432,14 +570,17 @@ const skipInitScript: Rule = (plan, { stage, output }) => {
 const describeFailedSetup = (step: string, error: string): string =>
   `${step} fails, so the test does without it:\n${error.replaceAll(/^/gm, '  ')}`;
 
+const isPostgresTls = (variable: Variable): boolean =>
+  roleOf(variable) === 'tls' && ['sql', 'postgres'].includes(kindOf(variable) ?? '');
+
 /** The servers have no TLS. A variable that the source only mentions has been left at its default so far. */
 const disableTls: Rule = ({ variables, env }, { output }) =>
   /does not support SSL|SSL is not enabled|server refused TLS/.test(output)
     ? {
         description: 'it requires TLS by default',
         change: {
-          env: { ...env, PGSSLMODE: 'disable' },
-          variables: variables.map((each) => (roleOf(each) === 'tls' ? { value: 'true', ...each } : each)),
+          env: variables.some(isPostgresTls) ? env : { ...env, PGSSLMODE: 'disable' },
+          variables: variables.map((each) => (isPostgresTls(each) ? { value: 'true', ...each } : each)),
         },
       }
     : undefined;
@@ -490,10 +631,13 @@ const guesses: readonly Rule[] = [
     passRequiredFlags,
     passRequiredOperand,
     setNamedVariables,
+    setNamedOptions,
     supplyFiles,
+    supplyEmptyFile,
     enableMigrations,
     tryNextMigration,
     skipMigration,
     fillSecrets,
+    useDefaultAddresses,
   ].map(unlessListening),
 ];

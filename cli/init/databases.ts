@@ -3,7 +3,7 @@ import type { EngineName } from '../../sim/runtimes/posix/engine.ts';
 import type { Application } from './application.ts';
 import type { ComposeFile, ComposeService } from './compose.ts';
 import { dummySecret } from './secrets.ts';
-import { type DatabaseKind, isMainSetting, kindOf, roleOf, type Variable } from './variables.ts';
+import { type DatabaseKind, isMainSetting, kindOf, type Role, roleOf, type Variable } from './variables.ts';
 
 /** A simulated server. */
 export interface Database {
@@ -203,7 +203,7 @@ export function connect(
     const hasHost = all.some((each) => roleOf(each) === 'host');
     const isLikely = (each: Variable): boolean =>
       each.value !== undefined || (isMainSetting(each.name) && !(hasHost && roleOf(each) === 'address'));
-    const chosen = declared.some(isAddress) ? declared : all.filter(isLikely);
+    const chosen = declared.some(isAddress) ? declared : withoutAlternatives(all.filter(isLikely));
     if (!chosen.some(isAddress)) {
       unconfigured.push(database);
       chosen.push(...conventionalNames[database.kind].map((name) => ({ name, file: '' })));
@@ -214,6 +214,21 @@ export function connect(
     }
   }
   return { env, unconfigured };
+}
+
+/** A program that reads `DB_URL` needs no `DB_HOST` or `DB_USER`. But `PGHOST` may be for another client. */
+function withoutAlternatives(settings: readonly Variable[]): Variable[] {
+  const prefixesOf = (role: Role): string[] =>
+    settings.filter((each) => roleOf(each) === role).map(({ name }) => name.replace(/(?<=^PG|_)[^_]+$/, ''));
+  const urls = prefixesOf('url');
+  const others = prefixesOf('host').filter((prefix) => !urls.includes(prefix));
+  return settings.filter(
+    (each) =>
+      urls.length === 0 ||
+      each.value !== undefined ||
+      ['url', 'address', 'tls', 'driver'].includes(roleOf(each) ?? '') ||
+      others.some((prefix) => each.name.startsWith(prefix)),
+  );
 }
 
 /** The variables that a program's libraries may read, although its own code does not name them. */

@@ -4,7 +4,9 @@
  */
 import { posix } from 'node:path';
 import { realpathSync } from 'node:fs';
+import * as z from 'zod';
 import { UsageError } from '../../sim/base/usage_error.ts';
+import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { planScript, type ScriptPlan } from '../../sim/runtimes/node/script.ts';
 import { routesOfDocument } from '../../sim/services/http_workload/routes.ts';
 import type { Application, Launch } from './application.ts';
@@ -12,6 +14,7 @@ import { type ComposeFile, type ComposeService, lineOf, readCompose, wordsOf } f
 import { connect, type Database, databaseKinds, findDatabases, kindOfImage } from './databases.ts';
 import { type Directory, isAuxiliary } from './directory.ts';
 import { findMigrationScripts, findSqlMigrations, type Migration } from './migrations.ts';
+import { findRoutes } from './routes.ts';
 import {
   argumentsWithoutSecrets,
   dummySecret,
@@ -45,6 +48,10 @@ export interface TestPlan {
   readonly absent: readonly string[];
   /** The project's files that the test puts on the machine, by their path there. */
   readonly files: Strings;
+  /** The configuration files that the program's source names, and the project lacks. */
+  readonly configFiles: readonly string[];
+  /** The one of them that the test creates without any setting. */
+  readonly emptyFile: string | undefined;
   /** Undefined for a program that listens on none. */
   readonly port: number | undefined;
   /** Undefined for a program that does not serve HTTP. */
@@ -69,7 +76,7 @@ interface Dockerfile {
 }
 
 const sourceBytesMax = 32 * 1024 * 1024;
-const routesMax = 5;
+const execForm = z.array(z.string());
 const serveCommand = /(?<=\bcommand(?:\(|: )["'`])(?:start|serve|server)(?=["'` ])/g;
 
 /** Throws UsageError if a file is malformed, or if there is no way to start the service. */
@@ -140,6 +147,8 @@ export function planTest(application: Application): TestPlan {
     replace: {},
     absent: [],
     files: {},
+    configFiles: findConfigFiles(application, sources),
+    emptyFile: undefined,
     port: guessPort(variables, sources, service?.ports[0]?.target ?? dockerfile.port),
     requests:
       openApi === undefined
@@ -166,13 +175,18 @@ export function settingsOf(plan: TestPlan): Pick<TestPlan, 'env' | 'forward'> {
   };
 }
 
-export function describeLaunch({ path, script, args = [] }: Launch): string {
-  const start = script === undefined ? path : script.includes(' ') ? script : `npm run ${script}`;
-  return `\`${[start, ...args].join(' ')}\``;
+export function describeLaunch({ path, script, args = [] }: Launch, runtime: Application['runtime']): string {
+  const program = runtime === 'go' ? `go run ${path.replace(/^(?!\.)/, './')}` : `node ${path}`;
+  const start = script === undefined ? program : script.includes(' ') ? script : `npm run ${script}`;
+  const separator = start.startsWith('npm run') && args.length > 0 ? ['--'] : [];
+  const words = args.map((word) => (word === dummySecret ? 'SECRET' : word));
+  return `\`${[start, ...separator, ...words].join(' ')}\``;
 }
 
 export function describeMigration(migration: Migration): string {
-  return 'script' in migration ? describeLaunch({ path: '.', ...migration }) : migration.paths.join(', ');
+  return 'script' in migration
+    ? describeLaunch({ path: '.', ...migration }, 'node')
+    : migration.paths.join(', ');
 }
 
 function checkInstalled({ runtime, manifest, directory }: Application): void {
@@ -237,8 +251,9 @@ function readDockerfile(directory: Directory): Dockerfile {
   const stages = (directory.text('Dockerfile') ?? '').replaceAll(/\\\r?\n/g, ' ').split(/^FROM /im);
   const last = (instruction: string): string =>
     [...(stages.at(-1) ?? '').matchAll(new RegExp(`^${instruction}\\s+(.*)`, 'gim'))].at(-1)?.[1] ?? '';
+  // Like Docker, take an instruction for a shell's line unless it is a JSON array.
   const words = (text: string): readonly string[] =>
-    wordsOf(text.replace(/^\[(.*)\]\s*$/, (_, list: string) => list.replaceAll(/"\s*,\s*"/g, '" "')));
+    wordsOf(execForm.safeParse(ignoringErrors(() => JSON.parse(text) as unknown)).data ?? text);
   // An entry point that is a shell script or an init process usually ends by running the command.
   const entry = /\.sh\b|\btini\b|dumb-init/.test(last('ENTRYPOINT')) ? [] : words(last('ENTRYPOINT'));
   return {
@@ -348,14 +363,11 @@ function findOpenApi(directory: Directory): { readonly openApi?: string; readonl
   }
 }
 
-/** Returns `/`, and some paths without parameters that the source has a GET handler for. */
-function findRoutes(sources: ReadonlyMap<string, string>, healthPath: string | undefined): string[] {
-  const route = /(?<=(?:\.(?:get|Get|GET|HandleFunc)\(\s{0,20}["'`]|"GET ))\/[\w/-]+(?=["'`])/g;
-  const found = [...sources.values()].flatMap((text) => text.match(route) ?? []);
-  const harmless = found.filter(
-    (path) => !/shutdown|exit|stop|kill|restart|crash|events|stream|sse/i.test(path),
+function findConfigFiles({ name, directory }: Application, sources: ReadonlyMap<string, string>): string[] {
+  const file = /(?<=["'`](?:\.\/)?)[\w.-]+\.(?:json|ya?ml|toml|ini|conf)(?=["'`])/g;
+  return [...new Set([...sources.values()].flatMap((text) => text.match(file) ?? []))].filter(
+    (each) => (each.includes(name) || /^\.?(?:conf|settings)/.test(each)) && !directory.hasFile(each),
   );
-  return [...new Set(['/', healthPath ?? '/', ...harmless])].slice(0, 1 + routesMax);
 }
 
 /** Lists the systems and containers that the project uses and the test lacks. */

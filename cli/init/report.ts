@@ -1,8 +1,9 @@
 /** The report of `detcd init`: what it has read, what the boot showed, and what to do next. */
 import { shellQuote } from '../../core/host/printing.ts';
+import { errorLines } from '../../sim/base/usage_text.ts';
 import { fullySimulated } from '../../sim/run/machines/process.ts';
 import { describeObstacle } from '../../sim/trace/obstacle.ts';
-import { type Attempt, isHealthy } from './corrections.ts';
+import { type Attempt, isHealthy, wantedConfigFile } from './corrections.ts';
 import { databaseKinds } from './databases.ts';
 import { findInitScripts } from './migrations.ts';
 import { describeLaunch, describeMigration, type TestPlan } from './plan.ts';
@@ -42,7 +43,7 @@ function findingsOf({ plan, boot }: Attempt): string[] {
   const { databases, envFiles, variables, requests } = plan;
   const isPrivate = variables.some((each) => each.isPrivate === true && envFiles.includes(each.file));
   const rows = [
-    [plan.machine, describeLaunch(plan.launches[0])],
+    [plan.machine, describeLaunch(plan.launches[0], plan.application.runtime)],
     ...databases.map((each) => {
       const isUnused = boot.stage === 'listening' && !boot.calledDatabases.includes(each.name);
       const setup = each === databases.find(({ kind }) => kind === 'postgres') ? `, ${setupOf(plan)}` : '';
@@ -87,10 +88,7 @@ function outcomeOf({ plan, boot }: Attempt): string[] {
     .filter((each) => each !== undefined)
     .sort((a, b) => a - b);
   const responses = statuses.length === 0 ? '' : ` It responded with ${statuses.join(', ')}.`;
-  const lastOutput = boot.output
-    .split('\n')
-    .filter((line) => !/^\s+at |^\s*$/.test(line))
-    .slice(-linesShown);
+  const lastOutput = errorLines(boot.output).slice(-linesShown);
   const violations = boot.violations
     .filter(({ id }) => id !== fullySimulated.id || boot.obstacles.length === 0)
     .map(
@@ -104,9 +102,16 @@ function outcomeOf({ plan, boot }: Attempt): string[] {
     listening: `Without faults, ${machine} is ready on port ${port} after ${(boot.readyMs / 1000).toFixed(2)} s of virtual time.${responses}`,
   }[boot.stage];
   if (isHealthy(boot) && boot.stage === 'listening') return [headline];
+  const config = wantedConfigFile(plan, boot);
   return [
     headline,
     ...violations.map(indented),
     ...(lastOutput.length === 0 ? [] : ['Its last output:', ...lastOutput.map(indented)]),
+    ...(config === undefined
+      ? []
+      : [
+          `It needs a configuration file, and the project has no example. Give its text to ${plan.application.runtime}():`,
+          indented(`files: { '${config}': '...' }`),
+        ]),
   ];
 }

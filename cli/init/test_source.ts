@@ -36,7 +36,12 @@ export function sourceOf(plan: TestPlan, target: TestTarget, timeMs?: number): T
       ),
     ),
   ];
-  const files = Object.entries(plan.files).map(([name, file]) => [name, new Expression(read(file))]);
+  const files = [
+    ...Object.entries(plan.files).map(([name, file]) => [name, new Expression(read(file))]),
+    ...(plan.emptyFile === undefined
+      ? []
+      : [[plan.emptyFile, /\.(?:json|ya?ml)$/.test(plan.emptyFile) ? '{}' : '']]),
+  ];
   const environment = [
     ...fieldsOf({ envFile: envFiles.length > 1 ? envFiles : envFiles[0] }),
     ...(variables.length > 0 ? ['env'] : []),
@@ -82,7 +87,7 @@ export function sourceOf(plan: TestPlan, target: TestTarget, timeMs?: number): T
 
   const [{ path, script, args }] = plan.launches;
   const options = [
-    ...fieldsOf({ script, args }),
+    ...fieldsOf({ script, args: args && listOf(args) }),
     ...environment,
     ...commented(
       'The program expects these ports on its own machine.',
@@ -107,7 +112,7 @@ export function sourceOf(plan: TestPlan, target: TestTarget, timeMs?: number): T
   const workload =
     port !== undefined &&
     requests !== undefined &&
-    `workload: httpWorkload(${literal(`http://${machine}:${port}`)}, ${enclose('{}', fieldsOf({ paths: unlessEmpty(requests.paths), openApi: requests.openApi && pathOf(requests.openApi) }))})`;
+    `workload: httpWorkload(${literal(`http://${machine}:${port}`)}, ${enclose('{}', fieldsOf({ paths: requests.paths.length === 0 ? undefined : listOf(requests.paths), openApi: requests.openApi && pathOf(requests.openApi) }))})`;
   const fields = [
     `machines: ${enclose('{}', fieldsOf(machines), true)}`,
     ...fieldsOf({ primary: plan.databases.length > 0 ? machine : undefined }),
@@ -123,7 +128,7 @@ export function sourceOf(plan: TestPlan, target: TestTarget, timeMs?: number): T
     `simTest(${literal(`${application.name} survives faults`)}, ${enclose('{}', fields, true)});`,
   ].join('\n');
   const declaration = variables.length === 0 ? [] : [`const env = ${enclose('{}', variables)};`];
-  const usesDummy = /: dummySecret\b/.test(declaration.join() + call);
+  const usesDummy = /[ []dummySecret\b/.test(declaration.join() + call);
   const body = [
     ...(usesDummy
       ? [`// No real secret belongs in a test.\nconst dummySecret = ${literal(dummySecret)};`]
@@ -152,6 +157,14 @@ function headOf(body: string, { runner }: TestTarget): string {
 
 const unlessEmpty = <Value extends object>(value: Value): Value | undefined =>
   Object.keys(value).length === 0 ? undefined : value;
+
+const listOf = (words: readonly string[]): Expression =>
+  new Expression(
+    enclose(
+      '[]',
+      words.map((word) => literal(word === dummySecret ? dummy : word)),
+    ),
+  );
 
 const commented = (comment: string, fields: readonly string[]): string[] =>
   fields.length === 0 ? [] : [`// ${comment}`, ...fields];

@@ -69,7 +69,10 @@ export function findMentions(sources: ReadonlyMap<string, string>): Variable[] {
 
 const roles: readonly (readonly [Role, RegExp])[] = [
   ['tls', /(?:SSL|TLS)(?:_?MODE|_ENABLED?)?$/],
-  ['url', /(?:URL|URI|DSN|CONN(?:ECTION)?_?(?:STR|STRING)|SOURCE)(?:_?UNPOOLED|_NON_POOLING)?$/],
+  [
+    'url',
+    /(?:URL|URI|DSN|CONN(?:ECTION)?_?(?:STR|STRING)|(?:DB|DATA|DATABASE|POSTGRES|PG)_?SOURCE)(?:_?UNPOOLED|_NON_POOLING)?$/,
+  ],
   ['address', /(?:ADDR|ADDRESS|ENDPOINT|HOSTS|ADDRS|ENDPOINTS)$/],
   ['host', /(?:HOST|HOSTNAME|SERVER)$/],
   ['port', /(?:^PG|_)PORT$/],
@@ -106,6 +109,12 @@ export function kindOf({
 
 /** Whether a name that the source only mentions is likely to be a main setting of a connection. */
 export function isMainSetting(name: string): boolean {
+  // In a long name such as `DB_CREATE_INDEX_USER`, the last word belongs to another setting.
+  const rest = name.replace(
+    /^(?:.*_)?(?:DB|DATABASE|POSTGRES[A-Z]*|PG|REDIS|VALKEY|ETCD)_|_NON_POOLING$/g,
+    '',
+  );
+  if (rest !== name && rest.split(/_+/).length > 2) return false;
   return !/(?:^|_)(?:TEST|DEFAULT|ERR|ERROR|INVALID|MISSING|NO|SENTINELS?|CLUSTER|REPLICA|READ|SHADOW|SOCKET|PROXY|SSH|REST|TLS|SSL|BACKUP|OLD)_/.test(
     name,
   );

@@ -82,7 +82,12 @@ export class Supervision {
       return;
     }
     this.starts.forget(host);
-    reportErrorExit(host, code, wasReady);
+    reportErrorExit(
+      host,
+      code,
+      wasReady,
+      this.context.injector.record.some((entry) => !isAnnotation(entry)),
+    );
   }
 
   /**
@@ -202,7 +207,7 @@ export class Supervision {
 }
 
 /** Reports an exit with an error code, with the machine's last lines. */
-function reportErrorExit(host: ProcessHost, code: number, wasReady: boolean): void {
+function reportErrorExit(host: ProcessHost, code: number, wasReady: boolean, isAfterFaults: boolean): void {
   const { world, name: machine } = host;
   const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
   const message = wasReady
@@ -210,10 +215,15 @@ function reportErrorExit(host: ProcessHost, code: number, wasReady: boolean): vo
         machine,
         code,
       })
-    : msg('node/error-exit', '{machine} exited with code {code} without any fault', {
-        machine,
-        code,
-      });
+    : isAfterFaults
+      ? msg('process/exit-after-faults', '{machine} exited with code {code} after the faults had ended', {
+          machine,
+          code,
+        })
+      : msg('node/error-exit', '{machine} exited with code {code} without any fault', {
+          machine,
+          code,
+        });
   // One handler may print every error and exit, so only that line tells its bugs apart.
   const last = lines.findLast(
     (line) => line.atNs === world.scheduler.nowNs && /^[^\s}]/.test(line.text),

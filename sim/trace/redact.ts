@@ -182,7 +182,11 @@ export class Redactor {
     );
     return (isSource ? patterns.source : patterns.text).reduce(
       (done, pattern) =>
-        done.replace(pattern, (_, kept: string, secret: string) => kept + this.secret(kept, secret)),
+        done.replace(pattern, (all, kept: string, secret: string, at: number) =>
+          isOwnName(done.slice(Math.max(0, at - ownNameLengthMax), at) + kept, secret)
+            ? all
+            : kept + this.secret(kept, secret),
+        ),
       this.subtrees(withoutSql, patterns.subtree, isSource),
     );
   }
@@ -277,6 +281,19 @@ export class Redactor {
     for (const part of parts) if (part.length >= secretLengthMin && !isPlain(part)) this.known.add(part);
     return placeholder;
   }
+}
+
+const ownNameLengthMax = 64;
+
+/**
+ * Whether a value only repeats the name before it, as in a help text's `APP_MASTER_KEY='masterKey'`. A single
+ * word does not count, because `password` is a common password.
+ */
+function isOwnName(before: string, value: string): boolean {
+  if (value.length > ownNameLengthMax || !/^[a-z_-]+$/i.test(value) || !/[a-z][A-Z]|\w[_-]\w/.test(value))
+    return false;
+  const lettersOf = (text: string): string => text.replaceAll(/[\W_]/g, '').toLowerCase();
+  return lettersOf(before).endsWith(lettersOf(value));
 }
 
 function parseJson(text: string): unknown {

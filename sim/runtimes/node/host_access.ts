@@ -7,7 +7,7 @@
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { defineBuiltin, overrideBuiltin } from './builtins.ts';
-import { internalBinding } from './internals.ts';
+import { internalBinding, requireInternal } from './internals.ts';
 import { current, locationOf, type NodeProcess, notSimulatedStub, unavailableError } from './process.ts';
 
 const realDisk = msg('node/advice-real-disk', 'it would write to the real disk');
@@ -37,6 +37,13 @@ export function closeProcessRoutes({ api }: NodeProcess, loadAddOn: (filename: s
   const binding = (name: string): object => {
     if (name === 'natives')
       return { ...(internalBinding('builtins') as { readonly natives: object }).natives };
+    if (name === 'util')
+      return (requireInternal('internal/legacy/processbinding') as { util(): object }).util();
+    if (name === 'buffer') {
+      // Its functions can return uninitialized memory, or abort the real process.
+      const { kMaxLength, kStringMaxLength } = internalBinding(name) as Record<string, number>;
+      return { kMaxLength, kStringMaxLength };
+    }
     if (harmlessBindings.includes(name)) return { ...(internalBinding(name) as object) };
     throw unavailableError(`process.binding('${name}')`, realProcess);
   };

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { formatVirtualTime } from '../../base/format_values.ts';
 import { UsageError } from '../../base/usage_error.ts';
+import { errorLines } from '../../base/usage_text.ts';
 import { noFailure } from '../../run/machines/process.ts';
 import type { AnyService } from '../../run/scenario/service.ts';
 import type { World } from '../../run/world/world.ts';
@@ -54,8 +55,7 @@ export function createSetupError(headline: string, run: SetupRun): SetupError {
 /** Returns the program's uncaught error or else its last output, and the server's last error. */
 function reasonsOf({ violations, logs }: World, machine: string): string[] {
   const entries = logs.lines.filter((line) => line.machine === machine).map(({ text }) => text);
-  const linesOf = (texts: readonly string[]): string[] =>
-    texts.flatMap((text) => text.split('\n')).filter((line) => !/^\s+at |^\s*$/.test(line));
+  const linesOf = (texts: readonly string[]): string[] => errorLines(texts.join('\n'));
   const crash = violations.find(({ id, fields }) => id === noFailure.id && !('code' in fields));
   const place = crash?.location === undefined ? '' : `${crash.location.file}:${crash.location.line}: `;
   // The violation has only the first line of the error's message.

@@ -84,6 +84,15 @@ export class AddOnLoader {
   }
 
   /**
+   * Like `load`, for a binary that is missing because its package was installed without scripts. Returns
+   * undefined if the program would handle that, or if the file is not a package's.
+   */
+  loadUnbuilt(filename: string): object | undefined {
+    const isNeeded = packageOf(filename) !== undefined && this.findGuard(this.captureFrames()) === undefined;
+    return isNeeded ? this.load(filename) : undefined;
+  }
+
+  /**
    * Whether to evaluate a module again that has just failed, because its package needs a refused add-on and
    * no importer can do without the package. That add-on is a stub from now on.
    */

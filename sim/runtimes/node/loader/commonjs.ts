@@ -184,6 +184,10 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
       // The package `bindings` searches for a compiled add-on, which a simulated one need not have.
       const bindings = request === 'bindings' ? simulatedAddOnOf(parent?.filename ?? '') : undefined;
       if (bindings !== undefined) return bindings;
+      if (/^[./].*\.node$/.test(request) && parent?.filename && find(request, parent.filename) === null) {
+        const stub = addOns.loadUnbuilt(posix.resolve(posix.dirname(parent.filename), request));
+        if (stub !== undefined) return stub;
+      }
       const filename = Module._resolveFilename(request, parent, isMain);
       const cached = Module._cache[filename];
       if (cached !== undefined) {
