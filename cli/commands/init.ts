@@ -26,9 +26,8 @@ import { sourceOf } from '../init/test_source.ts';
 import { type CliCommand, print } from '../shared/command.ts';
 import { StepProgress } from '../shared/step_progress.ts';
 
-/** A service that takes longer than this to boot gets a time budget, so that its test does not time out. */
-const slowBootMs = 2000;
-const budgetMs = 120_000;
+/** With a slower boot, the shrinking of one failure takes more than ten minutes. */
+const slowBootMs = 4000;
 
 /** Defines `detcd init`. */
 export function defineInit(command: CliCommand): void {
@@ -57,11 +56,7 @@ function init(path: string): number {
       checkTools(plan);
       return boot(plan, target);
     });
-    const { head, body } = sourceOf(
-      attempt.plan,
-      target,
-      attempt.boot.wallMs > slowBootMs ? budgetMs : undefined,
-    );
+    const { head, body } = sourceOf(attempt.plan, target, attempt.boot.cpuMs > slowBootMs);
     writeNew(testPath, head + body);
     progress.clear();
     print(reportOf(attempt, target));

@@ -51,7 +51,8 @@ export interface Boot {
   readonly calledDatabases: readonly string[];
   readonly obstacles: readonly Obstacle[];
   readonly violations: readonly Violation[];
-  readonly wallMs: number;
+  /** The real CPU time of the run, without the setup of its databases. */
+  readonly cpuMs: number;
 }
 
 /** The virtual time after which a program without a port is taken for a worker. */
@@ -60,13 +61,13 @@ const workloadMs = 4000;
 
 export function boot(plan: TestPlan, target: TestTarget): Boot {
   const path = plan.application.directory.resolve(target.path);
-  const startMs = performance.now();
   let run: Run | undefined;
   try {
     const scenario = completeScenario(evaluate(plan, target, path), path);
     run = openRun({ scenario, seed: '1' });
-    const openedMs = performance.now();
+    const opened = process.cpuUsage();
     const file = run.close();
+    const cpuMs = process.cpuUsage(opened).user / 1000;
     const { world } = run;
     const { verdict, obstacles = [], listeners = [], bootMs = 0 } = file.info;
     const own = listeners.filter(({ machine }) => machine === plan.machine);
@@ -85,7 +86,7 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
       listeners: own,
       ...responsesOf(run),
       calledDatabases: [...tcpOf(world).everCalled].map((machine) => world.lanes[machine]?.group ?? ''),
-      wallMs: performance.now() - openedMs,
+      cpuMs,
       ...redactorOf(
         scenario,
         file,
@@ -111,7 +112,7 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
       calledDatabases: [],
       obstacles: error instanceof SetupError ? error.obstacles : [],
       violations: [],
-      wallMs: performance.now() - startMs,
+      cpuMs: 0,
     };
   }
 }

@@ -16,10 +16,12 @@ export interface TestSource {
 
 const columnsMax = 100;
 const seeds = 20;
+/** A seed of a large service takes many seconds. A budget also gives the runner time to shrink a failure. */
+const timeMs = 120_000;
 const dummy = new Expression('dummySecret');
 
-/** `timeMs` limits the wall time of a test whose seeds are slow. */
-export function sourceOf(plan: TestPlan, target: TestTarget, timeMs?: number): TestSource {
+/** If `isSlow`, the test does not shrink its failures. */
+export function sourceOf(plan: TestPlan, target: TestTarget, isSlow = false): TestSource {
   const { application, machine, port, requests } = plan;
   const { runtime } = application;
   const folder = new Directory(application.directory.resolve(posix.dirname(target.path)));
@@ -118,6 +120,10 @@ export function sourceOf(plan: TestPlan, target: TestTarget, timeMs?: number): T
     ...fieldsOf({ primary: plan.databases.length > 0 ? machine : undefined }),
     ...(workload === false ? [] : [workload]),
     ...fieldsOf({ seeds, timeMs }),
+    ...commented(
+      'Each run takes many seconds. Remove this line to shrink a failure to the faults that matter.',
+      fieldsOf({ shrinkAttempts: isSlow ? 0 : undefined }),
+    ),
     "// Next, state a property of your own, such as: check: ({ logs }) => unique(logs('charged'), 'invoice')",
   ];
   const call = [

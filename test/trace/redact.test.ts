@@ -127,3 +127,13 @@ it('survives deeply nested JSON', () => {
     'SECRET',
   );
 });
+
+it('a value that repeats its own name is no secret, unless it is one word', () => {
+  const help = [
+    "SHOP_READ_MASTER_KEY='readMasterKey'",
+    '--masterKey MASTER_KEY',
+    'readMasterKey is required',
+  ];
+  expect(new Redactor().redact(help)).toEqual(help);
+  expect(redactText("password=password secret='mySecret'")).toBe("password=[redacted] secret='[redacted]'");
+});

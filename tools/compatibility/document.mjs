@@ -1,8 +1,10 @@
 /** Formats docs/reference/compatibility.md. */
 import { format, resolveConfig } from 'prettier';
+import { applications, applicationsNodeMajor, seedCount } from './applications.mjs';
 
 /** @typedef {{ outcome: keyof typeof cells, reason?: string | undefined }} Result */
 /** @typedef {Record<string, Record<string, Result>>} Results */
+/** @typedef {Record<string, import('./applications.mjs').ApplicationResult>} ApplicationResults */
 
 const introduction = `# Package compatibility
 
@@ -16,17 +18,41 @@ has no server, such as those of MySQL, MongoDB and Kafka, are not listed.`;
 
 const cells = { works: 'works', fails: '**fails**', unsupported: '-' };
 
+/** @param {string[]} columns */
+const row = (...columns) => `| ${columns.join(' | ')} |`;
+
+/** @param {ApplicationResults} results */
+function formatApplications(results) {
+  const rows = applications.map(({ name, version, store }) => {
+    const { boots, verdict = '-' } = results[name] ?? {};
+    return row(
+      `\`${name}\` ${version}`,
+      store,
+      boots === undefined ? 'not run' : boots ? 'yes' : '**no**',
+      verdict,
+    );
+  });
+  const findings = applications.flatMap(({ name, finding }) => (finding ? `- \`${name}\`: ${finding}.` : []));
+  return `## Applications
+
+[\`detcd init\`](init.md) runs in the published package of each application, on Node ${applicationsNodeMajor}. The first ${seedCount} seeds of
+its test then run with faults. The workload has no credentials, so it reaches only a few routes.
+
+${[row('Application', 'Store', 'Boots unedited', 'Verdict'), row('-', '-', '-', '-'), ...rows].join('\n')}
+
+${findings.join('\n')}`;
+}
+
 /**
  * `results` has the outcomes by major version of Node and by package. `path` selects the formatter's options.
  * @param {typeof import('./cases.mjs').groups} groups
  * @param {Results} results
+ * @param {ApplicationResults} applicationResults
  * @param {(name: string) => string} versionOf
  * @param {string} path
  */
-export async function formatDocument(groups, results, versionOf, path) {
+export async function formatDocument(groups, results, applicationResults, versionOf, path) {
   const majors = Object.keys(results);
-  /** @param {string[]} columns */
-  const row = (...columns) => `| ${columns.join(' | ')} |`;
   const sections = Object.entries(groups).map(([heading, cases]) => {
     const header = ['Package', 'What is tested', ...majors.map((major) => `Node ${major}`)];
     const rows = cases.map(({ packages, does }) =>
@@ -49,5 +75,8 @@ export async function formatDocument(groups, results, versionOf, path) {
     const table = [row(...header), row(...header.map(() => '-')), ...rows].join('\n');
     return `## ${heading}\n\n${table}\n\n${failures.join('\n')}`;
   });
-  return format([introduction, ...sections].join('\n\n'), { ...(await resolveConfig(path)), filepath: path });
+  return format([introduction, ...sections, formatApplications(applicationResults)].join('\n\n'), {
+    ...(await resolveConfig(path)),
+    filepath: path,
+  });
 }

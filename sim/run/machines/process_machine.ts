@@ -293,6 +293,8 @@ export class ProcessMachine extends VirtualMachine {
   }
 }
 
+const restartDelayNsMax = 16 * nsPerSecond;
+
 /** One supervised process through all its starts, like a unit of systemd. */
 class Unit implements ProcessTarget {
   readonly name: string;
@@ -311,6 +313,7 @@ class Unit implements ProcessTarget {
   /** That of its current or last start, if that has a condition. */
   readiness: Readiness | undefined;
   startCount = 0;
+  private restartDelayNs = nsPerSecond;
   private readonly world: World;
   private readonly machine: ProcessMachine;
 
@@ -446,7 +449,21 @@ class Unit implements ProcessTarget {
     if (isTerminating) return;
     const { restart = 'on-failure' } = running ?? {};
     this.isFinished = restart === 'never' || (restart === 'on-failure' && code === 0);
-    if (!this.isFinished) machine.scheduleStart([this], nsPerSecond);
+    if (!this.isFinished) machine.scheduleStart([this], this.nextRestartDelayNs());
+  }
+
+  /**
+   * Backs off in a crash loop that outlasts the faults. The run has failed by then, and each start of a large
+   * program costs real time until the liveness deadline.
+   */
+  private nextRestartDelayNs(): number {
+    const { scheduler, faultsEndNs, violations } = this.world;
+    const isLooping =
+      this.readiness?.wasReached === false &&
+      scheduler.nowNs > faultsEndNs &&
+      violations.some(({ id }) => id === noFailure.id);
+    this.restartDelayNs = isLooping ? Math.min(2 * this.restartDelayNs, restartDelayNsMax) : nsPerSecond;
+    return this.restartDelayNs;
   }
 
   /** Records that the machine runs no process any more. The timeline shows it as down from here. */

@@ -63,6 +63,72 @@ it.each<[string, Files, string]>([
     "args: ['--database', '/data/app.db']",
   ],
   [
+    'a required flag that is reported by its alias',
+    program(
+      exitUnless(
+        'process.argv[3]',
+        'Options:\n  -d, --database  A file\n  -D, --dir  Other\n\nMissing required argument: d',
+      ) + httpServer(),
+    ),
+    "args: ['--database', '/data/app.db']",
+  ],
+  [
+    'the flags that an error mentions',
+    program(
+      exitUnless(
+        'process.argv[5]',
+        'warn: set apiKey\nUsage: shop\n  --app-id  Required\n  --apiKey  Required\n  --masterKey  A key\nappId and masterKey are required',
+      ) + httpServer(),
+    ),
+    "args: ['--app-id', dummySecret, '--masterKey', dummySecret]",
+  ],
+  [
+    'the variable of an option that an error mentions',
+    program(exitUnless('process.env.SHOP_MASTER_KEY', 'You must provide a masterKey') + httpServer()),
+    'SHOP_MASTER_KEY: dummySecret',
+  ],
+  [
+    'an empty configuration file',
+    program(
+      exitUnless("require('fs').existsSync('shop.json')", 'The config file could not be found.') +
+        httpServer(),
+    ),
+    "files: { 'shop.json': '{}' }",
+  ],
+  [
+    'the default address if a guessed variable breaks the boot',
+    program(
+      exitUnless('!process.env.ETCD_HOST', 'oops') + httpServer(),
+      {},
+      { dependencies: { etcd3: '1' } },
+    ),
+    "forward: { 2379: 'etcd' }",
+  ],
+  [
+    'no database that only optional features use',
+    program(
+      `// env.A_ETCD_URL, env.B_ETCD_URL, env.C_ETCD_URL;\n${httpServer()}`,
+      {},
+      { dependencies: { etcd3: '1' } },
+    ),
+    'import { httpWorkload, node, simTest }',
+  ],
+  [
+    'the routes below the path that the program prints',
+    program(`// router.get('/health')
+      console.log('running on http://localhost:3000/shop');
+      require('http').createServer(({ url }, response) => {
+        response.writeHead(url === '/shop/health' ? 200 : 404).end();
+      }).listen(3000);`),
+    "paths: ['/shop/health']",
+  ],
+  [
+    'no route that only returns the page of /',
+    program(`// app.get('/a') app.get('/b')
+      require('http').createServer(({ url }, response) => response.end(url === '/b' ? '{}' : '<html>')).listen(3000);`),
+    "paths: ['/', '/b']",
+  ],
+  [
     'a required secret',
     program(exitUnless('process.env.ADMIN_TOKEN', 'ADMIN_TOKEN is required') + httpServer()),
     'ADMIN_TOKEN: dummySecret',
@@ -147,6 +213,12 @@ it('a service that does not boot gets a test, its error and all obstacles', () =
     expect(out).toMatch(part);
 });
 
+it('the report of a failed boot has the error and its fix, without the usage text', () => {
+  const usage = `Usage: shop\n${'  --verbose  Prints\nmore\n'.repeat(20)}  --help`;
+  const { out } = initIn(program(exitUnless('false', `Error: no config file\n${usage}`)));
+  expect(out).toMatch(/Error: no config file\n +Usage: shop\nIt needs a configuration file.*\n +files: /);
+});
+
 it('a missing engine is named, and nothing is written', () => {
   const folder = directoryWith(service({ '.env.example': 'DATABASE_URL=postgres://localhost/a' }));
   const before = readdirSync(folder);
@@ -174,6 +246,7 @@ it.runIf(hasGo)('a Go service gets its env file and the files that it reads', { 
       }`,
   });
   const { code, out } = detcdIn(folder, 'init');
+  expect(out).toContain('`go run ./cmd/shop`');
   expect(out).toContain('ready on port 8123');
   expect(code).toBe(0);
   expect(readFileSync(join(folder, 'detcd.test.mjs'), 'utf8')).toContain("'shop.toml': read('./shop.toml')");

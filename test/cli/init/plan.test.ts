@@ -84,6 +84,7 @@ services:
       primary: 'web',
       workload: httpWorkload('http://web:8080', { paths: ['/health'], openApi: './openapi.yaml' }),
       seeds: 20,
+      timeMs: 120000,
       // Next, state a property of your own, such as: check: ({ logs }) => unique(logs('charged'), 'invoice')
     });
     "
@@ -121,6 +122,16 @@ describe('addresses', () => {
       PG_URL: 'postgres://postgres@db:5432/app',
       REDIS_HOST: 'cache',
     });
+  });
+
+  it('need only a URL, and no variable whose name merely ends like a setting', () => {
+    const names = ['URL', 'HOST', 'USER', 'AUTH_SOURCE', 'INDEX_ON_FULL_URL'].map((end) => `env.DB_${end};`);
+    const source = `${names.join('')} env.SHOP_DB_NAME; env.PGHOST; env.PGUSER;`;
+    expect(Object.keys(envOf(service({ 'server.js': source }, withPg)))).toEqual([
+      'DB_URL',
+      'PGHOST',
+      'PGUSER',
+    ]);
   });
 
   it('are forwarded from localhost if no variable sets them', () => {
@@ -189,6 +200,12 @@ it.each([
   expect(interpolate(text, { A: 'a', EMPTY: '' })).toBe(expanded);
 });
 
+it('the routes start with health checks, and have no side effects', () => {
+  const paths = ['/classes', '/logout', '/heap-snapshot', '/token/refresh', '/clearCache', '/healthz'];
+  const source = paths.map((path) => `app.get('${path}');`).join('');
+  expect(planOf(service({ 'server.js': source })).requests).toEqual({ paths: ['/', '/healthz', '/classes'] });
+});
+
 describe('the schema', () => {
   const journal = (...tags: string[]): object => ({ entries: tags.map((tag) => ({ tag })) });
 
@@ -239,6 +256,14 @@ describe('the program', () => {
         { scripts: {} },
       ),
       { path: '.', script: 'node server.js -v' },
+    ],
+    [
+      "a Dockerfile's command for a shell",
+      service(
+        { Dockerfile: 'FROM node\nCMD node server.js a\\ b && node server.js -p ${PORT:-80} # c' },
+        { scripts: {} },
+      ),
+      { path: '.', script: "node server.js 'a b' && node server.js -p ${PORT:-80}" },
     ],
     [
       'a start script without its native migration',

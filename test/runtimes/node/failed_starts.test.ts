@@ -87,6 +87,20 @@ describe('a failure stays a violation', () => {
     ]);
   });
 
+  it('if a fault leaves the process in a crash loop, whose restarts back off', () => {
+    const app = `if (fs.existsSync('/data/lock')) process.exit(1);
+      fs.writeFileSync('/data/lock', ''), listen();`;
+    function* nemesis(each: Nemesis) {
+      yield* each.sleep(1000);
+      each.kill('app');
+    }
+    const { violations } = runApp(app, nemesis, { ready: { port: 80 } });
+    expect(violations).toMatchObject([{ messageId: 'process/exit-after-faults' }, { id: 'service/ready' }]);
+    expect(
+      violations[1]?.details.find(({ messageId }) => messageId === 'ready/exits')?.fields['count'],
+    ).toBeLessThan(12);
+  });
+
   it('if the error is a bug in the code', () => {
     expect(
       runApp('load().catch(() => null).then((text) => text.length).then(work);').violations,

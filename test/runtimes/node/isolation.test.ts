@@ -112,6 +112,14 @@ it('no way of loading `fs` reaches the real disk', () => {
   ]);
 });
 
+it('the pure bindings work without a warning', () => {
+  const { lines, info } = simulated({
+    'a.js': `const { isDate, isMap } = process.binding('util');
+      console.log(isDate(new Date()), isMap({}), process.binding('buffer').kStringMaxLength > 0);`,
+  });
+  expect([lines, info.warnings]).toEqual([['true false true'], undefined]);
+});
+
 it('a route to the host throws an error that names it, and the run gets a warning', () => {
   const calls = {
     "process.binding('fs')": `process.binding('fs')`,

@@ -23,6 +23,7 @@ const packages = {
     catch { exports.mask = () => 'in JavaScript'; }`,
   'node_modules/probes/index.js': `try { module.exports = require('rewraps'); }
     catch { exports.mask = () => 'in JavaScript'; }`,
+  'node_modules/unbuilt/index.js': `exports.hash = require(__dirname + '/build/a.node').hash;`,
   'node_modules/insists/index.js': `try { module.exports = require('plain'); } catch (error) { throw error; }`,
   ...Object.fromEntries(
     ['plain', '@rewraps/rewraps-linux-x64', 'modern', 'falls-back'].map((name) => [
@@ -62,6 +63,7 @@ describe('a native add-on', () => {
   it.each([
     ['plain', 'hash', `import { hash } from 'plain';`, `hash('a')`],
     ['plain', 'Store', `import { Store } from 'plain';`, 'new Store()'],
+    ['unbuilt', 'hash', `import { hash } from 'unbuilt';`, `hash('a')`],
     ['rewraps', 'resize', `import { resize } from 'rewraps';`, 'resize()'],
     ['modern', 'pack', `import { pack } from 'modern';`, 'pack()'],
   ])('of %s fails the run when %s is called, even if the error is caught', (name, member, head, call) => {
