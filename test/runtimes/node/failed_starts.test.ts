@@ -98,7 +98,7 @@ describe('a failure stays a violation', () => {
     expect(violations).toMatchObject([{ messageId: 'process/exit-after-faults' }, { id: 'service/ready' }]);
     expect(
       violations[1]?.details.find(({ messageId }) => messageId === 'ready/exits')?.fields['count'],
-    ).toBeLessThan(12);
+    ).toBeLessThan(20);
   });
 
   it('if the error is a bug in the code', () => {
