@@ -32,7 +32,13 @@ export const applications = [
   { name: 'parse-server', version: '9.12.0', store: 'Postgres' },
   { name: 'redis-commander', version: '0.9.0', store: 'Redis' },
   { name: 'soul-cli', version: '0.8.2', store: 'SQLite' },
-  { name: 'unleash-server', version: '8.2.0', store: 'Postgres' },
+  {
+    name: 'unleash-server',
+    version: '8.2.0',
+    store: 'Postgres',
+    finding:
+      'a reset of a connection to Postgres causes an unhandled rejection. If Postgres loses power while the service starts, that start waits forever, because its query has no timeout or keep-alive',
+  },
 ];
 
 /** The only version that all of them support. */
