@@ -26,6 +26,7 @@ import type { Obstacle } from '../../sim/trace/obstacle.ts';
 import type { Listener } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import type { TestPlan } from './plan.ts';
+import type { Responses } from './routes.ts';
 import type { TestTarget } from './runner.ts';
 import { sourceOf } from './test_source.ts';
 
@@ -33,7 +34,7 @@ import { sourceOf } from './test_source.ts';
 export const stages = ['rejected', 'exited', 'running', 'listening'] as const;
 
 /** The observations of one boot. Its texts are redacted. */
-export interface Boot {
+export interface Boot extends Responses {
   /** `rejected`: the run did not start, because a setup failed or the program did not compile. */
   readonly stage: (typeof stages)[number];
   /** The program's output, or the reason for the rejection. */
@@ -43,10 +44,6 @@ export interface Boot {
   readonly exitCode: number | undefined;
   readonly readyMs: number;
   readonly listeners: readonly Listener[];
-  /** The status of the last response for each path. Undefined if its requests got none. */
-  readonly statuses: ReadonlyMap<string, number | undefined>;
-  /** The other paths that returned the page of `/`, as every unknown path of a single-page app does. */
-  readonly fallbacks: readonly string[];
   /** The databases that the program connected to. */
   readonly calledDatabases: readonly string[];
   readonly obstacles: readonly Obstacle[];
@@ -149,7 +146,7 @@ function evaluate(plan: TestPlan, target: TestTarget, path: string): object {
   return scenario;
 }
 
-function responsesOf({ history }: Run): Pick<Boot, 'statuses' | 'fallbacks'> {
+function responsesOf({ history }: Run): Responses {
   const pages = new Map<string, string>();
   const statuses = new Map<string, number | undefined>();
   for (const { input, outcome } of history) {

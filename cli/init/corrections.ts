@@ -398,7 +398,7 @@ function wordsOfComplaints(output: string): string[] {
   ];
 }
 
-/** Passes the flags that yargs, commander or cobra report as missing, or else those that an error mentions. */
+/** Passes the flags that yargs, commander or cobra report as missing, or else those that an error names. */
 const passRequiredFlags: Rule = (plan, { output }) => {
   const [, list] =
     /(?:Missing required arguments?: |required option '(?:-\w,? )?--|required flag\(s\) )([\w", -]+)/.exec(

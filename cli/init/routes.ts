@@ -1,5 +1,12 @@
 /** Guesses the paths that the workload gets. The boot tries them, and the test keeps the best. */
-import type { Boot } from './boot.ts';
+
+/** The responses in one boot. */
+export interface Responses {
+  /** The status of the last response for each path. Undefined if its requests got none. */
+  readonly statuses: ReadonlyMap<string, number | undefined>;
+  /** The other paths that returned the page of `/`, as every unknown path of a single-page app does. */
+  readonly fallbacks: readonly string[];
+}
 
 const triedMax = 16;
 const keptMax = 6;
@@ -21,7 +28,7 @@ export function findRoutes(sources: ReadonlyMap<string, string>, healthPath: str
 }
 
 /** Returns the paths that succeeded in the boot, or else those that the service at least rejected. */
-export function bestRoutes(paths: readonly string[], { statuses, fallbacks }: Boot): string[] {
+export function bestRoutes(paths: readonly string[], { statuses, fallbacks }: Responses): string[] {
   const served = [400, 404, 500]
     .map((limit) =>
       paths.filter((path) => (statuses.get(path) ?? limit) < limit && !fallbacks.includes(path)),
