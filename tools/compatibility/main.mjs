@@ -1,7 +1,8 @@
 // `npm run compatibility [-- PATTERN]`: runs each case of cases.mjs under detcd, and compares the outcome with
 // results.json, which has the outcomes for each major version of Node. With DETCD_UPDATE=1 it records them
 // instead, and regenerates docs/reference/compatibility.md. A failing run is saved in runs/compatibility.
-// The same goes for applications.mjs and applications.json. Once detcd is built, you can run this file directly.
+// The same goes for applications.mjs and applications.json.
+// Once detcd is built, you can run this file directly.
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
