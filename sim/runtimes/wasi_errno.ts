@@ -1,4 +1,4 @@
-/** WASI's error numbers, which the WebAssembly programs of the `go` and `posix` runtimes expect. */
+/** WASI's error numbers, which the WebAssembly programs of the `posix` runtime expect. */
 export const WasiErrno = {
   EACCES: 2,
   EADDRINUSE: 3,

@@ -35,8 +35,10 @@ import {
   lookAgain,
   recording,
 } from '../node/host_inputs.ts';
+import { type GoPackage, hasCgoFile, LinuxFiles, packageFields, type Substitution } from './linux_files.ts';
+import { readSystemCallNames } from './linux_library.ts';
 import { withLock } from './lock.ts';
-import { dependencyFiles, type GoPackage, type Overlay, packageOverlay, standardOverlay } from './overlay.ts';
+import { type Overlay, overlayFile, standardOverlay } from './overlay.ts';
 import { findToolchain, GoCommandError, runGo, type Toolchain } from './toolchain.ts';
 import { wasm, type WasmModule } from './wasm.ts';
 import { copyWorkspace, findWorkspace } from './workspace.ts';
@@ -57,6 +59,10 @@ export interface GoBuild {
   readonly standardFolders: ReadonlySet<string>;
   /** The packages of a local program and its dependencies. A module may be called `database` or `log` too. */
   readonly ownPackages: ReadonlySet<string>;
+  /** The packages that are not built from the files that Linux uses. */
+  readonly substitutions: readonly Substitution[];
+  /** The names of Linux's system calls, by number. */
+  readonly systemCallNames: ReadonlyMap<number, string>;
 }
 
 /** The directory in which the compiler runs, and the package that it builds there. */
@@ -70,11 +76,10 @@ interface Target {
   readonly workspaceCopy: string | null;
 }
 
-/** A target with its main package, last, and all that it imports. */
-type ListedTarget = Target & { readonly packages: readonly GoPackage[] };
+type ListedTarget = Target & { readonly files: LinuxFiles };
 
-/** Increase it when a change in this file changes the module. */
-const recipeVersion = 1;
+/** Increase it when a change in this file or in linux_files.ts changes the module. */
+const recipeVersion = 2;
 /** `-s` leaves out the names of WebAssembly functions. Go's own tables have them. */
 const buildFlags = ['-trimpath', '-buildvcs=false', '-ldflags=-s -buildid='];
 /**
@@ -108,7 +113,8 @@ function load(program: string): GoBuild {
     const toolchain = findToolchain();
     const overlay = standardOverlay(toolchain);
     const local = isReleased(program) ? null : withPackages(program, localTarget(program, scratch));
-    const bytes = readFileSync(findOrCompile(program, local, overlay, toolchain, scratch));
+    const file = findOrCompile(program, local, overlay, toolchain, scratch);
+    const bytes = readFileSync(file);
     setV8Flags(`--wasm-tiering-budget=${tieringBudget}`);
     const hash = contentHash(bytes).slice(0, 16);
     return {
@@ -119,8 +125,10 @@ function load(program: string): GoBuild {
       bytes: bytes.length,
       standardFolders: new Set(readdirSync(join(toolchain.root, 'src'))),
       ownPackages: new Set(
-        local?.packages.flatMap((each) => (each.Standard === true ? [] : each.ImportPath)),
+        local?.files.packages.flatMap((each) => (each.Standard === true ? [] : each.ImportPath)),
       ),
+      substitutions: JSON.parse(readFileSync(`${file}.json`, 'utf8')) as Substitution[],
+      systemCallNames: readSystemCallNames(toolchain.root),
     };
   } catch (error) {
     if (!(error instanceof GoCommandError)) throw error;
@@ -130,7 +138,7 @@ function load(program: string): GoBuild {
   }
 }
 
-/** Returns the path of the module. */
+/** Returns the path of the module. Its substitutions are in a file with `.json` appended. */
 function findOrCompile(
   program: string,
   local: ListedTarget | null,
@@ -138,39 +146,94 @@ function findOrCompile(
   toolchain: Toolchain,
   scratch: string,
 ): string {
-  const sources = local?.packages.map((each) => contentsOf(each, toolchain)) ?? program;
-  const recipe = [recipeVersion, toolchain.version, [...overlay.values()], dependencyFiles()];
+  const sources = local === null ? program : sourcesOf(local.files, toolchain);
+  const recipe = [
+    recipeVersion,
+    toolchain.version,
+    [...overlay.values()],
+    ['unix.go', 'assembly.go'].map(overlayFile),
+  ];
   const settings = runGo(['env', 'GOFLAGS', 'GOEXPERIMENT'], scratch);
   const folder = resolve(cacheFolder ?? scratch, 'go');
   const cached = join(folder, `${contentHash(JSON.stringify([recipe, settings, sources]))}.wasm`);
-  if (existsSync(cached)) return cached;
+  if (isComplete(cached)) return cached;
   const step = (text: string): void => void writeSync(2, `detcd: ${text}\n`);
   const file = makeWritableFolder(folder) ? cached : join(scratch, 'module.wasm');
   if (file !== cached) step(`cannot write to ${folder}: set DETCD_CACHE_DIR to keep the build`);
   const compile = (): void => {
-    if (existsSync(file)) return;
+    if (isComplete(file)) return;
     if (local === null) step(`downloading ${program}`);
     const target = local ?? withPackages(program, createRequiringModule(program, scratch));
-    const { packages } = target;
+    const { packages } = target.files;
     const caching = file === cached && cacheFolder !== null ? '; the result is cached' : '';
     step(`compiling ${program} with ${toolchain.version} (${packages.length} packages${caching})`);
     const startNs = process.hrtime.bigint();
-    const overlayFile = writeOverlay(target, overlay, toolchain, scratch);
     // Containers that share the cache cannot see that another's lock is alive, and may build at the same
     // time.
     const part = `${file}.${basename(scratch)}`;
-    const args = ['build', ...buildFlags, '-overlay', overlayFile, '-o', part, target.package];
-    try {
-      runGo(args, target.directory, target.env);
-    } catch (error) {
-      if (error instanceof GoCommandError) blameCgo(program, packages, error.message);
-      throw error;
-    }
+    compileVariants(program, target, part, () => writeOverlay(target, overlay, toolchain, scratch));
+    writeFileSync(`${part}.json`, JSON.stringify(target.files.substitutions()));
+    renameSync(`${part}.json`, `${file}.json`);
     renameSync(part, file);
     step(`compiled ${program} in ${(process.hrtime.bigint() - startNs) / 1_000_000_000n} s`);
   };
   withLock(`${file}.lock`, compile, (pid) => step(`waiting for process ${pid}, which compiles ${program}`));
   return file;
+}
+
+const isComplete = (file: string): boolean => existsSync(file) && existsSync(`${file}.json`);
+
+/** Compiles until every package has a variant that works. Go's cache keeps the packages that already do. */
+function compileVariants(program: string, target: ListedTarget, output: string, prepare: () => string): void {
+  const { files } = target;
+  /** By package: Go's output for its first variant, which is the closest to a build on Linux. */
+  const firstErrors = new Map<string, string>();
+  for (;;) {
+    const args = ['build', ...buildFlags, '-overlay', prepare(), '-o', output, target.package];
+    try {
+      runGo(args, target.directory, target.env);
+      return;
+    } catch (error) {
+      if (!(error instanceof GoCommandError)) throw error;
+      const errors = errorsByPackage(error.message, files.selected());
+      for (const [path, text] of errors) if (!firstErrors.has(path)) firstErrors.set(path, text);
+      const stuck = [...errors.keys()].filter((path) => !files.reject(path));
+      if (errors.size > 0 && stuck.length === 0) continue;
+      const text = stuck.length > 0 ? stuck.map((path) => firstErrors.get(path)).join('\n') : error.message;
+      throw new UsageError([describeFailure(program, text), ...hintsFor(files, stuck)].join('\n'));
+    }
+  }
+}
+
+/** Returns the parts of the output of `go build` that belong to one of these packages. */
+function errorsByPackage(output: string, packages: readonly GoPackage[]): Map<string, string> {
+  const errors = new Map<string, string>();
+  const sections = output.split(/\n(?=# )/);
+  // The linker reports all packages under the name of the main one.
+  const unlinked = [...output.matchAll(/^(?:link: )?(\S+): (?:relocation target|invalid reference) .*/gm)];
+  for (const { ImportPath, Dir = '', GoFiles } of packages) {
+    const text =
+      unlinked.length > 0
+        ? unlinked.find(([, name = '']) => `${decodeURI(name)}.`.startsWith(`${ImportPath}.`))?.[0]
+        : sections.find((each) => each.startsWith(`# ${ImportPath}\n`));
+    if (text !== undefined) errors.set(ImportPath, text);
+    else if (GoFiles === undefined)
+      errors.set(ImportPath, `build constraints exclude all Go files in ${Dir}`);
+  }
+  return errors;
+}
+
+/** Returns the reasons why packages that may build on Linux do not build here. */
+function hintsFor(files: LinuxFiles, failed: readonly string[]): string[] {
+  return files.selected().flatMap((each) => {
+    const path = each.ImportPath;
+    if (!failed.includes(path)) return [];
+    if (hasCgoFile(each))
+      return `The package ${path} uses cgo, and only pure Go compiles to WebAssembly. Replace it with a package in pure Go.`;
+    if (files.hasAssembly(path))
+      return `The package ${path} needs its assembly, and only pure Go compiles to WebAssembly. Replace it with a package in pure Go.`;
+    return [];
+  });
 }
 
 /** Returns false if the directory cannot be created or is read-only. */
@@ -213,34 +276,35 @@ function createRequiringModule(program: string, scratch: string): Target {
 }
 
 function withPackages(program: string, target: Target): ListedTarget {
-  const fields = 'ImportPath,Name,Dir,Standard,GoFiles,SFiles,EmbedFiles,IgnoredGoFiles,Module';
-  const json = runGo(['list', '-e', '-deps', `-json=${fields}`, target.package], target.directory, {
-    ...target.env,
-    ...(target.workspaceCopy !== null && { GOWORK: target.workspaceCopy }),
+  const env = { ...target.env, ...(target.workspaceCopy !== null && { GOWORK: target.workspaceCopy }) };
+  const files = new LinuxFiles(target.package, ({ env: platform, tags }, args) => {
+    const flags = tags === undefined ? [] : [`-tags=${[...userTags(target.directory), ...tags].join()}`];
+    const command = ['list', '-e', `-json=${packageFields}`, ...flags, ...args];
+    const json = runGo(command, target.directory, { ...env, ...platform });
+    return JSON.parse(`[${json.replaceAll(/^\}\s*\{/gm, '},{')}]`) as GoPackage[];
   });
-  const packages = JSON.parse(`[${json.replaceAll(/^\}\s*\{/gm, '},{')}]`) as GoPackage[];
-  const name = packages.at(-1)?.Name;
+  const name = files.packages.at(-1)?.Name;
   if (name !== undefined && name !== 'main')
     throw new UsageError(`${program} is the library \`${name}\`: name the directory of a \`main\` package.`);
-  return { ...target, packages };
+  return { ...target, files };
 }
 
-/** Throws UsageError if the build failed in a package that lacks its files that import C. */
-function blameCgo(program: string, packages: readonly GoPackage[], output: string): void {
-  const culprit = packages.find(
-    ({ ImportPath, Dir = '', Standard, GoFiles, IgnoredGoFiles = [] }) =>
-      Standard !== true &&
-      !(ImportPath in dependencyFiles()) &&
-      (GoFiles === undefined || output.includes(`# ${ImportPath}\n`)) &&
-      IgnoredGoFiles.some((name) => /^import "C"/m.test(readFileSync(join(Dir, name), 'utf8'))),
-  );
-  if (culprit !== undefined)
-    throw new UsageError(
-      `${program} cannot be simulated: the package ${culprit.ImportPath} uses cgo, and only pure Go compiles to WebAssembly. Replace it with a package in pure Go.`,
-    );
+/** Returns the build tags in GOFLAGS, which a flag on the command line would replace. */
+function userTags(directory: string): string[] {
+  return /-tags=(\S+)/.exec(runGo(['env', 'GOFLAGS'], directory))?.[1]?.split(',') ?? [];
 }
 
 const isInside = (folder: string, path = ''): boolean => path.startsWith(folder + sep);
+
+/** Returns what identifies the sources of a local program. */
+function sourcesOf(files: LinuxFiles, toolchain: Toolchain): unknown {
+  // The substitute for the user's assembly may import more of the user's packages.
+  const hasOwnAssembly = files.packages.some(
+    (each) => each.Standard !== true && each.Module?.Version === undefined && each.SFiles !== undefined,
+  );
+  const packages = [...files.packages, ...(hasOwnAssembly ? files.selected() : [])];
+  return packages.map((each) => contentsOf(each, toolchain));
+}
 
 /** Returns what identifies a package's contents. In the module cache, the path has the version. */
 function contentsOf(each: GoPackage, { moduleCache }: Toolchain): unknown {
@@ -250,18 +314,23 @@ function contentsOf(each: GoPackage, { moduleCache }: Toolchain): unknown {
   // A new file in the directory joins the package.
   hostFiles.names(Dir);
   const hashOf = (path: string): string => contentHash(hostFiles.bytes(path));
-  const files = [...GoFiles, ...SFiles, ...EmbedFiles].map((name) => [name, hashOf(join(Dir, name))]);
+  // Another variant of the package may use the files that Linux ignores.
+  const ignored = (each.IgnoredGoFiles ?? []).filter((name) => !name.endsWith('_test.go'));
+  const files = [...GoFiles, ...ignored, ...SFiles, ...EmbedFiles].map((name) => [
+    name,
+    hashOf(join(Dir, name)),
+  ]);
   return [ImportPath, Module?.GoMod && hashOf(Module.GoMod), files];
 }
 
 /**
  * Writes the argument of `-overlay`, and returns its path.
  *
- * Go refuses an overlay inside the module cache. So a cached module that needs a file is replaced by a
+ * Go refuses an overlay inside the module cache. So a cached module that needs a change is replaced by a
  * directory that exists only in the overlay, and the `replace` directive exists only there too.
  */
 function writeOverlay(
-  { directory, env, workspace, workspaceCopy, packages }: ListedTarget,
+  { directory, env, workspace, workspaceCopy, files }: ListedTarget,
   standard: Overlay,
   { moduleCache }: Toolchain,
   scratch: string,
@@ -271,20 +340,25 @@ function writeOverlay(
   const paths = new Map<string, string>();
   if (workspaceCopy !== null) paths.set(`${manifest}.sum`, `${workspaceCopy}.sum`);
   const replacements = new Set<string>();
-  for (const each of packages.filter(({ Standard }) => Standard !== true)) {
-    const { Path = '', Dir = '', GoMod = '' } = each.Module ?? {};
-    for (const [path, source] of packageOverlay(each)) {
-      if (!isInside(moduleCache, path)) {
-        contents.set(path, source);
-        continue;
-      }
-      const copy = join(dirname(manifest), '.detcd', Path);
-      for (const name of readdirSync(Dir, { recursive: true, encoding: 'utf8' }))
-        if (/\.(?:go|s|h)$/.test(name)) paths.set(join(copy, name), join(Dir, name));
-      paths.set(join(copy, 'go.mod'), GoMod);
-      contents.set(join(copy, relative(Dir, path)), source);
-      replacements.add(`-replace=${Path}=./.detcd/${Path}`);
-    }
+  const changes = files.changes();
+  const changedModules = new Set(
+    changes
+      .filter(({ added, hidden }) => added.size + hidden.length > 0)
+      .map((each) => each.package.Module?.Path),
+  );
+  for (const { package: each, kept, hidden, added } of changes) {
+    const { Path = '', Version = '', Dir: moduleFolder = '', GoMod = '' } = each.Module ?? {};
+    if (!changedModules.has(each.Module?.Path)) continue;
+    const { Dir = '' } = each;
+    let folder = Dir;
+    if (isInside(moduleCache, Dir)) {
+      const copy = `.detcd/${Path.replaceAll('/', '+')}`;
+      folder = join(dirname(manifest), copy, relative(moduleFolder, Dir));
+      for (const name of kept) paths.set(join(folder, name), join(Dir, name));
+      paths.set(join(dirname(manifest), copy, 'go.mod'), GoMod);
+      replacements.add(`-replace=${Path}@${Version}=./${copy}`);
+    } else for (const name of hidden) paths.set(join(Dir, name), '');
+    for (const [name, source] of added) contents.set(join(folder, name), source);
   }
   if (replacements.size > 0) {
     const command = manifest === workspace ? 'work' : 'mod';
@@ -301,15 +375,9 @@ function writeOverlay(
 
 function describeFailure(program: string, output: string, problem = 'does not build'): string {
   const lines = output.split('\n').filter((line) => !line.startsWith('go: downloading'));
-  const isPlatform = /undefined: (?:syscall|unix)\.|build constraints exclude all Go files/.test(output);
   return [
     `${program} ${problem}:`,
     ...lines.slice(0, errorLinesMax).map((line) => `  ${line}`),
     ...(lines.length > errorLinesMax ? [`  and ${lines.length - errorLinesMax} more lines`] : []),
-    ...(isPlatform
-      ? [
-          'Programs are built for GOOS=wasip1 GOARCH=wasm, which lacks some system calls. Give the package a file for that platform, with `//go:build wasip1`.',
-        ]
-      : []),
   ].join('\n');
 }

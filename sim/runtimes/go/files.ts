@@ -1,62 +1,107 @@
 /**
- * The file system calls of a Go process: WASI's, and those that overlay/syscall.go adds. They translate to
- * the world's `FileSystem`. A sync or a slow read blocks only its goroutine.
+ * The file system calls of a Go process, with the numbers and structs of linux/amd64. They translate to the
+ * world's `FileSystem`. A sync or a slow read blocks only its goroutine.
  */
+import { nsPerMs } from '../../../core/limits.ts';
 import { FileError } from '../../world/disk/inodes.ts';
-import type { FileStatus, OpenOptions } from '../../world/disk/filesystem.ts';
-import { type Descriptor, FileTypes, type Kernel } from './kernel.ts';
+import { blockBytes, type FileStatus } from '../../world/disk/filesystem.ts';
+import type { RecordLock, RecordLocks } from '../../world/disk/record_locks.ts';
+import { type Descriptor, FileTypes, type Kernel, type SystemCalls, userId } from './kernel.ts';
 import { StandardStream } from './output.ts';
-import { Mapping, type SharedFile, sharedFileOf, type Window, windowBytesMax } from './shared_files.ts';
-import { Errno, type Imports, wasmPageBytes } from './wasm.ts';
+import { type SharedFile, sharedFileOf } from './shared_files.ts';
+import { Errno, type Imports } from './wasm.ts';
 
-/** WASI's `oflags`, `fdflags`, `rights` and `lookupflags`. */
-const Open = { create: 1, directory: 2, exclusive: 4, truncate: 8 } as const;
-const Flag = { append: 1, sync: 16 } as const;
-const Right = { read: 2n, write: 64n } as const;
-const followsSymlinks = 1;
-/** The constants of overlay/syscall.go. */
+/** The flags of open(2). O_SYNC includes `dataSync`. */
+const Open = {
+  accessMode: 3,
+  create: 0x40,
+  exclusive: 0x80,
+  truncate: 0x200,
+  append: 0x400,
+  nonBlocking: 0x800,
+  dataSync: 0x1000,
+  directory: 0x10000,
+  noFollow: 0x20000,
+  temporary: 0x400000,
+} as const;
+const Access = { read: 0, write: 1, both: 2 } as const;
+/** The constants of the calls whose names end with `at`. */
+const At = { workingDirectory: -100, noFollow: 0x100, removeDirectory: 0x200, emptyPath: 0x1000 } as const;
 const Lock = { shared: 1, exclusive: 2, nonBlocking: 4, unlock: 8 } as const;
-const protectionWrite = 2;
-const mapAnonymous = 0x20;
-
-/** The only preopened directory is the root, after the standard streams. */
-const rootDescriptor = 3;
-const umask = 0o022;
+/** The commands of fcntl(2). Those from 36 on are for the locks of an open file description. */
+const Control = {
+  duplicate: [0, 1030],
+  ignored: [1, 2, 4],
+  getFlags: 3,
+  getLock: [5, 36],
+  setLock: [6, 37],
+  awaitLock: [7, 38],
+};
+const recordLockTypes = ['read', 'write', 'unlock'] as const;
+const lockRetryNs = 5 * nsPerMs;
+/** The `d_type` of each kind of file. Its bits in a mode are 4096 times that. */
+const entryTypes = { device: 2, directory: 4, file: 8, symlink: 10, socket: 12 } as const;
+const Allocate = { keepSize: 1, punchHole: 2, zeroRange: 16 } as const;
+const Time = { now: 2 ** 30 - 1, omit: 2 ** 30 - 2 } as const;
+const ext4Magic = 0xef53;
+const billion = 1_000_000_000n;
 /** By descriptor. On Linux they are links to the process's own streams. */
 const streamPaths = ['/dev/stdin', '/dev/stdout', '/dev/stderr'];
-const direntBytes = 24;
-const zeros = Buffer.alloc(65_536);
 
 /** An open file description. */
-class OpenFile implements Descriptor {
+export class OpenFile implements Descriptor {
   readonly type: number;
   readonly isPollable = false;
   readonly path: string;
-  readonly options: OpenOptions;
+  readonly flags: number;
   /** Its descriptor in the `FileSystem`. */
   readonly number: number;
   readonly shared: SharedFile;
+  /** In a directory, it is an index into `entries`. */
   offset = 0;
   /** The entries of a directory, as of the last read from its start. */
   entries: Uint8Array[] = [];
+  /** The file's record locks, once this description has asked for one of its own. */
+  recordLocks: RecordLocks | null = null;
   private readonly kernel: Kernel;
-  private readonly syncsWrites: boolean;
 
-  constructor(kernel: Kernel, path: string, options: OpenOptions, syncsWrites = false) {
+  constructor(kernel: Kernel, path: string, flags: number, mode: number) {
     const { host } = kernel;
+    const has = (flag: number): boolean => (flags & flag) !== 0;
     this.kernel = kernel;
     this.path = path;
-    this.options = options;
-    this.syncsWrites = syncsWrites;
-    this.number = host.files.open(path, options);
-    const { type, ino, size } = this.status;
+    this.flags = flags;
+    this.number = host.files.open(path, {
+      read: this.canRead,
+      write: this.canWrite,
+      append: has(Open.append),
+      create: has(Open.create),
+      exclusive: has(Open.exclusive),
+      truncate: has(Open.truncate),
+      directory: has(Open.directory),
+      noFollow: has(Open.noFollow),
+      mode,
+    });
+    const { type, ino } = this.status;
     this.type = FileTypes[type];
     this.shared = sharedFileOf(host, ino);
-    if (options.truncate === true) for (const mapping of this.shared.mappings) mapping.truncate(size);
+  }
+
+  get canRead(): boolean {
+    return (this.flags & Open.accessMode) !== Access.write;
+  }
+
+  get canWrite(): boolean {
+    return (this.flags & Open.accessMode) !== Access.read;
   }
 
   get status(): FileStatus {
     return this.kernel.host.files.stat(this.number);
+  }
+
+  /** Returns the offset that a distance from the start (0), the current offset (1) or the end (2) stands for. */
+  offsetOf(distance: number, whence: number): number {
+    return distance + (whence === 0 ? 0 : whence === 1 ? this.offset : this.status.size);
   }
 
   read(into: Uint8Array, countAt: number, offset = -1): number {
@@ -71,24 +116,12 @@ class OpenFile implements Descriptor {
 
   write(bytes: Uint8Array, countAt: number, offset = -1): number {
     const { host, memory } = this.kernel;
-    const start = this.options.append === true ? this.status.size : offset < 0 ? this.offset : offset;
+    const start = (this.flags & Open.append) !== 0 ? this.status.size : offset < 0 ? this.offset : offset;
     const count = host.files.write(this.number, bytes, start);
-    for (const mapping of this.shared.mappings) mapping.show(bytes.subarray(0, count), start);
     host.checkRunning();
     if (offset < 0) this.offset = start + count;
     memory.setUint32(countAt, count);
-    return this.syncsWrites && this.type === FileTypes.file ? this.sync() : 0;
-  }
-
-  /** Reads a range in parts, without those that are all zeros, which is most of a preallocated file. */
-  readWrittenParts(offset: number, length: number): { readonly bytes: Uint8Array; readonly at: number }[] {
-    const end = Math.min(offset + length, this.status.size);
-    const parts = [];
-    for (let at = offset; at < end; at += zeros.length) {
-      const bytes = this.kernel.host.files.read(this.number, Math.min(zeros.length, end - at), at);
-      if (!zeros.subarray(0, bytes.length).equals(bytes)) parts.push({ bytes, at });
-    }
-    return parts;
+    return (this.flags & Open.dataSync) !== 0 && this.type === FileTypes.file ? this.sync() : 0;
   }
 
   sync(): number {
@@ -97,8 +130,13 @@ class OpenFile implements Descriptor {
     );
   }
 
-  close(): void {
+  unlock(): void {
     this.shared.unlock(this);
+    this.recordLocks?.release(this);
+  }
+
+  close(): void {
+    this.unlock();
     this.kernel.host.files.close(this.number);
   }
 }
@@ -115,209 +153,337 @@ export function catchingFileErrors(call: Imports[string]): Imports[string] {
   };
 }
 
-/** The open files of one process. */
-class Files {
+/** The open files and the working directory of one process. */
+export class Files {
   readonly kernel: Kernel;
-  /** The permissions of what the next call creates, if Go has passed any. */
-  private nextMode: number | null = null;
+  workingDirectory: string;
+  umask = 0o022;
+  /** The files that have asked for a lock. */
+  readonly lockOwners = new Set<OpenFile>();
 
-  constructor(kernel: Kernel) {
+  constructor(kernel: Kernel, workingDirectory: string) {
     this.kernel = kernel;
-    kernel.descriptors.add(new OpenFile(kernel, '/', { read: true }));
+    this.workingDirectory = workingDirectory;
+    kernel.host.onEnd(() => this.lockOwners.forEach((owner) => owner.unlock()));
+  }
+
+  /** Throws FileError unless the descriptor is open. */
+  any(descriptor: number): Descriptor {
+    const found = this.kernel.descriptors.get(descriptor);
+    if (found === undefined) throw new FileError('EBADF', 'go');
+    return found;
   }
 
   /** Throws FileError unless the descriptor is a file's. */
   get(descriptor: number): OpenFile {
-    const found = this.kernel.descriptors.get(descriptor);
+    const found = this.any(descriptor);
     if (found instanceof OpenFile) return found;
-    throw new FileError(found === undefined ? 'EBADF' : 'EINVAL', 'go');
+    throw new FileError('EINVAL', 'go');
   }
 
-  /** Returns the absolute form of a path that is relative to an open directory. */
-  pathOf(directory: number, at: number, length: number): string {
-    const base = directory === rootDescriptor ? '' : this.get(directory).path;
-    return `${base}/${this.kernel.memory.text(at, length)}`;
-  }
-
-  setNextMode(mode: number): void {
-    this.nextMode = mode;
-  }
-
-  takeMode(): number {
-    const mode = (this.nextMode ?? 0o777) & 0o7777 & ~umask;
-    this.nextMode = null;
-    return mode;
+  /** Returns the absolute form of the path at an address. It may be relative to an open directory. */
+  pathOf(at: number, directory: number = At.workingDirectory): string {
+    const path = this.kernel.memory.cString(at);
+    if (path === '') throw new FileError('ENOENT', 'go');
+    if (path.startsWith('/')) return path;
+    const base = (directory | 0) === At.workingDirectory ? this.workingDirectory : this.get(directory).path;
+    return `${base}/${path}`;
   }
 }
 
-/** Creates the calls. Call it when the standard streams are the only descriptors. */
-export function fileCalls(kernel: Kernel): Imports {
-  const files = new Files(kernel);
-  const calls = {
-    ...descriptorCalls(files),
-    ...nameCalls(files),
-    ...lockCalls(files),
-    ...mappingCalls(files),
-  };
-  return Object.fromEntries(Object.entries(calls).map(([name, call]) => [name, catchingFileErrors(call)]));
-}
-
-function descriptorCalls(files: Files): Imports {
-  const { host, memory, descriptors } = files.kernel;
+/** Creates the calls. */
+export function fileCalls(files: Files): SystemCalls {
   return {
-    fd_prestat_get: (fd: number, at: number) =>
-      fd === rootDescriptor ? memory.setUint32(at, 0) + memory.setUint32(at + 4, 1) : Errno.EBADF,
-    fd_prestat_dir_name: (_fd: number, at: number) => void memory.setText(at, 1, '/'),
-    fd_pread: (fd: number, vector: number, _count: number, offset: bigint, countAt: number) =>
-      files.get(fd).read(memory.vector(vector), countAt, Number(offset)),
-    fd_pwrite: (fd: number, vector: number, _count: number, offset: bigint, countAt: number) =>
-      files.get(fd).write(memory.vector(vector), countAt, Number(offset)),
-    fd_sync: (fd: number) => files.get(fd).sync(),
-    fd_seek(fd: number, distance: bigint, whence: number, resultAt: number) {
-      const file = descriptors.get(fd);
-      if (!(file instanceof OpenFile)) return file === undefined ? Errno.EBADF : Errno.ESPIPE;
-      const offset = Number(distance) + (whence === 0 ? 0 : whence === 1 ? file.offset : file.status.size);
-      return offset < 0 ? Errno.EINVAL : memory.setUint64(resultAt, (file.offset = offset));
-    },
-    fd_filestat_set_size(fd: number, size: bigint) {
-      const { number, shared } = files.get(fd);
-      host.files.ftruncate(number, Number(size));
-      for (const mapping of shared.mappings) mapping.truncate(Number(size));
-    },
-    fd_filestat_get(fd: number, at: number) {
-      const found = descriptors.get(fd);
-      if (found === undefined) return Errno.EBADF;
-      if (found instanceof OpenFile) return writeStatus(files.kernel, at, found.status);
-      memory.bytes(at, statusBytes).fill(0)[16] = found.type;
-      return 0;
-    },
-    /** A cookie is an index. The last entry may be cut off, and Go then asks for it again. */
-    fd_readdir(fd: number, at: number, length: number, cookie: bigint, countAt: number) {
-      const file = files.get(fd);
-      if (cookie === 0n) file.entries = host.files.readdir(file.number).map(encodeEntry);
-      let count = 0;
-      for (const entry of file.entries.slice(Number(cookie))) {
-        const part = entry.subarray(0, length - count);
-        memory.bytes(at + count, part.length).set(part);
-        count += part.length;
-      }
-      return memory.setUint32(countAt, count);
-    },
+    ...transferCalls(files),
+    ...spaceCalls(files),
+    ...statusCalls(files),
+    ...nameCalls(files),
+    ...controlCalls(files),
   };
 }
 
-/** Returns a WASI `dirent` and its name. */
+function transferCalls(files: Files): SystemCalls {
+  const { kernel } = files;
+  const { host, memory } = kernel;
+  const vectorsAt = (at: number, count: number): Uint8Array[] =>
+    Array.from({ length: count }, (_, index) =>
+      memory.bytes(memory.uint64(at + 16 * index), memory.uint64(at + 16 * index + 8)),
+    );
+  const scatter = (vectors: readonly Uint8Array[], read: (into: Uint8Array) => number): number => {
+    const all = Buffer.concat(vectors);
+    const errno = read(all);
+    let start = 0;
+    for (const each of vectors) each.set(all.subarray(start, (start += each.length)));
+    return errno;
+  };
+  return {
+    read: (fd, at, length) => files.any(fd).read(memory.bytes(at, length), kernel.resultAt),
+    write: (fd, at, length) => files.any(fd).write(memory.bytes(at, length), kernel.resultAt),
+    pread64: (fd, at, length, offset) =>
+      offset < 0 ? Errno.EINVAL : files.get(fd).read(memory.bytes(at, length), kernel.resultAt, offset),
+    pwrite64: (fd, at, length, offset) =>
+      offset < 0 ? Errno.EINVAL : files.get(fd).write(memory.bytes(at, length), kernel.resultAt, offset),
+    readv: (fd, at, count) =>
+      scatter(vectorsAt(at, count), (all) => files.any(fd).read(all, kernel.resultAt)),
+    writev: (fd, at, count) => files.any(fd).write(Buffer.concat(vectorsAt(at, count)), kernel.resultAt),
+    preadv: (fd, at, count, offset) =>
+      scatter(vectorsAt(at, count), (all) => files.get(fd).read(all, kernel.resultAt, offset)),
+    pwritev: (fd, at, count, offset) =>
+      files.get(fd).write(Buffer.concat(vectorsAt(at, count)), kernel.resultAt, offset),
+    lseek(fd, distance, whence) {
+      const file = files.any(fd);
+      if (!(file instanceof OpenFile)) return Errno.ESPIPE;
+      // SEEK_DATA and SEEK_HOLE, as on a file system that does not tell its holes.
+      if (whence > 2 && distance >= file.status.size) return Errno.ENXIO;
+      const offset =
+        whence === 3 ? distance : whence === 4 ? file.status.size : file.offsetOf(distance, whence);
+      return offset < 0 ? Errno.EINVAL : kernel.setResult((file.offset = offset));
+    },
+    getdents64(fd, at, length) {
+      const file = files.get(fd);
+      if (file.offset === 0) file.entries = host.files.readdir(file.number).map(encodeEntry);
+      let count = 0;
+      for (const entry of file.entries.slice(file.offset)) {
+        if (count + entry.length > length) return count === 0 ? Errno.EINVAL : kernel.setResult(count);
+        memory.bytes(at + count, entry.length).set(entry);
+        count += entry.length;
+        file.offset++;
+      }
+      return kernel.setResult(count);
+    },
+    fsync: (fd) => files.get(fd).sync(),
+    fdatasync: (fd) => files.get(fd).sync(),
+    // It guarantees nothing, because it writes no metadata and leaves the data in the disk's cache.
+    sync_file_range: (fd) => void files.get(fd),
+    fadvise64: (fd) => void files.get(fd),
+    readahead: (fd) => void files.get(fd),
+  };
+}
+
+/** Returns a `linux_dirent64`. Its inode number is only not 0. */
 function encodeEntry({ name, type }: { name: string; type: FileStatus['type'] }, index: number): Uint8Array {
-  const entry = Buffer.concat([Buffer.alloc(direntBytes), Buffer.from(name)]);
+  const nameAt = 19;
+  const entry = Buffer.alloc(8 * Math.ceil((nameAt + Buffer.byteLength(name) + 1) / 8));
   entry.writeUInt32LE(index + 1, 0);
-  entry.writeUInt32LE(entry.length - direntBytes, 16);
-  entry.writeUInt8(FileTypes[type], 20);
+  entry.writeUInt32LE(index + 1, 8);
+  entry.writeUInt16LE(entry.length, 16);
+  entry.writeUInt8(entryTypes[type], 18);
+  entry.write(name, nameAt);
   return entry;
 }
 
-const statusBytes = 72;
-
-/** Writes Go's `Stat_t`, which is a WASI `filestat` followed by the mode. */
-function writeStatus({ memory }: Kernel, at: number, status: FileStatus): 0 {
-  const { ino, type, links, size, atimeNs, mtimeNs, ctimeNs, mode } = status;
-  const fields = [1, ino, FileTypes[type], links, size, atimeNs, mtimeNs, ctimeNs, mode];
-  for (const [index, value] of fields.entries()) memory.setUint64(at + 8 * index, value);
-  return 0;
-}
-
-function nameCalls(files: Files): Imports {
-  const { kernel } = files;
-  const { host, memory } = kernel;
-  type Path = [directory: number, at: number, length: number];
-  const onPath =
-    (call: (path: string) => void) =>
-    (...path: Path) =>
-      call(files.pathOf(...path));
+function spaceCalls(files: Files): SystemCalls {
+  const { host, memory } = files.kernel;
+  const writeSpace = (path: string, at: number): 0 => {
+    const { totalBytes, freeBytes } = host.files.statfs(path);
+    const [total, free] = [totalBytes / blockBytes, Math.floor(freeBytes / blockBytes)];
+    return memory.setStruct(at, 120, [
+      ext4Magic,
+      blockBytes,
+      total,
+      free,
+      free,
+      total,
+      free,
+      1,
+      255,
+      blockBytes,
+    ]);
+  };
   return {
-    create_mode: (mode: number) => files.setNextMode(mode),
-    path_open(
-      directory: number,
-      lookup: number,
-      at: number,
-      length: number,
-      how: number,
-      rights: bigint,
-      _inherited: bigint,
-      flags: number,
-      resultAt: number,
-    ) {
-      const options = {
-        read: (rights & Right.read) !== 0n || (how & Open.directory) !== 0,
-        write: (rights & Right.write) !== 0n,
-        append: (flags & Flag.append) !== 0,
-        create: (how & Open.create) !== 0,
-        exclusive: (how & Open.exclusive) !== 0,
-        truncate: (how & Open.truncate) !== 0,
-        directory: (how & Open.directory) !== 0,
-        noFollow: lookup !== followsSymlinks,
-        mode: files.takeMode(),
-      };
-      const path = files.pathOf(directory, at, length);
-      const stream = kernel.descriptors.get(streamPaths.indexOf(path));
-      const file =
-        stream instanceof StandardStream
-          ? stream
-          : new OpenFile(kernel, path, options, (flags & Flag.sync) !== 0);
-      return memory.setUint32(resultAt, kernel.descriptors.add(file));
+    ftruncate: (fd, size) => host.files.ftruncate(files.get(fd).number, size),
+    truncate(at, size) {
+      const number = host.files.open(files.pathOf(at), { write: true });
+      try {
+        host.files.ftruncate(number, size);
+      } finally {
+        host.files.close(number);
+      }
     },
-    path_create_directory: onPath((path) => host.files.mkdir(path, files.takeMode())),
-    path_unlink_file: onPath((path) => host.files.unlink(path)),
-    path_remove_directory: onPath((path) => host.files.rmdir(path)),
-    path_rename: (from: number, at: number, length: number, ...to: Path) =>
-      host.files.rename(files.pathOf(from, at, length), files.pathOf(...to)),
-    path_link: (from: number, _lookup: number, at: number, length: number, ...to: Path) =>
-      host.files.link(files.pathOf(from, at, length), files.pathOf(...to)),
-    path_symlink: (at: number, length: number, ...link: Path) =>
-      host.files.symlink(memory.text(at, length), files.pathOf(...link)),
-    path_readlink(
-      directory: number,
-      at: number,
-      length: number,
-      into: number,
-      room: number,
-      countAt: number,
-    ) {
-      const target = host.files.readlink(files.pathOf(directory, at, length));
-      return memory.setUint32(countAt, memory.setText(into, room, target));
+    fallocate(fd, mode, offset, length) {
+      const { number, status, canWrite } = files.get(fd);
+      if (offset < 0 || length <= 0) return Errno.EINVAL;
+      if (!canWrite) return Errno.EBADF;
+      if ((mode & ~(Allocate.keepSize | Allocate.punchHole | Allocate.zeroRange)) !== 0) return Errno.ENOTSUP;
+      const growth = (mode & Allocate.keepSize) === 0 ? offset + length - status.size : 0;
+      if (growth > 0 && !host.files.admitsGrowth(growth)) return Errno.ENOSPC;
+      if ((mode & ~Allocate.keepSize) !== 0 && offset < status.size)
+        host.files.write(number, new Uint8Array(Math.min(length, status.size - offset)), offset);
+      host.checkRunning();
+      if (growth > 0) host.files.ftruncate(number, offset + length);
+      return 0;
     },
-    path_filestat_get: (directory: number, lookup: number, at: number, length: number, into: number) =>
-      writeStatus(
-        kernel,
-        into,
-        host.files.stat(files.pathOf(directory, at, length), lookup === followsSymlinks),
-      ),
-    path_filestat_set_times: (
-      fd: number,
-      _: number,
-      at: number,
-      length: number,
-      atimeNs: bigint,
-      mtimeNs: bigint,
-    ) => host.files.setAttributes(files.pathOf(fd, at, length), { atimeNs, mtimeNs }),
-    chmod: (fd: number, at: number, length: number, mode: number) =>
-      host.files.setAttributes(length === 0 ? files.get(fd).number : files.pathOf(fd, at, length), {
-        mode: mode & 0o7777,
-      }),
+    statfs: (at, into) => writeSpace(files.pathOf(at), into),
+    fstatfs: (fd, into) => files.any(fd) && writeSpace('/', into),
   };
 }
 
-function lockCalls(files: Files): Imports {
+/** Writes a `struct stat`. */
+function writeStatus({ memory }: Kernel, at: number, status: FileStatus): 0 {
+  const { ino, type, links, size, atimeNs, mtimeNs, ctimeNs, mode } = status;
+  const times = [atimeNs, mtimeNs, ctimeNs].flatMap((ns) => [ns / billion, ns % billion]);
+  const modeAndUser = 4096 * entryTypes[type] + mode + userId * 2 ** 32;
+  const sectors = 8 * Math.ceil(size / blockBytes);
+  return memory.setStruct(at, 144, [
+    1,
+    ino,
+    links,
+    modeAndUser,
+    userId,
+    0,
+    size,
+    blockBytes,
+    sectors,
+    ...times,
+  ]);
+}
+
+function statusCalls(files: Files): SystemCalls {
   const { kernel } = files;
-  const owners = new Set<OpenFile>();
-  kernel.host.onEnd(() => owners.forEach((owner) => owner.shared.unlock(owner)));
+  const { host, memory } = kernel;
+  const fstat = (fd: number, at: number): number => {
+    const found = files.any(fd);
+    if (found instanceof OpenFile) return writeStatus(kernel, at, found.status);
+    const type = entryTypes[found.type === FileTypes.device ? 'device' : 'socket'];
+    return memory.setStruct(at, 144, [0, 0, 1, 4096 * type + 0o666]);
+  };
+  const access = (directory: number, at: number, permissions: number): void =>
+    host.files.access(files.pathOf(at, directory), permissions);
+  /** All files belong to the one user. -1 leaves an id as it is. */
+  const chown = (user: number, group: number): number =>
+    [user | 0, group | 0].every((id) => id === -1 || id === userId) ? 0 : Errno.EPERM;
+  const timeAt = (at: number): bigint | null => {
+    const ns = at < 32 ? Time.now : memory.int64(at + 8);
+    if (ns === Time.omit) return null;
+    return ns === Time.now ? host.wallNs() : BigInt(memory.int64(at)) * billion + BigInt(ns);
+  };
+  const noAttributes = (): number => Errno.ENOTSUP;
   return {
-    flock(fd: number, how: number) {
+    fstat,
+    newfstatat: (directory, at, into, flags) =>
+      (flags & At.emptyPath) !== 0 && memory.cString(at) === ''
+        ? fstat(directory, into)
+        : writeStatus(
+            kernel,
+            into,
+            host.files.stat(files.pathOf(at, directory), (flags & At.noFollow) === 0),
+          ),
+    faccessat: access,
+    faccessat2: access,
+    fchmod: (fd, mode) => host.files.setAttributes(files.get(fd).number, { mode: mode & 0o7777 }),
+    fchmodat: (directory, at, mode) =>
+      host.files.setAttributes(files.pathOf(at, directory), { mode: mode & 0o7777 }),
+    fchmodat2: (directory, at, mode, flags) =>
+      host.files.setAttributes(
+        files.pathOf(at, directory),
+        { mode: mode & 0o7777 },
+        (flags & At.noFollow) === 0,
+      ),
+    fchown: (fd, user, group) => files.get(fd) && chown(user, group),
+    fchownat: (directory, at, user, group, flags) =>
+      host.files.stat(files.pathOf(at, directory), (flags & At.noFollow) === 0) && chown(user, group),
+    utimensat(directory, at, timesAt, flags) {
+      const [atimeNs, mtimeNs] = [timeAt(timesAt), timeAt(timesAt + 16)];
+      host.files.setAttributes(
+        at === 0 ? files.get(directory).number : files.pathOf(at, directory),
+        { ...(atimeNs !== null && { atimeNs }), ...(mtimeNs !== null && { mtimeNs }) },
+        (flags & At.noFollow) === 0,
+      );
+    },
+    umask(mask) {
+      kernel.setResult(files.umask);
+      files.umask = mask & 0o777;
+    },
+    ...Object.fromEntries(
+      ['get', 'set', 'list', 'remove'].flatMap((verb) =>
+        ['', 'l', 'f'].map((prefix) => [`${prefix}${verb}xattr`, noAttributes]),
+      ),
+    ),
+  };
+}
+
+function nameCalls(files: Files): SystemCalls {
+  const { kernel } = files;
+  const { host, memory, descriptors } = kernel;
+  const enter = (path: string): number => {
+    if (host.files.stat(path).type !== 'directory') return Errno.ENOTDIR;
+    files.workingDirectory = host.files.realpath(path);
+    return 0;
+  };
+  const rename = (from: number, fromAt: number, to: number, toAt: number): void =>
+    host.files.rename(files.pathOf(fromAt, from), files.pathOf(toAt, to));
+  return {
+    openat(directory, at, flags, mode) {
+      if ((flags & Open.temporary) !== 0) return Errno.ENOTSUP;
+      const path = files.pathOf(at, directory);
+      const stream = descriptors.get(streamPaths.indexOf(path));
+      const file =
+        stream instanceof StandardStream
+          ? stream
+          : new OpenFile(kernel, path, flags, mode & 0o7777 & ~files.umask);
+      return kernel.setResult(descriptors.add(file));
+    },
+    close: (fd) => (descriptors.close(fd) ? 0 : Errno.EBADF),
+    mkdirat: (directory, at, mode) =>
+      host.files.mkdir(files.pathOf(at, directory), mode & 0o7777 & ~files.umask),
+    unlinkat: (directory, at, flags) =>
+      host.files[(flags & At.removeDirectory) === 0 ? 'unlink' : 'rmdir'](files.pathOf(at, directory)),
+    renameat: rename,
+    // Linux has this error for the flags that a file system lacks.
+    renameat2: (from, fromAt, to, toAt, flags) =>
+      flags === 0 ? rename(from, fromAt, to, toAt) : Errno.EINVAL,
+    linkat: (from, fromAt, to, toAt) => host.files.link(files.pathOf(fromAt, from), files.pathOf(toAt, to)),
+    symlinkat: (targetAt, directory, at) =>
+      host.files.symlink(memory.cString(targetAt), files.pathOf(at, directory)),
+    readlinkat: (directory, at, into, room) =>
+      kernel.setResult(memory.setText(into, room, host.files.readlink(files.pathOf(at, directory)))),
+    getcwd: (into, room) =>
+      Buffer.byteLength(files.workingDirectory) < room
+        ? kernel.setResult(memory.setText(into, room, `${files.workingDirectory}\0`))
+        : Errno.ERANGE,
+    chdir: (at) => enter(files.pathOf(at)),
+    fchdir: (fd) => enter(files.get(fd).path),
+  };
+}
+
+function controlCalls(files: Files): SystemCalls {
+  const { kernel } = files;
+  const { descriptors } = kernel;
+  /** `number` is the lowest one, or with `replaces` the only one. */
+  const duplicate = (fd: number, number: number, replaces = false): number => {
+    const found = files.any(fd);
+    // Go's poller knows a socket by one number.
+    if (found.isPollable) return kernel.unsupported('dup of a socket');
+    if (number < 0 || number > 2 ** 20) return Errno.EBADF;
+    if (replaces && fd === number) return kernel.setResult(fd);
+    if (replaces) descriptors.close(number);
+    return kernel.setResult(descriptors.add(found, number));
+  };
+  return {
+    dup: (fd) => duplicate(fd, 0),
+    dup2: (fd, number) => duplicate(fd, number, true),
+    dup3: (fd, number) => duplicate(fd, number, true),
+    // No descriptor is a terminal or a device that has requests.
+    ioctl: (fd) => files.any(fd) && Errno.ENOTTY,
+    fcntl(fd, command, argument) {
+      const found = files.any(fd);
+      if (Control.duplicate.includes(command)) return duplicate(fd, argument);
+      if (Control.ignored.includes(command)) return 0;
+      if (command === Control.getFlags)
+        return kernel.setResult(
+          found instanceof OpenFile ? found.flags : Access.both | (found.isPollable ? Open.nonBlocking : 0),
+        );
+      if (![Control.getLock, Control.setLock, Control.awaitLock].flat().includes(command))
+        return kernel.unsupported(`the command ${command} of fcntl`);
+      return lockRecord(files, found, command, argument);
+    },
+    flock(fd, how) {
       const owner = files.get(fd);
       const operation = how & ~Lock.nonBlocking;
       if (operation === Lock.unlock) return owner.shared.unlock(owner);
       if (operation !== Lock.shared && operation !== Lock.exclusive) return Errno.EINVAL;
       const request = { owner, isExclusive: operation === Lock.exclusive };
-      owners.add(owner);
+      files.lockOwners.add(owner);
       if (owner.shared.tryLock(request)) return 0;
       if (operation !== how) return Errno.EAGAIN;
       return kernel.block((finish) =>
@@ -327,47 +493,41 @@ function lockCalls(files: Files): Imports {
   };
 }
 
-function mappingCalls(files: Files): Imports {
+/** Runs a command of fcntl(2) that has a `struct flock`. */
+function lockRecord(files: Files, file: Descriptor, command: number, at: number): number {
   const { kernel } = files;
   const { host, memory } = kernel;
-  const free: Window[] = [];
-  /** By address. An anonymous mapping has no file. */
-  const mapped = new Map<number, { readonly mapping: Mapping; readonly file: SharedFile | null }>();
-  const bytesFor = (length: number): number =>
-    Math.min(windowBytesMax, Math.max(1, Math.ceil(length / wasmPageBytes)) * wasmPageBytes);
-  const findFree = (length: number): number => free.findIndex(({ bytes }) => bytes >= bytesFor(length));
-  host.onEnd(() => mapped.forEach(({ mapping, file }) => file?.mappings.delete(mapping)));
-  return {
-    mmap_needs: (length: number) => (findFree(length) < 0 ? bytesFor(length) : 0),
-    mmap(fd: number, offset: number, length: number, protection: number, flags: number, addressAt: number) {
-      if (memory.uint32(addressAt) !== 0)
-        free.push({ address: memory.uint32(addressAt), bytes: bytesFor(length) });
-      if (length <= 0 || offset < 0 || offset % 4096 !== 0) return Errno.EINVAL;
-      const file = (flags & mapAnonymous) === 0 ? files.get(fd) : null;
-      if (file === null && length > windowBytesMax)
-        return kernel.unsupported('anonymous mappings of this size');
-      if (file !== null && file.type !== FileTypes.file) return Errno.ENODEV;
-      if (file !== null && file.options.read !== true) return Errno.EACCES;
-      if (file !== null && (protection & protectionWrite) !== 0)
-        return kernel.unsupported('writable mappings of files');
-      const contents = file?.readWrittenParts(offset, length) ?? [];
-      const [window] = free.splice(findFree(length), 1) as [Window];
-      const mapping = new Mapping(kernel, window, file?.path ?? '', offset, length);
-      mapped.set(window.address, { mapping, file: file?.shared ?? null });
-      file?.shared.mappings.add(mapping);
-      for (const { bytes, at } of contents) mapping.show(bytes, at);
-      host.checkRunning();
-      return memory.setUint32(addressAt, window.address);
-    },
-    munmap(address: number) {
-      const { mapping, file } = mapped.get(address >>> 0) ?? {};
-      if (mapping === undefined) return Errno.EINVAL;
-      if (file === null) memory.bytes(address, mapping.window.bytes).fill(0);
-      mapping.truncate(0);
-      file?.mappings.delete(mapping);
-      mapped.delete(address >>> 0);
-      free.push(mapping.window);
-      return 0;
-    },
+  const describe = (lock: RecordLock | null): 0 => {
+    if (lock === null) return memory.setUint32(at, recordLockTypes.indexOf('unlock'));
+    const length = lock.end === Infinity ? 0 : lock.end - lock.start;
+    return memory.setStruct(at, 32, [recordLockTypes.indexOf(lock.type), lock.start, length, -1]);
   };
+  // A program asks about its standard input to learn whether the kernel has a command.
+  if (!(file instanceof OpenFile)) return Control.getLock.includes(command) ? describe(null) : 0;
+  const type = recordLockTypes[memory.uint32(at) & 0xffff];
+  const from = file.offsetOf(memory.int64(at + 8), memory.uint32(at) >>> 16);
+  const length = memory.int64(at + 16);
+  const start = from + Math.min(0, length);
+  if (type === undefined || start < 0) return Errno.EINVAL;
+  const lock = { type, start, end: length === 0 ? Infinity : start + Math.abs(length) };
+  const own = command >= 36 ? (file.recordLocks = host.files.recordLocksOf(file.number)) : null;
+  if (Control.getLock.includes(command))
+    return describe(
+      own === null ? host.files.findConflictingLock(file.number, lock) : own.findConflict(file, lock),
+    );
+  if ((type === 'read' && !file.canRead) || (type === 'write' && !file.canWrite)) return Errno.EBADF;
+  files.lockOwners.add(file);
+  const tryLock = catchingFileErrors(() =>
+    (own?.set(file, lock) ?? host.files.lockRange(file.number, lock)) ? 0 : Errno.EAGAIN,
+  ) as () => number;
+  const errno = tryLock();
+  if (errno !== Errno.EAGAIN || Control.setLock.includes(command)) return errno;
+  return kernel.block((finish) => {
+    const retry = (): void => {
+      const result = tryLock();
+      if (result === Errno.EAGAIN) host.post(retry, lockRetryNs);
+      else finish(result);
+    };
+    host.post(retry, lockRetryNs);
+  });
 }

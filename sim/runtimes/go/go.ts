@@ -6,6 +6,7 @@ import { statSync } from 'node:fs';
 import * as z from 'zod';
 import { machinesMax } from '../../../core/limits.ts';
 import { checkInput, syncFunction, UsageError, wholeNumber } from '../../base/input.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 import { targetsOf } from '../../faults/default_nemesis.ts';
 import { graceMsMax } from '../../faults/process.ts';
 import { defaultOpenFilesMax, openFilesRange } from '../../world/descriptors.ts';
@@ -17,6 +18,7 @@ import { Supervision } from '../supervision.ts';
 import { forwardPorts, forwardSchema } from '../forwarded_ports.ts';
 import { findProgram, writeFiles } from '../node/node.ts';
 import { buildGo, isReleased } from './build.ts';
+import type { Substitution } from './linux_files.ts';
 import { startPreemptions } from './preemption.ts';
 import { contextOfCrash, GoRuntime } from './runtime.ts';
 
@@ -171,8 +173,10 @@ function createInstance(
     }),
   );
   const supervision = new Supervision(context, 'go()');
+  const build = buildGo(program);
+  for (const warning of describeSubstitutions(context.name, build.substitutions)) world.warn(warning);
   const runtime = new GoRuntime(world, {
-    build: buildGo(program),
+    build,
     args: ({ name }) => settings.get(name)?.args ?? [],
     env: ({ name }) => settings.get(name)?.env ?? {},
     mayFail,
@@ -215,4 +219,35 @@ function createInstance(
     },
     finalReads: () => supervision.conclude(absent),
   };
+}
+
+/** Returns one warning for each kind of substitution. */
+function describeSubstitutions(service: string, substitutions: readonly Substitution[]): StructuredMessage[] {
+  return [...new Set(substitutions.map(({ kind }) => kind))].map((kind) => {
+    const paths = substitutions.filter((each) => each.kind === kind).map((each) => each.package);
+    const packages = paths.join(', ');
+    if (kind === 'portable')
+      return msg(
+        'go/portable-files',
+        '{service} runs portable Go instead of the code for amd64 in {packages}',
+        { service, packages },
+      );
+    if (kind === 'no-cgo')
+      return msg(
+        'go/without-cgo',
+        '{service} runs the files for CGO_ENABLED=0 instead of the C code in {packages}',
+        { service, packages },
+      );
+    if (kind === 'wasi')
+      return msg(
+        'go/wasi-files',
+        '{service} runs the files for wasip1 instead of those for Linux, which do not compile to WebAssembly, in {packages}',
+        { service, packages },
+      );
+    return msg(
+      'go/without-assembly',
+      '{service} cannot call the functions that exist only as assembly in {packages}',
+      { service, packages },
+    );
+  });
 }

@@ -16,16 +16,29 @@ export interface Descriptor {
   read(into: Uint8Array, countAt: number): number;
   write(bytes: Uint8Array, countAt: number): number;
   close(): void;
+  /** For a socket: like `read`, but the bytes can be read again. */
+  peek?(into: Uint8Array, countAt: number): number;
+  /** For a socket: the options that are set, by `level/option`. */
+  readonly options?: ReadonlyMap<string, number>;
 }
+
+/**
+ * System calls of Linux, by name. Each returns an error number, or 0 or nothing for success, and may throw
+ * FileError. Its result is 0 unless it calls `Kernel.setResult`.
+ */
+export type SystemCalls = Record<string, (...args: number[]) => number | void>;
+
+/** The id of the user and of the group of every process. */
+export const userId = 1000;
 
 /** The open descriptors of a process. */
 export class Descriptors {
   private readonly all: (Descriptor | undefined)[] = [];
 
-  /** Returns the lowest free number. */
-  add(descriptor: Descriptor): number {
-    const free = this.all.indexOf(undefined);
-    const number = free < 0 ? this.all.length : free;
+  /** Returns the lowest free number from `numberMin` on. A descriptor may have several numbers. */
+  add(descriptor: Descriptor, numberMin = 0): number {
+    let number = numberMin;
+    while (this.all[number] !== undefined) number++;
     this.all[number] = descriptor;
     return number;
   }
@@ -39,7 +52,7 @@ export class Descriptors {
     const descriptor = this.all[number];
     if (descriptor === undefined) return false;
     this.all[number] = undefined;
-    descriptor.close();
+    if (!this.all.includes(descriptor)) descriptor.close();
     return true;
   }
 }
@@ -49,6 +62,10 @@ export interface Kernel {
   readonly host: ProcessHost;
   readonly memory: Memory;
   readonly descriptors: Descriptors;
+  /** The address of the result of the current call in `SystemCalls`. It is only valid until the call blocks. */
+  readonly resultAt: number;
+  /** Sets that result, and returns 0. */
+  setResult(value: number): 0;
   /**
    * Makes the current call block its goroutine. The call must return the result of this method. `start` must
    * arrange for `finish` to be called with the error number, in a later event of the process.

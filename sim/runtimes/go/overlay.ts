@@ -5,46 +5,31 @@
  *
  * - The standard library gets the files in `overlay/`, and calls to them at the start of some functions. An
  *   edit never adds a line, so stack traces keep their line numbers.
- * - A dependency only gets files added, for what it lacks on wasip1.
+ * - It also gets the system calls of Linux (linux_library.ts).
+ * - Other packages get the files that Linux would compile (linux_files.ts).
  *
  * Any change to the standard library's part recompiles every program, and changes the runs of all seeds.
  */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../../core/host/package_root.ts';
 import { UsageError } from '../../base/input.ts';
+import { declaredNames } from './declarations.ts';
+import { portToLinux } from './linux_library.ts';
 import { supportedRelease, type Toolchain } from './toolchain.ts';
 
 /** The new contents of files, by path. */
 export type Overlay = Map<string, string>;
-
-/** The part of `go list -json` that describes a package. */
-export interface GoPackage {
-  readonly ImportPath: string;
-  readonly Name?: string;
-  readonly Dir?: string;
-  readonly Standard?: boolean;
-  readonly GoFiles?: readonly string[];
-  readonly SFiles?: readonly string[];
-  readonly EmbedFiles?: readonly string[];
-  readonly IgnoredGoFiles?: readonly string[];
-  readonly Module?: {
-    readonly Path: string;
-    readonly Dir?: string;
-    readonly GoMod?: string;
-    readonly GoVersion?: string;
-  };
-}
 
 /** The name of an added file. Its suffix is a build constraint. */
 const addedName = 'detcd_wasip1.go';
 
 const own = (name: string): string =>
   readFileSync(fileURLToPath(new URL(`sim/runtimes/go/overlay/${name}`, packageRoot)), 'utf8');
+export { own as overlayFile };
 
 const unsupported = (feature: string): string => `SimUnsupported("${feature}")`;
-const rawSyscall = 'return 0, 0, simFinish(simRawSyscall(uint32(trap)))';
 
 /** The statements that are put at the start of functions, by file and function. */
 const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -53,7 +38,11 @@ const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     nanotime1: 'return int64(simMonotonicClock())',
     walltime1: 'sec = int64(simWallClock(&nsec)); return',
   },
-  'runtime/proc.go': { runqget: 'simShuffle(pp)', Gosched: 'simPoint()' },
+  'runtime/proc.go': {
+    runqget: 'simShuffle(pp)',
+    Gosched: 'simPoint()',
+    getGodebugEarly: 'return "", false',
+  },
   'runtime/time.go': { modify: 'simTimer(float64(when), period > 0)' },
   'runtime/select.go': { selectgo: 'simPoint()' },
   'runtime/chan.go': Object.fromEntries(
@@ -78,37 +67,14 @@ const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     signalIgnored: 'return simDisposition(int32(sig)) == simIgnore',
   },
   // WebAssembly's 64 KiB would become the page size of databases.
-  'os/types.go': { Getpagesize: 'return 4096' },
+  'runtime/runtime.go': { syscall_Getpagesize: 'return 4096' },
   'os/executable_wasm.go': { executable: 'return Args[0], nil' },
   'os/pipe_wasm.go': { Pipe: `return nil, nil, NewSyscallError("pipe", syscall.${unsupported('pipes')})` },
   'syscall/syscall_wasip1.go': {
-    Error: 'if text := simErrorText(e); text != "" { return text }',
-    Getpid: 'return int(simPid())',
-    Kill: 'return errnoErr(simKill(int32(pid), int32(signum)))',
     Sysctl: 'if key == "kern.hostname" { return simHost(), nil }',
-    StartProcess: `return 0, 0, ${unsupported('child processes')}`,
-    Syscall: rawSyscall,
-    Syscall6: rawSyscall,
-    RawSyscall: rawSyscall,
-    RawSyscall6: rawSyscall,
   },
   'syscall/tables_wasip1.go': { errnoErr: 'e = simFinish(e)' },
-  'syscall/fs_wasip1.go': {
-    openat: 'simCreateMode(perm)',
-    Mkdir: 'simCreateMode(perm)',
-    // The simulator fills in the mode.
-    setDefaultMode: 'return',
-    Chmod: 'return simChmodPath(path, mode)',
-    Fchmod: 'return errnoErr(simChmod(int32(fd), "", mode))',
-    Chown: `return ${unsupported('chown')}`,
-    Fchown: `return ${unsupported('chown')}`,
-    Lchown: `return ${unsupported('chown')}`,
-    Dup: `return 0, ${unsupported('dup')}`,
-    Dup2: `return ${unsupported('dup')}`,
-    Pipe: `return ${unsupported('pipes')}`,
-  },
   'syscall/net_wasip1.go': {
-    Socket: `return 0, ${unsupported('syscall.Socket')}`,
     SetsockoptInt: 'return errnoErr(simSetSocketOption(int32(fd), int32(level), int32(opt), int32(value)))',
   },
   'net/net_fake.go': { socket: 'return simSocket(ctx, net, family, laddr, raddr, ctrlCtxFn)' },
@@ -154,37 +120,25 @@ export function standardOverlay({ root, version }: Toolchain): Overlay {
   edit('runtime/rt0_wasip1_wasm.s', /^TEXT _rt0_wasm_wasip1\(.*/m, () => own('pause.s'));
   edit('net/fd_fake.go', /netfd = newFD.*/, (line) => `${line}; netfd.simName(fd)`);
   edit('net/fd_fake.go', /"fd_(?:read|write)"/g, (name) => name.replace('fd_', ''));
-  edit('os/stat_wasip1.go', /\|= 0[67]00/g, () => '|= FileMode(fs.sys.Mode & 0777)');
+  // Programs see Linux. SimGOOS is the compiler's target.
+  edit('runtime/extern.go', /(?<=^const GOOS string = ).*/m, () => '"linux"; const SimGOOS = goos.GOOS');
   overlay.set(pathOf('runtime/netpoll_wasip1.go'), own('netpoll.go'));
   for (const folder of ['runtime', 'syscall', 'net', 'os/signal'])
     overlay.set(pathOf(`${folder}/${addedName}`), own(`${folder.replace('os/', '')}.go`));
   for (const name of ['sync', 'time'])
     overlay.set(pathOf(`${name}/${addedName}`), own('point.go').replace('package sync', `package ${name}`));
-  return overlay;
-}
-
-/** The files that are added to dependencies, by import path. A package that has `marker` needs none. */
-export function dependencyFiles(): Record<string, { readonly marker: string; readonly source: string }> {
-  return {
-    'golang.org/x/sys/unix': { marker: 'func Flock(', source: own('unix.go') },
-    // Its releases before 1.9.1 are older than wasip1.
-    'github.com/sirupsen/logrus': {
-      marker: 'func isTerminal(',
-      source: 'package logrus\n\nfunc isTerminal(int) bool { return false }\n',
+  portToLinux({
+    read(file) {
+      edit(file, /^package /m, (same) => same);
+      return overlay.get(pathOf(file)) as string;
     },
-  };
-}
-
-/** Returns the changes to one package outside the standard library. Most packages need none. */
-export function packageOverlay({ ImportPath, Dir, GoFiles = [] }: GoPackage): Overlay {
-  if (Dir === undefined) return new Map();
-  const read = (name: string): string => readFileSync(join(Dir, name), 'utf8');
-  const added = dependencyFiles()[ImportPath];
-  if (added !== undefined && !GoFiles.some((name) => read(name).includes(added.marker)))
-    return new Map([[join(Dir, addedName), added.source]]);
-  // Bolt and its forks have a file of size limits for each architecture.
-  const names = readdirSync(Dir);
-  if (names.includes('bolt_amd64.go') && !names.includes('bolt_wasm.go'))
-    return new Map([[join(Dir, addedName), read('bolt_amd64.go')]]);
-  return new Map();
+    write: (file, source) => void overlay.set(pathOf(file), source),
+    ownNames: (folder) => ({
+      declared: declaredNames(overlay.get(pathOf(`${folder}/${addedName}`)) ?? ''),
+      hooked: Object.entries(prologues).flatMap(([file, functions]) =>
+        posix.dirname(file) === folder ? Object.keys(functions) : [],
+      ),
+    }),
+  });
+  return overlay;
 }

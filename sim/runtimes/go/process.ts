@@ -9,12 +9,14 @@ import { fullySimulated, noFailure, type Process, type ProcessHost } from '../..
 import type { ConnectionAttempt } from '../supervision.ts';
 import { withLoopLimit } from '../../world/open_call.ts';
 import type { GoBuild } from './build.ts';
-import { catchingFileErrors, fileCalls } from './files.ts';
-import { Descriptors, type Kernel } from './kernel.ts';
+import { catchingFileErrors, fileCalls, Files } from './files.ts';
+import { Descriptors, type Kernel, type SystemCalls } from './kernel.ts';
+import { Mappings } from './mappings.ts';
 import { type GoCrash, levelOf, parseCrash, StandardStream } from './output.ts';
 import { GoScheduler } from './scheduler.ts';
 import { socketCalls } from './sockets.ts';
 import { type Site, Symbols } from './symbols.ts';
+import { hostCalls, rawSocketCalls } from './system_calls.ts';
 import { Errno, type Imports, Memory, wasm, wasmPageBytes } from './wasm.ts';
 
 /** The program, arguments and environment of a Go process, and the callbacks through which it reports. */
@@ -40,8 +42,7 @@ const sigterm = 15;
  * SIGHUP to SIGKILL, SIGSEGV, SIGTERM and SIGSYS. Go catches the others, to no effect (see package
  * os/signal).
  */
-const fatalSignals = [1, 2, 3, 4, 5, 6, 7, 8, sigkill, 11, sigterm, 30];
-const sysMadvise = 28;
+const fatalSignals = [1, 2, 3, 4, 5, 6, 7, 8, sigkill, 11, sigterm, 31];
 const nonBlockingFlag = 4;
 /** The exit code of a Go program that panics. */
 const crashCode = 2;
@@ -51,7 +52,9 @@ export class GoProcess implements Process, Kernel {
   readonly host: ProcessHost;
   readonly memory = new Memory();
   readonly descriptors = new Descriptors();
+  resultAt = 0;
   private readonly start: GoStart;
+  private readonly mappings: Mappings;
   private readonly symbols: Symbols;
   private readonly scheduler: GoScheduler;
   private resume: () => void;
@@ -72,13 +75,22 @@ export class GoProcess implements Process, Kernel {
     this.symbols = new Symbols(build, memory);
     this.scheduler = new GoScheduler(host, memory, this.symbols, () => this.runTurn());
     for (let i = 0; i < 3; i++) descriptors.add(new StandardStream(memory, (line) => this.log(line)));
+    const files = new Files(this, start.env['PWD'] ?? '/');
+    this.mappings = new Mappings(this, files);
     const calls: Imports = {
       ...this.scheduler.calls,
       ...this.processCalls(),
       ...this.descriptorCalls(),
-      ...fileCalls(this),
+      add_memory: (address: number, bytes: number) => this.mappings.addMemory(address >>> 0, bytes >>> 0),
       ...socketCalls(this, start.blockedIps, start.onAttempt),
     };
+    calls['system_call'] = this.dispatching({
+      ...fileCalls(files),
+      ...this.mappings.calls,
+      ...this.signalCalls(),
+      ...hostCalls(this, calls, this.scheduler),
+      ...rawSocketCalls(this, calls),
+    });
     const imports: Record<string, Imports> = {};
     for (const { module, name } of wasm.Module.imports(build.module))
       (imports[module] ??= {})[name] =
@@ -107,6 +119,10 @@ export class GoProcess implements Process, Kernel {
 
   block(start: (finish: (errno: number) => void) => void): number {
     return this.scheduler.block(start);
+  }
+
+  setResult(value: number): 0 {
+    return this.memory.setUint64(this.resultAt, value);
   }
 
   notify(descriptor: number): void {
@@ -138,11 +154,25 @@ export class GoProcess implements Process, Kernel {
     );
   }
 
+  /** Returns the import through which Go makes Linux's system calls (see overlay/syscall.go). */
+  private dispatching(calls: SystemCalls): Imports[string] {
+    const { memory } = this;
+    return catchingFileErrors((number: number, frameAt: number) => {
+      const name = this.start.build.systemCallNames.get(number) ?? String(number);
+      const call = calls[name];
+      if (call === undefined) return this.unsupported(`the system call ${name}`);
+      this.resultAt = frameAt + 48;
+      this.setResult(0);
+      return call(...[0, 8, 16, 24, 32, 40].map((offset) => memory.int64(frameAt + offset)));
+    });
+  }
+
   private runTurn(): void {
     // V8 compiles each function when it is first called, so a larger program gets more time.
     const limitSeconds = 10 + Math.floor(this.start.build.bytes / 2 ** 20);
     try {
       withLoopLimit(limitSeconds, (stack) => this.describeLoop(stack, limitSeconds), this.resume);
+      this.mappings.share();
     } catch (error) {
       this.host.checkRunning();
       // Linux would send SIGSEGV. A RangeError is a bad address in a system call, or an overflow of V8's
@@ -161,6 +191,7 @@ export class GoProcess implements Process, Kernel {
         this.host.exit(crashCode);
         this.host.checkRunning();
       }
+      if (error.message.includes('out of bounds')) this.mappings.blameWindow();
       this.exit(crashCode, { text: `fatal error: ${error.message}`, stack: [], ...location });
     }
   }
@@ -232,7 +263,6 @@ export class GoProcess implements Process, Kernel {
       // The runtime calls these two only to give way to other threads.
       sched_yield: () => 0,
       poll_oneoff: () => 0,
-      pid: () => host.pid,
       hostname: (into: number, room: number) => memory.setText(into, room, host.name),
       crash: () => {
         // Go's report of a deadlock has the stack of only one goroutine.
@@ -249,14 +279,29 @@ export class GoProcess implements Process, Kernel {
           this.signalReceiver = finish;
           if (this.pendingSignals.length > 0) host.post(() => this.deliverSignal());
         }),
-      kill: (pid: number, signal: number) => {
-        if (pid !== 0 && pid !== host.pid) return Errno.ESRCH;
-        this.raise(signal);
+      unsupported: (at: number, length: number) => this.unsupported(memory.text(at, length)),
+    };
+  }
+
+  private signalCalls(): SystemCalls {
+    const { host, memory } = this;
+    const kill = (pid: number, signal: number): number => {
+      if (pid !== 0 && Math.abs(pid) !== host.pid) return Errno.ESRCH;
+      this.raise(signal);
+      return 0;
+    };
+    return {
+      kill,
+      tgkill: (pid, _thread, signal) => kill(pid, signal),
+      exit_group: (code) => this.exit(code & 255),
+      rt_sigprocmask: () => 0,
+      /** A program restores the default to die from the signal that it has caught. */
+      rt_sigaction: (signal, actionAt) => {
+        const handler = actionAt === 0 ? null : memory.uint64(actionAt);
+        if (handler !== 0 && handler !== 1) return this.unsupported('signal handlers outside os/signal');
+        this.dispositions.set(signal, handler === 0 ? Disposition.default : Disposition.ignore);
         return 0;
       },
-      unsupported: (at: number, length: number) => this.unsupported(memory.text(at, length)),
-      raw_syscall: (number: number) =>
-        number === sysMadvise ? 0 : this.unsupported(`system call ${number}`),
     };
   }
 

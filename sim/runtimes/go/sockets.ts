@@ -33,6 +33,8 @@ class Socket implements Descriptor {
   /** The connections that wait for `accept`. */
   readonly backlog: TcpSocket[] = [];
   isReadShut = false;
+  /** The bytes that `peek` has taken from the connection. */
+  private peeked = Buffer.alloc(0);
   private readonly kernel: Kernel;
 
   constructor(kernel: Kernel, network: string) {
@@ -60,7 +62,19 @@ class Socket implements Descriptor {
       });
   }
 
+  peek(into: Uint8Array, countAt: number): number {
+    const errno = this.read(into, countAt);
+    if (errno === 0)
+      this.peeked = Buffer.concat([into.subarray(0, this.kernel.memory.uint32(countAt)), this.peeked]);
+    return errno;
+  }
+
   read(into: Uint8Array, countAt: number): number {
+    if (this.peeked.length > 0) {
+      const count = this.peeked.copy(into);
+      this.peeked = this.peeked.subarray(count);
+      return this.kernel.memory.setUint32(countAt, count);
+    }
     const result = this.connection === null ? 'ENOTCONN' : this.connection.read(into.length);
     const bytes = result === 'EAGAIN' && this.isReadShut ? null : result;
     if (typeof bytes === 'string') return Errno[bytes];

@@ -40,8 +40,9 @@ const firstFunction = 0x1000;
 
 const framesByBuild = new WeakMap<GoBuild, Map<number, Frame>>();
 
-/** Whether a path in a stack trace is in the standard library. */
+/** Whether a path in a stack trace is in the standard library, or in its extension for system calls. */
 export function isStandardFile({ standardFolders, ownPackages }: GoBuild, path: string): boolean {
+  if (path.startsWith('golang.org/x/sys@')) return true;
   if (ownPackages.has(withoutVersion(path).replace(/\/[^/]*$/, ''))) return false;
   return standardFolders.has(path.slice(0, path.indexOf('/'))) || path.startsWith('<');
 }

@@ -30,7 +30,7 @@ export const wasm = Reflect.get(globalThis, 'WebAssembly') as WasmApi;
 /** The unit in which memory grows. */
 export const wasmPageBytes = 65_536;
 
-export { WasiErrno as Errno } from '../wasi_errno.ts';
+export { Errno } from './errno.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -72,6 +72,14 @@ export class Memory {
     return decoder.decode(this.bytes(address, length));
   }
 
+  /** Reads a string that ends with a zero byte. */
+  cString(address: number): string {
+    const { view } = this;
+    let length = 0;
+    while (view.getUint8((address >>> 0) + length) !== 0) length++;
+    return this.text(address, length);
+  }
+
   /** Writes as much of a string as fits, and returns the number of bytes. */
   setText(address: number, lengthMax: number, text: string): number {
     return encoder.encodeInto(text, this.bytes(address, lengthMax)).written;
@@ -84,6 +92,18 @@ export class Memory {
   /** Reads a 64-bit integer that is below 2^53. */
   uint64(address: number): number {
     return this.uint32(address) + this.uint32(address + 4) * 2 ** 32;
+  }
+
+  /** Reads a signed 64-bit integer. Beyond 2^53 it is rounded. */
+  int64(address: number): number {
+    return this.uint32(address) + (this.uint32(address + 4) | 0) * 2 ** 32;
+  }
+
+  /** Writes a struct of `bytes` bytes that starts with these 64-bit integers, and is otherwise zero. */
+  setStruct(address: number, bytes: number, fields: readonly (number | bigint)[] = []): 0 {
+    this.bytes(address, bytes).fill(0);
+    for (const [index, value] of fields.entries()) this.setUint64(address + 8 * index, value);
+    return 0;
   }
 
   /** Returns 0, which a system call can return as its success. */

@@ -34,6 +34,7 @@ import {
   touchedSectors,
   VirtualFile,
 } from './files.ts';
+import type { FileMapping } from './mappings.ts';
 import {
   copyChange,
   type CopyNode,
@@ -102,6 +103,11 @@ export class VirtualDisk implements Disk {
    * @internal
    */
   readonly faultCounts = { slowSyncs: 0, slowReads: 0, refusals: 0 };
+  /**
+   * The mappings of all files.
+   * @internal
+   */
+  readonly mappings = new Set<FileMapping>();
   private readonly host: DiskHost;
   private readonly random: RandomStream;
   private readonly faultStreams: FaultStreams;
@@ -147,6 +153,15 @@ export class VirtualDisk implements Disk {
     file.write(offsetBytes, written);
     this.host.onWrite(path, offsetBytes, written.length, written instanceof Uint8Array ? written : undefined);
     return null;
+  }
+
+  /**
+   * Writes bytes that a process has already changed in a mapping, so no fault can refuse them.
+   * @internal
+   */
+  storeMapped(file: VirtualFile, path: string, offsetBytes: number, bytes: Uint8Array): void {
+    file.write(offsetBytes, bytes);
+    this.host.onWrite(path, offsetBytes, bytes.length, bytes);
   }
 
   get root(): VirtualDirectory {
@@ -579,6 +594,7 @@ export class VirtualDisk implements Disk {
    * - `random`: one of the above.
    */
   crash(random: Random, mode: CrashMode): CrashOutcome {
+    for (const mapping of this.mappings) mapping.writeBack(0, Infinity);
     const outcome = mode === 'random' ? drawMode(random) : mode;
     for (const sync of this.syncs.reverse()) {
       if (!sync.hardened) sync.file?.returnDirty(sync.ranges);

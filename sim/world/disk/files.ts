@@ -12,7 +12,11 @@
  */
 import { sectorBytes } from '../../../core/limits.ts';
 import type { BytesOnDemand, DiskErrorCode, Random } from '../../../core/ports.ts';
+import type { FileMapping } from './mappings.ts';
 
+const noMappings: readonly FileMapping[] = [];
+/** A file that is extended beyond this size gets a hole, which a sync does not have to write. */
+const denseBytesMax = 2 ** 30;
 const nothing = new Uint8Array(0);
 const capacityMin = 1024;
 
@@ -143,6 +147,8 @@ export class VirtualFile {
   links = 0;
   /** The error of an earlier failed write, which the file's next sync reports. */
   writeError: DiskErrorCode | null = null;
+  /** The shared mappings of running processes. */
+  mappings = noMappings;
   private cache = new Content();
   private platter = new Content();
   /**
@@ -176,7 +182,9 @@ export class VirtualFile {
     if (size < this.size) {
       this.cache.zero(size, this.size);
       if (this.truncatedTo < 0 || size < this.truncatedTo) this.truncatedTo = size;
-    } else addRange(this.dirty, this.size, size);
+    } else if (size <= denseBytesMax) addRange(this.dirty, this.size, size);
+    // After an unsynced truncate, the durable version may still hold old bytes in the hole.
+    else addRange(this.dirty, this.size, Math.min(size, this.platter.upTo(0).length));
     this.size = size;
   }
 
@@ -188,6 +196,11 @@ export class VirtualFile {
 
   read(offset: number, length: number): Uint8Array {
     return this.cache.read(Math.min(offset, this.size), Math.min(offset + length, this.size));
+  }
+
+  /** Returns the start of the cached contents, not a copy. The rest of the file is zero. */
+  get stored(): Uint8Array {
+    return this.cache.upTo(0).subarray(0, this.size);
   }
 
   /** Returns a copy of the file's durable contents. */
@@ -376,6 +389,7 @@ export class VirtualFile {
     // Do nothing if the file is already compact, or if it has lazy blocks, which the two versions already
     // share.
     if (this.platterDiff !== null || !this.cache.isMaterialized || !this.platter.isMaterialized) return;
+    if (this.platterSize > denseBytesMax) return;
     const cache = this.cache.upTo(this.platterSize);
     const platter = this.platter.upTo(this.platterSize);
     const platterDiff = new Map<number, Uint8Array>();

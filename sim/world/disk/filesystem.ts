@@ -19,6 +19,7 @@ import { type DescriptorCount, standardDescriptors } from '../descriptors.ts';
 import type { RandomStream } from '../random.ts';
 import type { SyncCompletion, VirtualDisk } from './disk.ts';
 import { VirtualFile } from './files.ts';
+import type { FileMapping, MappedFile } from './mappings.ts';
 import { type Node, type VirtualDirectory } from './names.ts';
 import {
   ancestorsOf,
@@ -106,6 +107,8 @@ interface OpenFile {
 export const blockBytes = 4096;
 /** Files are held in memory, so their size is limited, as by RLIMIT_FSIZE. */
 const fileBytesMax = 2 ** 30;
+/** The limit for `ftruncate`. The zeros that it appends take no memory. */
+const sparseBytesMax = 2 ** 34;
 /** The size that `statfs` reports for a disk that is not limited by a fault. */
 const capacityBytes = 2 ** 36;
 /** The delay until a watcher receives an event. */
@@ -172,6 +175,7 @@ export class FileSystem {
       const node = this.tree.existing(path, 'peek');
       if (node.kind === 'directory') return 'directory';
       if (inodeOf(node).lowerFile?.path === path) return 'lower';
+      for (const mapping of node.mappings) mapping.writeBack(0, node.size);
       return lowerBytesOf(node) ?? node.read(0, node.size);
     } catch (error) {
       if (error instanceof FileError) return null;
@@ -256,6 +260,7 @@ export class FileSystem {
     if (offset >= sizeOf(file)) return new Uint8Array(0);
     const lower = lowerBytesOf(file);
     if (lower !== null) return new Uint8Array(lower.subarray(offset, offset + length));
+    for (const mapping of file.mappings) mapping.writeBack(offset, offset + length);
     try {
       return this.disk.readFile(file, diskPathOf(file), offset, Math.min(length, file.size - offset));
     } catch (error) {
@@ -283,6 +288,7 @@ export class FileSystem {
     const written = fitting > 0 ? bytes.subarray(0, fitting) : bytes;
     const error = this.disk.writeFile(node, diskPathOf(node), start, written);
     if (error !== null) throw new FileError(error, 'write');
+    for (const mapping of node.mappings) mapping.show(written, start);
     this.onWrite?.(diskPathOf(node), start, written);
     if (offset < 0) open.offset = start + written.length;
     this.changed(node);
@@ -295,13 +301,14 @@ export class FileSystem {
     const { node, options } = this.openFile(descriptor, 'ftruncate');
     if (options.write !== true || node.kind !== 'file' || inodeOf(node).type !== 'file' || size < 0)
       throw new FileError('EINVAL', 'ftruncate');
-    if (size > fileBytesMax) throw new FileError('EFBIG', 'ftruncate');
+    if (size > sparseBytesMax) throw new FileError('EFBIG', 'ftruncate');
     this.resize(node, size);
   }
 
   private resize(file: VirtualFile, size: number): void {
     if (size === sizeOf(file)) return this.changed(file);
     this.tree.copyUp(file);
+    if (size < file.size) for (const mapping of file.mappings) mapping.truncate(size);
     this.disk.truncateFile(file, diskPathOf(file), size);
     this.changed(file);
     this.owner.boundary('truncate', pathOf(file));
@@ -312,8 +319,12 @@ export class FileSystem {
    * error. Throws FileError if the descriptor cannot be synced.
    */
   fsync(descriptor: number, then: (error: DiskErrorCode | null) => void): void {
+    this.sync(this.nodeToSync(descriptor), then);
+  }
+
+  private sync(node: Node, then: (error: DiskErrorCode | null) => void): void {
     const { owner } = this;
-    const node = this.startSync(descriptor, (error, cause) => {
+    this.startSync(node, (error, cause) => {
       const deliver = (): void => {
         owner.boundary('synced', pathOf(node));
         then(error);
@@ -326,6 +337,7 @@ export class FileSystem {
   /** Whether an `fsync` of the descriptor would have nothing to do. A runtime may then skip it. */
   isDurable(descriptor: number): boolean {
     const { node } = this.openFile(descriptor, 'fsync');
+    if (node.kind === 'file' && node.mappings.length > 0) return false;
     return inodeOf(node).type !== 'device' && this.disk.isDurable(node, ancestorsOf(node));
   }
 
@@ -334,7 +346,8 @@ export class FileSystem {
     const { owner } = this;
     // Assume EIO until the sync reports a result. On a stalled disk it never does.
     let failure = 'EIO' as DiskErrorCode | null;
-    const node = this.startSync(descriptor, (error) => (failure = error));
+    const node = this.nodeToSync(descriptor);
+    this.startSync(node, (error) => (failure = error));
     owner.boundary('sync', pathOf(node));
     for (const each of this.disk.completeSyncsOf(node))
       owner.machine.onSyncComplete(each, owner.machine.cause);
@@ -342,11 +355,51 @@ export class FileSystem {
     owner.boundary('synced', pathOf(node));
   }
 
-  private startSync(descriptor: number, then: (error: DiskErrorCode | null, cause: number) => void): Node {
+  /** Returns what a descriptor refers to, with the changes that were made through its mappings. */
+  private nodeToSync(descriptor: number): Node {
     const { node } = this.openFile(descriptor, 'fsync');
     if (inodeOf(node).type === 'device') throw new FileError('EINVAL', 'fsync');
-    this.disk.fsync(node, ancestorsOf(node), diskPathOf(node), this.owner.machine.registerCallback(then));
+    if (node.kind === 'file') for (const mapping of node.mappings) mapping.prepareSync(0, node.size);
     return node;
+  }
+
+  private startSync(node: Node, then: (error: DiskErrorCode | null, cause: number) => void): void {
+    this.disk.fsync(node, ancestorsOf(node), diskPathOf(node), this.owner.machine.registerCallback(then));
+  }
+
+  /**
+   * Whether the disk has room for this many more bytes, as fallocate(2) asks.
+   * @internal
+   */
+  admitsGrowth(bytes: number): boolean {
+    if (this.disk.usedSpaceBytes + bytes <= this.disk.faults.fullAtBytes) return true;
+    this.disk.faultCounts.refusals++;
+    return false;
+  }
+
+  /**
+   * Connects a mapping to a regular file. The result stays valid when the descriptor is closed.
+   * @internal
+   */
+  map(descriptor: number, mapping: FileMapping): MappedFile {
+    const { disk } = this;
+    const { node } = this.openFile(descriptor, 'mmap');
+    if (node.kind !== 'file') throw new FileError('EINVAL', 'mmap');
+    this.tree.copyUp(node);
+    node.mappings = [...node.mappings, mapping];
+    disk.mappings.add(mapping);
+    return {
+      contents: node,
+      store: (offset, bytes) => {
+        disk.storeMapped(node, diskPathOf(node), offset, bytes);
+        this.changed(node);
+      },
+      sync: (then) => this.sync(node, then),
+      unmap() {
+        node.mappings = node.mappings.filter((each) => each !== mapping);
+        disk.mappings.delete(mapping);
+      },
+    };
   }
 
   private openFile(descriptor: number, syscall: string): OpenFile {
@@ -369,6 +422,14 @@ export class FileSystem {
     if (!this.lockedFiles.has(locks)) this.owner.onEnd(() => locks.release(this));
     this.lockedFiles.add(locks);
     return locks.set(this, lock);
+  }
+
+  /**
+   * Returns the locks of a file, for an owner that is not a process (F_OFD_SETLK).
+   * @internal
+   */
+  recordLocksOf(descriptor: number): RecordLocks {
+    return (inodeOf(this.openFile(descriptor, 'fcntl').node).recordLocks ??= new RecordLocks());
   }
 
   /** Returns a lock of another process that rules out this one, or null (F_GETLK). */

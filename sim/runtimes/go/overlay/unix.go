@@ -1,68 +1,44 @@
-// Added to golang.org/x/sys/unix, which is empty on wasip1.
+// Added to golang.org/x/sys/unix, in place of its assembly.
 
 package unix
 
-import "syscall"
-
-type (
-	Errno  = syscall.Errno
-	Signal = syscall.Signal
+import (
+	"syscall"
+	"unsafe"
 )
 
-const (
-	LOCK_SH = syscall.LOCK_SH
-	LOCK_EX = syscall.LOCK_EX
-	LOCK_NB = syscall.LOCK_NB
-	LOCK_UN = syscall.LOCK_UN
+//go:uintptrescapes
+func Syscall(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err syscall.Errno) {
+	return syscall.Syscall6(trap, a1, a2, a3, 0, 0, 0)
+}
 
-	PROT_READ       = syscall.PROT_READ
-	PROT_WRITE      = syscall.PROT_WRITE
-	MAP_SHARED      = syscall.MAP_SHARED
-	MAP_PRIVATE     = syscall.MAP_PRIVATE
-	MAP_ANON        = syscall.MAP_ANON
-	MAP_POPULATE    = syscall.MAP_POPULATE
-	MADV_NORMAL     = syscall.MADV_NORMAL
-	MADV_RANDOM     = syscall.MADV_RANDOM
-	MADV_SEQUENTIAL = syscall.MADV_SEQUENTIAL
-	MADV_WILLNEED   = syscall.MADV_WILLNEED
+//go:uintptrescapes
+func Syscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err syscall.Errno) {
+	return syscall.Syscall6(trap, a1, a2, a3, a4, a5, a6)
+}
 
-	SOL_SOCKET       = syscall.SOL_SOCKET
-	SO_REUSEADDR     = syscall.SO_REUSEADDR
-	SO_REUSEPORT     = 15
-	SO_KEEPALIVE     = syscall.SO_KEEPALIVE
-	IPPROTO_TCP      = syscall.IPPROTO_TCP
-	TCP_NODELAY      = syscall.TCP_NODELAY
-	TCP_KEEPIDLE     = syscall.TCP_KEEPIDLE
-	TCP_KEEPINTVL    = syscall.TCP_KEEPINTVL
-	TCP_KEEPCNT      = syscall.TCP_KEEPCNT
-	TCP_USER_TIMEOUT = 18
+//go:uintptrescapes
+func RawSyscall(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err syscall.Errno) {
+	return syscall.Syscall6(trap, a1, a2, a3, 0, 0, 0)
+}
 
-	EAGAIN      = syscall.EAGAIN
-	EEXIST      = syscall.EEXIST
-	EINTR       = syscall.EINTR
-	EINVAL      = syscall.EINVAL
-	ENOENT      = syscall.ENOENT
-	ENOSPC      = syscall.ENOSPC
-	ENOSYS      = syscall.ENOSYS
-	EWOULDBLOCK = syscall.EWOULDBLOCK
+//go:uintptrescapes
+func RawSyscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err syscall.Errno) {
+	return syscall.Syscall6(trap, a1, a2, a3, a4, a5, a6)
+}
 
-	SIGHUP  = syscall.SIGHUP
-	SIGINT  = syscall.SIGINT
-	SIGTERM = syscall.SIGTERM
-)
+//go:uintptrescapes
+func SyscallNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr) {
+	r1, r2, _ = syscall.Syscall6(trap, a1, a2, a3, 0, 0, 0)
+	return r1, r2
+}
 
-var (
-	Fdatasync     = syscall.Fdatasync
-	Flock         = syscall.Flock
-	Fsync         = syscall.Fsync
-	Ftruncate     = syscall.Ftruncate
-	Getpid        = syscall.Getpid
-	Madvise       = syscall.Madvise
-	Mlock         = syscall.Mlock
-	Mmap          = syscall.Mmap
-	Munlock       = syscall.Munlock
-	Munmap        = syscall.Munmap
-	SetsockoptInt = syscall.SetsockoptInt
-)
+//go:uintptrescapes
+func RawSyscallNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr) {
+	return SyscallNoError(trap, a1, a2, a3)
+}
 
-func Getpagesize() int { return 4096 }
+func gettimeofday(now *Timeval) syscall.Errno {
+	_, _, errno := Syscall(SYS_GETTIMEOFDAY, uintptr(unsafe.Pointer(now)), 0, 0)
+	return errno
+}

@@ -114,7 +114,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       args: (host) => [...this.placementFlags(host), ...settings],
       env: { ETCD_UNSUPPORTED_ARCH: 'wasm' },
       // etcd 3.5 opens a socket for systemd's journal, even if it logs elsewhere.
-      optionalFeatures: ['unixgram sockets'],
+      optionalFeatures: ['netlink sockets', 'unixgram sockets'],
       // The JSON gateway connects to its own member's listening address. Only a program can need it.
       blockedIps: this.hasPrograms ? [] : ['0.0.0.0'],
       // etcd exits on purpose, for example after a disk error. `UpstreamMachine.onExit` tells that from a
