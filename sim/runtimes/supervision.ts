@@ -172,7 +172,8 @@ export class Supervision {
     const groups = servers.map((server) => world.lanes[server]?.group);
     const names = world.lanes.filter(({ group }) => groups.includes(group)).map(({ name }) => name);
     const failure = world.violations.find(
-      ({ id, fields: { machine } }) => id === noFailure.id && names.some((name) => name === machine),
+      ({ id, messageId, fields: { machine } }) =>
+        (id === noFailure.id || messageId === 'go/unsupported') && names.some((name) => name === machine),
     );
     const hasListened = [...tcpOf(world).everBound.values()].some(({ machine }) => servers.includes(machine));
     if (failure !== undefined) {

@@ -23,6 +23,11 @@ export interface BindOptions {
   readonly isShared?: boolean;
 }
 
+/** The largest payload of an IPv4 datagram. */
+export const udpPayloadBytesMax = 65_507;
+/** The usual net.core.rmem_default and rmem_max, and the same for sending. */
+export const udpBufferBytes = 212_992;
+
 export const isLoopback = (ip: string): boolean => ip.startsWith('127.') || ip === '::1';
 export const isWildcard = (ip: string): boolean => ip === '::' || ip === '0.0.0.0';
 export const isBroadcast = (ip: string): boolean => ip === '255.255.255.255' || ip === '10.0.255.255';

@@ -16,7 +16,8 @@ import { etcd } from '../../sim/services/etcd/service.ts';
 import { argument, diskErrorNames, dropReasons, type KindName } from '../../sim/trace/kinds.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { VirtualDisk } from '../../sim/world/disk/disk.ts';
-import { sample } from '../runs.ts';
+import { isThorough, sample } from '../runs.ts';
+import { hasGo, hostProbe } from '../runtimes/go/support.ts';
 
 function ticker({ number, members, disk, after, send, log, wallMs }: Machine): object {
   const tick = (): void => {
@@ -32,6 +33,7 @@ function ticker({ number, members, disk, after, send, log, wallMs }: Machine): o
 
 interface System {
   readonly scenario: Scenario;
+  readonly hasGoroutines?: boolean;
   /** How often the victim's periodic timer fired in the last window. */
   ticks(probe: Probe): number;
   /** How far the victim's wall clock is ahead of simulated time. */
@@ -54,6 +56,15 @@ const systems: Readonly<Record<string, System>> = {
       machines: { group: node(fileURLToPath(new URL('testdata/ticker.cjs', import.meta.url)), { count: 3 }) },
     },
   },
+  // Compiling the program takes too long for `npm test`.
+  ...(isThorough &&
+    hasGo && {
+      'go with UDP': {
+        hasGoroutines: true,
+        ...loggedTicks,
+        scenario: { machines: { group: hostProbe('ticker group-1 group-2 group-3', { count: 3 }) } },
+      },
+    }),
   etcd: {
     scenario: scenario({
       machines: { group: etcd({ members: 5 }) },
@@ -268,10 +279,10 @@ const rows: Readonly<Record<Kind, Row>> = {
     nemesis.diskFaults(name, { syncError: true });
     expect(probe.advance().count('syncDone', { error: diskErrorNames.indexOf('EIO') })).toBeGreaterThan(0);
   },
-  // These systems have no goroutines. test/runtimes/go/scheduling.long.test.ts covers its effect.
+  // Only Go has goroutines. test/runtimes/go/scheduling.long.test.ts covers the effect in detail.
   preempt(probe, nemesis, name) {
     nemesis.preempt(name, { oneIn: 1, stallMs: 1000 });
-    expect(probe.advance().ticks).toBeGreaterThan(0);
+    expect(probe.advance(drainMs).advance().ticks > 3).toBe(probe.system.hasGoroutines !== true);
   },
   // These systems have no workload. long_outage.test.ts covers its effect.
   extendFaults(probe, nemesis) {

@@ -185,9 +185,16 @@ export class Files {
   pathOf(at: number, directory: number = At.workingDirectory): string {
     const path = this.kernel.memory.cString(at);
     if (path === '') throw new FileError('ENOENT', 'go');
+    const [kernelFolder] = /^\/(?:proc|sys)(?=\/|$)/.exec(path) ?? [];
+    // A scenario may have supplied the file.
+    if (kernelFolder !== undefined && !this.exists(path)) this.kernel.unsupported(kernelFolder);
     if (path.startsWith('/')) return path;
     const base = (directory | 0) === At.workingDirectory ? this.workingDirectory : this.get(directory).path;
     return `${base}/${path}`;
+  }
+
+  private exists(path: string): boolean {
+    return catchingFileErrors(() => void this.kernel.host.files.stat(path, false))() === 0;
   }
 }
 

@@ -187,6 +187,7 @@ function createInstance(
       if (code !== 0 && crash === null && !mayFail && !host.isTerminating)
         supervision.checkErrorExit(host, code);
     },
+    onUnsupportedExit: (host) => supervision.starts.forget(host),
     onStart(host) {
       if (!mayFail && restart !== 'never') supervision.starts.watch(host);
     },

@@ -73,6 +73,6 @@ export interface Kernel {
   block(start: (finish: (errno: number) => void) => void): number;
   /** Wakes the goroutines that wait for this descriptor. Call it in an event of the process. */
   notify(descriptor: number): void;
-  /** Reports that the program needs something that is not simulated, and returns ENOSYS. */
+  /** Notes that the current call is not simulated (see unsupported.ts), and returns ENOSYS. */
   unsupported(feature: string): number;
 }

@@ -43,7 +43,7 @@ const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     Gosched: 'simPoint()',
     getGodebugEarly: 'return "", false',
   },
-  'runtime/time.go': { modify: 'simTimer(float64(when), period > 0)' },
+  'runtime/time.go': { modify: 'simTimer(float64(when), period > 0)', timeSleep: 'ns = simSleepNs(ns)' },
   'runtime/select.go': { selectgo: 'simPoint()' },
   'runtime/chan.go': Object.fromEntries(
     ['chansend1', 'chanrecv1', 'chanrecv2', 'selectnbsend', 'selectnbrecv', 'closechan'].map((name) => [
@@ -79,9 +79,29 @@ const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   'net/net_fake.go': { socket: 'return simSocket(ctx, net, family, laddr, raddr, ctrlCtxFn)' },
   'net/lookup_unix.go': {
-    lookupIP: 'return simLookupIP(network, host)',
+    lookupIP: 'if r.simIsDefault(ctx) { return simLookupIP(network, host) }',
     lookupHost: 'return r.simLookupHost(ctx, host)',
+    lookupCNAME: 'if r.simIsDefault(ctx) { return simLookupCNAME(ctx, name) }',
+    lookupAddr: 'if r.simIsDefault(ctx) { return simLookupAddr(ctx, addr) }',
   },
+  'net/dnsclient_unix.go': { lookup: 'if r.simIsDefault(ctx) { return simLookupOther(ctx, name) }' },
+  'net/interface_stub.go': {
+    interfaceTable: 'return simInterfaces(ifindex), nil',
+    interfaceAddrTable: 'return simInterfaceAddresses(ifi), nil',
+  },
+  'net/sockoptip_stub.go': {
+    setIPv4MulticastInterface: 'return nil',
+    setIPv6MulticastInterface: 'return nil',
+    setIPv4MulticastLoopback: 'return fd.simLoop(v)',
+    setIPv6MulticastLoopback: 'return fd.simLoop(v)',
+    joinIPv4Group: 'return fd.simJoin(ip)',
+    joinIPv6Group: 'return fd.simJoin(ip)',
+  },
+  'time/zoneinfo_wasip1.go': { initLocal: 'if simInitLocal() { return }' },
+  // A timer that is due at once may be part of a polling loop.
+  'time/sleep.go': { when: 'if d < 50*Microsecond { simPoint() }' },
+  'os/exec/lp_wasm.go': { lookPath: 'simReportChild()' },
+  'os/exec/exec.go': { Start: 'c.simRefuse()' },
   'net/sockopt_fake.go': {
     setReadBuffer: 'return fd.simSetOption(syscall.SOL_SOCKET, syscall.SO_RCVBUF, bytes)',
     setWriteBuffer: 'return fd.simSetOption(syscall.SOL_SOCKET, syscall.SO_SNDBUF, bytes)',
@@ -122,6 +142,11 @@ export function standardOverlay({ root, version }: Toolchain): Overlay {
   edit('net/fd_fake.go', /"fd_(?:read|write)"/g, (name) => name.replace('fd_', ''));
   // Programs see Linux. SimGOOS is the compiler's target.
   edit('runtime/extern.go', /(?<=^const GOOS string = ).*/m, () => '"linux"; const SimGOOS = goos.GOOS');
+  edit('runtime/proc.go', /fn := main_main/, (line) => `simMain(); ${line}`);
+  for (const name of ['lookup', 'listgroups'])
+    edit(`os/user/${name}_unix.go`, /os\.Open\(\w+\)/g, (call) => `simOrDefault(${call})`);
+  for (const file of ['net/udp', 'net/names', 'time/time', 'os/user/user', 'os/exec/exec'])
+    overlay.set(pathOf(`${posix.dirname(file)}/${posix.basename(file)}_${addedName}`), own(`${posix.basename(file)}.go`));
   overlay.set(pathOf('runtime/netpoll_wasip1.go'), own('netpoll.go'));
   for (const folder of ['runtime', 'syscall', 'net', 'os/signal'])
     overlay.set(pathOf(`${folder}/${addedName}`), own(`${folder.replace('os/', '')}.go`));

@@ -4,7 +4,6 @@
  * a system call throws ProcessEnded through the module, and the instance is dropped.
  */
 import { msg } from '../../base/message.ts';
-import { reportObstacle } from '../../run/machines/obstacles.ts';
 import { fullySimulated, noFailure, type Process, type ProcessHost } from '../../run/machines/process.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import { withLoopLimit } from '../../world/open_call.ts';
@@ -17,6 +16,8 @@ import { GoScheduler } from './scheduler.ts';
 import { socketCalls } from './sockets.ts';
 import { type Site, Symbols } from './symbols.ts';
 import { hostCalls, rawSocketCalls } from './system_calls.ts';
+import { udpCalls } from './udp.ts';
+import { UnsupportedCalls } from './unsupported.ts';
 import { Errno, type Imports, Memory, wasm, wasmPageBytes } from './wasm.ts';
 
 /** The program, arguments and environment of a Go process, and the callbacks through which it reports. */
@@ -30,8 +31,19 @@ export interface GoStart {
   /** See `GoRuntimeOptions.blockedIps`. */
   readonly blockedIps: readonly string[];
   readonly onAttempt: (attempt: ConnectionAttempt) => void;
+  /** The unsupported calls that the program's processes have survived. They all share this set. */
+  readonly survivedCalls: Set<string>;
   /** Called just before the process exits by itself. */
-  onExit(code: number, crash: GoCrash | null): void;
+  onExit(exit: GoExit): void;
+}
+
+/** The way in which a process ends by itself. */
+export interface GoExit {
+  readonly code: number;
+  /** Null unless it panicked. */
+  readonly crash: GoCrash | null;
+  /** Whether it follows from something that is not simulated. A violation has then reported it. */
+  readonly isUnsupported: boolean;
 }
 
 /** The constants of overlay/signal.go. */
@@ -57,6 +69,7 @@ export class GoProcess implements Process, Kernel {
   private readonly mappings: Mappings;
   private readonly symbols: Symbols;
   private readonly scheduler: GoScheduler;
+  private readonly unsupportedCalls: UnsupportedCalls;
   private resume: () => void;
   /** The lines that Go has printed since it began to crash, or null before that. */
   private crashReport: string[] | null = null;
@@ -73,7 +86,14 @@ export class GoProcess implements Process, Kernel {
     this.host = host;
     this.start = start;
     this.symbols = new Symbols(build, memory);
-    this.scheduler = new GoScheduler(host, memory, this.symbols, () => this.runTurn());
+    this.unsupportedCalls = new UnsupportedCalls(host, start.survivedCalls);
+    this.scheduler = new GoScheduler(
+      host,
+      memory,
+      this.symbols,
+      () => this.runTurn(),
+      (stallNs) => this.unsupportedCalls.onStall(stallNs),
+    );
     for (let i = 0; i < 3; i++) descriptors.add(new StandardStream(memory, (line) => this.log(line)));
     const files = new Files(this, start.env['PWD'] ?? '/');
     this.mappings = new Mappings(this, files);
@@ -83,6 +103,7 @@ export class GoProcess implements Process, Kernel {
       ...this.descriptorCalls(),
       add_memory: (address: number, bytes: number) => this.mappings.addMemory(address >>> 0, bytes >>> 0),
       ...socketCalls(this, start.blockedIps, start.onAttempt),
+      ...udpCalls(this),
     };
     calls['system_call'] = this.dispatching({
       ...fileCalls(files),
@@ -96,7 +117,7 @@ export class GoProcess implements Process, Kernel {
       (imports[module] ??= {})[name] =
         calls[name] ??
         (() => {
-          this.reportUnsupported(`the import ${module}.${name}`);
+          this.unsupportedCalls.add(`the import ${module}.${name}`, null);
           this.exit(1);
         });
     const { exports } = new wasm.Instance(build.module, imports);
@@ -131,27 +152,8 @@ export class GoProcess implements Process, Kernel {
 
   unsupported(feature: string): number {
     if (!this.start.optionalFeatures.includes(feature))
-      this.scheduler.locateCall((site) => this.reportUnsupported(feature, site));
+      this.scheduler.locateCall((site) => this.unsupportedCalls.add(feature, site));
     return Errno.ENOSYS;
-  }
-
-  private reportUnsupported(feature: string, site?: Site | null): void {
-    const { world, name: machine } = this.host;
-    const message = msg(
-      'go/unsupported',
-      '{machine} uses {feature}, which the Go runtime does not simulate',
-      {
-        machine,
-        feature,
-      },
-    );
-    reportObstacle(
-      world,
-      { ...message, kind: 'api', name: feature, machine, isBlocking: true },
-      {
-        ...(site && { location: { file: site.file, line: site.line } }),
-      },
-    );
   }
 
   /** Returns the import through which Go makes Linux's system calls (see overlay/syscall.go). */
@@ -213,6 +215,7 @@ export class GoProcess implements Process, Kernel {
     // Go indents the further lines of a message. An earlier `fatal error` was the program's own log line.
     if (!line.startsWith('\t')) this.fatalError = line.startsWith('fatal error: ') ? line : null;
     this.crashReport?.push(line);
+    this.unsupportedCalls.onLog(line);
     const { recorder, trace } = this.host.world;
     if (line !== '' && this.crashReport !== null) recorder?.crashLines.add(trace.length);
     if (line !== '') this.host.log(line, { level: this.crashReport === null ? levelOf(line) : 'error' });
@@ -220,7 +223,9 @@ export class GoProcess implements Process, Kernel {
 
   private exit(code: number, crash: GoCrash | null = null): void {
     for (const stream of [1, 2]) this.descriptors.close(stream);
-    this.start.onExit(code, crash);
+    const isUnsupported =
+      code !== 0 && !this.host.isTerminating && this.unsupportedCalls.explain(code, crash);
+    this.start.onExit({ code, crash, isUnsupported });
     this.host.exit(code);
     this.host.checkRunning();
   }
@@ -263,6 +268,7 @@ export class GoProcess implements Process, Kernel {
       // The runtime calls these two only to give way to other threads.
       sched_yield: () => 0,
       poll_oneoff: () => 0,
+      main: () => this.unsupportedCalls.onMain(),
       hostname: (into: number, room: number) => memory.setText(into, room, host.name),
       crash: () => {
         // Go's report of a deadlock has the stack of only one goroutine.

@@ -28,7 +28,7 @@ export interface GoRuntimeOptions {
   readonly env?: PerStart<Readonly<Record<string, string>>>;
   /** Whether a panic is only logged (default false). */
   readonly mayFail?: boolean;
-  /** The unsupported features that the program works without. They fail with ENOSYS, but are not reported. */
+  /** The unsupported features that the program is known to work without. They fail without a warning. */
   readonly optionalFeatures?: readonly string[];
   /** The IP addresses to which connections get no response, as if a firewall dropped them (default: none). */
   readonly blockedIps?: readonly string[];
@@ -38,6 +38,8 @@ export interface GoRuntimeOptions {
   excuses?(host: ProcessHost, crash: GoCrash): boolean;
   /** Called just before a process exits by itself. `crash` is null unless it panicked. */
   onExit?(host: ProcessHost, code: number, crash: GoCrash | null): void;
+  /** Called instead of `onExit` if the exit follows from something that is not simulated. */
+  onUnsupportedExit?(host: ProcessHost): void;
   /** Called for each connection that a process starts, and for each name that it cannot find. */
   onAttempt?(attempt: ConnectionAttempt): void;
 }
@@ -48,6 +50,7 @@ const callsShown = 12;
 export class GoRuntime implements Runtime {
   readonly name = 'go';
   private readonly options: GoRuntimeOptions;
+  private readonly survivedCalls = new Set<string>();
 
   constructor(world: World, options: GoRuntimeOptions) {
     this.options = options;
@@ -72,7 +75,9 @@ export class GoRuntime implements Runtime {
       optionalFeatures: options.optionalFeatures ?? [],
       blockedIps: options.blockedIps ?? [],
       onAttempt: (attempt) => options.onAttempt?.(attempt),
-      onExit(code, crash) {
+      survivedCalls: this.survivedCalls,
+      onExit({ code, crash, isUnsupported }) {
+        if (isUnsupported) return options.onUnsupportedExit?.(host);
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.
         if (crash !== null && !mayFail && !host.isTerminating && options.excuses?.(host, crash) !== true)
           reportCrash(host, crash);

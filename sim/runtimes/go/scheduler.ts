@@ -45,6 +45,7 @@ export class GoScheduler {
   private readonly symbols: Symbols;
   /** Continues the process until it pauses again. */
   private readonly runTurn: () => void;
+  private readonly onStall: (stallNs: number) => void;
   private readonly order: RandomStream;
   private readonly lateness: RandomStream;
   /** The queue of events that `poll` has yet to return. */
@@ -70,10 +71,17 @@ export class GoScheduler {
   /** The end of the stalls that the recorder knows, and the lines that were reached since the last began. */
   private stall = { endNs: -1, lines: new Set<string>() };
 
-  constructor(host: ProcessHost, memory: Memory, symbols: Symbols, runTurn: () => void) {
+  constructor(
+    host: ProcessHost,
+    memory: Memory,
+    symbols: Symbols,
+    runTurn: () => void,
+    onStall: (stallNs: number) => void,
+  ) {
     this.host = host;
     this.symbols = symbols;
     this.runTurn = runTurn;
+    this.onStall = onStall;
     this.nextEvent = host.world.trace.length;
     this.order = host.forkRandom().fork('goroutines');
     this.lateness = host.forkRandom().fork('timers');
@@ -175,8 +183,10 @@ export class GoScheduler {
     this.attributeEvents(sp);
     if (this.goroutines !== null) this.recordPoint(this.goroutines, sp);
     const stallNs = ++this.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(sp);
-    if (stallNs > 0) this.block((finish) => this.host.post(() => finish(0), stallNs));
-    return stallNs > 0;
+    if (stallNs <= 0) return false;
+    this.onStall(stallNs);
+    this.block((finish) => this.host.post(() => finish(0), stallNs));
+    return true;
   }
 
   private recordPoint(goroutines: Goroutines, sp: number): void {

@@ -1,13 +1,15 @@
 /**
- * The network calls of a Go process (see overlay/net.go): TCP and Unix stream sockets, and lookups of
- * addresses. Sockets never block. Go's poller waits for them.
+ * The network calls of a Go process (see overlay/net.go and names.go): TCP and Unix stream sockets, and
+ * lookups. Sockets never block. Go's poller waits for them.
  */
 import type { ConnectionAttempt } from '../supervision.ts';
 import { addressOf, isFormerAddress } from '../../world/dns.ts';
-import { ipOf, isLoopback, isWildcard, type SocketAddress } from '../../world/ports.ts';
+import { isLoopback, isWildcard, type SocketAddress } from '../../world/ports.ts';
 import type { TcpListener } from '../../world/tcp.ts';
 import { defaultKeepAlive, type TcpSocket } from '../../world/tcp_socket.ts';
+import { destinationIp, formatAddress, isOwnIp, parseAddress } from './addresses.ts';
 import { type Descriptor, FileTypes, type Kernel } from './kernel.ts';
+import { DatagramSocket } from './udp.ts';
 import { Errno, type Imports } from './wasm.ts';
 
 /** The options that have an effect, as `level/option`. The others only tune performance. */
@@ -19,6 +21,8 @@ const Option = {
   intervalSeconds: '6/5',
   probes: '6/6',
 } as const;
+/** IP_ADD_MEMBERSHIP, IPV6_JOIN_GROUP and MCAST_JOIN_GROUP. Package net does not need them to join a group. */
+const membershipOptions = ['0/35', '0/42', '41/20', '41/42'];
 const Shutdown = { read: 1, write: 2 } as const;
 
 /** A socket that is new, listening or connected. */
@@ -42,6 +46,14 @@ class Socket implements Descriptor {
     this.network = network;
     this.number = kernel.descriptors.add(this);
     kernel.host.descriptors.add('socket');
+  }
+
+  get local(): SocketAddress | undefined {
+    return this.connection?.local ?? this.listener?.address;
+  }
+
+  get remote(): SocketAddress | undefined {
+    return this.connection?.remote;
   }
 
   attach(connection: TcpSocket): void {
@@ -96,21 +108,6 @@ class Socket implements Descriptor {
   }
 }
 
-/** Parses `ip:port`, `[ip]:port` or `:port`. */
-function parseAddress(text: string): { readonly ip: string; readonly port: number } {
-  const colon = text.lastIndexOf(':');
-  return {
-    ip: text.slice(0, Math.max(0, colon)).replace(/^\[|\]$/g, ''),
-    port: Number(text.slice(colon + 1)),
-  };
-}
-
-function formatAddress(address: SocketAddress): string {
-  if (typeof address.port === 'string') return address.port;
-  const ip = ipOf(address);
-  return `${ip.includes(':') ? `[${ip}]` : ip}:${address.port}`;
-}
-
 /** Creates the calls. `onAttempt` learns of each connection, and of each name that does not exist. */
 export function socketCalls(
   kernel: Kernel,
@@ -127,7 +124,12 @@ export function socketCalls(
       if (socket instanceof Socket) return call(socket, ...args);
       return socket === undefined ? Errno.EBADF : Errno.ENOTSOCK;
     };
-  const isOwn = (ip: string): boolean => isLoopback(ip) || isWildcard(ip) || ip === addressOf(machine);
+  const onAnySocket =
+    <Args extends unknown[]>(call: (socket: Socket | DatagramSocket, ...args: Args) => number) =>
+    (fd: number, ...args: Args): number => {
+      const socket = descriptors.get(fd);
+      return socket instanceof DatagramSocket ? call(socket, ...args) : onSocket(call)(fd, ...args);
+    };
 
   /** By address: the names that lookups have resolved to it. Go connects by address alone. */
   const namesByIp = new Map<string, Set<string>>();
@@ -146,9 +148,9 @@ export function socketCalls(
 
   function connectTcp(socket: Socket, from: string, to: string): number {
     const [local, { ip: given, port }] = [parseAddress(from), parseAddress(to)];
-    // Linux connects a wildcard to the loopback interface. Go tries 0.0.0.0 if `::` fails.
-    const ip = given === '' || given === '0.0.0.0' ? '127.0.0.1' : given === '::' ? '::1' : given;
-    if (local.ip !== '' && !isOwn(local.ip)) return Errno.EADDRNOTAVAIL;
+    // Go tries 0.0.0.0 if `::` fails.
+    const ip = destinationIp(given);
+    if (local.ip !== '' && !isOwnIp(host, local.ip)) return Errno.EADDRNOTAVAIL;
     if (local.port !== 0 && host.tcp.isListening(local.port)) return Errno.EADDRINUSE;
     if (ip.includes(':') && !isLoopback(ip)) return Errno.ENETUNREACH;
     const target = isLoopback(ip) ? { machine, port, ip } : { machine: world.dns.resolve(ip)[0] ?? 0, port };
@@ -169,7 +171,7 @@ export function socketCalls(
       const text = memory.text(at, length);
       if (socket.network === 'unix') return listen(socket, { machine, port: text });
       const { ip, port } = parseAddress(text);
-      if (ip !== '' && !isOwn(ip)) return Errno.EADDRNOTAVAIL;
+      if (ip !== '' && !isOwnIp(host, ip)) return Errno.EADDRNOTAVAIL;
       // For any wildcard, Go listens on both protocols unless the network is `tcp4`.
       const everywhere = socket.network === 'tcp4' ? '0.0.0.0' : '::';
       return listen(socket, { machine, port, ip: ip === '' || isWildcard(ip) ? everywhere : ip });
@@ -202,26 +204,37 @@ export function socketCalls(
       socket.connection.wake();
       return 0;
     }),
-    socket_address: onSocket(({ connection, listener }, isRemote: number, into: number, room: number) => {
-      const address = isRemote === 0 ? (connection?.local ?? listener?.address) : connection?.remote;
+    socket_address: onAnySocket(({ local, remote }, isRemote: number, into: number, room: number) => {
+      const address = isRemote === 0 ? local : remote;
       return address === undefined ? 0 : memory.setText(into, room, formatAddress(address));
     }),
-    set_socket_option: onSocket((socket, level: number, option: number, value: number) => {
-      socket.setOption(`${level}/${option}`, value);
+    set_socket_option: onAnySocket((socket, level: number, option: number, value: number) => {
+      const name = `${level}/${option}`;
+      if (membershipOptions.includes(name)) return kernel.unsupported('setsockopt for multicast groups');
+      socket.setOption(name, value);
       return 0;
     }),
-    look_up(at: number, length: number, into: number, room: number) {
+    own_address: (into: number, room: number) => memory.setText(into, room, addressOf(machine)),
+    name_of(at: number, length: number, into: number, room: number) {
+      const ip = memory.text(at, length);
+      const [name = ''] = isLoopback(ip)
+        ? ['localhost']
+        : world.dns.resolve(ip).map((each) => world.nameOf(each));
+      return memory.setText(into, room, name);
+    },
+    look_up(at: number, length: number, wantsAddresses: number, into: number, room: number) {
       const name = memory.text(at, length);
       const respond = (addresses: readonly string[]): void =>
         void memory.setText(into, room, addresses.map((each) => `${each} `).join(''));
       // It is in /etc/hosts, so no fault affects it.
-      if (/^localhost\.?$/i.test(name)) {
+      if (/^(?:.*\.)?localhost\.?$/i.test(name)) {
         respond(['127.0.0.1']);
         return 0;
       }
       host.noteLookUp(name);
       const { result, delayNs } = world.resolver.lookUp(machine, name);
-      if (result === 'EAI_NONAME') onAttempt({ caller: machine, name, port: null, machines: [] });
+      if (result === 'EAI_NONAME' && wantsAddresses !== 0)
+        onAttempt({ caller: machine, name, port: null, machines: [] });
       if (typeof result !== 'string') {
         // Now, because the goroutine's stack may move while it waits.
         respond(result);

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { loader } from '../../../cli/shared/run_selection.ts';
 import { openRun, type RunRequest } from '../../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../../sim/run/scenario/scenario.ts';
@@ -17,6 +17,13 @@ export const probeFolder = fileURLToPath(new URL('testdata/probe', import.meta.u
 /** Machines that run an experiment of testdata/probe. `command` is its name and arguments. */
 export function probe(command: string, options: GoOptions = {}): GoService {
   return go(probeFolder, { args: command.split(' '), ...options });
+}
+
+export const hostFolder = fileURLToPath(new URL('testdata/host', import.meta.url));
+
+/** Machines that run an experiment of testdata/host. `command` is its name and arguments. */
+export function hostProbe(command: string, options: GoOptions = {}): GoService {
+  return go(hostFolder, { args: command.split(' '), ...options });
 }
 
 /** Returns the line of the probe's main.go that ends with this comment. */
@@ -39,6 +46,13 @@ export function simulated(fields: Scenario, request: Partial<RunRequest> = {}) {
   const run = openRun({ scenario: scenarioOf(fields), seed: '1', ...request });
   const { info } = run.close();
   return { state: run.state, info, violations: info.verdict.violations };
+}
+
+/** Runs a scenario that must pass, and returns the lines of the machine `app`. */
+export function outputOf(fields: Scenario): string[] {
+  const { state, violations } = simulated(fields);
+  expect(violations).toEqual([]);
+  return state.logs().flatMap(({ machine, text }) => (machine === 'app' ? text : []));
 }
 
 /** Creates a temporary directory with these files. It is removed after the test. */

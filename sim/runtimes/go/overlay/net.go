@@ -1,5 +1,5 @@
 // Added to package net. On wasip1 that package has a fake network inside the process, but it also has the code
-// for real descriptors, which this file connects to the simulator's sockets and resolver.
+// for real descriptors, which this file connects to the simulator's sockets.
 
 package net
 
@@ -32,15 +32,12 @@ func simConnectResult(fd int32) syscall.Errno
 //go:noescape
 func simSocketAddress(fd int32, remote bool, into *byte, length int32) int32
 
-// simLookUp writes addresses, each followed by a space. It fails with ENOENT or EAGAIN.
-//
-//go:wasmimport detcd look_up
-//go:noescape
-func simLookUp(name string, into *byte, length int32) syscall.Errno
-
 type simControl = func(context.Context, string, string, syscall.RawConn) error
 
 func simSocket(ctx context.Context, network string, family int, local, remote sockaddr, control simControl) (*netFD, error) {
+	if stringslite.HasPrefix(network, "udp") {
+		return simUDPSocket(ctx, network, family, local, remote, control)
+	}
 	if network != "unix" && !stringslite.HasPrefix(network, "tcp") {
 		return nil, os.NewSyscallError("socket", syscall.SimUnsupported(network+" sockets"))
 	}
@@ -69,21 +66,27 @@ func simString(address sockaddr) string {
 	return address.String()
 }
 
+// simControl calls the function with which a program sets options before the socket is bound.
+func (fd *netFD) simControl(ctx context.Context, local, remote string, control simControl) error {
+	if control == nil {
+		return nil
+	}
+	network, address := fd.net, remote
+	if isDual := network == "tcp" || network == "udp"; isDual && fd.family == syscall.AF_INET {
+		network += "4"
+	} else if isDual {
+		network += "6"
+	}
+	if remote == "" {
+		address = local
+	}
+	return control(ctx, network, address, newRawConn(fd))
+}
+
 // simOpen connects, or listens if there is no remote address.
 func (fd *netFD) simOpen(ctx context.Context, local, remote string, control simControl) error {
-	if control != nil {
-		network, address := fd.net, remote
-		if network == "tcp" && fd.family == syscall.AF_INET {
-			network = "tcp4"
-		} else if network == "tcp" {
-			network = "tcp6"
-		}
-		if remote == "" {
-			address = local
-		}
-		if err := control(ctx, network, address, newRawConn(fd)); err != nil {
-			return err
-		}
+	if err := fd.simControl(ctx, local, remote, control); err != nil {
+		return err
 	}
 	number := int32(fd.pfd.Sysfd)
 	if remote == "" {
@@ -112,6 +115,9 @@ func (fd *netFD) simName(origin *netFD) {
 		if fd.net == "unix" {
 			return &UnixAddr{Name: text, Net: "unix"}
 		}
+		if fd.sotype == syscall.SOCK_DGRAM {
+			return UDPAddrFromAddrPort(netip.MustParseAddrPort(text))
+		}
 		return TCPAddrFromAddrPort(netip.MustParseAddrPort(text))
 	}
 	fd.setAddr(address(false), address(true))
@@ -138,29 +144,4 @@ func (fd *netFD) simSetCount(option, count, byDefault int) error {
 		return nil
 	}
 	return fd.simSetOption(syscall.IPPROTO_TCP, option, count)
-}
-
-func simLookupIP(network, name string) (addresses []IPAddr, err error) {
-	var bytes [4096]byte
-	err = syscall.SimError(simLookUp(name, &bytes[0], int32(len(bytes))))
-	if err == syscall.EAGAIN {
-		return nil, newDNSError(errServerTemporarilyMisbehaving, name, "")
-	}
-	for _, text := range getFields(string(bytes[:])) {
-		if ip := ParseIP(text); ip != nil && ipVersion(network) != '6' {
-			addresses = append(addresses, IPAddr{IP: ip})
-		}
-	}
-	if addresses == nil {
-		return nil, newDNSError(errNoSuchHost, name, "")
-	}
-	return addresses, nil
-}
-
-func (r *Resolver) simLookupHost(ctx context.Context, name string) (texts []string, err error) {
-	addresses, err := r.lookupIPAddr(ctx, "ip", name)
-	for _, address := range addresses {
-		texts = append(texts, address.String())
-	}
-	return texts, err
 }

@@ -50,6 +50,21 @@ func simResult(g uint32) uint32
 //go:wasmimport detcd crash
 func simCrash()
 
+// simMain reports that all packages are initialized.
+//
+//go:wasmimport detcd main
+func simMain()
+
+// simSleepNs returns how long a sleep takes. Each reading moves the clock, so a very short one would be over before
+// the process has paused, and a polling loop would keep time from passing. The minimum is Linux's timer slack.
+func simSleepNs(ns int64) int64 {
+	if ns <= 0 {
+		simPoint()
+		return ns
+	}
+	return max(ns, 50_000)
+}
+
 func simStart() {
 	module := &firstmoduledata
 	simSymbols(uint32(uintptr(unsafe.Pointer(module.pcHeader))), uint32(module.gofunc), uint32(module.text))

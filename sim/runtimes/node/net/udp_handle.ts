@@ -4,7 +4,15 @@
  */
 import { msg } from '../../../base/message.ts';
 
-import { ipOf, isBroadcast, isMulticast, isWildcard, type SocketAddress } from '../../../world/ports.ts';
+import {
+  ipOf,
+  isBroadcast,
+  isMulticast,
+  isWildcard,
+  type SocketAddress,
+  udpBufferBytes,
+  udpPayloadBytesMax,
+} from '../../../world/ports.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
 import { type ActiveHandle, captureStack, current, notSimulatedStub } from '../process.ts';
 import { destinationOf, errno, formatAddress, isIP, isOwnAddress, normalize } from './addresses.ts';
@@ -17,10 +25,6 @@ const uv = internalBinding('uv') as { getErrorMap(): Map<number, [code: string, 
 /** The flags of `bind`, from uv.h. */
 const ipv6Only = 1;
 const reuseAddressOrPort = 4 | 256;
-/** The largest payload of an IPv4 datagram. */
-const udpPayloadBytesMax = 65_507;
-/** The usual net.core.rmem_default and rmem_max, and the same for sending. */
-const bufferBytesDefault = 212_992;
 
 const refuseDescriptor = notSimulatedStub(
   'a socket on a file descriptor',
@@ -49,7 +53,7 @@ export class UdpHandle implements ActiveHandle {
   private mayBroadcast = false;
   private loopsMulticast = true;
   private readonly groups = new Set<string>();
-  private readonly bufferBytes = { receive: bufferBytesDefault, send: bufferBytesDefault };
+  private readonly bufferBytes = { receive: udpBufferBytes, send: udpBufferBytes };
 
   getAsyncId(): number {
     return this.asyncId;
@@ -263,7 +267,7 @@ export class UdpHandle implements ActiveHandle {
       return undefined;
     }
     const name = isReceive ? 'receive' : 'send';
-    if (bytes > 0) this.bufferBytes[name] = 2 * Math.min(bytes, bufferBytesDefault);
+    if (bytes > 0) this.bufferBytes[name] = 2 * Math.min(bytes, udpBufferBytes);
     return this.bufferBytes[name];
   }
 

@@ -113,8 +113,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       build: buildEtcd(version),
       args: (host) => [...this.placementFlags(host), ...settings],
       env: { ETCD_UNSUPPORTED_ARCH: 'wasm' },
-      // etcd 3.5 opens a socket for systemd's journal, even if it logs elsewhere.
-      optionalFeatures: ['netlink sockets', 'unixgram sockets'],
+      // etcd 3.5 opens a socket for systemd's journal, even if it logs elsewhere. Metrics read /proc.
+      optionalFeatures: ['netlink sockets', 'unixgram sockets', '/proc', '/sys'],
       // The JSON gateway connects to its own member's listening address. Only a program can need it.
       blockedIps: this.hasPrograms ? [] : ['0.0.0.0'],
       // etcd exits on purpose, for example after a disk error. `UpstreamMachine.onExit` tells that from a

@@ -184,7 +184,7 @@ func noise() {
 
 func spawn() {
 	_, err := os.StartProcess("/bin/true", nil, &os.ProcAttr{}) // the spawn
-	report("spawn", "error", err)
+	check(err)
 }
 
 func spin() {

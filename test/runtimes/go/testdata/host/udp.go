@@ -1,0 +1,139 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"syscall"
+	"time"
+)
+
+// reason returns an error without the addresses, whose ports differ from run to run.
+func reason(err error) any {
+	if failure, ok := errors.AsType[*net.OpError](err); ok {
+		return failure.Op + " " + failure.Net + ": " + failure.Err.Error()
+	}
+	return err
+}
+
+func listen(network, address string) *net.UDPConn {
+	return must(net.ListenPacket(network, address)).(*net.UDPConn)
+}
+
+func addressOf(socket net.Conn) *net.UDPAddr { return socket.LocalAddr().(*net.UDPAddr) }
+
+// udp gives the same output on any Linux host.
+func udp() {
+	buffer := make([]byte, 8)
+	server := listen("udp", "127.0.0.1:0")
+	client := must(net.DialUDP("udp", nil, addressOf(server)))
+	show("addresses", addressOf(server).IP, addressOf(client).IP, client.RemoteAddr().String() == server.LocalAddr().String(), server.RemoteAddr())
+
+	for _, text := range []string{"one", "", "more than fits", "last"} {
+		must(client.Write([]byte(text)))
+	}
+	for range 2 {
+		n, from, err := server.ReadFromUDP(buffer)
+		show("read", string(buffer[:n]), from.String() == client.LocalAddr().String(), err)
+	}
+	n, _, flags, _, err := server.ReadMsgUDP(buffer, nil)
+	show("truncated", string(buffer[:n]), flags, err)
+	n, from, err := server.ReadFromUDPAddrPort(buffer)
+	show("next", string(buffer[:n]), from.Addr(), err)
+
+	stranger := listen("udp4", ":0")
+	must(stranger.WriteTo([]byte("ignored"), addressOf(client)))
+	must(server.WriteToUDPAddrPort([]byte("response"), from))
+	show("connected", string(buffer[:must(client.Read(buffer))]), addressOf(stranger).IP)
+	show(client.WriteMsgUDP([]byte("message"), nil, nil))
+	show("message", string(buffer[:must(server.Read(buffer))]))
+
+	_, err = client.WriteTo(buffer, addressOf(server))
+	show("write to connected", reason(err))
+	_, err = client.Write(make([]byte, 65_508))
+	show("too long", reason(err))
+	_, err = net.ListenPacket("udp", server.LocalAddr().String())
+	show("in use", reason(err))
+	_, err = net.ListenPacket("udp", "203.0.113.9:0")
+	show("foreign", reason(err))
+
+	server.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
+	_, _, err = server.ReadFrom(buffer)
+	show("deadline", reason(err), os.IsTimeout(err))
+	server.SetReadDeadline(time.Time{})
+	time.AfterFunc(20*time.Millisecond, func() { server.Close() })
+	_, _, err = server.ReadFrom(buffer)
+	show("closed", reason(err))
+
+	must(client.Write(buffer))
+	_, err = client.Read(buffer)
+	show("refused read", reason(err), errors.Is(err, syscall.ECONNREFUSED))
+	for range 3 {
+		_, err = client.Write(buffer)
+		show("refused write", reason(err))
+		time.Sleep(20 * time.Millisecond)
+	}
+	for range 2 {
+		_, err = stranger.WriteTo(buffer, addressOf(server))
+		show("unconnected", err)
+		time.Sleep(20 * time.Millisecond)
+	}
+
+	stranger.SetReadBuffer(4096)
+	for range 100 {
+		must(stranger.WriteTo(buffer, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: addressOf(stranger).Port}))
+	}
+	time.Sleep(20 * time.Millisecond)
+	stranger.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
+	count := 0
+	for ; ; count++ {
+		if _, err := stranger.Read(buffer); err != nil {
+			break
+		}
+	}
+	show("overflow", count > 0 && count < 100)
+}
+
+func multicast() {
+	group := &net.UDPAddr{IP: net.IPv4(224, 0, 0, 251), Port: 5353}
+	socket := must(net.ListenMulticastUDP("udp4", nil, group))
+	time.Sleep(100 * time.Millisecond)
+	must(socket.WriteTo([]byte(must(os.Hostname())), group))
+	for buffer := make([]byte, 64); ; {
+		show(string(buffer[:must(socket.Read(buffer))]))
+	}
+}
+
+// call sends a datagram to an address, and waits for the response.
+func call() {
+	socket := must(net.Dial("udp", os.Args[2]))
+	must(socket.Write([]byte("x")))
+	_, err := socket.Read(make([]byte, 1))
+	show(addressOf(socket).IP, reason(err))
+}
+
+// ticker logs the time of day every 100 ms, sends a datagram to each peer, and appends to a file that it syncs.
+func ticker() {
+	socket := listen("udp", ":7000")
+	file := must(os.OpenFile("data", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644))
+	var peers []net.Addr
+	for _, name := range os.Args[2:] {
+		if name != must(os.Hostname()) {
+			peers = append(peers, must(net.ResolveUDPAddr("udp", name+":7000")))
+		}
+	}
+	go func() {
+		for buffer := make([]byte, 1); ; {
+			socket.ReadFrom(buffer)
+		}
+	}()
+	for range time.Tick(100 * time.Millisecond) {
+		fmt.Printf("tick {\"wallMs\":%d}\n", time.Now().UnixMilli())
+		for _, peer := range peers {
+			socket.WriteTo([]byte("x"), peer)
+		}
+		file.WriteString("x")
+		go file.Sync()
+	}
+}
