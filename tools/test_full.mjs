@@ -20,7 +20,8 @@ const parts = {
   engines: 'npm run engines && npm run test:engines',
   examples: 'npm run test:examples',
   // Several of the packages require Node 22 or later. Node 24 goes first, so that it builds their apps.
-  compatibility: 'npx --yes -p node@24 npm run compatibility && npm run compatibility',
+  compatibility:
+    'npx --yes -p node@24 npm run compatibility && npm run compatibility && npm run compatibility:go',
   package: 'npm run test:package',
   node_suite: 'npm run node-suite && npm run node-suite -- --separate',
   fuzz: `npm run fuzz -- --time 60s --seed ${seed}`,

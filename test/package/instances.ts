@@ -112,6 +112,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'detcd swarm defrag-storm --seeds 20 --etcd ../etcd': 'needs a checkout of etcd',
   'detcd view --host': 'test/cli/view.test.ts runs it',
   'npm run compatibility': 'tools/test_full.mjs runs it',
+  'npm run compatibility:go': 'tools/test_full.mjs runs it',
   'npm run node-suite': 'tools/test_full.mjs runs it',
   'npm run site': 'site.test.ts runs it',
   'npm run build && npm pack': 'installed.ts packs it, which builds it',

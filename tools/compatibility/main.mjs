@@ -17,13 +17,12 @@ import { applications, applicationsNodeMajor, testApplication } from './applicat
 
 const here = dirname(fileURLToPath(import.meta.url));
 install(here);
-const { node, replay, run } = await import('detcd');
+const { node } = await import('detcd');
 const { satisfies } = await import('semver');
 const { groups } = await import('./cases.mjs');
 const { formatDocument } = await import('./document.mjs');
+const { outcomeOf, print } = await import('../case_outcome.mjs');
 
-/** @param {string} line */
-const print = (line) => process.stdout.write(`${line}\n`);
 /** @param {string} path */
 const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
 /** @type {(name: string) => { version: string, engines?: { node?: string } }} */
@@ -102,22 +101,7 @@ function test(each) {
     .map((name) => manifestOf(name).engines?.node ?? '*')
     .find((wanted) => !satisfies(process.version, wanted));
   if (range !== undefined) return { outcome: 'unsupported', reason: `the package requires Node ${range}` };
-  const first = run(scenarioOf(each));
-  if (!first.passed) {
-    const { violations, checks } = first;
-    first.save(join(root, 'runs/compatibility', each.packages[0]));
-    for (const { message } of violations.flatMap((violation) => [violation, ...violation.details]))
-      print(`  ${message}`);
-    const cause = violations.find(({ id }) => !id.startsWith('workload/')) ?? violations[0];
-    return {
-      outcome: 'fails',
-      reason: (cause ?? checks.find(({ status }) => status === 'unknown')?.detail)?.message,
-    };
-  }
-  const { differences } = replay(first);
-  for (const line of differences) print(`  ${line}`);
-  if (differences.length > 0) return { outcome: 'fails', reason: 'the replay differs from the run' };
-  return { outcome: 'works' };
+  return outcomeOf(each.packages[0], scenarioOf(each));
 }
 
 const pattern = new RegExp(process.argv.slice(2).join('|'));
