@@ -146,7 +146,10 @@ export function standardOverlay({ root, version }: Toolchain): Overlay {
   for (const name of ['lookup', 'listgroups'])
     edit(`os/user/${name}_unix.go`, /os\.Open\(\w+\)/g, (call) => `simOrDefault(${call})`);
   for (const file of ['net/udp', 'net/names', 'time/time', 'os/user/user', 'os/exec/exec'])
-    overlay.set(pathOf(`${posix.dirname(file)}/${posix.basename(file)}_${addedName}`), own(`${posix.basename(file)}.go`));
+    overlay.set(
+      pathOf(`${posix.dirname(file)}/${posix.basename(file)}_${addedName}`),
+      own(`${posix.basename(file)}.go`),
+    );
   overlay.set(pathOf('runtime/netpoll_wasip1.go'), own('netpoll.go'));
   for (const folder of ['runtime', 'syscall', 'net', 'os/signal'])
     overlay.set(pathOf(`${folder}/${addedName}`), own(`${folder.replace('os/', '')}.go`));

@@ -1,6 +1,6 @@
 /** The system calls of Linux that are about neither files, mappings nor signals, as on amd64. */
 import { nsPerSecond } from '../../../core/limits.ts';
-import { FileTypes, type Kernel, type SystemCalls, userId } from './kernel.ts';
+import { type Kernel, type SystemCalls, userId } from './kernel.ts';
 import type { GoScheduler } from './scheduler.ts';
 import { Errno, type Imports } from './wasm.ts';
 
@@ -17,6 +17,7 @@ const netlinkFamily = 16;
 const peekFlag = 2;
 /** The values of the socket options that are not 0 until they are set, by `level/option`. */
 const defaultOptions: Readonly<Record<string, number>> = {
+  '1/3': 1,
   '1/7': 212_992,
   '1/8': 212_992,
   '6/1': 1,
@@ -143,11 +144,7 @@ export function rawSocketCalls(kernel: Kernel, imports: Imports): SystemCalls {
       if (socket?.isPollable !== true) return errorOf(fd);
       if (memory.uint32(lengthAt) !== 4) return Errno.ENOPROTOOPT;
       const name = `${level}/${option}`;
-      const type = socket.type === FileTypes.socket ? 1 : 2;
-      return memory.setUint32(
-        at,
-        name === '1/3' ? type : (socket.options?.get(name) ?? defaultOptions[name] ?? 0),
-      );
+      return memory.setUint32(at, socket.options?.get(name) ?? defaultOptions[name] ?? 0);
     },
     /** Clients of databases peek to learn whether an idle connection was closed. */
     recvfrom(fd, at, length, flags) {
