@@ -64,6 +64,7 @@ import { createExclusively, writeRunFiles } from '../../sim/files/run_files.ts';
 import { type Campaign, type CampaignState, isRealFailure, runCampaign } from '../../sim/pool/campaign.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
+import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
 import { buildEtcd } from '../../sim/services/etcd/upstream/versions.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { formatFooter } from '../shared/run_report.ts';
@@ -229,6 +230,9 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   } = runChoice(flags, ...[...chosen.values()].map(({ scenario }) => scenario));
   // Build here, so that an error is reported once, and the build does not count towards a run's time limit.
   if (flags.etcd !== undefined) buildEtcd(flags.etcd);
+  for (const { scenario } of chosen.values())
+    for (const service of withoutCombinations(scenario.machines))
+      if (flags.etcd === undefined || service.kind !== 'etcd') service.prepare?.();
   const settings: RunSettings = { ...sizes, bugs };
   // Fail now if the file cannot be written, and not after the last run.
   if (flags.coverage !== undefined) write('--coverage', flags.coverage, '');

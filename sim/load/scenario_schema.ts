@@ -60,6 +60,7 @@ const serviceShape = {
   options: z.unknown().optional(),
   env: z.unknown().optional(),
   parts: z.unknown().optional(),
+  prepare: plainFunction.optional(),
   create: plainFunction,
 } satisfies ShapeOf<Service>;
 

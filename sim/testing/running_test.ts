@@ -10,6 +10,7 @@ import { printOut } from '../../core/host/printing.ts';
 import type { SimTestOptions } from './options.ts';
 import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
 import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
+import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { isBuiltIn } from '../run/scenario/origin.ts';
 import { inconclusiveReasons } from '../run/verdict/vacuity.ts';
 import { fullySimulated } from '../run/machines/process.ts';
@@ -161,6 +162,7 @@ class RunningTest {
             modules: context.modules ?? readTestModules(testPath),
           })
         : loader.load(loadedFile);
+    for (const service of withoutCombinations(this.scenario.machines)) service.prepare?.();
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const isSingle = options.jobs === 1 || isDebugging();
     this.progress = new TestProgress({ name, seeds: this.seedCount, timeMs });

@@ -354,7 +354,8 @@ function writeOverlay(
     if (isInside(moduleCache, Dir)) {
       const copy = `.detcd/${Path.replaceAll('/', '+')}`;
       folder = join(dirname(manifest), copy, relative(moduleFolder, Dir));
-      for (const name of kept) paths.set(join(folder, name), join(Dir, name));
+      // The assembler needs a real directory. The assembly files that are kept are usually empty.
+      for (const name of kept) if (!name.endsWith('.s')) paths.set(join(folder, name), join(Dir, name));
       paths.set(join(dirname(manifest), copy, 'go.mod'), GoMod);
       replacements.add(`-replace=${Path}@${Version}=./${copy}`);
     } else for (const name of hidden) paths.set(join(Dir, name), '');

@@ -149,6 +149,7 @@ export function go(program: string, options: GoOptions = {}): GoService {
     ...(typeof env === 'object' && { env }),
     members: count,
     recoveryMs: 10_000,
+    prepare: () => void buildGo(found),
     create: (context) => createInstance(context, found, options, subject),
   };
 }

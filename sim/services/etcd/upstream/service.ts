@@ -19,7 +19,7 @@ import { UpstreamCluster } from './cluster.ts';
 import { upstreamFailpoints } from './failpoints.ts';
 import { hasSetting } from './flags.ts';
 import { UpstreamInspector } from './inspector.ts';
-import { findVersion } from './versions.ts';
+import { buildEtcd, findVersion } from './versions.ts';
 
 /** The invariants that can be checked from outside the members. */
 const observable: readonly InvariantName[] = [
@@ -55,6 +55,10 @@ export function withUpstream<Given extends AnyService>(service: Given): Given {
   if (!isEtcdService(service)) return service;
   return {
     ...service,
+    prepare() {
+      const { version = [], upgrades = [] } = service.options;
+      for (const each of [version, upgrades].flat()) buildEtcd(each);
+    },
     create: (context: ServiceContext) =>
       service.create({ ...context, createUpstream: createUpstreamInstance }),
   };
