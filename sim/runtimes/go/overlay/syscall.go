@@ -75,7 +75,8 @@ func Syscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 	if err = simFinish(err); err != 0 {
 		return ^uintptr(0), 0, err
 	}
-	return uintptr(frame[6]), 0, 0
+	// On amd64 the second result is the register of the third argument. badger checks it after mremap.
+	return uintptr(frame[6]), a3, 0
 }
 
 //go:uintptrescapes
