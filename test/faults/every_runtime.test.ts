@@ -64,6 +64,11 @@ const systems: Readonly<Record<string, System>> = {
         ...loggedTicks,
         scenario: { machines: { group: hostProbe('ticker group-1 group-2 group-3', { count: 3 }) } },
       },
+      'go with a mapping': {
+        hasGoroutines: true,
+        ...loggedTicks,
+        scenario: { machines: { group: hostProbe('mapper group-1 group-2 group-3', { count: 3 }) } },
+      },
     }),
   etcd: {
     scenario: scenario({

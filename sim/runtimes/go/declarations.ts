@@ -57,7 +57,7 @@ export function withoutConstraint(source: string): string {
 /** Gives a body to each function that is written in assembly. `body` returns its statements. */
 export function withBodies(source: string, body: (name: string) => string): string {
   return source.replaceAll(
-    /^((?:\/\/go:\w+\r?\n)*)(func (\w+)\([^\n/]*?[\w)](?:\{\})?)[ \t]*(?:\/\/.*)?$/gm,
+    /^((?:\/\/go:\w+\r?\n)*)(func (\w+)\([^\n/]*?[\w)])[ \t]*(?:\/\/.*)?$/gm,
     (all, directives: string, signature: string, name: string) =>
       source.includes(`//go:linkname ${name} `)
         ? all

@@ -2,20 +2,117 @@
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { loader } from '../../../cli/shared/run_selection.ts';
+import { UsageError } from '../../../sim/base/usage_error.ts';
+import { processes } from '../../../sim/run/scenario/deployment.ts';
 import { buildGo } from '../../../sim/runtimes/go/build.ts';
 import { go } from '../../../sim/runtimes/go/go.ts';
 import { runGo } from '../../../sim/runtimes/go/toolchain.ts';
+import { runSimTest } from '../../../sim/testing/running_test.ts';
+import { detcdIn } from '../../cli/run_here.ts';
+import { project } from '../node/project.ts';
 import { folderWith, hasGo, simulated } from './support.ts';
+
+const goMod = 'module example.com/app\ngo 1.26\n';
 
 describe.runIf(hasGo)('a program that does not build', () => {
   it.each([
     ['package main\nfunc main() { missing() }', /main\.go:2:\d+: undefined: missing/],
-    ['package main\nimport "syscall"\nfunc main() { syscall.EpollCreate(1) }', /GOOS=wasip1/],
+    ['//go:build linux\npackage main\nfunc main() { missing() }', /main\.go:3:\d+: undefined: missing$/],
     ['package main\nimport "C"\nfunc main() {}', /example\.com\/app uses cgo/],
     ['package store', /is the library `store`/],
   ])('is explained: %j', (source, message) => {
-    const folder = folderWith({ 'go.mod': 'module example.com/app\ngo 1.26\n', 'main.go': source });
+    const folder = folderWith({ 'go.mod': goMod, 'main.go': source });
     expect(() => buildGo(folder)).toThrow(message);
+  });
+});
+
+describe.runIf(hasGo)('a build error', () => {
+  const broken = () => folderWith({ 'go.mod': goMod, 'main.go': 'package main\nfunc main() { missing() }' });
+
+  it('ends a swarm as a usage error', () => {
+    const folder = project({
+      'broken.mjs': `import { go } from 'detcd';\nexport default { machines: { app: go(${JSON.stringify(broken())}) } };`,
+    });
+    const { code, out, err } = detcdIn(folder, 'swarm', './broken.mjs', '--seeds', '2');
+    expect([code, out, err]).toEqual([
+      2,
+      '',
+      expect.stringMatching(/does not build:\n.*\n.*undefined: missing/),
+    ]);
+  });
+
+  it('ends a test as a usage error', async () => {
+    const scenario = { machines: { app: processes({ a: go(broken()), b: go(broken()) }) } };
+    const test = runSimTest(loader, 'broken', { seeds: 2 }, scenario, join(broken(), 'app.test.ts'));
+    await expect(test).rejects.toBeInstanceOf(UsageError);
+  });
+});
+
+describe.runIf(hasGo)('the files of a package', () => {
+  function run(files: Readonly<Record<string, string>>) {
+    const { state, info, violations } = simulated({
+      machines: { app: go(folderWith({ 'go.mod': goMod, ...files })) },
+    });
+    return { lines: state.logs().map(({ text }) => text), warnings: info.warnings ?? [], violations };
+  }
+  const printing = (expression: string): string =>
+    `package main\nimport ("fmt"; "example.com/app/lib")\nfunc main() { fmt.Println(${expression}) }`;
+  const assembly = {
+    'lib/sum_amd64.go': 'package lib\nfunc Sum() int\n',
+    'lib/sum_amd64.s': 'TEXT ·Sum(SB),0,$0-8\n',
+  };
+
+  it('are those of linux/amd64, under their own names', () => {
+    expect(
+      run({
+        'main.go': printing('lib.System, lib.Bits, lib.Unix, lib.Line()'),
+        'lib/os_linux.go': `package lib
+          import ("fmt"; "runtime")
+          const System = runtime.GOOS
+          func Line() string { _, file, line, _ := runtime.Caller(0); return fmt.Sprint(file, ":", line) }`,
+        'lib/os_wasip1.go': 'package lib\nconst System = "stub"',
+        'lib/size_amd64.go': 'package lib\nconst Bits = 64',
+        'lib/unix.go': '//go:build unix && !wasm\n\npackage lib\nconst Unix = true',
+        'lib/other.go': '//go:build !unix\n\npackage lib\nconst Unix = false',
+      }),
+    ).toEqual({ lines: ['linux 64 true example.com/app/lib/os_linux.go:4'], warnings: [], violations: [] });
+  });
+
+  it.each([
+    [
+      'go/portable-files',
+      { ...assembly, 'lib/sum.go': '//go:build !amd64\n\npackage lib\nfunc Sum() int { return 1 }' },
+    ],
+    [
+      'go/wasi-files',
+      {
+        ...assembly,
+        'lib/lib.go': 'package lib\nvar _ = Sum',
+        'lib/sum_wasip1.go': 'package lib\nfunc Sum() int { return 1 }',
+      },
+    ],
+    [
+      'go/without-cgo',
+      {
+        'lib/c.go': 'package lib\nimport "C"\nfunc Sum() int { return 2 }',
+        'lib/sum.go': '//go:build !cgo\n\npackage lib\nfunc Sum() int { return 1 }',
+      },
+    ],
+  ])('are replaced with the warning %s', (messageId, files) => {
+    expect(run({ 'main.go': printing('lib.Sum()'), ...files })).toMatchObject({
+      lines: ['1'],
+      warnings: [{ messageId, fields: { packages: 'example.com/app/lib' } }],
+    });
+  });
+
+  it('compile without their assembly, which fails by name when it is called', () => {
+    expect(run({ 'main.go': printing('lib.Sum()'), ...assembly })).toMatchObject({
+      warnings: [{ messageId: 'go/without-assembly' }],
+      violations: [
+        { id: 'process/fully-simulated', fields: { feature: 'the assembly of example.com/app/lib.Sum' } },
+      ],
+    });
   });
 });
 

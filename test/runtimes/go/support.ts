@@ -65,3 +65,10 @@ export function folderWith(files: Readonly<Record<string, string>>): string {
   }
   return folder;
 }
+
+export const linuxFolder = fileURLToPath(new URL('testdata/linux', import.meta.url));
+
+/** Machines that run an experiment of testdata/linux. `command` is its name and arguments. */
+export function linuxProbe(command: string): GoService {
+  return go(linuxFolder, { args: command.split(' ') });
+}

@@ -17,6 +17,7 @@ var experiments = map[string]func(){
 	"multicast": multicast,
 	"call":      call,
 	"ticker":    ticker,
+	"mapper":    mapper,
 	"poll":      poll,
 	"missing":   missing,
 }

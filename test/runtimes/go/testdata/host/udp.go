@@ -115,8 +115,15 @@ func call() {
 
 // ticker logs the time of day every 100 ms, sends a datagram to each peer, and appends to a file that it syncs.
 func ticker() {
-	socket := listen("udp", ":7000")
 	file := must(os.OpenFile("data", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644))
+	tick(func() {
+		file.WriteString("x")
+		go file.Sync()
+	})
+}
+
+func tick(store func()) {
+	socket := listen("udp", ":7000")
 	var peers []net.Addr
 	for _, name := range os.Args[2:] {
 		if name != must(os.Hostname()) {
@@ -133,7 +140,6 @@ func ticker() {
 		for _, peer := range peers {
 			socket.WriteTo([]byte("x"), peer)
 		}
-		file.WriteString("x")
-		go file.Sync()
+		store()
 	}
 }
