@@ -38,6 +38,8 @@ const Control = {
   awaitLock: [7, 38],
 };
 const recordLockTypes = ['read', 'write', 'unlock'] as const;
+/** -1 in 32 bits. */
+const unknownPid = 2 ** 32 - 1;
 const lockRetryNs = 5 * nsPerMs;
 /** The `d_type` of each kind of file. Its bits in a mode are 4096 times that. */
 const entryTypes = { device: 2, directory: 4, file: 8, symlink: 10, socket: 12 } as const;
@@ -507,7 +509,7 @@ function lockRecord(files: Files, file: Descriptor, command: number, at: number)
   const describe = (lock: RecordLock | null): 0 => {
     if (lock === null) return memory.setUint32(at, recordLockTypes.indexOf('unlock'));
     const length = lock.end === Infinity ? 0 : lock.end - lock.start;
-    return memory.setStruct(at, 32, [recordLockTypes.indexOf(lock.type), lock.start, length, -1]);
+    return memory.setStruct(at, 32, [recordLockTypes.indexOf(lock.type), lock.start, length, unknownPid]);
   };
   // A program asks about its standard input to learn whether the kernel has a command.
   if (!(file instanceof OpenFile)) return Control.getLock.includes(command) ? describe(null) : 0;

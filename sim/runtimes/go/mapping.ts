@@ -3,9 +3,9 @@
  * to the file are repeated in the window. The process's stores are found by comparing the window with the
  * file, whenever a difference could show (see sim/world/disk/mappings.ts).
  *
- * A database maps hundreds of megabytes and syncs each commit, so a sync compares only the chunks near those
- * that hold data. It may miss a store far from them. So when a chunk that a sync has skipped turns out to
- * have changed, it becomes durable at once. Linux may write back a dirty page at any time, so that hides a
+ * A database maps hundreds of megabytes and syncs each commit, so such a sync compares only the chunks near
+ * those that hold data. It may miss a store far from them. So when a chunk that a sync has skipped turns out
+ * to have changed, it becomes durable at once. Linux may write back a dirty page at any time, so that hides a
  * loss at worst, and never invents one.
  */
 import type { FileMapping, MappedFile } from '../../world/disk/mappings.ts';
@@ -15,6 +15,9 @@ import type { Memory } from './wasm.ts';
 export const chunkBytes = 65_536;
 /** The number of chunks that a sync compares after the start of its range, and after each that holds data. */
 const lookAheadChunks = 16;
+/** A sync compares all of a range up to this size, until its mapping has spent the budget on that. */
+const exactBytesMax = 64 * 2 ** 20;
+const exactBudgetBytes = 2 ** 30;
 const zeros = new Uint8Array(chunkBytes);
 
 const isEqual = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;
@@ -49,6 +52,7 @@ export class Mapping implements FileMapping {
   private readonly used = new Set<number>();
   /** The chunks that a sync has skipped, and that were not compared since. */
   private readonly skipped: number[] = [];
+  private exactBytes = 0;
 
   constructor(options: MappingOptions, window: Window, length: number) {
     this.options = options;
@@ -102,11 +106,15 @@ export class Mapping implements FileMapping {
   writeBack(start: number, end: number): void {
     if (!this.isWritable) return;
     const last = this.endInWindow(end);
-    for (let chunk = this.chunkAt(start); chunk * chunkBytes < last; chunk++) this.compare(chunk);
+    for (let chunk = this.chunkAt(start); chunk * chunkBytes < last; chunk++) this.compare(chunk, start, end);
   }
 
   prepareSync(start: number, end: number): void {
-    this.writeBackLikely(start, end, (chunk) => (this.skipped[chunk] = 1));
+    const bytes = this.endInWindow(end) - this.chunkAt(start) * chunkBytes;
+    if (bytes > exactBytesMax || this.exactBytes > exactBudgetBytes)
+      return this.writeBackLikely(start, end, (chunk) => (this.skipped[chunk] = 1));
+    this.exactBytes += Math.max(0, bytes);
+    this.writeBack(start, end);
   }
 
   /** Like `writeBack`, but only near the chunks that hold data. */

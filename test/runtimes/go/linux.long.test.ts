@@ -33,15 +33,18 @@ describe.runIf(hasGo)('a writable mapping', () => {
   const unsyncedBytes = 8 * 4096;
 
   /** Returns the three synced bytes, and the number of unsynced ones, that the next process finds. */
-  function survivorsOf(fault: (nemesis: Nemesis) => void): number[] {
-    const run = simulated({
-      machines: { app: linuxProbe('pages') },
-      *nemesis(nemesis) {
-        yield* nemesis.sleep(1000);
-        fault(nemesis);
-        nemesis.restart('app');
+  function survivorsOf(fault: (nemesis: Nemesis) => void, seed = '1'): number[] {
+    const run = simulated(
+      {
+        machines: { app: linuxProbe('pages') },
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(1000);
+          fault(nemesis);
+          nemesis.restart('app');
+        },
       },
-    });
+      { seed },
+    );
     return linesOf(run)[1]?.split(' ').map(Number) ?? [];
   }
 
@@ -65,9 +68,11 @@ describe.runIf(hasGo)('a writable mapping', () => {
   });
 
   it('can be torn by a power loss', () => {
-    const [first, far, synced, kept] = survivorsOf((nemesis) => nemesis.crash('app', 'tear'));
-    expect([first, far, synced]).toEqual([1, 1, 1]);
-    expect([0, unsyncedBytes]).not.toContain(kept);
+    const results = ['1', '2', '3', '4'].map((seed) =>
+      survivorsOf((nemesis) => nemesis.crash('app', 'tear'), seed),
+    );
+    for (const each of results) expect(each.slice(0, 3)).toEqual([1, 1, 1]);
+    expect(results.some(([, , , kept = 0]) => kept > 0 && kept < unsyncedBytes)).toBe(true);
   });
 
   it('is shared between processes', () => {

@@ -47,7 +47,8 @@ func mappings() {
 	mapped[3*far] = 8
 	mapped = must(unix.Mremap(mapped, page, unix.MREMAP_MAYMOVE))
 	mapped[6] = 7
-	show("remapped", mapped[5], unix.Munmap(mapped), byteAt(file, 3*far), byteAt(file, 6))
+	kept := mapped[5]
+	show("remapped", kept, unix.Munmap(mapped), byteAt(file, 3*far), byteAt(file, 6))
 	anonymous := must(unix.Mmap(-1, 0, 4*far, writable, unix.MAP_PRIVATE|unix.MAP_ANON))
 	anonymous[1] = 1
 	show("anonymous", anonymous[:7], anonymous[3*far], unix.Madvise(anonymous, unix.MADV_DONTNEED), anonymous[1])
