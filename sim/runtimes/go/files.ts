@@ -315,7 +315,7 @@ function spaceCalls(files: Files): SystemCalls {
       if (!canWrite) return Errno.EBADF;
       if ((mode & ~(Allocate.keepSize | Allocate.punchHole | Allocate.zeroRange)) !== 0) return Errno.ENOTSUP;
       const growth = (mode & Allocate.keepSize) === 0 ? offset + length - status.size : 0;
-      if (growth > 0 && !host.files.admitsGrowth(growth)) return Errno.ENOSPC;
+      if (growth > 0 && !host.files.admitsGrowth(number, growth)) return Errno.ENOSPC;
       if ((mode & ~Allocate.keepSize) !== 0 && offset < status.size)
         host.files.write(number, new Uint8Array(Math.min(length, status.size - offset)), offset);
       host.checkRunning();

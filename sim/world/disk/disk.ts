@@ -156,6 +156,16 @@ export class VirtualDisk implements Disk {
   }
 
   /**
+   * Whether there is room to extend a file. A refusal is traced as a fault.
+   * @internal
+   */
+  admitsGrowth(file: VirtualFile, path: string, bytes: number): boolean {
+    if (this.usedBytes + bytes <= this.faults.fullAtBytes) return true;
+    this.fault('disk full', path, file.size, bytes);
+    return false;
+  }
+
+  /**
    * Writes bytes that a process has already changed in a mapping, so no fault can refuse them.
    * @internal
    */

@@ -371,10 +371,9 @@ export class FileSystem {
    * Whether the disk has room for this many more bytes, as fallocate(2) asks.
    * @internal
    */
-  admitsGrowth(bytes: number): boolean {
-    if (this.disk.usedSpaceBytes + bytes <= this.disk.faults.fullAtBytes) return true;
-    this.disk.faultCounts.refusals++;
-    return false;
+  admitsGrowth(descriptor: number, bytes: number): boolean {
+    const { node } = this.openFile(descriptor, 'fallocate');
+    return node.kind === 'file' && this.disk.admitsGrowth(node, diskPathOf(node), bytes);
   }
 
   /**

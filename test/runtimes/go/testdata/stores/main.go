@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -23,8 +24,15 @@ type store struct {
 }
 
 func openBadger(syncs bool) store {
-	db := must(badger.Open(badger.DefaultOptions("data").WithSyncWrites(syncs).WithMemTableSize(memtableBytes).
-		WithValueThreshold(8 << 10).WithBlockCacheSize(1 << 20).WithLoggingLevel(badger.WARNING)))
+	options := badger.DefaultOptions("data").WithSyncWrites(syncs).WithMemTableSize(memtableBytes).
+		WithValueThreshold(8 << 10).WithBlockCacheSize(1 << 20).WithLoggingLevel(badger.WARNING)
+	db, err := badger.Open(options)
+	// badger truncates a flushed memtable's file before it removes it. If only the truncation survives, Open rejects
+	// the empty file, but also extends it. So each such file fails one attempt.
+	for err != nil && strings.HasSuffix(err.Error(), "Create a new file") {
+		db, err = badger.Open(options)
+	}
+	must(db, err)
 	return store{
 		get: func(key []byte) []byte {
 			tx := db.NewTransaction(false)
