@@ -14,7 +14,7 @@ func main() {
 	nodes, stores := map[uint64]raft.Node{}, map[uint64]*raft.MemoryStorage{}
 	for _, peer := range peers {
 		stores[peer.ID] = raft.NewMemoryStorage()
-		config := raft.Config{ID: peer.ID, ElectionTick: 10, HeartbeatTick: 1, Storage: stores[peer.ID], MaxInflightMsgs: 16}
+		config := raft.Config{ID: peer.ID, ElectionTick: 10, HeartbeatTick: 1, Storage: stores[peer.ID], MaxInflightMsgs: 16, MaxSizePerMsg: 4096}
 		nodes[peer.ID] = raft.StartNode(&config, peers)
 	}
 	for id, node := range nodes {
