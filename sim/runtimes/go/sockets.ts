@@ -21,7 +21,7 @@ const Option = {
   intervalSeconds: '6/5',
   probes: '6/6',
 } as const;
-/** IP_ADD_MEMBERSHIP, IPV6_JOIN_GROUP and MCAST_JOIN_GROUP. Package net does not need them to join a group. */
+/** IP_ADD_MEMBERSHIP, IPV6_JOIN_GROUP and MCAST_JOIN_GROUP. Package net joins groups without them. */
 const membershipOptions = ['0/35', '0/42', '41/20', '41/42'];
 const Shutdown = { read: 1, write: 2 } as const;
 

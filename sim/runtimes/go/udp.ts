@@ -104,7 +104,7 @@ export class DatagramSocket implements Descriptor {
     return 0;
   }
 
-  /** Copies as much of the next datagram as fits, and returns it. Returns an error number if there is none. */
+  /** Copies as much of the next datagram as fits. Returns that datagram, or an error number. */
   receive(into: Uint8Array): Datagram | number {
     if (this.takeRefusal()) return Errno.ECONNREFUSED;
     const datagram = this.queue.shift();
