@@ -31,20 +31,20 @@ const lastLinesMax = 5;
 
 /** The errors of the features that do not fail with ENOSYS. */
 const errorTexts: Readonly<Record<string, RegExp>> = {
-  'child processes': /executable file not found|fork\/exec|not implemented/,
+  'child processes': /executable file not found|fork\/exec|not\simplemented/,
   '/proc': /\/proc\b/,
   '/sys': /\/sys\/(?!unix)/,
 };
-const enosysText = /function not implemented/i;
+const enosysText = /function not\simplemented/i;
 
 /** The errors that reveal a missing feature although the program made no call that the simulator saw. */
 const symptoms: readonly (readonly [feature: string, text: RegExp])[] = [
   ['cgo', /CGO_ENABLED=0|requires cgo/],
-  ['plugins', /plugin: not implemented/],
+  ['plugins', /plugin: not\simplemented/],
   ['more than 4 GiB of memory', /^fatal error: (?:runtime: )?out of memory/],
   [
     'code for Linux that does not compile to WebAssembly',
-    /(?:not implemented|not supported|unsupported)(?: [a-z]+){0,3}:? "?(?:wasip1|wasm)\b/i,
+    /(?:not\simplemented|not supported|unsupported)(?: [a-z]+){0,3}:? "?(?:wasip1|wasm)\b/i,
   ],
   ['a system call', enosysText],
 ];
