@@ -202,12 +202,34 @@ export class Files {
 
 /** Creates the calls. */
 export function fileCalls(files: Files): SystemCalls {
-  return {
+  const calls = {
     ...transferCalls(files),
     ...spaceCalls(files),
     ...statusCalls(files),
     ...nameCalls(files),
     ...controlCalls(files),
+  };
+  return { ...calls, ...olderCalls(calls) };
+}
+
+/** Creates the calls that those with `at` have replaced. C libraries that were translated to Go make them. */
+function olderCalls(calls: SystemCalls): SystemCalls {
+  const here = At.workingDirectory;
+  const call = (name: string, ...args: number[]): number | void => calls[name]?.(...args);
+  return {
+    open: (at, flags, mode) => call('openat', here, at, flags, mode),
+    stat: (at, into) => call('newfstatat', here, at, into, 0),
+    lstat: (at, into) => call('newfstatat', here, at, into, At.noFollow),
+    access: (at, permissions) => call('faccessat', here, at, permissions),
+    chmod: (at, mode) => call('fchmodat', here, at, mode),
+    chown: (at, user, group) => call('fchownat', here, at, user, group, 0),
+    mkdir: (at, mode) => call('mkdirat', here, at, mode),
+    rmdir: (at) => call('unlinkat', here, at, At.removeDirectory),
+    unlink: (at) => call('unlinkat', here, at, 0),
+    rename: (from, to) => call('renameat', here, from, here, to),
+    link: (from, to) => call('linkat', here, from, here, to),
+    symlink: (target, at) => call('symlinkat', target, here, at),
+    readlink: (at, into, room) => call('readlinkat', here, at, into, room),
   };
 }
 

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,6 +15,7 @@ import (
 func calls() {
 	show("numbers", runtime.GOOS, int(syscall.ENOENT), int(unix.EAGAIN), int(syscall.SIGCHLD), syscall.ENOTSUP, unix.Getpagesize())
 	status()
+	older()
 	locks()
 	limits()
 	sockets()
@@ -43,6 +45,18 @@ func status() {
 	root := must(os.OpenRoot(".."))
 	show("root", root.Rename("link", "folder/moved"), root.Chmod("file", 0o600), must(os.ReadDir(".")))
 	show("error", errors.Is(unix.Unlink("missing"), os.ErrNotExist), unix.Chdir("moved"), unix.Chdir(".."))
+}
+
+// older makes a call of amd64 that package unix has no function for. Elsewhere, fstatat stands in for it.
+func older() {
+	var stat unix.Stat_t
+	if runtime.GOARCH == "amd64" || runtime.GOARCH == "wasm" {
+		const lstat = 6
+		unix.Syscall(lstat, uintptr(unsafe.Pointer(must(unix.BytePtrFromString("file")))), uintptr(unsafe.Pointer(&stat)), 0)
+	} else {
+		unix.Lstat("file", &stat)
+	}
+	show("older", stat.Size)
 }
 
 func locks() {
