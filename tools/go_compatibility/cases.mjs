@@ -47,6 +47,7 @@ export const groups = {
     row('grpc', 'google.golang.org/grpc', 'a call and a stream, with the default resolver'),
     row('websocket', 'github.com/gorilla/websocket', 'an echoed message'),
     row('dns', 'github.com/miekg/dns', 'a query to its own server, over UDP'),
+    row('quic', 'github.com/quic-go/quic-go', 'an echoed stream of many datagrams'),
   ],
   'Database clients': [
     row('pgx', 'github.com/jackc/pgx/v5', 'a transaction and a query, with a pool', withPostgres),

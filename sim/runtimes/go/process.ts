@@ -17,6 +17,7 @@ import { socketCalls } from './sockets.ts';
 import { type Site, Symbols } from './symbols.ts';
 import { hostCalls, rawSocketCalls } from './system_calls.ts';
 import { udpCalls } from './udp.ts';
+import { udpMessageCalls } from './udp_messages.ts';
 import { UnsupportedCalls } from './unsupported.ts';
 import { Errno, type Imports, Memory, wasm, wasmPageBytes } from './wasm.ts';
 
@@ -111,6 +112,7 @@ export class GoProcess implements Process, Kernel {
       ...this.signalCalls(),
       ...hostCalls(this, calls, this.scheduler),
       ...rawSocketCalls(this, calls),
+      ...udpMessageCalls(this),
     });
     const imports: Record<string, Imports> = {};
     for (const { module, name } of wasm.Module.imports(build.module))

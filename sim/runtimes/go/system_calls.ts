@@ -15,6 +15,7 @@ const cpuClocks = [2, 3];
 const nameBytes = 65;
 const netlinkFamily = 16;
 const peekFlag = 2;
+const udpLevel = 17;
 /** The values of the socket options that are not 0 until they are set, by `level/option`. */
 const defaultOptions: Readonly<Record<string, number>> = {
   '1/3': 1,
@@ -142,7 +143,8 @@ export function rawSocketCalls(kernel: Kernel, imports: Imports): SystemCalls {
     getsockopt(fd, level, option, at, lengthAt) {
       const socket = descriptors.get(fd);
       if (socket?.isPollable !== true) return errorOf(fd);
-      if (memory.uint32(lengthAt) !== 4) return Errno.ENOPROTOOPT;
+      // The options of UDP turn on segmentation offload, which a program must not think that it has.
+      if (memory.uint32(lengthAt) !== 4 || level === udpLevel) return Errno.ENOPROTOOPT;
       const name = `${level}/${option}`;
       return memory.setUint32(at, socket.options?.get(name) ?? defaultOptions[name] ?? 0);
     },

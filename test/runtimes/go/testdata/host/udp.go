@@ -23,8 +23,27 @@ func listen(network, address string) *net.UDPConn {
 
 func addressOf(socket net.Conn) *net.UDPAddr { return socket.LocalAddr().(*net.UDPAddr) }
 
+// rawMessages bypasses package net, as golang.org/x/net does.
+func rawMessages() {
+	from, to := listen("udp4", "127.0.0.1:0"), listen("udp4", "127.0.0.1:0")
+	must(from.SyscallConn()).Control(func(fd uintptr) {
+		n, err := syscall.SendmsgN(int(fd), []byte("too long"), nil, &syscall.SockaddrInet4{Port: addressOf(to).Port, Addr: [4]byte{127, 0, 0, 1}}, 0)
+		show("sendmsg", n, err)
+	})
+	must(to.SyscallConn()).Read(func(fd uintptr) bool {
+		buffer := make([]byte, 3)
+		n, _, flags, sender, err := syscall.Recvmsg(int(fd), buffer, nil, 0)
+		if err == nil {
+			address := sender.(*syscall.SockaddrInet4)
+			show("recvmsg", string(buffer[:n]), flags, address.Addr, address.Port == addressOf(from).Port)
+		}
+		return err != syscall.EAGAIN
+	})
+}
+
 // udp gives the same output on any Linux host.
 func udp() {
+	defer rawMessages()
 	buffer := make([]byte, 8)
 	server := listen("udp", "127.0.0.1:0")
 	client := must(net.DialUDP("udp", nil, addressOf(server)))
