@@ -50,6 +50,8 @@ import {
   type Scope,
   type ScriptPart,
   type ScriptProblem,
+  setOptions,
+  type Shell,
   useProcesses,
 } from './script_scope.ts';
 import { expandText, expandWords, formatWords, splitLine, type Variables } from './script_shell.ts';
@@ -110,6 +112,8 @@ class Planner implements Translator {
   readonly skipped: ScriptPart[] = [];
   readonly problems: ScriptProblem[] = [];
   readonly envFiles: Variables[] = [];
+  /** The commands whose failure only a pipe hides. */
+  private readonly piped = new Set<NodeCommand>();
   private readonly root: string;
   private readonly options: ScriptOptions;
   private readonly mounts = new Mounts();
@@ -157,6 +161,8 @@ class Planner implements Translator {
       else if (script !== undefined || 'start' in scripts) this.runScript(inPackage, script ?? 'start', args);
       else this.runNode(scope, [], [this.defaultEntryOf(path), ...args]);
     });
+    // The last pipeline runs the service, whose crash must be reported.
+    for (const each of this.piped) if (each.onFailure === this.commands.length) delete each.onFailure;
     if (this.commands.length > 0 || this.problems.length > 0) return;
     const message = `It starts no Node program. Name the script that starts the service in \`script\`.`;
     this.problems.push({ script: script ?? 'start', part: '', kind: 'no-program', message });
@@ -307,9 +313,14 @@ class Planner implements Translator {
   runLine(outer: Scope, line: string, args: readonly string[] = []): void {
     const commands = splitLine(line);
     if ('unsupported' in commands) throw needsShell(commands.unsupported);
-    let [scope, first] = [outer, this.commands.length];
-    const ignoreFailures = (): void => {
-      for (const each of this.commands.slice(first)) each.onFailure ??= this.commands.length;
+    const shell: Shell = { options: new Set(), locals: {} };
+    // The indexes of the first Node commands of the current `&&` list, and of its latest part.
+    let [scope, first, latest] = [outer, this.commands.length, this.commands.length];
+    const ignoreFailures = (end = this.commands.length): void => {
+      for (const each of this.commands.slice(first, end)) {
+        each.onFailure ??= this.commands.length;
+        this.piped.delete(each);
+      }
       first = this.commands.length;
     };
     const last = commands.findLast(({ operator }) => operator === '&&' || operator === ';');
@@ -320,31 +331,57 @@ class Planner implements Translator {
       const run = (): Scope | void => {
         if (operator === '&')
           throw new Rejection('several-programs', `\`&\` starts several programs at once. ${useProcesses}`);
-        if (operator === '|' && tools.logFormatter.test(part)) return;
-        if (operator === '||' && /^exit(?: [1-9]\d*)?$/.test(part)) return;
+        if (operator === '|' && tools.logFormatter.test(part))
+          return shell.options.has('pipefail') ? undefined : this.pipe(this.commands.slice(latest));
+        if (operator === '||' && /^exit(?: [1-9]\d*)?$/.test(part))
+          return void (first = this.commands.length);
         if (operator === '||' && (part === 'exit 0' || tools.idleCommand.test(part))) return ignoreFailures();
         if (operator === '|' || operator === '||') throw needsShell(operator);
-        if (operator === ';') ignoreFailures();
-        const expanded = expandWords(words, {
+        // `set -e` applies only to the last part of an `&&` list.
+        if (operator === ';') ignoreFailures(shell.options.has('e') ? latest : undefined);
+        latest = this.commands.length;
+        const variables = {
           HOME: '/home',
           HOSTNAME: hostNameMark,
+          ...shell.locals,
           ...this.variablesOf(here),
-        });
+        };
+        const expanded = expandWords(words, variables, shell.options.has('u'));
         if (expanded === undefined) throw needsShell(part);
-        return this.runInShell(here, command === last ? [...expanded, ...args] : expanded);
+        return this.runInShell(here, shell, command === last ? [...expanded, ...args] : expanded);
       };
       scope = this.attempt(here, run) ?? scope;
     }
   }
 
+  /** A pipeline has the status of its last program, which formats the output and succeeds. */
+  private pipe(commands: readonly NodeCommand[]): void {
+    for (const each of commands.filter(({ onFailure }) => onFailure === undefined)) {
+      each.onFailure = this.commands.length;
+      this.piped.add(each);
+    }
+  }
+
   /** Returns the new scope if the command changes the shell itself. */
-  private runInShell(scope: Scope, words: readonly string[]): Scope | void {
+  private runInShell(scope: Scope, shell: Shell, words: readonly string[]): Scope | void {
     const [name, operand = ''] = words;
     if (name === 'cd') return this.changeDirectory(scope, operand);
-    if (name === 'export') return assign(scope, words.slice(1))[0];
+    if (name === 'set') return setOptions(shell, words.slice(1));
+    if (name === 'export')
+      return words.slice(1).reduce((each, word) => {
+        const local = shell.locals[word];
+        return assign(each, [local === undefined || word in each.assigned ? word : `${word}=${local}`])[0];
+      }, scope);
     if ((name === 'source' || name === '.') && /\benv\b(?!.*\.sh$)/.test(operand))
       return { ...scope, loaded: { ...scope.loaded, ...this.readEnvFile(scope, operand, true) } };
-    this.run(scope, words);
+    const [{ assigned }, rest] = assign({ ...scope, assigned: {} }, words);
+    if (rest.length > 0) return this.run(scope, words);
+    // Without a command, an assignment reaches programs only if its variable is exported.
+    Object.assign(shell.locals, assigned);
+    const exported = Object.entries(assigned).filter(
+      ([key]) => shell.options.has('a') || key in this.variablesOf(scope),
+    );
+    return { ...scope, assigned: { ...scope.assigned, ...Object.fromEntries(exported) } };
   }
 
   // --- Commands

@@ -44,6 +44,14 @@ export interface Scope extends ScriptPart {
   readonly callers: readonly string[];
 }
 
+/** The state of one line's shell that its commands do not inherit. */
+export interface Shell {
+  /** The options that `set` has turned on, each by its letter if it has one. */
+  readonly options: Set<string>;
+  /** The variables that were assigned without a command. */
+  readonly locals: Record<string, string>;
+}
+
 /** Ends the translation of one part. */
 export class Rejection extends Error {
   readonly problem: Omit<ScriptProblem, keyof ScriptPart>;
@@ -73,4 +81,19 @@ export function assign(scope: Scope, words: readonly string[]): [Scope, string[]
   for (let match; (match = assignment.exec(rest[0] ?? '')) !== null; rest.shift())
     assigned[match[1] as string] = match[2] as string;
   return [{ ...scope, assigned }, rest];
+}
+
+const optionLetters: Variables = { errexit: 'e', nounset: 'u', allexport: 'a', xtrace: 'x', verbose: 'v' };
+
+/** Applies the arguments of `set`. */
+export function setOptions({ options }: Shell, args: readonly string[]): void {
+  const rest = [...args];
+  for (let word; (word = rest.shift()) !== undefined;) {
+    if (!/^[-+][aefouvx]+$/.test(word)) throw needsShell(['set', ...args].join(' '));
+    for (const letter of word.slice(1)) {
+      const name = letter === 'o' ? (rest.shift() ?? '') : letter;
+      if (word.startsWith('-')) options.add(optionLetters[name] ?? name);
+      else options.delete(optionLetters[name] ?? name);
+    }
+  }
 }

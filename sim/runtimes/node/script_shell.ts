@@ -22,7 +22,7 @@ const outputRedirections = ['>', '>>', '>&', '>|', '&>', '&>>'];
  * the line needs a real shell.
  */
 export function splitLine(text: string): SimpleCommand[] | { readonly unsupported: string } {
-  const line = text.replace(/\$\(pwd\)|`pwd`/g, '${PWD}');
+  const line = toOneLine(text).replace(/\$\(pwd\)|`pwd`/g, '${PWD}');
   const [substitution] =
     /\$\([^)]*\)?|`[^`]*`?/.exec(line.replace(/\\.|'[^']*'|("(?:\\.|[^"])*")/g, '$1')) ?? [];
   if (substitution !== undefined) return { unsupported: substitution };
@@ -38,7 +38,7 @@ export function splitLine(text: string): SimpleCommand[] | { readonly unsupporte
   for (let at = 0; at < tokens.length; at++) {
     const token = tokens[at] as string | parse.ControlOperator | parse.GlobPattern | parse.Comment;
     if (typeof token === 'string') words.push(token);
-    else if ('comment' in token) break;
+    else if ('comment' in token) return { unsupported: '#' };
     // In a start script, these characters are nearly always literal: `DEBUG=app:*`, or the query of a URL.
     else if (token.op === 'glob') words.push(token.pattern);
     else if (outputRedirections.includes(token.op)) {
@@ -49,6 +49,19 @@ export function splitLine(text: string): SimpleCommand[] | { readonly unsupporte
     else return { unsupported: token.op };
   }
   return commands.filter((command) => command.words.length > 0);
+}
+
+/** Removes comments and newlines. shell-quote takes any `#` for a comment, and a newline for a space. */
+function toOneLine(text: string): string {
+  const quoted = String.raw`\\[^]|'[^']*'|"(?:\\[^]|[^"\\])*"|\$\{[^}]*\}`;
+  return text
+    .replace(
+      new RegExp(String.raw`${quoted}|(?<=^|(?<!\\)[\s;&|()])(#.*)|#`, 'g'),
+      (all, comment?: string) => (comment !== undefined || all === '\\\n' ? '' : all === '#' ? "'#'" : all),
+    )
+    .replace(new RegExp(String.raw`${quoted}|(&&|\|\|?|;)\s+|\n\s*`, 'g'), (all, operator?: string) =>
+      operator !== undefined ? `${operator} ` : all.startsWith('\n') ? ' ; ' : all,
+    );
 }
 
 /** Returns a command's words as the script has them, for a message. */
@@ -63,15 +76,30 @@ export function formatWords(words: readonly string[]): string {
 
 /**
  * Replaces the variables in a command's words. A word that is just one unquoted variable is split at spaces.
- * Returns undefined for an expansion that is not supported, such as `${NAME%.js}`.
+ * Returns undefined for an expansion that is not supported, such as `${NAME%.js}`, and if `isStrict`, for an
+ * unset variable.
  */
-export function expandWords(words: readonly string[], variables: Variables): string[] | undefined {
-  const names = words.flatMap((word) => [...word.matchAll(placeholder)].map(([, name = '']) => name));
-  if (names.some((name) => valueOf(name, variables) === undefined)) return undefined;
-  return words.flatMap((word) => {
-    const text = word.replace(placeholder, (_, name: string) => valueOf(name, variables) ?? '');
-    return /^\0[^"\0][^\0]*\0$/.test(word) ? (text.match(/\S+/g) ?? []) : text;
-  });
+export function expandWords(
+  words: readonly string[],
+  variables: Variables,
+  isStrict = false,
+): string[] | undefined {
+  const expanded: string[] = [];
+  // A leading assignment sees those before it. The command's other words do not.
+  const assigned = { ...variables };
+  let isLeading = true;
+  for (const word of words) {
+    const [target] = /^[A-Za-z_]\w*(?==)/.exec(word) ?? [];
+    isLeading &&= target !== undefined;
+    const known = isLeading ? assigned : variables;
+    const isUnknown = (name: string): boolean =>
+      valueOf(name, known) === undefined || (isStrict && /^\w+$/.test(name) && !(name in known));
+    if ([...word.matchAll(placeholder)].some(([, name = '']) => isUnknown(name))) return undefined;
+    const text = word.replace(placeholder, (_, name: string) => valueOf(name, known) ?? '');
+    if (isLeading && target !== undefined) assigned[target] = text.slice(target.length + 1);
+    expanded.push(...(/^\0[^"\0][^\0]*\0$/.test(word) ? (text.match(/\S+/g) ?? []) : [text]));
+  }
+  return expanded;
 }
 
 /** Replaces `$NAME`, `${NAME}` and `${NAME:-default}` in a string. */

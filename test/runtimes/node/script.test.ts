@@ -143,3 +143,35 @@ it.for([
 ] as const)('reports why %s cannot run', ([line, problem]) => {
   expect(plan(line).problems).toMatchObject([problem]);
 });
+
+describe('as in sh,', () => {
+  it.for([
+    ['node a.js a#b "#c" # d', ['a#b', '#c'], {}],
+    ['A=#f B=p#w node a.js', [], { A: '#f', B: 'p#w' }],
+    ['A=0; A=1 B=$A node a.js $A', ['0'], { A: '1', B: '1' }],
+    ['A=1; node a.js $A', ['1'], {}],
+    ["A='x y' && export B=$A && node a.js", [], { B: 'x y' }],
+    ['A=1; export A; A=2; node a.js', [], { A: '2' }],
+    ['set -a; A=1; set +a; B=1; node a.js', [], { A: '1' }],
+    ['node b.js # c\n\nnode b.js &&\n node a.js \\\n "x\ny"', ['x\ny'], {}],
+  ] as const)('%j has its arguments and variables', ([line, args, variables]) => {
+    const { commands, problems } = plan(line);
+    const { A, B } = commands.at(-1)?.env ?? {};
+    expect([problems, commands.at(-1)?.args, { A, B }]).toEqual([[], args, variables]);
+  });
+
+  it.for([
+    ['node a\nnode b', [1, undefined]],
+    ['set -e; node a; node b', [undefined, undefined]],
+    ['set -o errexit; node a && node a; node b', [2, undefined, undefined]],
+    ['node a || exit 1; node b', [undefined, undefined]],
+    ['node a && node a | tee log && node b | tee log', [undefined, 2, undefined]],
+    ['set -euo pipefail; node a | tee log && node b', [undefined, undefined]],
+  ] as const)('%j continues after a failure, or ends', ([line, next]) => {
+    expect(plan(line).commands.map(({ onFailure }) => onFailure)).toEqual(next);
+  });
+
+  it.for(['set -u; node a $NONE', 'set -- x; node a $1'])('%j does not run silently', (line) => {
+    expect(plan(line).problems).toMatchObject([{ kind: 'shell-syntax' }]);
+  });
+});
