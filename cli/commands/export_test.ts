@@ -10,21 +10,20 @@ import { createRequire } from 'node:module';
 import { basename, dirname, extname, join, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Prettier from 'prettier';
-import { nsPerMs } from '../../core/limits.ts';
 import { fieldsOf, literal } from '../../sim/base/literal.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
-import type { FaultStep } from '../../sim/faults/steps.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { createExclusively } from '../../sim/files/run_files.ts';
 import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/load/test_file.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { openRun, runScenario } from '../../sim/run/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { findObstacle, replayFailure } from '../../sim/search/neighbourhood.ts';
 import type { EtcdService } from '../../sim/services/etcd/service.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
+import { fromNemesisStart } from '../export_test/boot_steps.ts';
 import { type FailureSource, findFailure } from '../export_test/failure_source.ts';
 import { nemesisScript } from '../export_test/nemesis_script.ts';
 import { testCall, type TestParts, withOnlyTest } from '../export_test/test_source.ts';
@@ -148,20 +147,6 @@ function draftsFor({ base, stored: { steps } }: FailureSource): [Draft, ...Draft
     { script: exact, seeds: seedCount },
     { script: general, seeds: searchedSeedCount },
   ];
-}
-
-/** Stored steps start with the run, but a script starts after the boot and setup phases. */
-function fromNemesisStart(base: FailureSource['base'], steps: readonly FaultStep[]): readonly FaultStep[] {
-  const [lead, ...rest] = steps;
-  if (lead === undefined || !('sleepMs' in lead)) return steps;
-  const run = openRun({ ...base, faultSchedule: [] });
-  while (run.isBooting && run.nextNs < run.world.faultsEndNs)
-    run.runUntil(Math.max(run.nextNs, run.nowNs + 1));
-  // See `startNemesis` in sim/run/run.ts.
-  const leftNs = Math.round(lead.sleepMs * nsPerMs) - (run.nowNs === 0 ? 0 : run.nowNs + 1);
-  run.dispose();
-  const sleepMs = Number.isInteger(lead.sleepMs) ? Math.round(leftNs / nsPerMs) : leftNs / nsPerMs;
-  return sleepMs > 0 ? [{ sleepMs }, ...rest] : rest;
 }
 
 function usesVitest(path: string): boolean {
