@@ -38,7 +38,7 @@ const descriptiveName =
   /(?:user|name|login|mail|id|type|kind|host|url|uri|path|scope|role|owner|holder|region|at)s?$/i;
 /** Rules out most strings with one search. Every pattern needs one of these parts. */
 const mayHaveSecret = new RegExp(
-  String.raw`pass|pwd|secret|token|${keyNames}|-----|cred|auth|cookie|session|sig|setuser|bearer|basic|crypt|jwt|hmac|otp|csrf|assertion|identified|@|eyJ|k_|gh._|_pat_|xox|AKIA|AIza|hooks\.|^[\w+/]{64}$`,
+  String.raw`pass|pwd|secret|token|${keyNames}|-----|cred|auth|cookie|session|sig|setuser|bearer|basic|crypt|jwt|hmac|otp|csrf|assertion|identified|@|eyJ|k_|gh._|_pat_|xox|AKIA|AIza|hooks[./]|sk-|/bot|^[\w+/]{64}$`,
   'i',
 );
 
@@ -49,6 +49,9 @@ function compilePatterns() {
     /()(?<![\w-])(eyJ[\w-]{8,}\.[\w-]*(?:\.[\w-]*)?)/g,
     /()\b((?:[sr]k_(?:live|test)|gh[pousr]|github_pat)_\w{12,}|xox[abprs]-[\w-]{10,}|AKIA[A-Z\d]{16}|AIza[\w-]{35})/g,
     /(hooks\.slack\.com\/services\/)([\w/]+)/g,
+    /(\/api\/webhooks\/\d+\/)([\w-]{20,})/g,
+    /(\/bot)(\d{1,16}:[\w-]{20,})/g,
+    /()(?<![\w-])(sk-[\w-]{20,})/g,
     // Logs and source excerpts split a PEM key into lines.
     /()(^(?=.*[a-z])(?=.*[A-Z])[A-Za-z\d+/]{64}$)/g,
     // DSNs: a URL with a password or with only a key, Go's MySQL driver, and Oracle.
@@ -221,7 +224,7 @@ export class Redactor {
   private value(value: unknown, place: Place): unknown {
     const { name, isOwn, depth } = place;
     if (depth > depthMax) return placeholder;
-    const isNamed = !isOwn && (secretName.test(name) || this.isKeySetting(name, value));
+    const isNamed = !isOwn && (secretName.test(name) || this.isSecretSetting(name, value));
     const under = isNamed ? name : place.under;
     if (typeof value === 'string')
       return under === undefined
@@ -258,10 +261,19 @@ export class Redactor {
     return isChanged ? Object.fromEntries(entries) : value;
   }
 
-  /** `STRIPE_KEY` has a credential, and `LOCK_KEY` does not. Only the value tells them apart. */
-  private isKeySetting(name: string, value: unknown): boolean {
-    if (!this.isLearningSettings || typeof value !== 'string' || !/key$/i.test(name)) return false;
-    return /^(?:(?=.*[a-z])(?=.*[A-Z])(?=.*\d)\S{12,}|[\da-f]{24,})$/.test(value);
+  /** Whether a setting has a credential under a name that would be harmless in other data. */
+  private isSecretSetting(name: string, value: unknown): boolean {
+    if (!this.isLearningSettings || typeof value !== 'string') return false;
+    if (/(?:^|[_-])(?:salt|pepper|pw)$/i.test(name)) return true;
+    // The URL of a stub has no token.
+    if (/webhook/i.test(name)) return value.split(/[/?=]/).some((part) => /^(?=.*\d)[\w-]{16,}$/.test(part));
+    // `STRIPE_KEY` has a credential, and `LOCK_KEY` does not. Only the value tells them apart.
+    return (
+      /key$/i.test(name) &&
+      /^(?:(?=.*[a-z])(?=.*[A-Z])(?=.*\d)\S{12,}|(?=.*\d\d|.*\d[a-z])[\w+=-]{12,}|[A-Za-z\d]{20,})$/.test(
+        value,
+      )
+    );
   }
 
   /** Returns the replacement of a sensitive value. If `isSpread`, its copies are replaced too. */

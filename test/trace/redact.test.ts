@@ -137,3 +137,17 @@ it('a value that repeats its own name is no secret, unless it is one word', () =
   expect(new Redactor().redact(help)).toEqual(help);
   expect(redactText("password=password secret='mySecret'")).toBe("password=[redacted] secret='[redacted]'");
 });
+
+it.for([
+  ['HASH_SALT', 'Hidden41', true],
+  ['DB_PW', 'Hidden42', true],
+  ['STRIPE_KEY', 'hidden43-ab-cd', true],
+  ['ALERT_WEBHOOK', 'https://example.com/h/aBcD3fGh1jKlMn0pQ', true],
+  ['MODEL', `sk-proj-${'aB3'.repeat(8)}`, true],
+  ['LOCK_KEY', 'jobs-leader-v2', false],
+  ['ALERT_WEBHOOK', 'http://stub/alerts', false],
+] as const)('the setting %s=%s is a credential: %s', ([name, value, isSecret]) => {
+  expect(new Redactor([{ [name]: value }]).redact(`using ${value}`)).toBe(
+    `using ${isSecret ? '[redacted]' : value}`,
+  );
+});
