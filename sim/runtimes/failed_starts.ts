@@ -6,8 +6,8 @@
  *     a fault explains it
  *     a later start succeeds
  *
- * A process with `ready` is starting until it is ready. Any other is starting until it accepts a connection,
- * and then only while one of these holds:
+ * A process with `ready` is starting until it is ready, or accepts a connection from another machine. Any
+ * other is starting until it accepts any connection, and then only while one of these holds:
  *
  *     it is young, and does not listen yet
  *     a service that it called while it was young, and during a fault, has not responded since
@@ -59,6 +59,7 @@ class Start implements StartObserver {
   isListening = false;
   hasAccepted = false;
   hasCalled = false;
+  private hasClient = false;
   /** Whether a fault was active when it began, or when it called a service while it was young. */
   isDisturbed: boolean;
   /** The services that have not responded to its last call, among those that it called while it was young. */
@@ -78,7 +79,7 @@ class Start implements StartObserver {
   }
 
   get isStarting(): boolean {
-    if (this.host.readiness !== undefined) return !this.host.readiness.wasReached;
+    if (this.host.readiness !== undefined) return !this.host.readiness.wasReached && !this.hasClient;
     if (this.hasAccepted) return false;
     return (this.isYoung && !this.isListening) || (this.isDisturbed && this.awaited.size > 0);
   }
@@ -92,8 +93,10 @@ class Start implements StartObserver {
     this.isListening = true;
   }
 
-  onAccept(): void {
+  onAccept(machine: number): void {
     this.hasAccepted = true;
+    // The readiness probe connects from the process's own machine.
+    this.hasClient ||= machine !== this.host.machine.number;
   }
 
   onCall(machine: number): void {
@@ -139,13 +142,19 @@ export class FailedStarts {
   /** Whether a fault explains that this process fails now, during its start. If so, it must recover. */
   excuse(host: ProcessHost, failure: StartFailure): boolean {
     const start = this.starts.get(host);
-    if (start?.isStarting !== true) return false;
+    if (start?.isStarting !== true || !this.isExplained(host)) return false;
+    start.history.failed.push({ start, failure });
+    return true;
+  }
+
+  /** Whether a fault may be the reason why this process fails now. */
+  isExplained(host: ProcessHost): boolean {
+    const start = this.starts.get(host);
+    if (start?.isStarting !== true) return hasActiveFault(this.context, host);
     // A fault elsewhere cannot reach a process that has called no machine.
-    const isExplained = start.hasCalled
+    return start.hasCalled
       ? start.isDisturbed || hasActiveFault(this.context, host)
       : this.context.injector.pendingRepairs().some((repair) => memberOf(repair) === host.machine.number);
-    if (isExplained) start.history.failed.push({ start, failure });
-    return isExplained;
   }
 
   /** Stops waiting for a process to recover, because a violation reports its latest failure. */

@@ -71,22 +71,62 @@ export class Supervision {
   }
 
   /**
-   * Handles an exit with an error code but without a crash. It is a violation if the process has met its
-   * `ready` condition, or if no fault explains it.
+   * Handles an exit with an error code but without a crash. With `ready`, it is a violation unless it is a
+   * failed start. Without, it is one only if no fault has occurred lately.
    */
   checkErrorExit(host: ProcessHost, code: number): void {
-    const wasReady = host.readiness?.wasReached === true;
-    if (!wasReady && this.hadFaults(host.startedAtNs)) {
-      const reason = msg('process/exit-code', 'it exited with code {code}', { code });
-      this.starts.excuse(host, { reason, context: host.causeOfFailure({}, { exitCode: code }) });
-      return;
-    }
-    this.starts.forget(host);
-    reportErrorExit(
-      host,
-      code,
-      wasReady,
-      this.context.injector.record.some((entry) => !isAnnotation(entry)),
+    const fields = { machine: host.name, code };
+    const report = (message: StructuredMessage): void => {
+      this.starts.forget(host);
+      reportErrorExit(host, code, message);
+    };
+    if (host.readiness?.wasReached === true)
+      return report(
+        msg(
+          'process/exit-after-ready',
+          '{machine} exited with code {code} after it had become ready',
+          fields,
+        ),
+      );
+    if (!this.hadFaults(host.startedAtNs))
+      return report(
+        this.context.injector.record.some((entry) => !isAnnotation(entry))
+          ? msg(
+              'process/exit-after-faults',
+              '{machine} exited with code {code} after the faults had ended',
+              fields,
+            )
+          : msg('node/error-exit', '{machine} exited with code {code} without any fault', fields),
+      );
+    const reason = msg('process/exit-code', 'it exited with code {code}', { code });
+    if (this.starts.excuse(host, { reason, context: host.causeOfFailure({}, { exitCode: code }) })) return;
+    if (host.readiness !== undefined)
+      report(
+        msg(
+          'process/exit-before-ready',
+          '{machine} exited with code {code} before it was ready, and that was not a failed start that a fault explains',
+          fields,
+        ),
+      );
+    else if (!this.starts.isExplained(host))
+      host.world.warn(
+        msg(
+          'process/unexplained-exit',
+          '{service} exited with code {code}, and no fault explains that. With `ready`, this is a violation.',
+          { service: serviceOf(host), code },
+        ),
+      );
+  }
+
+  /** Warns of a child's error code that no fault explains. Its parent may expect the code, or hide a crash. */
+  checkChildExit({ root }: ProcessHost, code: number): void {
+    if (this.starts.isExplained(root)) return;
+    root.world.warn(
+      msg(
+        'process/child-exit',
+        'A child process of {service} exited with code {code}, and no fault explains that. Its last output is in the log.',
+        { service: serviceOf(root), code },
+      ),
     );
   }
 
@@ -207,24 +247,14 @@ export class Supervision {
   }
 }
 
+function serviceOf({ world, machine, name }: ProcessHost): string {
+  return world.lanes[machine.number]?.group ?? name;
+}
+
 /** Reports an exit with an error code, with the machine's last lines. */
-function reportErrorExit(host: ProcessHost, code: number, wasReady: boolean, isAfterFaults: boolean): void {
+function reportErrorExit(host: ProcessHost, code: number, message: StructuredMessage): void {
   const { world, name: machine } = host;
   const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
-  const message = wasReady
-    ? msg('process/exit-after-ready', '{machine} exited with code {code} after it had become ready', {
-        machine,
-        code,
-      })
-    : isAfterFaults
-      ? msg('process/exit-after-faults', '{machine} exited with code {code} after the faults had ended', {
-          machine,
-          code,
-        })
-      : msg('node/error-exit', '{machine} exited with code {code} without any fault', {
-          machine,
-          code,
-        });
   // One handler may print every error and exit, so only that line tells its bugs apart.
   const last = lines.findLast(
     (line) => line.atNs === world.scheduler.nowNs && /^[^\s}]/.test(line.text),

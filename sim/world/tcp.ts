@@ -315,7 +315,7 @@ export class TcpSockets {
     const address = { machine, port: port === 0 ? ports.allocate(machine) : port };
     const onAccept = (socket: TcpSocket): void => {
       this.tcp.everCalled.add(machine);
-      this.owner.onAccept?.(address);
+      this.owner.onAccept?.(address, socket.remote);
       accept(socket);
     };
     const binding: Binding = { sockets: this, accept: onAccept, lastTurn: 0 };

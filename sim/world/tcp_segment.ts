@@ -75,7 +75,7 @@ export interface TcpOwner {
   /** Is called when the process has started to listen. */
   onListen?(port: SocketAddress['port'], ip: string): void;
   /** Is called when a listener of the process gets a connection. */
-  onAccept?(local: SocketAddress): void;
+  onAccept?(local: SocketAddress, remote: SocketAddress): void;
   /** Is called for each new socket, with a function that returns its state at any later time. */
   readonly onSocket?: ((inspect: () => SocketState) => void) | undefined;
   /** Is called when the keep-alive probes of a socket start. */

@@ -188,7 +188,8 @@ interface ReadinessObserver {
  */
 export interface StartObserver {
   onListen(): void;
-  onAccept(): void;
+  /** It has accepted a connection from this machine. */
+  onAccept(machine: number): void;
   /** The process has looked up this machine, connected to it or written to it. */
   onCall(machine: number): void;
   /** It has read data from this machine. */
@@ -384,8 +385,8 @@ export class ProcessHost {
   }
 
   /** @internal */
-  onAccept({ port }: SocketAddress): void {
-    if (typeof port === 'number') this.root.startObserver?.onAccept();
+  onAccept({ port }: SocketAddress, remote: SocketAddress): void {
+    if (typeof port === 'number') this.root.startObserver?.onAccept(remote.machine);
   }
 
   /**

@@ -74,12 +74,12 @@ export class NodeRuntime implements Runtime {
         if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
         if (code !== 0 && !host.isTerminating)
           this.supervision.noteFailure(host, thrown === undefined ? [] : [thrown.message, ...thrown.causes]);
-        // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow. A child's exit
-        // code is its parent's concern.
+        // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.
         if (!this.policy.mayFail && step.onFailure === undefined && !host.isTerminating) {
           // A command of a script fails the start of the supervised process.
           if (thrown !== undefined) this.checkUncaught(task.parent === null ? host.root : host, thrown);
           else if (code !== 0 && task.parent === null) this.supervision.checkErrorExit(host.root, code);
+          else if (code !== 0 && !task.isThread && !bySignal) this.supervision.checkChildExit(host, code);
         }
         task.end(code, bySignal);
       },

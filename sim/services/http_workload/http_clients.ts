@@ -181,6 +181,7 @@ export class HttpClients implements WorkloadRuntime {
       if (attempts.length >= attemptsMin && this.nowNs >= startNs + this.deadlineMs() * nsPerMs) break;
       yield (resume) => caller.client.sleep(Math.min(delayMs, this.deadlineMs() / attemptsMin), resume);
     }
+    if (!isRead(route) && this.verdict.excusesWrite(route, attempts)) return true;
     this.verdict.noteUnserved(attempts);
     return false;
   }

@@ -1,6 +1,7 @@
 /** The properties of `httpWorkload`, with their violations and warnings. */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
+import { type FaultAction, isAnnotation } from '../../faults/schedule.ts';
 import type { HttpTarget } from '../../run/machines/http_exchange.ts';
 import { ProcessMachine } from '../../run/machines/process_machine.ts';
 import { explainNoListener } from '../../run/verdict/operation_kinds.ts';
@@ -8,7 +9,8 @@ import { readiness } from '../../run/verdict/root_cause.ts';
 import { setupCompletes } from '../../run/workload/workload_phases.ts';
 import { tcpOf } from '../../run/world/tcp_bridge.ts';
 import type { World } from '../../run/world/world.ts';
-import { Kind } from '../../trace/kinds.ts';
+import { argument, Kind } from '../../trace/kinds.ts';
+import { eventsOfKind } from '../../trace/trace.ts';
 import type { Property } from '../../trace/violation.ts';
 import type { OpenRequest, Outcome } from './open_request.ts';
 import { nameOf, type Route } from './routes.ts';
@@ -48,6 +50,8 @@ export class HttpVerdict {
   private readonly responsive = new Set<Route>();
   /** The attempts at the route that was not served again. */
   private unserved: readonly SentRequest[] = [];
+  /** For each route that has failed since its last success, the trace's length at the first failure. */
+  private readonly failingSince = new Map<Route, number>();
   private hasRecovered = false;
   /** The first trace event after the setup. */
   private firstEvent: number | undefined;
@@ -60,6 +64,9 @@ export class HttpVerdict {
 
   noteStatus(route: Route, status: number): void {
     this.responsive.add(route);
+    if (status < 300) this.failingSince.delete(route);
+    else if (status >= 500 && !this.failingSince.has(route))
+      this.failingSince.set(route, this.world.trace.length);
     if (this.world.healedNs === Infinity) this.statuses.add(status);
   }
 
@@ -73,6 +80,28 @@ export class HttpVerdict {
         { route: nameOf(route), status },
       ),
     );
+  }
+
+  /** Warns if a write fails for a reason other than the faults: the workload's own data may fill a quota. */
+  excusesWrite(route: Route, attempts: readonly SentRequest[]): boolean {
+    const { trace } = this.world;
+    const { outcome } = attempts.findLast((each) => typeof each.outcome?.status === 'number') ?? {};
+    const since = this.failingSince.get(route);
+    if (outcome === undefined || since === undefined) return false;
+    const isAfterFault = [...eventsOfKind(trace, 'fault')].some(
+      (event) =>
+        event < since &&
+        !isAnnotation(JSON.parse(trace.text(event, argument('fault', 'text'))) as FaultAction),
+    );
+    if (isAfterFault && outcome?.status !== 507) return false;
+    this.world.warn(
+      msg(
+        'http/failing-write',
+        'httpWorkload: the recovery of {route} was not checked, because the faults did not cause its failure: {outcome}',
+        { route: nameOf(route), outcome: describeOutcome(outcome) },
+      ),
+    );
+    return true;
   }
 
   noteUnserved(attempts: readonly SentRequest[]): void {

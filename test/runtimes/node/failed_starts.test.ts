@@ -95,9 +95,13 @@ describe('a failure stays a violation', () => {
       each.kill('app');
     }
     const { violations } = runApp(app, nemesis, { ready: { port: 80 } });
-    expect(violations).toMatchObject([{ messageId: 'process/exit-after-faults' }, { id: 'service/ready' }]);
+    expect(violations).toMatchObject([
+      { messageId: 'process/exit-before-ready' },
+      { messageId: 'process/exit-after-faults' },
+      { id: 'service/ready' },
+    ]);
     expect(
-      violations[1]?.details.find(({ messageId }) => messageId === 'ready/exits')?.fields['count'],
+      violations[2]?.details.find(({ messageId }) => messageId === 'ready/exits')?.fields['count'],
     ).toBeLessThan(20);
   });
 
@@ -139,4 +143,53 @@ describe('a failure stays a violation', () => {
     const { violations } = runApp(app, restartWithoutStore, { ready: { port: 80 } });
     expect(violations.map(({ messageId }) => messageId)).toContain('process/never-recovered');
   });
+});
+
+describe('an error code that no fault explains', () => {
+  const app = `if (fs.existsSync('/data/lock')) fs.rmSync('/data/lock'), process.exit(1);
+    fs.writeFileSync('/data/lock', ''), listen();`;
+  function* restartApp(each: Nemesis) {
+    yield* each.sleep(1000);
+    yield* each.bounce('app', 100);
+  }
+
+  it('is a violation with `ready`', () => {
+    expect(runApp(app, restartApp, { ready: { port: 80 } }).violations).toMatchObject([
+      { id: 'process/no-failure', messageId: 'process/exit-before-ready' },
+    ]);
+  });
+
+  it('is a warning without `ready`', () => {
+    expect(runApp(app, restartApp)).toEqual({ violations: [], warnings: ['process/unexplained-exit'] });
+  });
+
+  it('is a warning in a child', () => {
+    const parent = (child: string): string =>
+      `if (process.send) ${child}; else require('child_process').fork(__filename), work();`;
+    expect(runApp(parent('process.exit(1)'), killStore).warnings).toEqual(['process/child-exit']);
+    const explained = parent('sleep(900).then(load).catch(() => process.exit(1))');
+    expect(runApp(explained, killStore).warnings).toEqual([]);
+  });
+});
+
+it('a connection from another machine ends a start, and the readiness probe does not', () => {
+  const app = `${prelude}
+    require('http').createServer(({ url }, response) => {
+      if (url === '/health') load().then(() => response.end(), () => response.writeHead(503).end());
+      else load().then(() => response.end());
+    }).listen(80);
+    if (process.env.CHECKS) sleep(600).then(load);`;
+  const violationsOf = (client: string, env = {}) =>
+    simulated({ 'store.js': store, 'app.js': app, 'client.js': client }, (program) => ({
+      machines: {
+        store: program('store.js'),
+        app: program('app.js', { env, ready: { url: 'http://localhost/health' } }),
+        client: program('client.js'),
+      },
+      durationMs: 5000,
+      recoveryMs: 0,
+      nemesis: restartWithoutStore,
+    })).violations;
+  expect(violationsOf("setTimeout(() => fetch('http://app/').catch(() => {}), 2000)")).toMatchObject([crash]);
+  expect(violationsOf('', { CHECKS: '1' })).toEqual([]);
 });

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { explained } from '../../../sim/report/explained_run.ts';
 import { runScenario } from '../../../sim/run/run.ts';
@@ -9,7 +10,7 @@ import { etcd } from '../../../sim/services/etcd/service.ts';
 import { httpWorkload, type HttpWorkloadOptions } from '../../../sim/services/http_workload/workload.ts';
 import type { RunInfo } from '../../../sim/trace/run_info.ts';
 import { itLong } from '../../runs.ts';
-import { scenarioOf } from '../../runtimes/node/project.ts';
+import { project, scenarioOf } from '../../runtimes/node/project.ts';
 
 /** Responds to each chunk after 300 ms. */
 const store = `import { createServer } from 'node:net';
@@ -150,4 +151,23 @@ it('rejects a URL or a path that cannot work', () => {
   expect(() => httpWorkload('http://api', { paths: ['users'] })).toThrow('starts with /');
   const scenario = scenarioOf({ 'api.mjs': '' }, { workload: httpWorkload('http://localhost:3000') });
   expect(() => infoOf(scenario)).toThrow('"localhost" is not a name in `machines`');
+});
+
+it.each([
+  [507, 200, []],
+  [500, 1900, []],
+  [500, 200, ['http/serves-again']],
+])('a write that fails with %i from 1 s on, with a fault at %i ms, violates %j', (status, atMs, ids) => {
+  const openApi = join(project({ 'a.yaml': 'openapi: 3.0.0\npaths: { /a: { post: {} } }' }), 'a.yaml');
+  const info = infoOf(
+    service(`response.writeHead(isLate ? ${status} : 201).end()`, {
+      openApi,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(atMs);
+        nemesis.kill('store');
+      },
+    }),
+  );
+  expect(info.verdict.violations.map(({ id }) => id)).toEqual(ids);
+  expect(warningsOf(info)).toEqual(ids.length === 0 ? ['http/failing-write'] : []);
 });
