@@ -15,11 +15,12 @@ import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { buildGo } from '../../sim/runtimes/go/build.ts';
 import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
 import { loadEngine } from '../../sim/runtimes/posix/engine.ts';
-import { findApplication } from '../init/application.ts';
+import { type Application, findApplication } from '../init/application.ts';
 import { boot } from '../init/boot.ts';
-import { isHealthy, settle } from '../init/corrections.ts';
+import { isWorking, settle } from '../init/corrections.ts';
 import { databaseKinds } from '../init/databases.ts';
 import { planTest, type TestPlan } from '../init/plan.ts';
+import { redactOutput } from '../init/redaction.ts';
 import { reportOf } from '../init/report.ts';
 import { chooseTarget } from '../init/runner.ts';
 import { sourceOf } from '../init/test_source.ts';
@@ -38,12 +39,21 @@ export function defineInit(command: CliCommand): void {
       lists what cannot be simulated. It copies no secret, and never overwrites a file (docs/reference/init.md).`,
     )
     .argument('[DIR]', "the service's directory", '.')
-    .exitCodes('0 written, 1 written, but the service does not boot, 2 nothing written')
+    .exitCodes('0 written, 1 written, but the service does not work, 2 nothing written')
     .runs(init);
 }
 
 function init(path: string): number {
-  const application = findApplication(path);
+  let application: Application | undefined;
+  try {
+    application = findApplication(path);
+    return writeTest(application);
+  } catch (error) {
+    throw error instanceof UsageError ? new UsageError(redactOutput(error.message, application)) : error;
+  }
+}
+
+function writeTest(application: Application): number {
   const target = chooseTarget(application);
   const testPath = application.directory.shown(target.path);
   if (existsSync(testPath)) throw existsAlready(testPath);
@@ -59,9 +69,9 @@ function init(path: string): number {
     const { head, body } = sourceOf(attempt.plan, target, attempt.boot.cpuMs > slowBootMs);
     writeNew(testPath, head + body);
     progress.clear();
-    print(reportOf(attempt, target));
+    print(redactOutput(reportOf(attempt, target), application));
     saveCodeCache();
-    return isHealthy(attempt.boot) ? exitCodes.passed : exitCodes.failed;
+    return isWorking(attempt) ? exitCodes.passed : exitCodes.failed;
   } finally {
     progress.clear();
   }

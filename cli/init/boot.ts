@@ -44,6 +44,8 @@ export interface Boot extends Responses {
   readonly exitCode: number | undefined;
   readonly readyMs: number;
   readonly listeners: readonly Listener[];
+  /** Whether the program has databases, and sent nothing to any of them while it got requests. */
+  readonly hasIdleDatabases: boolean;
   /** The databases that the program connected to. */
   readonly calledDatabases: readonly string[];
   readonly obstacles: readonly Obstacle[];
@@ -66,7 +68,7 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
     const file = run.close();
     const cpuMs = process.cpuUsage(opened).user / 1000;
     const { world } = run;
-    const { verdict, obstacles = [], listeners = [], bootMs = 0 } = file.info;
+    const { verdict, obstacles = [], listeners = [], warnings = [], bootMs = 0 } = file.info;
     const own = listeners.filter(({ machine }) => machine === plan.machine);
     const exit = world.exits.find(
       ({ machine, process }) => machine === plan.machine && !process?.includes('#'),
@@ -82,6 +84,12 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
       readyMs: bootMs,
       listeners: own,
       ...responsesOf(run),
+      hungPaths: verdict.violations.flatMap(({ id, cause }) =>
+        id === 'http/no-hang' && typeof cause?.['route'] === 'string'
+          ? cause['route'].replace(/^\w+ /, '')
+          : [],
+      ),
+      hasIdleDatabases: warnings.some(({ messageId }) => messageId === 'http/idle-databases'),
       calledDatabases: [...tcpOf(world).everCalled].map((machine) => world.lanes[machine]?.group ?? ''),
       cpuMs,
       ...redactorOf(
@@ -106,6 +114,8 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
       listeners: [],
       statuses: new Map(),
       fallbacks: [],
+      hungPaths: [],
+      hasIdleDatabases: false,
       calledDatabases: [],
       obstacles: error instanceof SetupError ? error.obstacles : [],
       violations: [],
@@ -146,7 +156,7 @@ function evaluate(plan: TestPlan, target: TestTarget, path: string): object {
   return scenario;
 }
 
-function responsesOf({ history }: Run): Responses {
+function responsesOf({ history }: Run): Omit<Responses, 'hungPaths'> {
   const pages = new Map<string, string>();
   const statuses = new Map<string, number | undefined>();
   for (const { input, outcome } of history) {

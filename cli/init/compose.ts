@@ -3,11 +3,10 @@
  * hold the real secrets. Here only the example file and the defaults fill it.
  */
 import { posix } from 'node:path';
-import { parse } from 'shell-quote';
 import * as z from 'zod';
-import { shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { libraries } from '../../sim/services/http_workload/libraries.ts';
+import { wordsOf } from './command_line.ts';
 import type { Directory } from './directory.ts';
 import { dummySecret, isSecret } from './secrets.ts';
 
@@ -36,31 +35,54 @@ export interface ComposeFile {
 
 type Values = Readonly<Record<string, string>>;
 
-const scalar = z.union([z.string(), z.number(), z.boolean()]).transform(String);
+const scalar = z.union([z.string(), z.number(), z.bigint(), z.boolean()]).transform(String);
 const commandSchema = z.union([z.string(), z.array(scalar)]);
-const serviceSchema = z
-  .object({
-    image: z.string(),
-    build: z.union([z.string(), z.object({ context: z.string(), dockerfile: z.string() }).partial()]),
-    command: commandSchema.nullable(),
-    environment: z.union([z.array(z.string()), z.record(z.string(), scalar.nullable())]).nullable(),
-    env_file: z.union([z.string(), z.array(z.union([z.string(), z.object({ path: z.string() })]))]),
-    ports: z.array(z.union([scalar, z.object({ target: scalar, published: scalar.optional() })])).nullable(),
-    healthcheck: z.object({ test: commandSchema.optional() }),
-    depends_on: z.union([z.array(z.string()), z.record(z.string(), z.unknown())]).nullable(),
-    volumes: z
-      .array(z.union([z.string(), z.object({ source: z.string().optional(), target: z.string() })]))
-      .nullable(),
-  })
-  .partial();
+const serviceSchema = z.object({
+  image: z.string().nullish(),
+  build: z.union([z.string(), z.object({ context: z.string(), dockerfile: z.string() }).partial()]).nullish(),
+  command: commandSchema.nullish(),
+  environment: z.union([z.array(z.string()), z.record(z.string(), scalar.nullable())]).nullish(),
+  env_file: z.union([z.string(), z.array(z.union([z.string(), z.object({ path: z.string() })]))]).nullish(),
+  ports: z.array(z.union([scalar, z.object({ target: scalar, published: scalar.optional() })])).nullish(),
+  healthcheck: z.object({ test: commandSchema.nullish() }).nullish(),
+  depends_on: z.union([z.array(z.string()), z.record(z.string(), z.unknown())]).nullish(),
+  volumes: z
+    .array(z.union([z.string(), z.object({ source: z.string().optional(), target: z.string() })]))
+    .nullish(),
+  profiles: z.array(z.string()).nullish(),
+  extends: z.union([z.string(), z.object({ service: z.string(), file: z.string().optional() })]).nullish(),
+});
 const fileSchema = z.object({ services: z.record(z.string(), serviceSchema.nullable()).optional() });
+
+/** One of the definitions that make up a service. A later one adds to the earlier ones. */
+interface Layer {
+  readonly file: string;
+  readonly fields: z.infer<typeof serviceSchema>;
+  /** The fields that have the tag `!reset` or `!override`, and so discard their earlier values. */
+  readonly replaced: readonly string[];
+}
+
+const extendsDepthMax = 16;
+const overrideKey = '!override';
+const mergeTags = [
+  { tag: '!reset', resolve: () => null },
+  ...(['seq', 'map'] as const).flatMap((collection) => [
+    { tag: '!reset', collection, resolve: () => null },
+    {
+      tag: overrideKey,
+      collection,
+      resolve: (node: { toJSON(): unknown }) => ({ [overrideKey]: node.toJSON() }),
+    },
+  ]),
+];
 
 const fileNames = ['', '.dev', '.development', '.local'].flatMap((variant) =>
   ['compose', 'docker-compose'].flatMap((name) => [`${name}${variant}.yaml`, `${name}${variant}.yml`]),
 );
 
 /**
- * Reads the first compose file in one of `folders`, if there is one. Throws UsageError if it is malformed.
+ * Reads the first compose file in one of `folders`, if there is one, and its override file. Returns the
+ * services that `docker compose up` starts. Throws UsageError if a file is malformed.
  */
 export function readCompose(
   directory: Directory,
@@ -72,32 +94,88 @@ export function readCompose(
     .flatMap((folder) => fileNames.map((name) => posix.join(folder, name)))
     .find((each) => directory.hasFile(each));
   if (path === undefined) return undefined;
-  const malformed = (problem: string): UsageError =>
-    new UsageError(
-      `${directory.shown(path)} is not a valid compose file: ${problem}. Fix it, and try again.`,
-    );
+  const overrides = ['yaml', 'yml'].map((extension) => path.replace(/ya?ml$/, `override.${extension}`));
+  const files = [path, ...overrides.filter((each) => directory.hasFile(each)).slice(0, 1)].map((each) =>
+    readLayers(directory, each, values),
+  );
+  const withBases = (layer: Layer, depth = 0): Layer[] => {
+    const { extends: base } = layer.fields;
+    if (!base) return [layer];
+    const { service, file } = typeof base === 'string' ? { service: base, file: undefined } : base;
+    const from = file === undefined ? layer.file : pathIn(directory, layer, file);
+    const found = readLayers(directory, from, values).get(service);
+    if (found !== undefined && depth < extendsDepthMax) return [...withBases(found, depth + 1), layer];
+    const problem = found === undefined ? `${directory.shown(from)} does not define` : 'extends itself';
+    throw malformed(directory, layer.file, `\`extends\` names the service "${service}", which ${problem}`);
+  };
+  const services = [...new Set(files.flatMap((layers) => [...layers.keys()]))].flatMap((name) => {
+    const layers = files.flatMap((each) => each.get(name) ?? []).flatMap((each) => withBases(each));
+    const profiles = valuesIn(layers, 'profiles').flatMap(([each]) => each);
+    return profiles.length > 0 ? [] : serviceOf(directory, name, layers);
+  });
+  return { path, services };
+}
+
+function malformed(directory: Directory, path: string, problem: string): UsageError {
+  return new UsageError(
+    `${directory.shown(path)} is not a valid compose file: ${problem}. Fix it, and try again.`,
+  );
+}
+
+/** Returns the definitions in one file, by the name of their service. */
+function readLayers(directory: Directory, path: string, values: Values): Map<string, Layer> {
   const text = directory.text(path) ?? '';
+  const overridden = new Set<unknown>();
+  const revive = (_: unknown, value: unknown): unknown => {
+    if (typeof value === 'string') return interpolate(value, values);
+    const inner: unknown = Reflect.get(Object(value) as object, overrideKey);
+    if (inner !== undefined) overridden.add(inner);
+    return inner ?? value;
+  };
   let data: unknown;
   try {
-    data = libraries().parseYaml(
-      text,
-      (_, value) => (typeof value === 'string' ? interpolate(value, values) : value),
-      { merge: true, logLevel: 'error', maxAliasCount: 10_000 },
-    );
+    data = libraries().parseYaml(text, revive, {
+      merge: true,
+      logLevel: 'error',
+      maxAliasCount: 10_000,
+      intAsBigInt: true,
+      customTags: mergeTags,
+    });
   } catch (error) {
     // The rest of the message quotes the file, which may have a secret on that line.
-    throw malformed((error as Error).message.replace(/:?\n[^]*/, ''));
+    throw malformed(directory, path, (error as Error).message.replace(/:?\n[^]*/, ''));
   }
   const { data: file, error } = fileSchema.safeParse(data ?? {});
   if (file === undefined) {
     const field = error.issues[0]?.path.join('.') ?? '';
-    throw malformed(field === '' ? 'expected a mapping with `services`' : `\`${field}\` has the wrong type`);
+    const problem = field === '' ? 'expected a mapping with `services`' : `\`${field}\` has the wrong type`;
+    throw malformed(directory, path, problem);
   }
-  const inProject = (each: string): string => directory.relative(posix.join(posix.dirname(path), each));
-  const services = Object.entries(file.services ?? {}).map(([name, each]) =>
-    serviceOf(name, each ?? {}, inProject),
+  return new Map(
+    Object.entries(file.services ?? {}).map(([name, fields]) => {
+      const written = (data as { services: Record<string, object | null> }).services[name] ?? {};
+      const replaced = Object.entries(written).flatMap(([key, value]) =>
+        value === null || overridden.has(value) ? key : [],
+      );
+      return [name, { file: path, fields: fields ?? {}, replaced }];
+    }),
   );
-  return { path, services };
+}
+
+/** Returns the values of a field that count, the earliest first, each with its layer. */
+function valuesIn<Field extends keyof Layer['fields']>(
+  layers: readonly Layer[],
+  field: Field,
+): (readonly [NonNullable<Layer['fields'][Field]>, Layer])[] {
+  const first = layers.findLastIndex(({ replaced }) => replaced.includes(field));
+  return layers.slice(Math.max(0, first)).flatMap((layer) => {
+    const value = layer.fields[field];
+    return value === undefined || value === null ? [] : [[value, layer] as const];
+  });
+}
+
+function pathIn(directory: Directory, { file }: Layer, path: string): string {
+  return directory.relative(posix.join(posix.dirname(file), path));
 }
 
 /** Replaces `$NAME`, `${NAME}`, `${NAME:-default}` and their relatives. A secret becomes the dummy. */
@@ -116,63 +194,64 @@ export function interpolate(text: string, values: Values): string {
   );
 }
 
-/** Splits a command that is written as one string. Operators and variables stay, as `&&` and `${NAME}`. */
-export function wordsOf(command: string | readonly string[]): readonly string[] {
-  if (typeof command !== 'string') return command;
-  try {
-    return parse(command, (name) => (name === '' ? '$' : `\${${name}}`)).flatMap((token) => {
-      if (typeof token === 'string') return token;
-      return 'comment' in token ? [] : token.op === 'glob' ? token.pattern : token.op;
-    });
-  } catch {
-    // A malformed substitution. The project has other ways to start.
-    return [];
-  }
-}
-
-/** Joins the words of `wordsOf` to a command line. */
-export function lineOf(words: readonly string[]): string {
-  const plain = /^(?:(?:[\w@%+=:,./-]|\$\{[\w:-]+\})+|&&|\|\||;)$/;
-  return words.map((word) => (plain.test(word) ? word : shellQuote(word))).join(' ');
-}
-
-function serviceOf(
-  name: string,
-  service: z.infer<typeof serviceSchema>,
-  inProject: (path: string) => string,
-): ComposeService {
-  const { build, environment, depends_on: dependsOn } = service;
-  const { context = '.', dockerfile = 'Dockerfile' } =
-    typeof build === 'string' ? { context: build } : (build ?? {});
-  const variables = Array.isArray(environment)
-    ? environment.map((each) => each.split(/=(.*)/s))
-    : Object.entries(environment ?? {});
-  const mounts = (service.volumes ?? []).map((each) =>
-    typeof each === 'string' ? each.split(':') : [each.source, each.target],
+function serviceOf(directory: Directory, name: string, layers: readonly Layer[]): ComposeService {
+  const builds = valuesIn(layers, 'build').map(([build, layer]) => ({
+    ...(typeof build === 'string' ? { context: build } : build),
+    layer,
+  }));
+  const base = builds.findLast(({ context }) => context !== undefined) ?? builds[0];
+  const { dockerfile = 'Dockerfile' } = builds.findLast((each) => each.dockerfile !== undefined) ?? {};
+  const context = base && pathIn(directory, base.layer, base.context ?? '.');
+  const variables = new Map(
+    valuesIn(layers, 'environment').flatMap(([environment]) =>
+      Array.isArray(environment)
+        ? environment.map((each) => each.split(/=(.*)/s, 2) as [string, string | null | undefined])
+        : Object.entries(environment),
+    ),
   );
+  // By their path in the container.
+  const mounts = new Map(
+    valuesIn(layers, 'volumes').flatMap(([volumes, layer]) =>
+      volumes.map((each) => {
+        const [source = '', target = ''] =
+          typeof each === 'string' ? each.split(':') : [each.source, each.target];
+        return [target, source.startsWith('.') ? pathIn(directory, layer, source) : undefined] as const;
+      }),
+    ),
+  );
+  const checks = valuesIn(layers, 'healthcheck').flatMap(([{ test }]) => (test ? [test] : []));
   return {
     name,
-    image: service.image?.replace(/@.*|:[^/]*$/, '') ?? '',
+    image:
+      valuesIn(layers, 'image')
+        .at(-1)?.[0]
+        .replace(/@.*|:[^/]*$/, '') ?? '',
     buildDirectories:
-      build === undefined ? [] : [context, posix.join(context, posix.dirname(dockerfile))].map(inProject),
-    command: wordsOf(service.command ?? []),
+      context === undefined
+        ? []
+        : [context, directory.relative(posix.join(context, posix.dirname(dockerfile)))],
+    command: wordsOf(valuesIn(layers, 'command').at(-1)?.[0] ?? []),
     // A variable without a value takes that of the shell.
     environment: Object.fromEntries(
-      variables.flatMap(([key, value]) => (typeof value === 'string' ? [[key, value]] : [])),
+      [...variables].flatMap(([key, value]) => (typeof value === 'string' ? [[key, value]] : [])),
     ),
-    envFiles: [service.env_file ?? []]
-      .flat()
-      .map((each) => inProject(typeof each === 'string' ? each : each.path)),
-    ports: (service.ports ?? []).flatMap((each) => {
-      const parts = typeof each === 'string' ? each.split(':').reverse() : [each.target, each.published];
-      const [target = NaN, published] = parts.map((part) => Number.parseInt(part ?? '', 10));
-      return Number.isNaN(target) ? [] : { target, published: published || target };
-    }),
-    healthCheck: [service.healthcheck?.test ?? []].flat().join(' '),
-    dependsOn: Array.isArray(dependsOn) ? dependsOn : Object.keys(dependsOn ?? {}),
-    initScripts: mounts
-      .filter(([source, target]) => source?.startsWith('.') && target?.includes('docker-entrypoint-initdb.d'))
-      .sort(([, a = ''], [, b = '']) => (a < b ? -1 : 1))
-      .map(([source = '']) => inProject(source)),
+    envFiles: valuesIn(layers, 'env_file').flatMap(([files, layer]) =>
+      [files].flat().map((each) => pathIn(directory, layer, typeof each === 'string' ? each : each.path)),
+    ),
+    ports: valuesIn(layers, 'ports')
+      .flatMap(([ports]) => ports)
+      .flatMap((each) => {
+        const parts = typeof each === 'string' ? each.split(':').reverse() : [each.target, each.published];
+        const [target = NaN, published] = parts.map((part) => Number.parseInt(part ?? '', 10));
+        return Number.isNaN(target) ? [] : { target, published: published || target };
+      }),
+    healthCheck: [checks.at(-1) ?? []].flat().join(' '),
+    dependsOn: valuesIn(layers, 'depends_on').flatMap(([each]) =>
+      Array.isArray(each) ? each : Object.keys(each),
+    ),
+    initScripts: [...mounts]
+      .filter(([target]) => target.includes('docker-entrypoint-initdb.d'))
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .flatMap(([, source]) => source ?? []),
   };
 }

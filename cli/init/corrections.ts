@@ -42,8 +42,19 @@ const bootsPerLaunchMax = 10;
 const bootsMax = 16;
 
 /** Whether the service ran without a violation. */
-export function isHealthy({ stage, violations }: Boot): boolean {
+function isHealthy({ stage, violations }: Boot): boolean {
   return (stage === 'listening' || stage === 'running') && violations.length === 0;
+}
+
+/** Whether the service ran without a violation, and did what its source suggests. */
+export function isWorking({ plan, boot }: Attempt): boolean {
+  return isHealthy(boot) && (boot.stage === 'running' ? !plan.hasListenCall : !failsEveryRequest(boot));
+}
+
+/** Whether it responded, and never with a status below 500. */
+export function failsEveryRequest({ statuses }: Boot): boolean {
+  const given = [...statuses.values()].filter((status) => status !== undefined);
+  return given.length > 0 && given.every((status) => status >= 500);
 }
 
 /** Returns the best attempt. If none works, that is the one with the project's usual way to start. */
@@ -97,7 +108,7 @@ const rankOf = (boot: Boot): number => 2 * stages.indexOf(boot.stage) + Number(i
 /** Makes the corrections that only remove something, and therefore need no boot. */
 function finish(attempt: Attempt): Attempt {
   const { plan, boot } = attempt;
-  if (boot.stage === 'running' && isHealthy(boot))
+  if (boot.stage === 'running' && isWorking(attempt))
     return { ...attempt, plan: { ...plan, port: undefined, requests: undefined } };
   const isHealthPathWrong =
     boot.stage === 'listening' && (boot.statuses.get(plan.healthPath ?? '') ?? 400) >= 400;
@@ -207,11 +218,15 @@ const allowAbsent: Rule = (plan, { stage, obstacles }) => {
   };
 };
 
-const dropRequests: Rule = ({ port, requests }, { stage, statuses, listeners }) => {
+const dropRequests: Rule = ({ port, requests, hasHttpServer }, { stage, statuses, listeners, hungPaths }) => {
   const wasReachable = listeners.some((each) => each.port === port && !each.isLocal);
   if (stage !== 'listening' || !wasReachable || requests === undefined) return undefined;
-  const silent = [...statuses].flatMap(([path, status]) => (status === undefined ? path : []));
-  if (silent.length === 0) return undefined;
+  const silent = [...statuses].flatMap(([path, status]) =>
+    status === undefined && !hungPaths.includes(path) ? path : [],
+  );
+  // If its only port is that of an HTTP server, the silence is a bug and not another protocol.
+  if (silent.length === 0 || (silent.length === statuses.size && hasHttpServer && listeners.length === 1))
+    return undefined;
   const paths = requests.paths.filter((path) => !silent.includes(path));
   if (silent.length === statuses.size && (paths.length === 0 || silent.length > 1))
     return {

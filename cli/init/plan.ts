@@ -10,18 +10,14 @@ import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { planScript, type ScriptPlan } from '../../sim/runtimes/node/script.ts';
 import { routesOfDocument } from '../../sim/services/http_workload/routes.ts';
 import type { Application, Launch } from './application.ts';
-import { type ComposeFile, type ComposeService, lineOf, readCompose, wordsOf } from './compose.ts';
+import { lineOf, wordsOf } from './command_line.ts';
+import { type ComposeFile, type ComposeService, readCompose } from './compose.ts';
 import { connect, type Database, databaseKinds, findDatabases, kindOfImage } from './databases.ts';
 import { type Directory, isAuxiliary } from './directory.ts';
 import { findMigrationScripts, findSqlMigrations, type Migration } from './migrations.ts';
-import { findRoutes } from './routes.ts';
-import {
-  argumentsWithoutSecrets,
-  dummySecret,
-  isOwnSecret,
-  isPlaceholder,
-  withoutSecrets,
-} from './secrets.ts';
+import { withoutNativeSteps } from './native_steps.ts';
+import { findRoutes, findSkippedRoutes, type SkippedRoutes } from './routes.ts';
+import { commandWithoutSecrets, dummySecret, isOwnSecret, isPlaceholder, withoutSecrets } from './secrets.ts';
 import { unsimulatedSystems } from './unsimulated.ts';
 import { findEnvFiles, findMentions, readVariables, type Variable, variablesOfService } from './variables.ts';
 
@@ -56,6 +52,10 @@ export interface TestPlan {
   readonly port: number | undefined;
   /** Undefined for a program that does not serve HTTP. */
   readonly requests: Requests | undefined;
+  /** Whether the source has a call that listens on a port, and whether it has an HTTP server. */
+  readonly hasListenCall: boolean;
+  readonly hasHttpServer: boolean;
+  readonly skippedRoutes: SkippedRoutes;
   /** The path of the health check that the project declares. */
   readonly healthPath: string | undefined;
   /** Statements for the report, about what the test leaves out. */
@@ -77,6 +77,10 @@ interface Dockerfile {
 
 const sourceBytesMax = 32 * 1024 * 1024;
 const execForm = z.array(z.string());
+/** A database client's `listen` takes the name of a channel. */
+const listenCall = /\.listen\((?!\s*["'`][a-zA-Z])|\bListenAndServe(?:TLS)?\(|\bnet\.Listen\(/;
+const httpServer =
+  /\bhttps?["'`)]*\.createServer\(|\bcreateServer\b.*["'](?:node:)?https?["']|["'](?:express|fastify|koa|hono|restify|@hapi\/hapi|@nestjs\/core)["']|\bListenAndServe(?:TLS)?\(|\bhttp\.Serve\(/;
 const serveCommand = /(?<=\bcommand(?:\(|: )["'`])(?:start|serve|server)(?=["'` ])/g;
 
 /** Throws UsageError if a file is malformed, or if there is no way to start the service. */
@@ -117,7 +121,9 @@ export function planTest(application: Application): TestPlan {
       env,
       envFile: envFiles.map((file) => directory.resolve(file)),
     });
-  const commands = [dockerfile.command, service?.command ?? []].filter(({ length }) => length > 0);
+  const commands = [dockerfile.command, service?.command ?? []]
+    .filter(({ length }) => length > 0)
+    .map((words) => commandWithoutSecrets(application, words));
   const { launches, omissions } =
     application.runtime === 'go'
       ? goLaunches(application, commands)
@@ -154,6 +160,9 @@ export function planTest(application: Application): TestPlan {
       openApi === undefined
         ? { paths: findRoutes(sources, healthPath) }
         : { paths: healthPath === undefined ? [] : [healthPath], openApi },
+    hasListenCall: [...sources.values()].some((text) => listenCall.test(text)),
+    hasHttpServer: [...sources.values()].some((text) => httpServer.test(text)),
+    skippedRoutes: findSkippedRoutes(openApi === undefined ? sources : new Map()),
     healthPath,
     omissions: [...omissions, ...problems, ...findOmissions(application, variables, compose, service)],
   };
@@ -179,8 +188,7 @@ export function describeLaunch({ path, script, args = [] }: Launch, runtime: App
   const program = runtime === 'go' ? `go run ${path.replace(/^(?!\.)/, './')}` : `node ${path}`;
   const start = script === undefined ? program : script.includes(' ') ? script : `npm run ${script}`;
   const separator = start.startsWith('npm run') && args.length > 0 ? ['--'] : [];
-  const words = args.map((word) => (word === dummySecret ? 'SECRET' : word));
-  return `\`${[start, ...separator, ...words].join(' ')}\``;
+  return `\`${[start, ...separator, ...args].join(' ').replaceAll(dummySecret, 'SECRET')}\``;
 }
 
 export function describeMigration(migration: Migration): string {
@@ -247,7 +255,7 @@ function readSources({ directory, runtime }: Application): Map<string, string> {
   return sources;
 }
 
-function readDockerfile(directory: Directory): Dockerfile {
+export function readDockerfile(directory: Directory): Dockerfile {
   const stages = (directory.text('Dockerfile') ?? '').replaceAll(/\\\r?\n/g, ' ').split(/^FROM /im);
   const last = (instruction: string): string =>
     [...(stages.at(-1) ?? '').matchAll(new RegExp(`^${instruction}\\s+(.*)`, 'gim'))].at(-1)?.[1] ?? '';
@@ -272,7 +280,7 @@ function goLaunches({ launches }: Application, commands: readonly (readonly stri
     .filter(([name]) => !/^(?:\S*\/)?(?:sh|bash|go|air)$|\.sh$/.test(name ?? ''))
     .map((words) => words.slice(/^-|^serve/.test(words[0] ?? '') ? 0 : 1));
   return {
-    launches: args.length === 0 ? [plain] : [{ ...plain, args: argumentsWithoutSecrets(args) }, plain],
+    launches: args.length === 0 ? [plain] : [{ ...plain, args }, plain],
     omissions: [],
   };
 }
@@ -286,9 +294,7 @@ function nodeLaunches(
   const isStart = ({ script }: Launch): boolean => script !== undefined && !script.includes('dev');
   const candidates = [
     ...application.launches.filter(isStart),
-    ...commands
-      .filter(({ length }) => length > 1)
-      .map((words) => ({ path: '.', script: lineOf(argumentsWithoutSecrets(words)) })),
+    ...commands.filter(({ length }) => length > 1).map((words) => ({ path: '.', script: lineOf(words) })),
     ...application.launches.filter((each) => !isStart(each)),
   ];
   const byCommands = new Map<string, Launch>();
@@ -304,7 +310,8 @@ function nodeLaunches(
       omissions.push(
         ...first.problems.map(({ part, message }) => (part === '' ? message : `\`${part}\`: ${message}`)),
       );
-    const launch = first.problems.length === 0 ? candidate : withoutNativeSteps(first);
+    const launch =
+      first.problems.length === 0 ? candidate : withoutNativeSteps(application, candidate, first.problems);
     if (launch === undefined) continue;
     const { commands: steps, problems } = launch === candidate ? first : translate(launch);
     const key = JSON.stringify(steps.map(({ program, args }) => [program, args]));
@@ -314,17 +321,6 @@ function nodeLaunches(
   if (launch === undefined)
     throw new UsageError([`The service in ${directory.path} cannot be started:`, ...omissions].join('\n  '));
   return { launches: [launch, ...others], omissions };
-}
-
-/** Leaves out the steps of a script that only prepare the databases, because the test has its own. */
-function withoutNativeSteps({ commands, problems }: ScriptPlan): Launch | undefined {
-  const isPreparation = problems.every(
-    ({ kind, part }) => kind === 'native-migration' || /^docker|wait-(?:for|on)/.test(part),
-  );
-  const script = [...new Set(commands.map(({ part }) => part))].join(' && ');
-  return isPreparation && script.includes(' ') && withoutSecrets('', script) === script
-    ? { path: '.', script }
-    : undefined;
 }
 
 /** A wrong guess costs only another boot. */

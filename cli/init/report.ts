@@ -3,13 +3,15 @@ import { shellQuote } from '../../core/host/printing.ts';
 import { errorLines } from '../../sim/base/usage_text.ts';
 import { fullySimulated } from '../../sim/run/machines/process.ts';
 import { describeObstacle } from '../../sim/trace/obstacle.ts';
-import { type Attempt, isHealthy, wantedConfigFile } from './corrections.ts';
+import { type Attempt, failsEveryRequest, isWorking, wantedConfigFile } from './corrections.ts';
 import { databaseKinds } from './databases.ts';
 import { findInitScripts } from './migrations.ts';
-import { describeLaunch, describeMigration, type TestPlan } from './plan.ts';
+import { describeLaunch, describeMigration, settingsOf, type TestPlan } from './plan.ts';
 import type { TestTarget } from './runner.ts';
+import { dummySecret } from './secrets.ts';
 
 const linesShown = 15;
+const routesShown = 8;
 
 export function reportOf(attempt: Attempt, target: TestTarget): string {
   const { plan, boot, corrections } = attempt;
@@ -22,9 +24,18 @@ export function reportOf(attempt: Attempt, target: TestTarget): string {
       // The error of a setup lists its own.
       ...(boot.stage === 'rejected' ? [] : boot.obstacles.map(describeObstacle)),
     ]),
+    ...section('Not copied, because it may be secret', dummiesOf(plan)),
+    ...section('Not requested', skippedRoutesOf(attempt)),
     ...outcomeOf(attempt),
+    ...(boot.hasIdleDatabases
+      ? [
+          '',
+          'WARNING: no request reached a database, so the test does not check how the service copes with their faults.',
+          indented('Give httpWorkload() `paths` that read data, `headers` with credentials, or `openApi`.'),
+        ]
+      : []),
     '',
-    `Wrote ${directory.shown(target.path)}, for ${target.runner}. ${isHealthy(boot) ? 'Run it' : 'Fix the problem in it or in the project, and run it'}:`,
+    `Wrote ${directory.shown(target.path)}, for ${target.runner}. ${isWorking(attempt) ? 'Run it' : 'Fix the problem in it or in the project, and run it'}:`,
     ...[
       ...(directory.shown() === '.' ? [] : [`cd ${shellQuote(directory.shown())}`]),
       ...target.commands,
@@ -79,7 +90,51 @@ function setupOf({ application, databases, migrations }: TestPlan): string {
   return steps.size === 0 ? 'which starts empty' : `set up by ${[...steps].join(' and ')}`;
 }
 
-function outcomeOf({ plan, boot }: Attempt): string[] {
+function dummiesOf(plan: TestPlan): string[] {
+  const { env } = settingsOf(plan);
+  const names = plan.variables
+    .filter(
+      ({ name, value, file }) => /\.ya?ml$/.test(file) && value !== undefined && env[name] === plan.env[name],
+    )
+    .filter(({ name, value }) => name in env && (env[name] !== value || value === dummySecret))
+    .map(({ name }) => name);
+  const [{ script = '', args = [] }] = plan.launches;
+  return [
+    ...(names.length === 0 ? [] : [`The test has dummies for ${names.join(', ')}.`]),
+    ...([script, ...args].join().includes(dummySecret)
+      ? ['Its command has a dummy in place of each SECRET.']
+      : []),
+  ];
+}
+
+function skippedRoutesOf({ plan: { requests, skippedRoutes }, boot }: Attempt): string[] {
+  if (requests === undefined || boot.stage !== 'listening') return [];
+  const dropped = (isWanted: (status: number) => boolean): string[] =>
+    [...boot.statuses]
+      .filter(
+        ([path, status = 0]) =>
+          isWanted(status) && requests.openApi === undefined && !requests.paths.includes(path),
+      )
+      .map(([path, status]) => `GET ${path} (${status})`);
+  const groups = [
+    [dropped((status) => status >= 500), 'These fail without any fault, which may be a bug'],
+    [dropped((status) => status === 401 || status === 403), 'These need credentials in `headers`'],
+    [
+      [...dropped((status) => status === 400 || status === 422), ...skippedRoutes.withParameters],
+      'These need parameters, from `paths` or `openApi`',
+    ],
+    [skippedRoutes.withBody, 'These need a body, from `openApi`'],
+  ] as const;
+  return groups
+    .filter(([routes]) => routes.length > 0)
+    .map(([routes, reason]) => {
+      const more = routes.length > routesShown ? ` and ${routes.length - routesShown} more` : '';
+      return `${reason}: ${routes.slice(0, routesShown).join(', ')}${more}`;
+    });
+}
+
+function outcomeOf(attempt: Attempt): string[] {
+  const { plan, boot } = attempt;
   const { machine, port, requests } = plan;
   const kept = [...boot.statuses].filter(
     ([path]) => requests?.openApi !== undefined || requests?.paths.includes(path),
@@ -98,14 +153,18 @@ function outcomeOf({ plan, boot }: Attempt): string[] {
   if (boot.stage === 'rejected') return ['The boot failed:', indented(boot.output)];
   const headline = {
     exited: `Without faults, ${machine} exits with code ${boot.exitCode}${boot.listeners.length === 0 ? ' before it listens' : ''}.`,
-    running: `Without faults, ${machine} keeps running and listens on no port${port === undefined ? ', so the test has no workload' : ''}.`,
+    running: `Without faults, ${machine} keeps running and listens on no port${port === undefined ? ', so the test has no workload' : plan.hasListenCall ? ', although its source has a call that listens' : ''}.`,
     listening: `Without faults, ${machine} is ready on port ${port} after ${(boot.readyMs / 1000).toFixed(2)} s of virtual time.${responses}`,
   }[boot.stage];
-  if (isHealthy(boot) && boot.stage === 'listening') return [headline];
+  if (isWorking(attempt) && boot.stage === 'listening') return [headline];
   const config = wantedConfigFile(plan, boot);
   return [
     headline,
+    ...(failsEveryRequest(boot) ? [indented('No request got a status below 500.')] : []),
     ...violations.map(indented),
+    ...boot.hungPaths.map((path) =>
+      indented(`${path} hangs without any fault. If it is meant to wait, remove it from the workload.`),
+    ),
     ...(lastOutput.length === 0 ? [] : ['Its last output:', ...lastOutput.map(indented)]),
     ...(config === undefined
       ? []

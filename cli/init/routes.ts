@@ -6,6 +6,8 @@ export interface Responses {
   readonly statuses: ReadonlyMap<string, number | undefined>;
   /** The other paths that returned the page of `/`, as every unknown path of a single-page app does. */
   readonly fallbacks: readonly string[];
+  /** The paths whose requests stayed open until the deadline. */
+  readonly hungPaths: readonly string[];
 }
 
 const triedMax = 16;
@@ -27,13 +29,41 @@ export function findRoutes(sources: ReadonlyMap<string, string>, healthPath: str
   return [...new Set(['/', healthPath ?? '/', ...checks, ...found])].slice(0, triedMax);
 }
 
-/** Returns the paths that succeeded in the boot, or else those that the service at least rejected. */
-export function bestRoutes(paths: readonly string[], { statuses, fallbacks }: Responses): string[] {
+/** The routes in the source that the workload cannot request without an OpenAPI document. */
+export interface SkippedRoutes {
+  readonly withParameters: readonly string[];
+  readonly withBody: readonly string[];
+}
+
+export function findSkippedRoutes(sources: ReadonlyMap<string, string>): SkippedRoutes {
+  const anyHandler =
+    /(?:\.(get|post|put|patch|delete)\(\s{0,20}["'`]|"(GET|POST|PUT|PATCH|DELETE) )(\/[\w/:{}.*-]*)["'`]/gi;
+  const routes = [...sources.values()].flatMap((text) =>
+    [...text.matchAll(anyHandler)].map(
+      ([, call, pattern, path]) => `${(call ?? pattern)?.toUpperCase()} ${path}`,
+    ),
+  );
+  const distinct = [...new Set(routes)];
+  return {
+    withParameters: distinct.filter((route) => /^(?:GET|DELETE) .*[:{]/.test(route)),
+    withBody: distinct.filter((route) => route.startsWith('P')),
+  };
+}
+
+/**
+ * Returns the paths that succeeded in the boot, or else those that the service at least rejected. Those that
+ * hang stay too, because that is a finding.
+ */
+export function bestRoutes(
+  paths: readonly string[],
+  { statuses, fallbacks, hungPaths }: Responses,
+): string[] {
   const served = [400, 404, 500]
     .map((limit) =>
       paths.filter((path) => (statuses.get(path) ?? limit) < limit && !fallbacks.includes(path)),
     )
     .find(({ length }) => length > 0);
   const known = served?.filter((path, at) => at === 0 || statuses.get(path) !== 404);
-  return (known ?? paths).slice(0, keptMax);
+  const kept = (known ?? paths).slice(0, keptMax);
+  return [...new Set([...kept, ...paths.filter((path) => hungPaths.includes(path))])];
 }

@@ -18,13 +18,18 @@ export interface TestTarget {
  * output. The extension makes it an ES module whatever the package's `type`.
  */
 const defaultPath = 'detcd.test.mjs';
+/** Jest does not look for this name, and node:test does. */
+const pathBesideJest = 'detcd-test.mjs';
 /** Earlier versions do not look for `.mjs` files. */
 const jestMajorMin = 30;
 
 export function chooseTarget(application: Application): TestTarget {
   const { directory, manifest } = application;
   const runner = chooseRunner(application);
-  const path = runner === 'vitest' ? (pathForVitest(application) ?? defaultPath) : defaultPath;
+  const isBesideJest = runner === 'node:test' && usesJest(application);
+  const path =
+    (runner === 'vitest' ? pathForVitest(application) : undefined) ??
+    (isBesideJest ? pathBesideJest : defaultPath);
   const missing = [
     ...(directory.findPackage('detcd') === undefined ? [`./detcd-${version}.tgz`] : []),
     ...(runner === 'vitest' && directory.findPackage('vitest') === undefined
@@ -50,9 +55,16 @@ function chooseRunner(application: Application): TestTarget['runner'] {
   const declares = (name: string): boolean => name in manifest.devDependencies;
   if (/\bvitest\b/.test(script)) return 'vitest';
   if (/\s--test\b/.test(script)) return 'node:test';
-  if ((/\bjest\b/.test(script) || (declares('jest') && !declares('vitest'))) && jestFindsTest(application))
-    return 'Jest';
+  // Without this flag, Jest fails on an ES module, and so would the project's own `npm test`.
+  if (usesJest(application))
+    return script.includes('--experimental-vm-modules') && jestFindsTest(application) ? 'Jest' : 'node:test';
   return declares('vitest') || directory.findPackage('vitest') !== undefined ? 'vitest' : 'node:test';
+}
+
+function usesJest({ manifest: { scripts, devDependencies } }: Application): boolean {
+  return (
+    /\bjest\b/.test(scripts['test'] ?? '') || ('jest' in devDependencies && !('vitest' in devDependencies))
+  );
 }
 
 function jestFindsTest({ directory, manifest }: Application): boolean {

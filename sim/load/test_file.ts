@@ -55,9 +55,9 @@ export function parseTestPath(path: string): { readonly file: string; readonly t
   return { file, test };
 }
 
-/** Whether a path names a test file, by the usual convention or by selecting a test. */
+/** Whether a path names a test file, by the usual convention, as `detcd init` does, or by selecting a test. */
 export function namesTestFile(path: string): boolean {
-  return parseTestPath(path).test !== undefined || /\.(?:test|spec)\.[cm]?[jt]sx?$/.test(path);
+  return parseTestPath(path).test !== undefined || /(?:\.test|\.spec|\bdetcd-test)\.[cm]?[jt]sx?$/.test(path);
 }
 
 /** Returns the collector while `collectTests` evaluates a file. */

@@ -31,9 +31,10 @@ it.each<[string, Files, string]>([
   ['the real port', program(httpServer('4000 + 1')), "httpWorkload('http://api:4001'"],
   [
     'the routes that respond',
-    program(`// app.get('/users') app.get('/admin') app.get('/wait')
+    program(`// app.get('/users') app.get('/admin') app.get('/close')
       require('http').createServer(({ url }, response) => {
-        if (url !== '/wait') response.writeHead(url === '/users' ? 200 : 404).end();
+        if (url === '/close') response.destroy();
+        else response.writeHead(url === '/users' ? 200 : 404).end();
       }).listen(3000);`),
     "paths: ['/users']",
   ],
@@ -194,6 +195,51 @@ it.each([
 ])('%s gets no workload', (_, source, hasPort) => {
   const { code, out, test } = initIn(program(source));
   expect([code, test.includes('httpWorkload'), test.includes('ready:')], out).toEqual([0, false, hasPort]);
+});
+
+const handling = (body: string): string =>
+  `require('http').createServer(({ url }, response) => { ${body} }).listen(3000);`;
+
+it.each([
+  ['never listens', `setInterval(() => {}, 1000); if (false) ${httpServer()}`, /although its source/],
+  ['never responds', handling(''), /workload\/setup/],
+  ['fails every request', handling('response.writeHead(500).end()'), /No request got a status below 500/],
+  ['has a route that hangs', `// app.get('/a')\n${handling("if (url === '/') response.end()")}`, /\/a hangs/],
+])('a service that %s fails, and its test keeps the checks', (_, source, problem) => {
+  const { code, out, test } = initIn(program(source));
+  expect(out).toMatch(problem);
+  expect([code, test.includes('httpWorkload('), test.includes('ready:')]).toEqual([1, true, true]);
+});
+
+it('the report lists the routes, the database and the values that the test leaves out', () => {
+  const { code, out } = initIn(
+    program(
+      `// app.get('/a') app.get('/b') app.get('/c/:id') app.post('/d')
+      ${handling("response.writeHead({ '/a': 500, '/b': 401 }[url] ?? 200).end()")}`,
+      {
+        'compose.yml':
+          'services: { app: { build: ., environment: { A_PW: a, B: b } }, etcd: { image: etcd } }',
+      },
+    ),
+  );
+  for (const part of [
+    /without any fault.*GET \/a \(500\)/,
+    /credentials.*GET \/b/,
+    /parameters.*GET \/c\/:id/,
+    /body.*POST \/d/,
+    /no request reached a database/,
+    /dummies for A_PW\./,
+  ])
+    expect(out).toMatch(part);
+  expect(code).toBe(0);
+});
+
+it('the report has no value of an env file that the program loads itself', () => {
+  const source =
+    "console.log(require('fs').readFileSync('.env', 'utf8').replace(/\\w+=/g, '')); process.exit(1)";
+  const { out } = initIn(program(source, { '.env': 'MAILER=Leak51pw\nREGION=europe', '.env.example': '' }));
+  expect(out).toContain('europe');
+  expect(out).not.toContain('Leak');
 });
 
 it('a service that does not boot gets a test, its error and all obstacles', () => {

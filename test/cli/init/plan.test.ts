@@ -6,7 +6,7 @@ import { findApplication } from '../../../cli/init/application.ts';
 import { interpolate } from '../../../cli/init/compose.ts';
 import { planTest, settingsOf, type TestPlan } from '../../../cli/init/plan.ts';
 import { chooseTarget } from '../../../cli/init/runner.ts';
-import { dummySecret } from '../../../cli/init/secrets.ts';
+import { dummySecret, withoutSecrets } from '../../../cli/init/secrets.ts';
 import { sourceOf } from '../../../cli/init/test_source.ts';
 import { detcdHere } from '../run_here.ts';
 import { directoryWith, type Files, service } from './projects.ts';
@@ -180,6 +180,52 @@ services:
       expect(text).toContain(kept);
   });
 
+  it.each([
+    ['ADMIN_PW', 'leak'],
+    ['JWTKEY', 'leak'],
+    ['PASSWORD_ADMIN', '90817'],
+    ['AUTH_HEADER', 'Token leak'],
+    ['ADMIN', 'admin:leak'],
+    ['WEATHER', 'https://example.com/v1?key=leak'],
+    ['MAIL', 'smtp://me:leak/x@example.com'],
+    ['MAIL', 'smtp://leak:90817#x@example.com'],
+    ['BOT', 'https://example.com/bot1:leak/send'],
+    ['CONN', 'Uid=a;Pwd=leak'],
+    ['USERS', '[{"pw":"leak"}]'],
+    ['ACCOUNT', 'wJalr/K7MDENG/leak'],
+  ])('do not stay in %s=%s', (name, value) => {
+    expect(withoutSecrets(name, value)).not.toMatch(/leak|90817/);
+  });
+
+  it.each([
+    ['REGION', 'us-east-1'],
+    ['TZ', 'Europe/Berlin'],
+    ['DEBUG', 'app:*'],
+    ['BROKERS', 'kafka1:9092,kafka2:9092'],
+    ['AUTH_URL', 'http://auth:8080/api/v2'],
+    ['JWT_EXPIRES_IN', '7d'],
+    ['UPLOADS', '/var/lib/app'],
+    ['NODE_OPTIONS', '--max-old-space-size=4096'],
+  ])('are not suspected in %s=%s', (name, value) => {
+    expect(withoutSecrets(name, value)).toBe(value);
+  });
+
+  it.each([
+    'ADMIN_KEY=leak node server.js -pleak --salt leak --db me:leak -p leak',
+    'sh -c "ADMIN_KEY=leak node server.js --key=${KEY:-leak}"',
+  ])('are not copied from the command %s', (command) => {
+    const text = testOf(service({ Dockerfile: `CMD ${command}` }, { scripts: {} }));
+    expect(text).toContain(`ADMIN_KEY=${dummySecret} node server.js`);
+    expect(text).not.toContain('leak');
+  });
+
+  it('are not quoted in the error about a script', () => {
+    const start = 'DB_PW=Leak30pw ./start.sh --salt Leak31pw postgres://u:Leak32pw@h/db';
+    const { code, err } = detcdHere('init', directoryWith({ 'package.json': { scripts: { start } } }));
+    expect([code, err]).toEqual([2, expect.stringContaining('./start.sh --salt')]);
+    expect(err).not.toContain('Leak');
+  });
+
   it('in .env are not used if there is an example', () => {
     expect(planOf(service({ '.env': 'A=1', '.env.sample': 'A=' })).envFiles).toEqual(['.env.sample']);
   });
@@ -198,6 +244,39 @@ it.each([
   ['${A:+x}${B:+y}${B:?unset}', 'x'],
 ])('a compose file expands %s', (text, expanded) => {
   expect(interpolate(text, { A: 'a', EMPTY: '' })).toBe(expanded);
+});
+
+describe('a compose file', () => {
+  it('extends services of its own and of other files, and has an override file', () => {
+    const plan = planOf(
+      service({
+        'compose.yml': `
+services:
+  tests: { build: ., profiles: [test], ports: ['9229'], environment: { A: test } }
+  base: { extends: { file: ops/base.yml, service: app }, profiles: !reset [], environment: [B=2, C=2] }
+  app: { extends: base, ports: ['1000'], environment: { BIG: 12345678901234567890 } }
+  pg: { extends: { file: ops/base.yml, service: pg } }`,
+        'compose.override.yml':
+          "services: { app: { ports: !override ['2000'], environment: { C: 3, D: !reset null } } }",
+        'ops/base.yml': `
+services:
+  app: { build: .., environment: { A: 1, B: 1, D: 1 } }
+  pg: { image: postgres, volumes: ['./a.sql:/docker-entrypoint-initdb.d/a.sql'] }`,
+      }),
+    );
+    expect(plan).toMatchObject({
+      machine: 'app',
+      port: 2000,
+      databases: [{ compose: { initScripts: ['ops/a.sql'] } }],
+    });
+    expect(plan.env).toEqual({ A: '1', B: '2', C: '3', BIG: '12345678901234567890' });
+  });
+
+  it.each(['a', 'none'])('cannot extend a in %s', (base) => {
+    expect(() => planOf(service({ 'compose.yml': `services: { a: { extends: ${base} } }` }))).toThrow(
+      /`extends` names/,
+    );
+  });
 });
 
 it('the routes start with health checks, and have no side effects', () => {
@@ -271,6 +350,20 @@ describe('the program', () => {
       { path: '.', script: 'node server.js' },
     ],
     [
+      'the scripts that remain without a native migration',
+      service(
+        { 'srv/a.js': '' },
+        {
+          scripts: {
+            start: 'npm run db && npm run go:it',
+            db: 'prisma migrate deploy',
+            'go:it': 'cd srv && node a.js',
+          },
+        },
+      ),
+      { path: '.', script: 'npm run go:it' },
+    ],
+    [
       'the sources of a project that is not built',
       { 'package.json': { scripts: { start: 'node dist/main.js', build: 'tsc' } }, 'src/main.ts': '' },
       { path: 'src/main.ts' },
@@ -328,6 +421,7 @@ it('lists the systems that are not simulated, each with the nearest option', () 
 
 describe('the test runner', () => {
   const jest = { 'node_modules/jest/package.json': { version: '30.0.0' } };
+  const jestWithModules = 'NODE_OPTIONS=--experimental-vm-modules jest';
   const vitest = (include: string): Files => ({
     'vitest.config.ts': `export default { test: { include: ['${include}'] } }`,
   });
@@ -336,8 +430,9 @@ describe('the test runner', () => {
     ['', {}, 'node:test', 'detcd.test.mjs'],
     ['node --test', { 'node_modules/vitest/package.json': {} }, 'node:test', 'detcd.test.mjs'],
     ['mocha', { 'node_modules/vitest/package.json': {} }, 'vitest', 'detcd.test.mjs'],
-    ['jest', jest, 'Jest', 'detcd.test.mjs'],
-    ['jest', { ...jest, 'jest.config.json': { testRegex: 'spec' } }, 'node:test', 'detcd.test.mjs'],
+    ['jest', jest, 'node:test', 'detcd-test.mjs'],
+    [jestWithModules, jest, 'Jest', 'detcd.test.mjs'],
+    [jestWithModules, { ...jest, 'jest.config.json': { testRegex: 'spec' } }, 'node:test', 'detcd-test.mjs'],
     ['vitest', vitest('src/**/*.spec.ts'), 'vitest', 'src/detcd.spec.ts'],
     ['vitest', vitest('test/**/*.{test,spec}.?(c|m)[jt]s'), 'vitest', 'test/detcd.test.js'],
     ['vitest', vitest('tests/*.ts'), 'vitest', 'tests/detcd.test.ts'],
