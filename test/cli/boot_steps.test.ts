@@ -11,6 +11,7 @@ const baseOf = () => ({
   seed: '1',
   scenario: scenarioOf({ 'app.js': app }, (program) => ({
     machines: { app: program('app.js', { ready: { log: 'up' } }) },
+    nemesis: { faults: ['kill'] },
     durationMs: 2000,
     recoveryMs: 0,
   })),
