@@ -50,7 +50,7 @@ function isPlainAddress(text: string): boolean {
   return user === undefined && rest === '' && plainHost.test(host) && isPlain(path);
 }
 
-/** Whether a value is a flag, a number, plain words, a path or an address, and its name suggests no secret. */
+/** Whether a value is a flag, a number, plain words, a path or an address, under a name of no secret. */
 export function isHarmless(name: string, value: string): boolean {
   if (/^(?:|true|false|yes|no|on|off|none|\d{1,2})$/i.test(value)) return true;
   const isAddress = value.split(',').every(isPlainAddress);

@@ -55,7 +55,7 @@ export function parseTestPath(path: string): { readonly file: string; readonly t
   return { file, test };
 }
 
-/** Whether a path names a test file, by the usual convention, as `detcd init` does, or by selecting a test. */
+/** Whether a path names a test file, by convention, as `detcd init` does, or by selecting a test. */
 export function namesTestFile(path: string): boolean {
   return parseTestPath(path).test !== undefined || /(?:\.test|\.spec|\bdetcd-test)\.[cm]?[jt]sx?$/.test(path);
 }

@@ -118,7 +118,7 @@ export class Supervision {
       );
   }
 
-  /** Warns of a child's error code that no fault explains. Its parent may expect the code, or hide a crash. */
+  /** Warns of a child's error code that no fault explains. Its parent may expect it, or hide a crash. */
   checkChildExit({ root }: ProcessHost, code: number): void {
     if (this.starts.isExplained(root)) return;
     root.world.warn(
