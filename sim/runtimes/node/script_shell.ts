@@ -15,6 +15,8 @@ export interface SimpleCommand {
 
 /** A variable is stored between two NULs. A leading `"` means that it was quoted. */
 const placeholder = /\0"?([^\0]*)\0/g;
+/** An escaped character, a quoted string, or an expansion in braces. */
+const quoted = String.raw`\\[^]|'[^']*'|"(?:\\[^]|[^"\\])*"|\$\{[^}]*\}`;
 const outputRedirections = ['>', '>>', '>&', '>|', '&>', '&>>'];
 
 /**
@@ -26,10 +28,13 @@ export function splitLine(text: string): SimpleCommand[] | { readonly unsupporte
   const [substitution] =
     /\$\([^)]*\)?|`[^`]*`?/.exec(line.replace(/\\.|'[^']*'|("(?:\\.|[^"])*")/g, '$1')) ?? [];
   if (substitution !== undefined) return { unsupported: substitution };
-  const isQuoted = (name: string): boolean => line.includes(`"$${name}"`) || line.includes(`"\${${name}}"`);
+  // shell-quote does not report quotes, so a word that is one quoted variable gets a mark.
+  const marked = line.replace(new RegExp(quoted, 'g'), (all) =>
+    all.replace(/^"\$(?:(\w+)|\{([^{}]*)\})"$/, '"$${\0$1$2}"'),
+  );
   let tokens: ReturnType<typeof parse>;
   try {
-    tokens = parse(line, (name) => (name === '' ? '$' : `\0${isQuoted(name) ? '"' : ''}${name}\0`));
+    tokens = parse(marked, (name) => (name === '' ? '$' : `\0${name.replace('\0', '"')}\0`));
   } catch {
     return { unsupported: text };
   }
@@ -43,7 +48,10 @@ export function splitLine(text: string): SimpleCommand[] | { readonly unsupporte
     else if (token.op === 'glob') words.push(token.pattern);
     else if (outputRedirections.includes(token.op)) {
       if (/^[12]$/.test(words.at(-1) ?? '') && line.includes(`${words.at(-1)}${token.op}`)) words.pop();
-      at++;
+      const target = tokens[++at];
+      // Such a command exists only for the file that it writes.
+      const isFile = token.op !== '>&' && typeof target === 'string' && !/^\/dev\/|\.log$/.test(target);
+      if (isFile && /^(?:echo|printf)$/.test(words[0] ?? '')) return { unsupported: `${token.op} ${target}` };
     } else if (['&&', '||', ';', '|', '&'].includes(token.op))
       commands.push({ operator: token.op, words: (words = []) });
     else return { unsupported: token.op };
@@ -53,7 +61,6 @@ export function splitLine(text: string): SimpleCommand[] | { readonly unsupporte
 
 /** Removes comments and newlines. shell-quote takes any `#` for a comment, and a newline for a space. */
 function toOneLine(text: string): string {
-  const quoted = String.raw`\\[^]|'[^']*'|"(?:\\[^]|[^"\\])*"|\$\{[^}]*\}`;
   return text
     .replace(
       new RegExp(String.raw`${quoted}|(?<=^|(?<!\\)[\s;&|()])(#.*)|#`, 'g'),

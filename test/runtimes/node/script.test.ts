@@ -147,6 +147,7 @@ it.for([
 describe('as in sh,', () => {
   it.for([
     ['node a.js a#b "#c" # d', ['a#b', '#c'], {}],
+    ['node a.js "$N" $N "${N:-a}" \'"$N"\'', ['', 'a', '"$N"'], {}],
     ['A=#f B=p#w node a.js', [], { A: '#f', B: 'p#w' }],
     ['A=0; A=1 B=$A node a.js $A', ['0'], { A: '1', B: '1' }],
     ['A=1; node a.js $A', ['1'], {}],
@@ -171,7 +172,10 @@ describe('as in sh,', () => {
     expect(plan(line).commands.map(({ onFailure }) => onFailure)).toEqual(next);
   });
 
-  it.for(['set -u; node a $NONE', 'set -- x; node a $1'])('%j does not run silently', (line) => {
-    expect(plan(line).problems).toMatchObject([{ kind: 'shell-syntax' }]);
-  });
+  it.for(['set -u; node a $NONE', 'set -- x; node a $1', 'echo x > file && node a'])(
+    '%j does not run silently',
+    (line) => {
+      expect(plan(line).problems).toMatchObject([{ kind: 'shell-syntax' }]);
+    },
+  );
 });
