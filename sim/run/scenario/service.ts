@@ -73,8 +73,8 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
   /** The services that it combines, if `processes` or `versions` created it. */
   readonly parts?: Readonly<Record<string, AnyService>>;
   /**
-   * Does the slow work that all runs share, such as compiling a program. A swarm or a test calls it before its
-   * first run, so that a UsageError is reported once and not as a failed seed. `create` must not rely on it.
+   * Does the slow work that all runs share, such as compiling a program. A swarm or a test calls it before
+   * its first run, so that a UsageError is reported once, not as a failed seed. `create` must not rely on it.
    */
   prepare?(): void;
   /** Creates the machines of one run, usually with `context.spawn`. */

@@ -101,7 +101,7 @@ export class OpenFile implements Descriptor {
     return this.kernel.host.files.stat(this.number);
   }
 
-  /** Returns the offset that a distance from the start (0), the current offset (1) or the end (2) stands for. */
+  /** Returns the offset at a distance from the start (0), the current offset (1) or the end (2). */
   offsetOf(distance: number, whence: number): number {
     return distance + (whence === 0 ? 0 : whence === 1 ? this.offset : this.status.size);
   }

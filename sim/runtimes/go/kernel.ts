@@ -62,7 +62,7 @@ export interface Kernel {
   readonly host: ProcessHost;
   readonly memory: Memory;
   readonly descriptors: Descriptors;
-  /** The address of the result of the current call in `SystemCalls`. It is only valid until the call blocks. */
+  /** The address of the result of the current call in `SystemCalls`. It is valid until the call blocks. */
   readonly resultAt: number;
   /** Sets that result, and returns 0. */
   setResult(value: number): 0;

@@ -8,7 +8,8 @@
  * to have changed, it becomes durable at once. Linux may write back a dirty page at any time, so that hides a
  * loss at worst, and never invents one.
  */
-import type { FileMapping, MappedFile } from '../../world/disk/mappings.ts';
+import type { FileMapping } from '../../world/disk/files.ts';
+import type { MappedFile } from '../../world/disk/mappings.ts';
 import type { Memory } from './wasm.ts';
 
 /** The unit of comparison. A window consists of whole chunks. */
@@ -94,7 +95,7 @@ export class Mapping implements FileMapping {
     this.forget(start);
   }
 
-  /** Zeroes the window from an offset in the mapping on. It must have no stores that were not written back. */
+  /** Zeroes the window from an offset in the mapping on. Its stores must have been written back. */
   forget(start: number): void {
     for (const chunk of this.used) {
       const end = (chunk + 1) * chunkBytes;

@@ -76,7 +76,7 @@ export class Mappings {
       if (mapping.file.contents.mappings.length > 1) mapping.writeBackLikely(0, Infinity);
   }
 
-  /** Ends the process if an access outside its memory may have been inside a mapping that exceeds its window. */
+  /** Ends the process if an access outside its memory may have been in a mapping that exceeds its window. */
   blameWindow(): void {
     for (const { length, window, options, file } of this.mapped.keys())
       if (Math.min(length, file.contents.size - options.offset) > window.bytes) options.onOverflow();

@@ -27,6 +27,7 @@ import type { DescriptorCount } from '../descriptors.ts';
 import type { RandomStream } from '../random.ts';
 import { type CrashMode, defaultDiskLatency, type DiskLatency, isUnder, noDiskFaults } from './faults.ts';
 import {
+  type FileMapping,
   type Ranges,
   rangesBytes,
   rangesTouch,
@@ -34,7 +35,6 @@ import {
   touchedSectors,
   VirtualFile,
 } from './files.ts';
-import type { FileMapping } from './mappings.ts';
 import {
   copyChange,
   type CopyNode,

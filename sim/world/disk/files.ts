@@ -12,7 +12,6 @@
  */
 import { sectorBytes } from '../../../core/limits.ts';
 import type { BytesOnDemand, DiskErrorCode, Random } from '../../../core/ports.ts';
-import type { FileMapping } from './mappings.ts';
 
 const noMappings: readonly FileMapping[] = [];
 /** A file that is extended beyond this size gets a hole, which a sync does not have to write. */
@@ -127,6 +126,18 @@ class Content {
     for (const [at, lazy] of this.lazy) copy.lazy.set(at, lazy);
     return copy;
   }
+}
+
+/** A mapping, as its file sees it. All offsets are in the file. */
+export interface FileMapping {
+  /** Shows bytes that were written to the file. */
+  show(bytes: Uint8Array, offset: number): void;
+  /** Forgets the bytes from `size` on. It is called just before the file shrinks. */
+  truncate(size: number): void;
+  /** Stores the process's changes to a range in the page cache, before a read or a power loss. */
+  writeBack(start: number, end: number): void;
+  /** Like `writeBack`, before a sync of the range. */
+  prepareSync(start: number, end: number): void;
 }
 
 export interface SectorCounts {

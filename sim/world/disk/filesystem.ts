@@ -18,8 +18,8 @@ import type { BoundaryKind } from '../boundaries.ts';
 import { type DescriptorCount, standardDescriptors } from '../descriptors.ts';
 import type { RandomStream } from '../random.ts';
 import type { SyncCompletion, VirtualDisk } from './disk.ts';
-import { VirtualFile } from './files.ts';
-import type { FileMapping, MappedFile } from './mappings.ts';
+import { type FileMapping, VirtualFile } from './files.ts';
+import type { MappedFile } from './mappings.ts';
 import { type Node, type VirtualDirectory } from './names.ts';
 import {
   ancestorsOf,

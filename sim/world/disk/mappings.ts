@@ -1,21 +1,9 @@
 /**
- * The contract between a file and its shared mappings (mmap(2)). On Linux a mapping is the page cache itself.
- * Here it is a copy in a process's memory, and the file brings both in line whenever a difference could show.
+ * The handle of a shared mapping (mmap(2)) on its file. On Linux a mapping is the page cache itself. Here it
+ * is a copy in a process's memory, which the file calls (`FileMapping`) whenever a difference could show.
  */
 import type { DiskErrorCode } from '../../../core/ports.ts';
 import type { VirtualFile } from './files.ts';
-
-/** A mapping, as its file sees it. All offsets are in the file. */
-export interface FileMapping {
-  /** Shows bytes that were written to the file. */
-  show(bytes: Uint8Array, offset: number): void;
-  /** Forgets the bytes from `size` on. It is called just before the file shrinks. */
-  truncate(size: number): void;
-  /** Stores the process's changes to a range in the page cache, before a read or a power loss. */
-  writeBack(start: number, end: number): void;
-  /** Like `writeBack`, before a sync of the range. */
-  prepareSync(start: number, end: number): void;
-}
 
 /** A file, as one of its mappings sees it. */
 export interface MappedFile {
