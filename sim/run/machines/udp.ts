@@ -25,6 +25,8 @@ export interface UdpHandler {
 
 const loopbackNs = 50_000;
 
+const isLoopbackV4 = (ip: string | undefined): boolean => ip?.startsWith('127.') === true;
+
 const tables = new WeakMap<World, PortTable<UdpSocket>>();
 
 /** A bound UDP socket of a process. It is closed when the process ends. */
@@ -39,6 +41,8 @@ export class UdpSocket {
   private readonly host: ProcessHost;
   private readonly table: PortTable<UdpSocket>;
   private readonly handler: UdpHandler;
+  /** The address of 127.0.0.0/8 that it is bound to, if any. */
+  private loopbackIp: string | undefined;
   private isOpen = true;
 
   /** Binds a socket to a port, or to an ephemeral one for 0. Returns null if it is in use (EADDRINUSE). */
@@ -52,6 +56,7 @@ export class UdpSocket {
       handler,
     );
     if (!table.bind(socket.address, socket, options)) return null;
+    if (isLoopbackV4(options.ip)) socket.loopbackIp = options.ip;
     host.onEnd(() => socket.close());
     return socket;
   }
@@ -89,7 +94,10 @@ export class UdpSocket {
         });
       }
     } else if (to.machine !== 0) {
-      const from = sourceFor(to, address.machine, address.port);
+      const from =
+        this.loopbackIp !== undefined && isLoopbackV4(to.ip)
+          ? { ...address, ip: this.loopbackIp }
+          : sourceFor(to, address.machine, address.port);
       this.carry(address.machine, to.machine, { type: 'udp', bytes }, (event) => {
         // Of the sockets that share a port, Linux picks the one that was bound last.
         const receiver = table.find(to).findLast((each) => each.accepts(from));
@@ -112,7 +120,10 @@ export class UdpSocket {
   }
 
   private accepts(from: SocketAddress): boolean {
-    return this.peer === null || (this.peer.machine === from.machine && this.peer.port === from.port);
+    const { peer } = this;
+    if (peer === null) return true;
+    if (isLoopbackV4(peer.ip) && isLoopbackV4(from.ip) && peer.ip !== from.ip) return false;
+    return peer.machine === from.machine && peer.port === from.port;
   }
 
   private receive(bytes: Uint8Array, from: SocketAddress, event: number): void {

@@ -31,8 +31,9 @@ const Lock = { shared: 1, exclusive: 2, nonBlocking: 4, unlock: 8 } as const;
 /** The commands of fcntl(2). Those from 36 on are for the locks of an open file description. */
 const Control = {
   duplicate: [0, 1030],
-  ignored: [1, 2, 4],
+  ignored: [1, 2],
   getFlags: 3,
+  setFlags: 4,
   getLock: [5, 36],
   setLock: [6, 37],
   awaitLock: [7, 38],
@@ -49,13 +50,14 @@ const ext4Magic = 0xef53;
 const billion = 1_000_000_000n;
 /** By descriptor. On Linux they are links to the process's own streams. */
 const streamPaths = ['/dev/stdin', '/dev/stdout', '/dev/stderr'];
+const hostsPath = '/etc/hosts';
+const hosts = '127.0.0.1 localhost\n::1 localhost\n';
 
 /** An open file description. */
 export class OpenFile implements Descriptor {
   readonly type: number;
   readonly isPollable = false;
-  readonly path: string;
-  readonly flags: number;
+  flags: number;
   /** Its descriptor in the `FileSystem`. */
   readonly number: number;
   readonly shared: SharedFile;
@@ -71,12 +73,10 @@ export class OpenFile implements Descriptor {
     const { host } = kernel;
     const has = (flag: number): boolean => (flags & flag) !== 0;
     this.kernel = kernel;
-    this.path = path;
     this.flags = flags;
     this.number = host.files.open(path, {
       read: this.canRead,
       write: this.canWrite,
-      append: has(Open.append),
       create: has(Open.create),
       exclusive: has(Open.exclusive),
       truncate: has(Open.truncate),
@@ -87,6 +87,10 @@ export class OpenFile implements Descriptor {
     const { type, ino } = this.status;
     this.type = FileTypes[type];
     this.shared = sharedFileOf(host, ino);
+  }
+
+  get path(): string {
+    return this.kernel.host.files.pathOfDescriptor(this.number);
   }
 
   get canRead(): boolean {
@@ -190,6 +194,8 @@ export class Files {
     const [kernelFolder] = /^\/(?:proc|sys)(?=\/|$)/.exec(path) ?? [];
     // A scenario may have supplied the file.
     if (kernelFolder !== undefined && !this.exists(path)) this.kernel.unsupported(kernelFolder);
+    // A resolver with its own name server reads it. Most runs are spared the file.
+    if (path === hostsPath && !this.exists(path)) this.kernel.host.files.install(path, Buffer.from(hosts));
     if (path.startsWith('/')) return path;
     const base = (directory | 0) === At.workingDirectory ? this.workingDirectory : this.get(directory).path;
     return `${base}/${path}`;
@@ -258,12 +264,17 @@ function transferCalls(files: Files): SystemCalls {
       scatter(vectorsAt(at, count), (all) => files.any(fd).read(all, kernel.resultAt)),
     writev: (fd, at, count) => files.any(fd).write(Buffer.concat(vectorsAt(at, count)), kernel.resultAt),
     preadv: (fd, at, count, offset) =>
-      scatter(vectorsAt(at, count), (all) => files.get(fd).read(all, kernel.resultAt, offset)),
+      offset < 0
+        ? Errno.EINVAL
+        : scatter(vectorsAt(at, count), (all) => files.get(fd).read(all, kernel.resultAt, offset)),
     pwritev: (fd, at, count, offset) =>
-      files.get(fd).write(Buffer.concat(vectorsAt(at, count)), kernel.resultAt, offset),
+      offset < 0
+        ? Errno.EINVAL
+        : files.get(fd).write(Buffer.concat(vectorsAt(at, count)), kernel.resultAt, offset),
     lseek(fd, distance, whence) {
       const file = files.any(fd);
       if (!(file instanceof OpenFile)) return Errno.ESPIPE;
+      if (whence < 0 || whence > 4) return Errno.EINVAL;
       // SEEK_DATA and SEEK_HOLE, as on a file system that does not tell its holes.
       if (whence > 2 && distance >= file.status.size) return Errno.ENXIO;
       const offset =
@@ -284,6 +295,10 @@ function transferCalls(files: Files): SystemCalls {
     },
     fsync: (fd) => files.get(fd).sync(),
     fdatasync: (fd) => files.get(fd).sync(),
+    sync: () => kernel.block((finish) => host.files.syncAll(() => finish(0))),
+    syncfs: (fd) =>
+      files.get(fd) &&
+      kernel.block((finish) => host.files.syncAll((error) => finish(error === null ? 0 : Errno[error]))),
     // It guarantees nothing, because it writes no metadata and leaves the data in the disk's cache.
     sync_file_range: (fd) => void files.get(fd),
     fadvise64: (fd) => void files.get(fd),
@@ -500,6 +515,10 @@ function controlCalls(files: Files): SystemCalls {
       const found = files.any(fd);
       if (Control.duplicate.includes(command)) return duplicate(fd, argument);
       if (Control.ignored.includes(command)) return 0;
+      if (command === Control.setFlags) {
+        if (found instanceof OpenFile) found.flags = (found.flags & ~Open.append) | (argument & Open.append);
+        return 0;
+      }
       if (command === Control.getFlags)
         return kernel.setResult(
           found instanceof OpenFile ? found.flags : Access.both | (found.isPollable ? Open.nonBlocking : 0),

@@ -72,6 +72,12 @@ export class Mapping implements FileMapping {
     }
   }
 
+  prepareWrite(start: number, end: number): void {
+    const last = Math.min(this.endInWindow(end), this.skipped.length * chunkBytes);
+    for (let chunk = this.chunkAt(start); chunk * chunkBytes < last; chunk++)
+      if (this.skipped[chunk] === 1) this.compare(chunk);
+  }
+
   show(bytes: Uint8Array, fileOffset: number): void {
     const at = fileOffset - this.options.offset;
     const [start, end] = [Math.max(0, at), Math.min(this.length, at + bytes.length)];
@@ -82,6 +88,7 @@ export class Mapping implements FileMapping {
   }
 
   truncate(size: number): void {
+    this.prepareWrite(size, Infinity);
     const start = Math.max(0, size - this.options.offset);
     const clear = (chunk: number): void => {
       const end = Math.min((chunk + 1) * chunkBytes, this.window.bytes);
@@ -97,6 +104,9 @@ export class Mapping implements FileMapping {
 
   /** Zeroes the window from an offset in the mapping on. Its stores must have been written back. */
   forget(start: number): void {
+    // The process may store to the rest of the file's last page, which no comparison covers.
+    const lastChunk = this.chunkAt(this.file.contents.size);
+    if (this.isWritable && lastChunk * chunkBytes < this.window.bytes) this.used.add(lastChunk);
     for (const chunk of this.used) {
       const end = (chunk + 1) * chunkBytes;
       if (end > start) this.view(Math.max(start, end - chunkBytes), end).fill(0);

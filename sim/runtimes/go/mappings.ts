@@ -12,21 +12,32 @@ import { Errno } from './wasm.ts';
  * window of a longer mapping covers only its start.
  */
 const windowBytesMax = 256 * 2 ** 20;
-/** A mapping that the process can write is whole up to this length, because nothing can check its stores. */
-const writableBytesMax = 2 ** 30;
+/**
+ * A mapping is whole up to this length if the process can write it, or if its file is already larger than a
+ * window. Nothing can check those accesses.
+ */
+const wholeBytesMax = 2 ** 30;
+/** Up to this length, the other mappings of a file see each store at the end of its turn. */
+const sharedExactlyBytesMax = 16 * 2 ** 20;
 
 const protectionWrite = 2;
-const Flag = { shared: 1, fixed: 0x10, anonymous: 0x20 } as const;
+const Flag = { shared: 1, private: 2, fixed: 0x10, anonymous: 0x20 } as const;
 const mayMove = 1;
-const waitsForSync = 4;
-const dontNeed = 4;
+const Sync = { async: 1, waits: 4 } as const;
+const Advice = { dontNeed: 4, remove: 9 } as const;
 /** A constant of overlay/syscall.go. */
 const needsMemory = 0xfffe;
 
 const roundUp = (bytes: number, unit: number): number => Math.ceil(bytes / unit) * unit;
 const endOf = ({ address, bytes }: Window): number => address + bytes;
-const windowBytesFor = (length: number, isWritable: boolean): number =>
-  roundUp(length <= (isWritable ? writableBytesMax : windowBytesMax) ? length : windowBytesMax, chunkBytes);
+
+/** `fileBytes` is the size of the file from the mapping's offset on. */
+function windowBytesFor(length: number, isWritable: boolean, fileBytes: number): number {
+  const lengthMax = isWritable || fileBytes > windowBytesMax ? wholeBytesMax : windowBytesMax;
+  return roundUp(length <= lengthMax ? length : windowBytesMax, chunkBytes);
+}
+
+const overlaps = (a: Window, b: Window): boolean => a.address < endOf(b) && b.address < endOf(a);
 
 /** Returns the parts of ranges that are outside another one. */
 function subtract(ranges: readonly Window[], hole: Window): Window[] {
@@ -47,6 +58,8 @@ export class Mappings {
   private free: Window[] = [];
   /** The memory that follows no file: anonymous mappings, and private copies of files. */
   private anonymous: Window[] = [];
+  /** The parts of `anonymous` that Linux would not refill with zeros: shared memory, and copies of files. */
+  private backed: Window[] = [];
   /** The mappings of files, and whether `mprotect` can make their stores reach the file. */
   private readonly mapped = new Map<Mapping, boolean>();
 
@@ -73,7 +86,9 @@ export class Mappings {
   /** Shows the process's stores in the other mappings of the same files. Call it at the end of a turn. */
   share(): void {
     for (const mapping of this.mapped.keys())
-      if (mapping.file.contents.mappings.length > 1) mapping.writeBackLikely(0, Infinity);
+      if (mapping.file.contents.mappings.length <= 1) continue;
+      else if (mapping.length <= sharedExactlyBytesMax) mapping.writeBack(0, Infinity);
+      else mapping.writeBackLikely(0, Infinity);
   }
 
   /** Ends the process if an access outside its memory may have been in a mapping that exceeds its window. */
@@ -91,10 +106,11 @@ export class Mappings {
       mremap: (address, length, newLength, flags) => this.remap(address, length, newLength, flags),
       msync: (address, length, flags) => {
         const mapping = this.find(address);
-        if (address % blockBytes !== 0) return Errno.EINVAL;
+        const isContradictory = (flags & Sync.async) !== 0 && (flags & Sync.waits) !== 0;
+        if (address % blockBytes !== 0 || isContradictory) return Errno.EINVAL;
         if (mapping === undefined) return this.isAnonymous(address) || length === 0 ? 0 : Errno.ENOMEM;
         // MS_ASYNC does nothing on Linux.
-        if ((flags & waitsForSync) === 0) return 0;
+        if ((flags & Sync.waits) === 0) return 0;
         const start = mapping.options.offset + address - mapping.window.address;
         for (const each of mapping.file.contents.mappings)
           each.prepareSync(start, start + roundUp(length, blockBytes));
@@ -110,29 +126,40 @@ export class Mappings {
         mapping.isWritable = true;
         return 0;
       },
-      madvise: (address, length, advice) => {
-        if (advice === dontNeed && this.isAnonymous(address))
-          kernel.memory.bytes(address, roundUp(length, blockBytes)).fill(0);
-      },
+      madvise: (address, length, advice) =>
+        this.advise({ address, bytes: roundUp(length, blockBytes) }, advice),
       // All pages are in memory.
       mincore: (_address, length, at) => void kernel.memory.bytes(at, Math.ceil(length / blockBytes)).fill(1),
       ...Object.fromEntries(['mlock', 'munlock', 'mlockall', 'munlockall'].map((name) => [name, () => 0])),
     };
   }
 
+  private advise(range: Window, advice: number): number {
+    if (range.address % blockBytes !== 0) return Errno.EINVAL;
+    if (advice === Advice.remove) return this.kernel.unsupported('MADV_REMOVE');
+    if (advice !== Advice.dontNeed || !this.isAnonymous(range.address)) return 0;
+    if (this.isBacked(range)) return this.kernel.unsupported('MADV_DONTNEED on this kind of mapping');
+    this.kernel.memory.bytes(range.address, range.bytes).fill(0);
+    return 0;
+  }
+
   private map(length: number, protection: number, flags: number, fd: number, offset: number): number {
     const { kernel } = this;
     if (length <= 0 || offset < 0 || offset % blockBytes !== 0) return Errno.EINVAL;
+    if ((flags & (Flag.shared | Flag.private)) === 0) return Errno.EINVAL;
     if ((flags & Flag.fixed) !== 0) return kernel.unsupported('mappings at a fixed address');
     const file = (flags & Flag.anonymous) === 0 ? this.files.get(fd) : null;
     const [isShared, isWritable] = [(flags & Flag.shared) !== 0, (protection & protectionWrite) !== 0];
     if (file !== null && file.type !== FileTypes.file) return Errno.ENODEV;
     if (file !== null && (!file.canRead || (isShared && isWritable && !file.canWrite))) return Errno.EACCES;
     const isCopy = file === null || (isWritable && !isShared);
-    if (isCopy && length > writableBytesMax) return kernel.unsupported('private mappings of more than 1 GiB');
-    const window = this.allocate(isCopy ? roundUp(length, blockBytes) : windowBytesFor(length, isWritable));
+    if (isCopy && length > wholeBytesMax) return kernel.unsupported('private mappings of more than 1 GiB');
+    const window = this.allocate(
+      isCopy ? roundUp(length, blockBytes) : windowBytesFor(length, isWritable, file.status.size - offset),
+    );
     if (window === null) return needsMemory;
     if (isCopy) this.anonymous.push(window);
+    if (isCopy && (isShared || file !== null)) this.backed.push(window);
     if (file !== null) {
       const mapping = this.open(file, offset, window, length);
       mapping.isWritable = isShared && isWritable;
@@ -190,6 +217,7 @@ export class Mappings {
       this.release({ address, bytes: end - address });
     }
     this.anonymous = subtract(this.anonymous, hole);
+    this.backed = subtract(this.backed, hole);
   }
 
   /** Unmaps all but the first `length` bytes. */
@@ -216,9 +244,13 @@ export class Mappings {
     if (after < before && mapping !== undefined) this.shorten(mapping, after);
     else if (after < before) this.unmapAnonymous({ address: address + after, bytes: before - after });
     if (after <= before) return kernel.setResult(address);
-    if (mapping === undefined && after > writableBytesMax)
+    if (this.isBacked({ address, bytes: before })) return kernel.unsupported('this kind of mremap');
+    if (mapping === undefined && after > wholeBytesMax)
       return kernel.unsupported('private mappings of more than 1 GiB');
-    const bytes = mapping === undefined ? after : windowBytesFor(after, mapping.isWritable);
+    const bytes =
+      mapping === undefined
+        ? after
+        : windowBytesFor(after, mapping.isWritable, mapping.file.contents.size - mapping.options.offset);
     let window = mapping?.window ?? null;
     if (window === null || bytes > window.bytes) {
       if (flags !== mayMove) return Errno.ENOMEM;
@@ -253,6 +285,10 @@ export class Mappings {
 
   private isAnonymous(address: number): boolean {
     return this.anonymous.some((each) => each.address <= address && address < endOf(each));
+  }
+
+  private isBacked(range: Window): boolean {
+    return this.backed.some((each) => overlaps(each, range));
   }
 
   /** Takes the smallest free range that fits. Without one, it sets the call's result to the missing bytes. */

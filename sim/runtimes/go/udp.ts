@@ -95,7 +95,8 @@ export class DatagramSocket implements Descriptor {
   /** Sends to the peer if `address` is empty. */
   send(bytes: Uint8Array, address: string): number {
     const to = address === '' ? this.remote : this.destinationOf(address);
-    if (this.bound === null || to === undefined) return address === '' ? Errno.ENOTCONN : Errno.ENETUNREACH;
+    if (this.bound === null || to === undefined)
+      return address === '' ? Errno.EDESTADDRREQ : Errno.ENETUNREACH;
     if (bytes.length > udpPayloadBytesMax) return Errno.EMSGSIZE;
     if (to.port === 0 || (isLoopback(this.local?.ip ?? '') && to.machine !== this.local?.machine))
       return Errno.EINVAL;

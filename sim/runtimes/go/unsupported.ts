@@ -31,7 +31,7 @@ const lastLinesMax = 5;
 
 /** The errors of the features that do not fail with ENOSYS. */
 const errorTexts: Readonly<Record<string, RegExp>> = {
-  'child processes': /executable file not found|fork\/exec|not\simplemented/,
+  'child processes': /executable file not found|fork\/exec/,
   '/proc': /\/proc\b/,
   '/sys': /\/sys\/(?!unix)/,
 };
@@ -46,7 +46,12 @@ const symptoms: readonly (readonly [feature: string, text: RegExp])[] = [
     'code for Linux that does not compile to WebAssembly',
     /(?:not\simplemented|not supported|unsupported)(?: [a-z]+){0,3}:? "?(?:wasip1|wasm)\b/i,
   ],
-  ['a system call', enosysText],
+  // A program's own message, in which other words come before these, must not match.
+  ['a system call', /(?:^|[:=] ?"?)function not\simplemented/i],
+  [
+    'a file of a Linux installation',
+    /open \/(?:etc\/(?:resolv\.conf|hostname|passwd|group|services|os-release|machine-id)|dev\/shm|usr\/share\/zoneinfo)\S*: no such file/,
+  ],
 ];
 
 const keyOf = ({ feature, site }: FailedCall): string => `${feature} ${site?.name}`;
@@ -79,7 +84,7 @@ export class UnsupportedCalls {
     this.calls.set(keyOf(call), call);
     const message = msg(
       'go/unavailable',
-      '{machine} tries to use {feature}, which the Go runtime does not simulate, and gets an error',
+      '{machine} tries to use {feature}, which detcd does not simulate, and gets an error',
       { machine, feature },
     );
     reportObstacle(world, { ...message, kind: 'api', name: feature, machine, isBlocking: false }, at(site));
@@ -121,7 +126,7 @@ export class UnsupportedCalls {
         : msg('go/then-crashes', 'crashes');
     const message = msg(
       'go/unsupported',
-      '{machine} uses {feature}, which the Go runtime does not simulate, and then {outcome}',
+      '{machine} uses {feature}, which detcd does not simulate, and then {outcome}: handle the error, or avoid the call in tests',
       { machine, feature, outcome },
     );
     reportObstacle(

@@ -130,6 +130,8 @@ class Content {
 
 /** A mapping, as its file sees it. All offsets are in the file. */
 export interface FileMapping {
+  /** Stores the changes to a range that an earlier sync has missed, before a write replaces them. */
+  prepareWrite(start: number, end: number): void;
   /** Shows bytes that were written to the file. */
   show(bytes: Uint8Array, offset: number): void;
   /** Forgets the bytes from `size` on. It is called just before the file shrinks. */

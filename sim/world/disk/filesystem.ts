@@ -286,6 +286,7 @@ export class FileSystem {
     const fitting = start + bytes.length > endMax ? endMax - (endMax % blockBytes) - start : 0;
     if (fitting > 0) this.disk.faultCounts.refusals++;
     const written = fitting > 0 ? bytes.subarray(0, fitting) : bytes;
+    for (const mapping of node.mappings) mapping.prepareWrite(start, start + written.length);
     const error = this.disk.writeFile(node, diskPathOf(node), start, written);
     if (error !== null) throw new FileError(error, 'write');
     for (const mapping of node.mappings) mapping.show(written, start);
@@ -320,6 +321,25 @@ export class FileSystem {
    */
   fsync(descriptor: number, then: (error: DiskErrorCode | null) => void): void {
     this.sync(this.nodeToSync(descriptor), then);
+  }
+
+  /**
+   * Syncs every file and directory, as syncfs(2) does, and calls back with the first error or null.
+   * @internal
+   */
+  syncAll(then: (error: DiskErrorCode | null) => void): void {
+    const below = (node: Node): Node[] =>
+      node.kind === 'directory' ? [...[...node.live.values()].flatMap(below), node] : [node];
+    const nodes = below(this.disk.root);
+    const next = (failure: DiskErrorCode | null): void => {
+      for (let node = nodes.shift(); node !== undefined; node = nodes.shift()) {
+        if (node.kind === 'file') for (const mapping of node.mappings) mapping.prepareSync(0, node.size);
+        if (!this.disk.isDurable(node, ancestorsOf(node)))
+          return this.sync(node, (error) => next(failure ?? error));
+      }
+      this.owner.post(() => then(failure), 0, this.owner.machine.cause);
+    };
+    next(null);
   }
 
   private sync(node: Node, then: (error: DiskErrorCode | null) => void): void {
@@ -589,6 +609,14 @@ export class FileSystem {
     const { type, target } = inodeOf(this.tree.existing(path, 'readlink', false));
     if (type !== 'symlink') throw new FileError('EINVAL', 'readlink', path);
     return target;
+  }
+
+  /**
+   * Returns the path that a descriptor's file or directory has now, after any renames.
+   * @internal
+   */
+  pathOfDescriptor(descriptor: number): string {
+    return pathOf(this.openFile(descriptor, 'readlink').node);
   }
 
   /** Returns the normalized path without symbolic links, as realpath(3) does. */

@@ -41,7 +41,12 @@ describe.runIf(hasGo)('DNS', () => {
   });
 
   it('stands in for a public name server, but not for one inside the run', () => {
-    expect(outputOf({ machines: { app: hostProbe('resolver') } })).toEqual(['[10.0.0.1] false', '[] true']);
+    expect(outputOf({ machines: { app: hostProbe('resolver') } })).toEqual([
+      '[10.0.0.1] false',
+      '[127.0.0.1] <nil>',
+      '[] true',
+      '[127.0.0.1] <nil>',
+    ]);
   });
 });
 
@@ -92,6 +97,8 @@ describe.runIf(hasGo).each([
 describe.runIf(hasGo)('a failure', () => {
   it.each([
     ['exit', { env: { PROBE: 'proc' } }, 'process/no-failure'],
+    ['own-words', {}, 'process/no-failure'],
+    ['system-file', {}, 'process/fully-simulated'],
     ['cgo', {}, 'process/fully-simulated'],
     ['cgo', { mayFail: true }, 'process/fully-simulated'],
   ])('by %s with %j violates %s', (reaction, options, id) => {

@@ -33,10 +33,10 @@ describe.runIf(hasGo)('a writable mapping', () => {
   const unsyncedBytes = 8 * 4096;
 
   /** Returns the three synced bytes, and the number of unsynced ones, that the next process finds. */
-  function survivorsOf(fault: (nemesis: Nemesis) => void, seed = '1'): number[] {
+  function survivorsOf(fault: (nemesis: Nemesis) => void, seed = '1', command = 'pages'): number[] {
     const run = simulated(
       {
-        machines: { app: linuxProbe('pages') },
+        machines: { app: linuxProbe(command) },
         *nemesis(nemesis) {
           yield* nemesis.sleep(1000);
           fault(nemesis);
@@ -65,6 +65,10 @@ describe.runIf(hasGo)('a writable mapping', () => {
       nemesis.crash('app', 'drop');
     });
     expect(survivors).toEqual([1, 1, 1, 0]);
+  });
+
+  it('keeps a synced store that an unsynced write or truncation replaces, and all that sync(2) covers', () => {
+    expect(survivorsOf((nemesis) => nemesis.crash('app', 'drop'), '1', 'replaced')).toEqual([1, 1, 3]);
   });
 
   it('can be torn by a power loss', () => {

@@ -45,6 +45,10 @@ func missing() {
 		log.Print(err)
 		time.Sleep(10 * time.Millisecond)
 		panic("a bug")
+	case "own-words":
+		panic("storage: Compact function not " + "implemented")
+	case "system-file":
+		must(os.ReadFile("/etc/resolv.conf"))
 	case "cgo":
 		log.Fatal("this driver requires cgo")
 	}

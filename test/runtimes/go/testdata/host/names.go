@@ -93,5 +93,6 @@ func resolver() {
 		addresses, err := r.LookupHost(context.Background(), "app")
 		failure, _ := errors.AsType[*net.DNSError](err)
 		show(addresses, failure != nil && failure.IsTemporary)
+		show(r.LookupIP(context.Background(), "ip4", "localhost"))
 	}
 }

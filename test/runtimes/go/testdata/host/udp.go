@@ -41,9 +41,23 @@ func rawMessages() {
 	})
 }
 
+// aliases uses several addresses of the loopback interface, as tests of clusters do.
+func aliases() {
+	first := listen("udp4", "127.0.0.2:0")
+	second := listen("udp4", fmt.Sprint("127.0.0.3:", addressOf(first).Port))
+	client := must(net.DialUDP("udp4", nil, addressOf(first)))
+	must(second.WriteTo([]byte("second"), addressOf(client)))
+	must(first.WriteTo([]byte("first"), addressOf(client)))
+	buffer := make([]byte, 8)
+	n, from, _ := client.ReadFromUDP(buffer)
+	_, err := first.Write(buffer)
+	show("aliases", string(buffer[:n]), from.IP, reason(err))
+}
+
 // udp gives the same output on any Linux host.
 func udp() {
 	defer rawMessages()
+	defer aliases()
 	buffer := make([]byte, 8)
 	server := listen("udp", "127.0.0.1:0")
 	client := must(net.DialUDP("udp", nil, addressOf(server)))

@@ -16,6 +16,7 @@ func calls() {
 	show("numbers", runtime.GOOS, int(syscall.ENOENT), int(unix.EAGAIN), int(syscall.SIGCHLD), syscall.ENOTSUP, unix.Getpagesize())
 	status()
 	older()
+	descriptions()
 	locks()
 	limits()
 	sockets()
@@ -57,6 +58,22 @@ func older() {
 		unix.Lstat("file", &stat)
 	}
 	show("older", stat.Size)
+}
+
+func descriptions() {
+	check(os.Mkdir("before", 0o755))
+	check(os.WriteFile("before/name", []byte("old"), 0o644))
+	root := must(os.OpenRoot("before"))
+	check(os.Rename("before", "after"))
+	file, fd := open("after/name", os.O_RDWR)
+	must(unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_APPEND))
+	must(file.WriteString("er"))
+	must(unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0))
+	must(unix.Pwrite(fd, []byte("O"), 0))
+	show("renamed", string(must(root.ReadFile("name"))))
+	_, whence := unix.Seek(fd, 0, 9)
+	_, offset := unix.Preadv(fd, [][]byte{{0}}, -5)
+	show("invalid", whence, offset)
 }
 
 func locks() {

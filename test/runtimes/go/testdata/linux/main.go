@@ -12,6 +12,7 @@ var experiments = map[string]func(){
 	"mappings": mappings,
 	"unknown":  unknown,
 	"pages":    pages,
+	"replaced": replaced,
 	"share":    share,
 	"append":   appendForever,
 }

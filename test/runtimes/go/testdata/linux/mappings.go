@@ -55,6 +55,56 @@ func mappings() {
 	_, readOnly := open("file", os.O_RDONLY)
 	_, err := unix.Mmap(readOnly, 0, page, writable, unix.MAP_SHARED)
 	show("errors", err, unix.Msync(second[1:], unix.MS_SYNC))
+	_, err = unix.Mmap(fd, 0, page, writable, 0)
+	show("flags", err, unix.Msync(second, unix.MS_SYNC|unix.MS_ASYNC), unix.Madvise(second[1:], unix.MADV_RANDOM))
+	lastPage()
+	distant()
+	hole()
+}
+
+// lastPage stores beyond the end of a file, which must reach no later mapping.
+func lastPage() {
+	file, fd := open("short", os.O_RDWR|os.O_CREATE)
+	check(file.Truncate(100))
+	mapped := must(unix.Mmap(fd, 0, page, writable, unix.MAP_SHARED))
+	mapped[200] = 7
+	check(unix.Munmap(mapped))
+	file, mapped = mapFile("next", page)
+	show("last page", mapped[200], byteAt(file, 200))
+}
+
+func distant() {
+	file, mapped := mapFile("distant", 8<<20)
+	other := must(unix.Mmap(int(file.Fd()), 0, len(mapped), unix.PROT_READ, unix.MAP_SHARED))
+	mapped[4<<20] = 1
+	time.Sleep(time.Millisecond)
+	show("distant", other[4<<20])
+}
+
+// hole reads the part of a large file that lies beyond the usual window.
+func hole() {
+	file, fd := open("sparse", os.O_RDWR|os.O_CREATE)
+	check(file.Truncate(300 << 20))
+	mapped := must(unix.Mmap(fd, 0, 300<<20, unix.PROT_READ, unix.MAP_SHARED))
+	must(file.WriteAt([]byte{5}, 280<<20))
+	show("hole", mapped[280<<20], mapped[290<<20])
+}
+
+// replaced syncs distant stores, and then replaces them without a sync. It shows what an earlier process has left.
+func replaced() {
+	const far = 70 << 20
+	written, first := mapFile("written", 80<<20)
+	truncated, second := mapFile("truncated", 80<<20)
+	plain, _ := open("plain", os.O_RDWR|os.O_CREATE)
+	show(first[far], second[far], must(plain.Stat()).Size())
+	must(plain.WriteString("abc"))
+	unix.Sync()
+	first[far], second[far] = 1, 1
+	check(unix.Msync(first, unix.MS_SYNC))
+	check(unix.Msync(second, unix.MS_SYNC))
+	must(written.WriteAt([]byte{2}, far))
+	check(truncated.Truncate(page))
+	time.Sleep(time.Hour)
 }
 
 // pages shows what an earlier process has left, and then stores to four places, of which it syncs three.

@@ -28,7 +28,7 @@ func openBadger(syncs bool) store {
 		WithValueThreshold(8 << 10).WithBlockCacheSize(1 << 20).WithLoggingLevel(badger.WARNING)
 	db, err := badger.Open(options)
 	// badger truncates a flushed memtable's file before it removes it. If only the truncation survives, Open rejects
-	// the empty file, but also extends it. So each such file fails one attempt.
+	// the empty file, but also extends it (dgraph-io/badger#2207). So each such file fails one attempt.
 	for err != nil && strings.HasSuffix(err.Error(), "Create a new file") {
 		db, err = badger.Open(options)
 	}
