@@ -7,7 +7,7 @@
  *
  * A message has arrived once the receiving process has been given its last byte.
  */
-import { type ByteString, toBytes, toText } from '../../core/base/bytes.ts';
+import { type ByteString, fromBytes, toBytes, toText } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
@@ -370,13 +370,20 @@ function unsent({ trace }: Capture): (call: RecordedCall) => MessageAction[] {
 
 // --- Datagrams
 
+function datagramText(data: unknown): string {
+  const { type, bytes } = (data ?? {}) as { readonly type?: unknown; readonly bytes?: unknown };
+  if (type !== 'udp' || !(bytes instanceof Uint8Array)) return dataText(data);
+  const text = toText(fromBytes(bytes));
+  return `UDP ${text !== '' && isText(text) && !text.includes('\ufffd') ? text : `(${bytes.length} bytes)`}`;
+}
+
 function datagrams({ trace, recorder }: Capture, obstacles: Obstacles): MessageAction[] {
   const ends = groupBy(
     (['deliver', 'duplicate', 'drop'] as const).flatMap((kind) => eventsOfKind(trace, kind)),
     (event) => trace.causes[event] as number,
   );
   return [...recorder.datagrams].map(([send, data]) => {
-    const [sent, to, text] = [momentOf(trace, send), trace.arg(send, 0), dataText(data)];
+    const [sent, to, text] = [momentOf(trace, send), trace.arg(send, 0), datagramText(data)];
     const all = ends.get(send) ?? [];
     const deliveries = all.filter((event) => trace.kinds[event] !== Kind.drop).sort((a, b) => a - b);
     const arrival = deliveries[0] === undefined ? undefined : momentOf(trace, deliveries[0]);

@@ -278,3 +278,25 @@ it('says how much of a torn write was received', () => {
     }),
   );
 });
+
+it('shows a UDP datagram as text, or by its length', () => {
+  const files = {
+    'sender.mjs': `import { createSocket } from 'node:dgram';
+      const socket = createSocket('udp4');
+      setTimeout(() => socket.send('ping', 7000, 'receiver'), 100);
+      setTimeout(() => socket.send(Buffer.alloc(8), 7000, 'receiver'), 200);`,
+    'receiver.mjs': `import { createSocket } from 'node:dgram';
+      createSocket('udp4').bind(7000).on('message', (bytes) => {
+        if (bytes[0] === 0) throw new Error('empty heartbeat');
+      });`,
+  };
+  const scenario = scenarioOf(files, (node) => ({
+    machines: { receiver: node('receiver.mjs'), sender: node('sender.mjs') },
+  }));
+  expect(outline(explain({ scenario }, quickly).explanation)).toEqual(
+    expect.arrayContaining([
+      'sender > receiver delivered: UDP ping',
+      'sender > receiver delivered: UDP (8 bytes)',
+    ]),
+  );
+});
