@@ -153,7 +153,7 @@ function outcomeOf(attempt: Attempt): string[] {
   if (boot.stage === 'rejected') return ['The boot failed:', indented(boot.output)];
   const headline = {
     exited: `Without faults, ${machine} exits with code ${boot.exitCode}${boot.listeners.length === 0 ? ' before it listens' : ''}.`,
-    running: `Without faults, ${machine} keeps running and listens on no port${port === undefined ? ', so the test has no workload' : plan.hasListenCall ? ', although its source has a call that listens' : ''}.`,
+    running: `Without faults, ${machine} keeps running and listens on no TCP port${port === undefined ? ', so the test has no workload' : plan.hasListenCall ? ', although its source has a call that listens' : ''}.`,
     listening: `Without faults, ${machine} is ready on port ${port} after ${(boot.readyMs / 1000).toFixed(2)} s of virtual time.${responses}`,
   }[boot.stage];
   if (isWorking(attempt) && boot.stage === 'listening') return [headline];

@@ -27,11 +27,19 @@ function findSeed(name: string, id: string, first: number, request: Partial<RunR
 }
 
 describe.runIf(hasGo)('upstream etcd', () => {
-  const subjects = ['slow-readers', 'lease-holders', 'auto-compaction', 'lagging-followers', 'power-failure'];
+  const subjects = ['lease-holders', 'auto-compaction', 'lagging-followers', 'power-failure'];
   it.each(catalogue.filter(({ name }) => subjects.includes(name)))('3.6 passes $name', ({ name }) => {
     const { verdict, summary } = runOf(name, 1, { etcd: '3.6', members: 3, durationMs: 6000 });
     expect([verdict.violations, verdict.passed]).toEqual([[], true]);
     expect(summary.operations.ok).toBeGreaterThan(0);
+  });
+
+  // See "Progress overtakes the events of a new watch" in docs/reference/upstream-findings.md.
+  it('3.6 passes slow-readers, except where progress overtakes a new watch', () => {
+    const request = { etcd: '3.6', members: 3, durationMs: 6000 };
+    const results = [1, 2, 3].map((seed) => violatedIn(runOf('slow-readers', seed, request)));
+    expect(results).toContainEqual([]);
+    expect(results.flat().filter((id) => id !== 'watch/bookmarkable')).toEqual([]);
   });
 
   it('repairs a torn WAL record', () => {
