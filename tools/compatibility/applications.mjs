@@ -48,7 +48,8 @@ export const seedCount = 3;
 const publishedBefore = '2026-12-30';
 /** Outside the repository, whose packages Node would otherwise resolve for an application. */
 const cache = join(homedir(), '.cache', 'detcd-compatibility');
-const testFile = 'detcd.test.mjs';
+/** The second is the name in a project that uses Jest. */
+const testFiles = ['detcd.test.mjs', 'detcd-test.mjs'];
 
 /**
  * Returns the output of a command that must succeed.
@@ -121,11 +122,12 @@ export function testApplication(application) {
     fs.rmSync(join(cwd, 'node_modules', name), { force: true });
     fs.symlinkSync(target, join(cwd, 'node_modules', name));
   };
-  for (const name of [testFile, 'runs', 'testdata/detcd.seeds.json'])
+  for (const name of [...testFiles, 'runs', 'testdata/detcd.seeds.json'])
     fs.rmSync(join(cwd, name), { recursive: true, force: true });
   fs.mkdirSync(join(cwd, 'runs'));
   link('detcd', root);
   if (runNode([join(root, 'bin/detcd.mjs'), 'init']) !== 0) return { boots: false };
+  const [testFile = ''] = testFiles.filter((name) => fs.existsSync(join(cwd, name)));
   const source = fs.readFileSync(join(cwd, testFile), 'utf8');
   const usesVitest = source.includes('detcd/vitest');
   if (usesVitest) link('vitest', join(root, 'node_modules/vitest'));
