@@ -8,10 +8,10 @@ import { expect, it } from 'vitest';
 import { root } from '../tidy/sources.ts';
 
 const library = join(root, 'dist/program/library.js');
-const libraryScript = join(root, 'dist/program/library.cjs');
+const simulatorScript = join(root, 'dist/program/parts/simulator.cjs');
 
 it('an object that starts with a spread and has more properties spreads null first', () => {
-  const code = readFileSync(libraryScript, 'utf8');
+  const code = readFileSync(simulatorScript, 'utf8');
   const firstSpreads: string[] = [];
   new Visitor({
     ObjectExpression({ properties: [first, second] }) {
@@ -25,8 +25,8 @@ it('an object that starts with a spread and has more properties spreads null fir
 });
 
 it('source maps have an empty text for each source', () => {
-  const { sources, sourcesContent } = JSON.parse(readFileSync(`${libraryScript}.map`, 'utf8'));
-  expect(sources).toContain('sim/api/library.ts');
+  const { sources, sourcesContent } = JSON.parse(readFileSync(`${simulatorScript}.map`, 'utf8'));
+  expect(sources).toContain('sim/run/run.ts');
   expect(sourcesContent).toEqual(sources.map(() => ''));
 });
 
