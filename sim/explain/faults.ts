@@ -3,6 +3,7 @@
  * partition with the heal that ends them, or a crash with its restart. It also edits fault schedules, to
  * remove a group or to move it in time.
  */
+import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { referencesIn } from '../faults/fields.ts';
 import type { FaultRegistry } from '../faults/registry.ts';
@@ -37,6 +38,8 @@ interface Injection {
   readonly lanes: readonly number[];
   /** The same lanes, by the field that names them. Only a fault on links has more than one. */
   readonly sides: readonly (readonly number[])[];
+  /** The action without its targets, as JSON. */
+  readonly settings: string;
 }
 
 /** Returns the run's fault groups in time order. */
@@ -112,6 +115,9 @@ function injectionsOf({ trace, info }: RunFile, registry: FaultRegistry, scenari
       entry: at < 0 ? undefined : entries.splice(at, 1)[0],
       isRepair: isRepair({ ...action, atNs }, registry, scenario),
       lanes: references.map(({ lane }) => lane),
+      settings: JSON.stringify(
+        Object.entries(action).filter(([key]) => key !== 'process' && !names.includes(key)),
+      ),
       sides: names.map((field) => references.filter(({ name }) => name === field).map(({ lane }) => lane)),
     };
   });
@@ -140,6 +146,16 @@ function groupLabel(
   registry: FaultRegistry,
   group: readonly Injection[],
 ): StructuredMessage {
+  // One label for several machines states the first fault's settings, so it would be false for the others.
+  const variants = [...groupBy(group, ({ settings }) => settings).values()];
+  if (variants.length > 1)
+    return variants
+      .map((each) =>
+        each[0] !== undefined && each.length === 1
+          ? registry.describe(each[0].action, info)
+          : groupLabel(info, registry, each),
+      )
+      .reduce((earlier, later) => msg('explain/faults', '{earlier}; {later}', { earlier, later }));
   const [first, second, ...others] = group as [Injection, Injection, ...Injection[]];
   const isTwoWay = others.length === 0 && first.sides.join('|') === second.sides.toReversed().join('|');
   if (!isTwoWay || first.action.kind !== 'partition' || first.action.only !== undefined)

@@ -15,6 +15,8 @@
  * The rules know nothing about any program or service. They decide only what is shown: each row states a fact
  * of the run, whether or not it matters.
  */
+import { nsPerMs } from '../../core/limits.ts';
+import { ordinaryOutageMsMax } from '../faults/outage_length.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import { type MessageField, msg } from '../base/message.ts';
 import type { ServiceAccount } from '../run/scenario/service.ts';
@@ -399,7 +401,12 @@ class Selector {
     const earlier = faultGroups.filter(({ atNs }) => atNs <= this.endNs);
     const isBlamed = ({ event }: FaultGroup): boolean =>
       this.input.diagnosis?.findings.some(({ fault }) => fault === event) === true;
+    // Without better evidence, an outage that outlasts timeouts is a likelier cause than the latest faults.
+    const isUnexplained = passing === undefined && !earlier.some(isBlamed);
+    const isLongOutage = ({ kind, atNs, endNs = atNs }: FaultGroup): boolean =>
+      (kind === 'partition' || interruptions.has(kind)) && endNs - atNs > ordinaryOutageMsMax * nsPerMs;
     const scoreOf = (faultGroup: FaultGroup): number =>
+      (isUnexplained && isLongOutage(faultGroup) ? 4 : 0) +
       (faultGroup === passing?.faultGroup ? 8 : 0) +
       (nominated.some((action) => isHit(action) && hits(faultGroup, action)) ? 4 : 0) +
       (isBlamed(faultGroup) ? 8 : 0) +

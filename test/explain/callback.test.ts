@@ -47,6 +47,38 @@ const staleRead = {
   faultSchedule: [{ atNs: 100e6, kind: 'partition' as const, from: [1], to: [2] }],
 };
 
+it('states the settings of each fault that was injected at the same time', () => {
+  const drifts = [100, -200].map((ppm, at) => ({
+    atNs: 50e6,
+    kind: 'clockDrift' as const,
+    member: at + 1,
+    ppm,
+  }));
+  const request = { ...staleRead, faultSchedule: [...drifts, ...staleRead.faultSchedule] };
+  expect(explain(request, { replays: 0 }).explanation.faults[0]?.label.message).toBe(
+    'the clock of store-1 runs 100 ppm too fast; the clock of store-2 runs 200 ppm too slow',
+  );
+});
+
+it('shows a long outage among many later faults if no replay has found the cause', () => {
+  const scenario = completeScenario(
+    { machines: { store: callback(register, { count: 2 }) }, durationMs: 30_000, check: () => false },
+    'register.ts',
+  );
+  const faultSchedule = [
+    { atNs: 1e9, kind: 'partition' as const, from: [1], to: [2] },
+    { atNs: 20e9, kind: 'heal' as const },
+    ...[21, 22, 23, 24, 25].map((at) => ({
+      atNs: at * 1e9,
+      kind: 'clockDrift' as const,
+      member: 1,
+      ppm: at,
+    })),
+  ];
+  const { steps } = explain({ scenario, faultSchedule }, { replays: 0 }).explanation;
+  expect(steps[0]).toMatchObject({ kind: 'fault', atNs: 1e9 });
+});
+
 it('explains a linearizability violation with the message that was lost', () => {
   const { explanation } = explain(staleRead);
   expect(outline(explanation)).toEqual([
