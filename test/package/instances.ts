@@ -127,6 +127,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'node --cpu-prof dist/bench/main.js sim': 'takes minutes, like `npm run bench -- sim`',
   'node --trace-migration': 'only names a flag of Node',
   'npm audit': "needs the registry's advisories, so the release workflow runs it",
+  'npm install --ignore-scripts': 'only names a way in which users install their own packages',
   'docker compose -f fleet/deploy/compose.yaml up -d': 'needs Docker',
   'kubectl create secret generic detcd-fleet --from-literal=DETCD_DB=...': 'needs Kubernetes',
 };
