@@ -45,7 +45,8 @@ function formatApplications(results) {
   return `## Applications
 
 [\`detcd init\`](init.md) runs in the published package of each application, on Node ${applicationsNodeMajor}. The first ${seedCount} seeds of
-its test then run with faults. The workload has no credentials, so it reaches only a few routes.
+its test then run with faults. The workload has no credentials, so it reaches only a few routes. The findings
+below were not reproduced without detcd.
 
 ${[row('Application', 'Store', 'Boots unedited', 'Verdict'), row('-', '-', '-', '-'), ...rows].join('\n')}
 

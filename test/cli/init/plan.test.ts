@@ -1,4 +1,4 @@
-/** What `detcd init` reads in a project, and the test that it writes before any boot. */
+/** The plan that `detcd init` derives from a project, and the test that it writes before any boot. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
