@@ -14,7 +14,7 @@ const groups: readonly (readonly [heading: string, names: RegExp])[] = [
   ['etcd: crashes and pauses', /crash|power|pause|restart|failpoint|leader-hunt|hung-leader/],
   ['etcd: network faults', /partition|link|network|isolated|alone|swizzle|split-vote|message/],
   ['etcd: membership and upgrades', /membership|changes|machines|upgrade|transfer|operators/],
-  ['etcd: snapshots, compaction and quota', /compaction|defrag|quota|cleaning-up|lagging|way-back/],
+  ['etcd: snapshots, compaction and quota', /compaction|defrag|quota|cleaning-up|lagging|way-back|snapshot/],
   ['etcd: auth and hostile clients', /auth|hostile|bad-clients/],
 ];
 

@@ -21,7 +21,7 @@ import {
   type VerboseFlags,
   verboseOption,
 } from '../shared/flags.ts';
-import { scenarioRequest } from '../shared/run_selection.ts';
+import { prepareRuns, scenarioRequest } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { Progress, styleFor } from '../../sim/report/format.ts';
 import { failureReason } from '../../sim/files/errors.ts';
@@ -71,6 +71,9 @@ export function defineRun(command: CliCommand): void {
     );
 }
 
+/** A cached build takes less to load. */
+const buildMsShown = 2000;
+
 interface RunLabels {
   /** The first parts of the default output folder's name. */
   readonly folder: readonly string[];
@@ -85,7 +88,7 @@ interface RunLabels {
 /** Runs the scenario, prints the verdict, and writes the trace and report. Returns the exit code. */
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   const json = flags.json === true;
-  const { file: executed, wallMs } = execute(request, !json);
+  const { file: executed, wallMs, buildMs } = execute(request, !json);
   const { scenario, seed, options } = executed.info;
   const name = [...labels.folder, scenario, seed, ...options.bugs];
   const reproduce = reproduceCommand(executed.info, { ...labels, knownFailures: flags.knownFailures?.path });
@@ -94,8 +97,12 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
     reproduce: () => reproduce,
     isStatedNext: !json,
   });
-  const speed = Math.round(executed.info.summary.virtualNs / 1e6 / wallMs);
-  const rows = [formatRow('took', `${grouped(Math.round(wallMs))} ms, ${grouped(speed)} times real time`)];
+  const speed = executed.info.summary.virtualNs / 1e6 / wallMs;
+  const times = speed < 9.5 ? speed.toPrecision(2) : grouped(Math.round(speed));
+  const rows = [
+    ...(buildMs < buildMsShown ? [] : [formatRow('built in', `${grouped(Math.round(buildMs))} ms`)]),
+    formatRow('took', `${grouped(Math.round(wallMs))} ms, ${times} times real time`),
+  ];
   const earned = withVacuityCheck(executed);
   const printRest = json
     ? undefined
@@ -126,16 +133,21 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
 
 interface TimedRun {
   readonly file: RunFile;
+  /** The time of the run itself. */
   readonly wallMs: number;
+  /** The time before it, in which its programs were compiled or loaded. */
+  readonly buildMs: number;
 }
 
 /** Runs a scenario with a progress line on the terminal, and measures the wall time. */
 export function execute(request: RunRequest, showProgress: boolean): TimedRun {
+  const buildStartMs = performance.now();
+  prepareRuns([request.scenario], request.etcd);
   const progress = new Progress(request.scenario.name, showProgress);
   const startMs = performance.now();
   const file = runScenario(request, (nowNs, endNs) => progress.update(nowNs, endNs));
   progress.clear();
-  return { file, wallMs: performance.now() - startMs };
+  return { file, wallMs: performance.now() - startMs, buildMs: startMs - buildStartMs };
 }
 
 /** Writes the clients' history as JSON lines. A run file does not contain it, so this repeats the run. */

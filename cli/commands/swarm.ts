@@ -28,7 +28,7 @@ import { catalogue } from '../../scenarios/catalogue.ts';
 import { Option } from 'commander';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer, knownFailuresOption, parseDurationMs, type RunFlags, runOptions } from '../shared/flags.ts';
-import { loader, runChoice, withAllTests } from '../shared/run_selection.ts';
+import { loader, prepareRuns, runChoice, withAllTests } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { formatElapsed, plural, styleFor } from '../../sim/report/format.ts';
 import { failureReason } from '../../sim/files/errors.ts';
@@ -64,8 +64,6 @@ import { createExclusively, writeRunFiles } from '../../sim/files/run_files.ts';
 import { type Campaign, type CampaignState, isRealFailure, runCampaign } from '../../sim/pool/campaign.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
-import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
-import { buildEtcd } from '../../sim/services/etcd/upstream/versions.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { formatFooter } from '../shared/run_report.ts';
 import { withExplainProgress } from '../shared/step_progress.ts';
@@ -223,16 +221,10 @@ const noticesMax = 10;
 /** Applies the defaults to the flags and loads the scenarios. Throws UsageError. */
 function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions {
   const chosen = chosenScenarios(names, flags);
-  const {
-    seed: _,
-    bugs,
-    ...sizes
-  } = runChoice(flags, ...[...chosen.values()].map(({ scenario }) => scenario));
+  const scenarios = [...chosen.values()].map(({ scenario }) => scenario);
+  const { seed: _, bugs, ...sizes } = runChoice(flags, ...scenarios);
   // Build here, so that an error is reported once, and the build does not count towards a run's time limit.
-  if (flags.etcd !== undefined) buildEtcd(flags.etcd);
-  for (const { scenario } of chosen.values())
-    for (const service of withoutCombinations(scenario.machines))
-      if (flags.etcd === undefined || service.kind !== 'etcd') service.prepare?.();
+  prepareRuns(scenarios, flags.etcd);
   const settings: RunSettings = { ...sizes, bugs };
   // Fail now if the file cannot be written, and not after the last run.
   if (flags.coverage !== undefined) write('--coverage', flags.coverage, '');
@@ -247,8 +239,9 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   } = flags;
   // Canary runs inject a known bug to prove that the checkers detect it. With --bug they are redundant, so
   // they are off by default. With --bug, coverage goals are not checked by default either, because an
-  // injected bug can make a goal unreachable.
-  const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 } = flags;
+  // injected bug can make a goal unreachable. A canary cannot be injected into upstream etcd.
+  const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 && flags.etcd === undefined } =
+    flags;
   // Only the catalogue's checks are known to hold for any duration. An upstream run spends too long on
   // booting.
   const hasShortRuns = names.length === 0 && flags.duration === undefined && flags.etcd === undefined;

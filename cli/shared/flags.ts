@@ -102,9 +102,10 @@ export function runOptions(...except: readonly (keyof RunFlags)[]): Option[] {
       '--duration <T>',
       "virtual time of the fault phase, such as 30s or 10m (default: the scenario's)",
     ).argParser(parseDurationMs),
-    new Option('--bug <IDS>', 'inject these comma-separated bugs; the checkers should find them').argParser(
-      (text) => text.split(','),
-    ),
+    new Option(
+      '--bug <IDS>',
+      'inject these comma-separated bugs, or with --etcd stop avoiding these known issues, such as etcd-18667; the checkers should find them',
+    ).argParser((text) => text.split(',')),
     etcdOption(),
   ].filter((option) => !except.some((name) => name === option.name()));
 }
@@ -114,7 +115,7 @@ function etcdOption(): Option {
   return new Option(
     '--etcd <VERSION>',
     "run upstream etcd, which needs Go: a release such as v3.6.18 or 3.7, or the path of a checkout (default: detcd's own etcd)",
-  ).conflicts('bug');
+  );
 }
 
 /** A file of known failures, with its path as the user wrote it. */

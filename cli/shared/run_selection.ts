@@ -7,6 +7,10 @@ import { extname } from 'node:path';
 import { type LoadedRequest, namesFile, ScenarioLoader } from '../../sim/load/loader.ts';
 import { checkRunsOnUpstream } from '../../sim/services/etcd/service.ts';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
+import { hintFor } from '../../sim/base/near_name.ts';
+import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
+import { knownIssues } from '../../sim/services/etcd/upstream/known_issues.ts';
+import { buildEtcd } from '../../sim/services/etcd/upstream/versions.ts';
 import { withUpstream } from '../../sim/services/etcd/upstream/service.ts';
 import { scenarioExtensions } from '../../sim/load/scenario_file.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
@@ -44,6 +48,12 @@ export function runChoice(
 ): RunChoice {
   const known = scenarios.flatMap(({ machines }) => Object.values(machines).flatMap(({ bugs = [] }) => bugs));
   const unknown = bug.find((name) => !known.includes(name));
+  if (unknown !== undefined && etcd !== undefined) {
+    const ids = knownIssues.map(({ id }) => id);
+    throw new UsageError(
+      `--bug: upstream etcd has no known issue "${unknown}". ${hintFor(unknown, ids, `Known: ${ids.join(', ')}.`)}`,
+    );
+  }
   if (unknown !== undefined)
     throw new UsageError(
       `--bug: ${etcdBugNamed(unknown)} needs a scenario that has etcd() among its machines.`,
@@ -154,4 +164,12 @@ export function requestOf(
     scenario: recordedScenario(loader, info, path, scenarioFile),
     ...(imports.length === 0 ? {} : { imported: imports.map(({ directory }) => directory) }),
   };
+}
+
+/** Builds the programs that runs of these scenarios need, unless they are cached. Throws UsageError. */
+export function prepareRuns(scenarios: readonly CompleteScenario[], etcd: string | undefined): void {
+  if (etcd !== undefined) buildEtcd(etcd);
+  for (const { machines } of scenarios)
+    for (const service of withoutCombinations(machines))
+      if (etcd === undefined || service.kind !== 'etcd') service.prepare?.();
 }

@@ -1,4 +1,3 @@
-import { failpointSites } from '../../core/server/config.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
@@ -44,13 +43,14 @@ export const failpointSwarm: EtcdScenario = {
     etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 20 }),
   ),
   *nemesis(nemesis) {
-    const armed = failpointSites.filter(() => nemesis.random.chance(...probability));
+    const sites = nemesis.failpointSites();
+    const armed = sites.filter(() => nemesis.random.chance(...probability));
     yield* nemesis.untilLeader();
     const seen = new Set<string>();
     for (;;) {
       yield* nemesis.sleepBetween(100, 1000);
       const member = nemesis.random.pick(nemesis.members);
-      const site = armed.length === 0 ? nemesis.random.pick(failpointSites) : nemesis.random.pick(armed);
+      const site = armed.length === 0 ? nemesis.random.pick(sites) : nemesis.random.pick(armed);
       nemesis.failpoint(member, site, drawSkippedHits(nemesis));
       // Make the member lag, because only a lagging member reaches the snapshot failpoints.
       if (nemesis.random.chance(1, 4)) {

@@ -26,7 +26,9 @@ import { hastyChanges } from './hasty_changes.ts';
 import { hostileRequests } from './hostile_requests.ts';
 import { hotKeys } from './hot_keys.ts';
 import { hungLeader } from './hung_leader.ts';
+import { kubernetes } from './kubernetes.ts';
 import { laggingFollowers } from './lagging_followers.ts';
+import { lateMessages } from './late_messages.ts';
 import { leaderHunt } from './leader_hunt.ts';
 import { leaderIsolated } from './leader_isolated.ts';
 import { leaderTransfer } from './leader_transfer.ts';
@@ -67,6 +69,7 @@ import { rollingUpgrade } from './rolling_upgrade.ts';
 import { slowApply } from './slow_apply.ts';
 import { slowDisk } from './slow_disk.ts';
 import { slowReaders } from './slow_readers.ts';
+import { snapshotStorm } from './snapshot_storm.ts';
 import { splitVote } from './split_vote.ts';
 import { stalledDisk } from './stalled_disk.ts';
 import { swappedDisks } from './swapped_disks.ts';
@@ -154,6 +157,9 @@ const scenarios: readonly EtcdScenario[] = [
   autoCompaction,
   carelessOperators,
   overwrittenWrites,
+  kubernetes,
+  snapshotStorm,
+  lateMessages,
 ];
 
 /** The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. */

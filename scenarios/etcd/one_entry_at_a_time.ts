@@ -55,7 +55,7 @@ export const oneEntryAtATime: EtcdScenario = {
       messageBytesMax: 1,
       snapshotCount: 100,
       catchUpEntries: 20,
-      builtInOnly: 'it limits the size of appends, for which upstream has no flag',
+      builtInOnly: 'it drops appends by type, which upstream sends within TCP streams',
     }),
   },
   clients: 5,

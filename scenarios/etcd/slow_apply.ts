@@ -15,6 +15,7 @@ function quickRenewals(): Workload {
   };
 }
 
+const applySite = 'beforeApplyOneEntryNormal';
 const slowed = 'a leader with a slow disk stayed the leader';
 
 export const slowApply: EtcdScenario = {
@@ -25,7 +26,6 @@ export const slowApply: EtcdScenario = {
     etcd: etcd({
       members: 3,
       messageBytesMax: 1,
-      builtInOnly: 'it limits the size of apply batches, for which upstream has no flag',
     }),
   },
   clients: 6,
@@ -38,6 +38,12 @@ export const slowApply: EtcdScenario = {
     for (;;) {
       const leader = yield* nemesis.untilLeader();
       yield* nemesis.sleepBetween(100, 1000);
+      // Upstream applies in a goroutine of its own, which a slow disk does not hold up.
+      if (nemesis.failpointSites('sleep').includes(applySite))
+        nemesis.failpoint(nemesis.random.pick(nemesis.members), applySite, 0, {
+          sleepMs: nemesis.random.between(10, 100),
+          times: 30,
+        });
       nemesis.slowDisk(leader, { syncMinMs: 100, syncMeanMs: nemesis.random.between(10, 200) });
       yield* nemesis.sleepBetween(500, 3000);
       if (nemesis.leader() === leader) nemesis.reached(slowed);

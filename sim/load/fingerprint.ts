@@ -13,7 +13,14 @@
 import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import thread from 'node:process';
 import { contentHash, ownCodeHash } from '../runtimes/node/disk_cache.ts';
-import { currentInput, hostFiles, type HostInput, inputsOf, recordIn } from '../runtimes/node/host_inputs.ts';
+import {
+  currentInput,
+  hostFiles,
+  type HostInput,
+  inputsOf,
+  recordIn,
+  isBuildKind,
+} from '../runtimes/node/host_inputs.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { areInConflict, type Fingerprint, joinValues, ownBuildName } from '../trace/fingerprint.ts';
 
@@ -118,7 +125,7 @@ export class TestedCode {
   }
 
   private entryOf({ kind, subject, value }: HostInput): Entry | null {
-    if (kind === 'go' || kind === 'engine')
+    if (isBuildKind(kind))
       return [`<${kind}> ${isAbsolute(subject) ? this.nameOf(subject) : subject}`, value.slice(0, 16)];
     if (isWithin(subject, this.runsDirectory)) return null;
     if (value === 'missing' && (kind !== 'entry' || !isWithin(subject, this.project))) return null;
@@ -149,7 +156,7 @@ export class TestedCode {
     const path = resolve(this.folder, subject.replace(/\/\*$/, ''));
     const read = (...args: Parameters<typeof currentInput>) => this.entryOf(currentInput(...args))?.[1];
     if (kind === 'engine') return read(kind, subject);
-    if (kind === 'go') return read(kind, /@v\d/.test(subject) ? subject : path);
+    if (isBuildKind(kind)) return read(kind, /@v\d/.test(subject) ? subject : path);
     if (kind === 'link') return read(kind, path);
     if (kind !== undefined) return undefined;
     if (/\/\*?$/.test(name)) return read('names', path);

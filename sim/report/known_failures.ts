@@ -27,13 +27,14 @@ export function suggestKnownFailure({ violations: [first] }: Verdict): string[] 
 
 /** Returns a line for each entry, including those that did not occur in `total` runs. */
 export function formatKnownCounts(counts: readonly KnownFailureCount[], total: number): string[] {
-  return counts.map(({ entry: { id, reason }, runs }) =>
-    printable(
+  return counts.map(({ entry: { id, reason }, runs }) => {
+    const entry = id === '*' ? reason : `${id}: ${reason}`;
+    return printable(
       runs > 0
-        ? `known failure in ${grouped(runs)} of ${plural(total, 'run')}: ${id}: ${reason}`
-        : `known failure that did not occur in ${plural(total, 'run')}: ${id}: ${reason}`,
-    ),
-  );
+        ? `known failure in ${grouped(runs)} of ${plural(total, 'run')}: ${entry}`
+        : `known failure that did not occur in ${plural(total, 'run')}: ${entry}`,
+    );
+  });
 }
 
 /** Like `formatKnownCounts`, with a warning for each scenario that has no run without a known failure. */

@@ -17,7 +17,9 @@ export function headlineLines(violation: ViolationKind, all: readonly Violation[
 }
 
 /** Returns a line that names the injected bugs, if there are any. */
-export function injectedBugLines(bugs: readonly string[]): string[] {
+export function injectedBugLines(enabled: readonly string[]): string[] {
+  // A known issue of upstream etcd is not injected. A violation that matches it names it.
+  const bugs = enabled.filter((bug) => !bug.startsWith('etcd-'));
   return bugs.length === 0 ? [] : [`Injected ${bugs.length === 1 ? 'bug' : 'bugs'}: ${bugs.join(', ')}`];
 }
 

@@ -94,6 +94,7 @@ function describeName(name: string): string {
     case 'engine':
       return `the ${subject} engine`;
     case 'go':
+    case 'etcd':
       return `the build of ${subject}`;
     case 'link':
       return `the target of ${subject}`;

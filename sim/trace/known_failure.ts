@@ -10,7 +10,7 @@ import { arrayOf, wholeNumber } from '../base/input.ts';
  * There is no line number, so that a pattern survives edits that move code.
  */
 export interface FailurePattern {
-  /** The id of the property, such as `process/no-failure`. */
+  /** The id of the property, such as `process/no-failure`. With a `cause`, `*` stands for any. */
   readonly id: string;
   /** The kind of failure, such as `scenario/duplicate`. */
   readonly messageId?: string;
@@ -64,10 +64,15 @@ export const failurePatternSchema = z.strictObject({
   fields: z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()])).optional(),
 } satisfies Record<keyof FailurePattern, z.ZodType>);
 
-const knownFailureSchema = failurePatternSchema.extend({
-  reason: z.string().regex(/\S/, 'a text that says why the failure is tolerated'),
-  consequences: z.array(z.string()).optional(),
-});
+const knownFailureSchema = failurePatternSchema
+  .extend({
+    reason: z.string().regex(/\S/, 'a text that says why the failure is tolerated'),
+    consequences: z.array(z.string()).optional(),
+  })
+  .refine(({ id, cause = {} }) => id !== '*' || Object.keys(cause).length > 0, {
+    path: ['id'],
+    message: 'the id of a property, because `*` needs a `cause`',
+  });
 
 /** Validates a list of `KnownFailure`. */
 export const knownFailuresSchema: z.ZodType = z.array(knownFailureSchema);

@@ -232,7 +232,7 @@ export interface RunSummary {
   readonly crashes: number;
   /** etcd's final store revision, or 0 without etcd. */
   readonly revision: number;
-  /** The name of each failpoint (a crash point in the code) that ended a process. Absent if none did. */
+  /** The name of each failpoint (a named place in the code) that fired. Absent if none did. */
   readonly firedFailpoints?: readonly string[];
 }
 

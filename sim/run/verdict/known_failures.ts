@@ -28,7 +28,7 @@ export function matchesFailure(pattern: FailurePattern, violation: Violation): b
   const valuesMatch = (wanted: FailurePattern['fields'], values: Violation['fields']): boolean =>
     Object.entries(wanted ?? {}).every(([name, value]) => matchesValue(value, values[name]));
   return (
-    pattern.id === id &&
+    (pattern.id === id || pattern.id === '*') &&
     (pattern.messageId ?? messageId) === messageId &&
     (pattern.file ?? location?.file) === location?.file &&
     valuesMatch(pattern.cause, cause) &&

@@ -35,10 +35,18 @@ import {
   lookAgain,
   recording,
 } from '../node/host_inputs.ts';
-import { type GoPackage, hasCgoFile, LinuxFiles, packageFields, type Substitution } from './linux_files.ts';
+import {
+  type GoPackage,
+  hasCgoFile,
+  LinuxFiles,
+  type PackageChanges,
+  packageFields,
+  type Substitution,
+} from './linux_files.ts';
 import { readSystemCallNames } from './linux_library.ts';
 import { withLock } from './lock.ts';
 import { type Overlay, overlayFile, standardOverlay } from './overlay.ts';
+import { applyPatch, type GoPatch, type Hook } from './patch.ts';
 import { findToolchain, GoCommandError, runGo, type Toolchain } from './toolchain.ts';
 import { wasm, type WasmModule } from './wasm.ts';
 import { copyWorkspace, findWorkspace } from './workspace.ts';
@@ -61,6 +69,8 @@ export interface GoBuild {
   readonly ownPackages: ReadonlySet<string>;
   /** The packages that are not built from the files that Linux uses. */
   readonly substitutions: readonly Substitution[];
+  /** The hooks that its patch has added or found. */
+  readonly hooks: readonly Hook[];
   /** The names of Linux's system calls, by number. */
   readonly systemCallNames: ReadonlyMap<number, string>;
 }
@@ -76,10 +86,13 @@ interface Target {
   readonly workspaceCopy: string | null;
 }
 
+/** The file that is cached alongside a module. */
+type BuildNotes = Pick<GoBuild, 'substitutions' | 'hooks'>;
+
 type ListedTarget = Target & { readonly files: LinuxFiles };
 
 /** Increase it when a change in this file or in linux_files.ts changes the module. */
-const recipeVersion = 2;
+const recipeVersion = 3;
 /** `-s` leaves out the names of WebAssembly functions. Go's own tables have them. */
 const buildFlags = ['-trimpath', '-buildvcs=false', '-ldflags=-s -buildid='];
 /**
@@ -102,32 +115,32 @@ export function isReleased(program: string): boolean {
  * Go compiles. A thread builds again only if a source has changed. Throws UsageError if the program cannot be
  * built.
  */
-export function buildGo(program: string): GoBuild {
+export function buildGo(program: string, patch?: GoPatch): GoBuild {
   lookAgain();
-  return builds.get(program, () => withoutWatchdog(() => load(program)));
+  return builds.get(`${patch?.kind ?? 'go'} ${program}`, () => withoutWatchdog(() => load(program, patch)));
 }
 
-function load(program: string): GoBuild {
+function load(program: string, patch: GoPatch | undefined): GoBuild {
   const scratch = mkdtempSync(resolve(tmpdir(), 'detcd-go-'));
   try {
     const toolchain = findToolchain();
     const overlay = standardOverlay(toolchain);
     const local = isReleased(program) ? null : withPackages(program, localTarget(program, scratch));
-    const file = findOrCompile(program, local, overlay, toolchain, scratch);
+    const file = findOrCompile(program, local, { overlay, patch }, toolchain, scratch);
     const bytes = readFileSync(file);
     setV8Flags(`--wasm-tiering-budget=${tieringBudget}`);
     const hash = contentHash(bytes).slice(0, 16);
     return {
       program,
       hash,
-      inputs: [...(recording.log ?? []), { kind: 'go', subject: program, value: hash }],
+      inputs: [...(recording.log ?? []), { kind: patch?.kind ?? 'go', subject: program, value: hash }],
       module: new wasm.Module(bytes),
       bytes: bytes.length,
       standardFolders: new Set(readdirSync(join(toolchain.root, 'src'))),
       ownPackages: new Set(
         local?.files.packages.flatMap((each) => (each.Standard === true ? [] : each.ImportPath)),
       ),
-      substitutions: JSON.parse(readFileSync(`${file}.json`, 'utf8')) as Substitution[],
+      ...(JSON.parse(readFileSync(`${file}.json`, 'utf8')) as BuildNotes),
       systemCallNames: readSystemCallNames(toolchain.root),
     };
   } catch (error) {
@@ -138,11 +151,11 @@ function load(program: string): GoBuild {
   }
 }
 
-/** Returns the path of the module. Its substitutions are in a file with `.json` appended. */
+/** Returns the path of the module. Its `BuildNotes` are in a file with `.json` appended. */
 function findOrCompile(
   program: string,
   local: ListedTarget | null,
-  overlay: Overlay,
+  { overlay, patch }: { readonly overlay: Overlay; readonly patch: GoPatch | undefined },
   toolchain: Toolchain,
   scratch: string,
 ): string {
@@ -152,6 +165,7 @@ function findOrCompile(
     toolchain.version,
     [...overlay.values()],
     ['unix.go', 'assembly.go'].map(overlayFile),
+    patch?.recipe,
   ];
   const settings = runGo(['env', 'GOFLAGS', 'GOEXPERIMENT'], scratch);
   const folder = resolve(cacheFolder ?? scratch, 'go');
@@ -171,8 +185,14 @@ function findOrCompile(
     // Containers that share the cache cannot see that another's lock is alive, and may build at the same
     // time.
     const part = `${file}.${basename(scratch)}`;
-    compileVariants(program, target, part, () => writeOverlay(target, overlay, toolchain, scratch));
-    writeFileSync(`${part}.json`, JSON.stringify(target.files.substitutions()));
+    let hooks: readonly Hook[] = [];
+    compileVariants(program, target, part, () => {
+      const patched = applyPatch(target.files.changes(), patch);
+      hooks = patched.hooks;
+      return writeOverlay(target, patched.changes, overlay, toolchain, scratch);
+    });
+    const notes: BuildNotes = { substitutions: target.files.substitutions(), hooks };
+    writeFileSync(`${part}.json`, JSON.stringify(notes));
     renameSync(`${part}.json`, `${file}.json`);
     renameSync(part, file);
     step(`compiled ${program} in ${(process.hrtime.bigint() - startNs) / 1_000_000_000n} s`);
@@ -330,7 +350,8 @@ function contentsOf(each: GoPackage, { moduleCache }: Toolchain): unknown {
  * directory that exists only in the overlay, and the `replace` directive exists only there too.
  */
 function writeOverlay(
-  { directory, env, workspace, workspaceCopy, files }: ListedTarget,
+  { directory, env, workspace, workspaceCopy }: Target,
+  changes: readonly PackageChanges[],
   standard: Overlay,
   { moduleCache }: Toolchain,
   scratch: string,
@@ -340,7 +361,6 @@ function writeOverlay(
   const paths = new Map<string, string>();
   if (workspaceCopy !== null) paths.set(`${manifest}.sum`, `${workspaceCopy}.sum`);
   const replacements = new Set<string>();
-  const changes = files.changes();
   const changedModules = new Set(
     changes
       .filter(({ added, hidden }) => added.size + hidden.length > 0)

@@ -32,6 +32,8 @@ export interface GoStart {
   /** See `GoRuntimeOptions.blockedIps`. */
   readonly blockedIps: readonly string[];
   readonly onAttempt: (attempt: ConnectionAttempt) => void;
+  /** See `GoRuntimeOptions.imports`. */
+  readonly imports: (memory: Memory) => Imports;
   /** The unsupported calls that the program's processes have survived. They all share this set. */
   readonly survivedCalls: Set<string>;
   /** Called just before the process exits by itself. */
@@ -105,6 +107,7 @@ export class GoProcess implements Process, Kernel {
       add_memory: (address: number, bytes: number) => this.mappings.addMemory(address >>> 0, bytes >>> 0),
       ...socketCalls(this, start.blockedIps, start.onAttempt),
       ...udpCalls(this),
+      ...start.imports(memory),
     };
     calls['system_call'] = this.dispatching({
       ...fileCalls(files),

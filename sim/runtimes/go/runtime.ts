@@ -15,6 +15,7 @@ import type { ViolationContext } from '../../trace/violation.ts';
 import type { GoBuild } from './build.ts';
 import type { GoCrash } from './output.ts';
 import { GoProcess } from './process.ts';
+import type { Imports, Memory } from './wasm.ts';
 
 /** A value, or a function that returns it at each start. */
 type PerStart<Value> = Value | ((host: ProcessHost) => Value);
@@ -32,6 +33,8 @@ export interface GoRuntimeOptions {
   readonly optionalFeatures?: readonly string[];
   /** The IP addresses to which connections get no response, as if a firewall dropped them (default: none). */
   readonly blockedIps?: readonly string[];
+  /** Returns the functions that the build's patch imports from the module `detcd` (default: none). */
+  imports?(host: ProcessHost, memory: Memory): Imports;
   /** Called just before a process starts. */
   onStart?(host: ProcessHost): void;
   /** Whether this panic is no violation (default: each is one). */
@@ -75,6 +78,7 @@ export class GoRuntime implements Runtime {
       optionalFeatures: options.optionalFeatures ?? [],
       blockedIps: options.blockedIps ?? [],
       onAttempt: (attempt) => options.onAttempt?.(attempt),
+      imports: (memory) => options.imports?.(host, memory) ?? {},
       survivedCalls: this.survivedCalls,
       onExit({ code, crash, isUnsupported }) {
         if (isUnsupported) return options.onUnsupportedExit?.(host);

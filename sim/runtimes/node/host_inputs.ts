@@ -20,9 +20,17 @@ import { performance } from 'node:perf_hooks';
 import thread from 'node:process';
 import { withoutGuard } from '../../world/guard.ts';
 
+const buildKinds = ['go', 'etcd', 'engine'] as const;
+type BuildKind = (typeof buildKinds)[number];
+
+/** Whether an input of this kind is a build, and not a file. */
+export function isBuildKind(kind: string | undefined): kind is BuildKind {
+  return buildKinds.some((each) => each === kind);
+}
+
 /** A read from the host. `subject` is an absolute path, or the name of a build. */
 export interface HostInput {
-  readonly kind: 'entry' | 'names' | 'content' | 'link' | 'go' | 'engine';
+  readonly kind: 'entry' | 'names' | 'content' | 'link' | BuildKind;
   readonly subject: string;
   /** The result, or its hash. `missing` if the read failed. */
   readonly value: string;
@@ -95,7 +103,7 @@ const readers = new Map<HostInput['kind'], (subject: string) => string>([
 ]);
 
 /** Lets `currentInput` identify a kind of build. */
-export function defineBuilds(kind: 'go' | 'engine', hashOfBuild: (name: string) => string): void {
+export function defineBuilds(kind: BuildKind, hashOfBuild: (name: string) => string): void {
   readers.set(kind, hashOfBuild);
 }
 
@@ -249,7 +257,7 @@ function watchedFor(path: string): string {
 /** Whether repeating a read would give the same result, as of the last `lookAgain` or later. */
 export function isUnchanged(input: HostInput): boolean {
   const { kind, subject, value } = input;
-  if (kind === 'go' || kind === 'engine') return currentInput(kind, subject).value === value;
+  if (isBuildKind(kind)) return currentInput(kind, subject).value === value;
   const last = checks.get(input);
   if (last?.isSettled === true && isSame(stampOf(last.watched), last.stamp)) return true;
   const watched = watchedFor(subject);

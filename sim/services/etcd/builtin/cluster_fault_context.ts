@@ -6,7 +6,7 @@
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { fromText } from '../../../../core/base/bytes.ts';
 import { requestId } from '../../../../core/base/ids.ts';
-import { isFailpointSite } from '../../../../core/server/config.ts';
+import { failpointSites } from '../../../../core/server/config.ts';
 import type { AtlasMode } from '../../../world/disk/faults.ts';
 import type { ClientActor } from '../clients/client_actor.ts';
 import type { LogCopies } from '../state/log_copies.ts';
@@ -14,7 +14,7 @@ import { adminRequest, machineAt } from '../state/machine.ts';
 import { type MemberProcess, simulatorToken } from './member/process.ts';
 import type { Transport } from './member/transport.ts';
 import { adminEndpoint, type World } from '../state/world.ts';
-import type { ClusterRequest, EtcdFaultContext, Forgery } from '../faults/context.ts';
+import type { ClusterRequest, EtcdFaultContext, FailpointEffect, Forgery } from '../faults/context.ts';
 
 export class ClusterFaultContext implements EtcdFaultContext {
   readonly copies: LogCopies;
@@ -57,8 +57,9 @@ export class ClusterFaultContext implements EtcdFaultContext {
     this.transport.forge(from, to, type, how);
   }
 
-  hasFailpoint(site: string): boolean {
-    return isFailpointSite(site);
+  /** A member is synchronous, so it cannot sleep. Its errors come from the disk. */
+  failpointSites(effect: FailpointEffect): readonly string[] {
+    return effect === 'crash' ? failpointSites : [];
   }
 
   // --- requests from the simulator itself

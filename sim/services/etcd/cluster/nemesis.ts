@@ -6,7 +6,8 @@ import { type Script, until } from '../../../world/script.ts';
 import { nemesisMethodsOf } from '../../../faults/fault.ts';
 import { checkArguments, type MachineList, type MachineRef } from '../../../faults/fields.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
-import type { ClusterRequest } from '../faults/context.ts';
+import { msg } from '../../../base/message.ts';
+import type { ClusterRequest, FailpointEffect } from '../faults/context.ts';
 import { type EtcdFaultMethods, etcdFaults } from '../faults/index.ts';
 import type { FaultHooks } from '../../../run/machines/fault_injector.ts';
 import type { BaseCluster } from './base_cluster.ts';
@@ -23,6 +24,11 @@ export interface EtcdNemesisMethods extends EtcdFaultMethods {
   bugsOf(member: MachineRef): readonly BugId[];
   /** Gives the member exactly these bugs from its next start on, which models a cluster of mixed versions. */
   version(member: MachineRef, bugs: readonly BugId[]): void;
+  /**
+   * Returns the failpoints of this etcd that can have an effect (default `crash`). On upstream etcd, they are
+   * the gofail comments of its release. Those of detcd's own etcd can only crash it.
+   */
+  failpointSites(effect?: FailpointEffect): readonly string[];
   /**
    * Arms a random quarter of each member's failpoints (default: all members). Each armed failpoint has a 1 in
    * 4 chance of firing each time that it is reached, as in FoundationDB's buggify. Returns how many were
@@ -49,7 +55,6 @@ export interface EtcdNemesisMethods extends EtcdFaultMethods {
 const adminTimeoutMs = 8000;
 
 const faultMethods = nemesisMethodsOf(etcdFaults) satisfies EtcdFaultMethods;
-const aSite = z.enum(failpointSites);
 const bugList = z.array(z.string().refine(isBugId, 'the id of an injected bug'));
 
 /** Connects a cluster to the fault injector. */
@@ -72,10 +77,24 @@ function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemes
     ...faultMethods,
     // Validate `site` here. The fault type's own schema cannot list the failpoint sites, because the viewer
     // loads it without the server that defines them.
-    failpoint(member, site, skip, mode) {
-      checkArguments('failpoint', { site }, { site: aSite });
-      return faultMethods.failpoint.call(nemesis, member, site, skip, mode);
+    failpoint(member, site, skip, action) {
+      const effect = typeof action === 'object' ? 'sleep' : action === 'error' ? action : 'crash';
+      if (methods.failpointSites(effect).includes(site))
+        return faultMethods.failpoint.call(nemesis, member, site, skip, action);
+      checkArguments(
+        'failpoint',
+        { site },
+        { site: z.enum([...failpointSites, ...methods.failpointSites()]) },
+      );
+      cluster.world.shared.warn(
+        msg('etcd/no-failpoint', 'this etcd has no failpoint {site} with the effect {effect}', {
+          site,
+          effect,
+        }),
+      );
+      return false;
     },
+    failpointSites: (effect = 'crash') => cluster.faultContext.failpointSites(effect),
     commitIndex: (member) => (member === 0 ? 0 : cluster.commitIndex(processOf(member).number)),
     bugsOf: (member) => processOf(member).plannedBugs,
     version(member, bugs) {
@@ -89,7 +108,7 @@ function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemes
     armFailpoints(members = cluster.members) {
       let armed = 0;
       for (const member of nemesis.machines(members)) {
-        for (const site of failpointSites) {
+        for (const site of methods.failpointSites()) {
           if (!random.chance(1, 4)) continue;
           let skip = 0;
           while (!random.chance(1, 4)) skip++;

@@ -12,7 +12,6 @@
  */
 import { nsPerMs } from '../../../../core/limits.ts';
 import { snapDirectory } from '../../../../core/server/boot.ts';
-import { failpointSites } from '../../../../core/server/config.ts';
 import { usualDisk } from '../../../faults/nemesis.ts';
 import { type CrashMode, defaultDiskLatency } from '../../../world/disk/faults.ts';
 import type { Script } from '../../../world/script.ts';
@@ -203,7 +202,7 @@ function* armFailpoints(nemesis: EtcdNemesis): Script {
   yield* nemesis.sleepBetween(1, 8000);
   const [member = 1] = nemesis.some(1);
   for (let i = nemesis.random.between(1, failpointsMax); i > 0; i--)
-    nemesis.failpoint(member, nemesis.random.pick(failpointSites), nemesis.random.below(40));
+    nemesis.failpoint(member, nemesis.random.pick(nemesis.failpointSites()), nemesis.random.below(40));
 }
 
 const crashModes: readonly CrashMode[] = ['drop', 'drop', 'tear', 'keep', 'random'];

@@ -12,21 +12,23 @@ import type { JournalRecord } from '../state/journal.ts';
 import { type Account, describeMessage, Rank } from './account.ts';
 import type { Past } from './past.ts';
 
-/** Returns the crashes that failpoints caused, each with the fault that armed it. */
+/** Returns the failpoints that fired, each with the fault that armed it. */
 export function firingsOf(past: Past): ServiceAccount['firings'] {
   const armed = past.all('fault').map((event) => ({
     event,
     ...(JSON.parse(past.trace.text(event, 0)) as { member?: number; site?: string }),
   }));
-  return past.records('failpoint').flatMap(({ lane, order, site }) => {
+  return past.records('failpoint').flatMap(({ lane, order, site, label: own }) => {
     const at = armed.findLastIndex(
       (each) => each.event < order && each.member === lane && each.site === site,
     );
     if (at < 0) return [];
-    const label = msg('etcd-step/failpoint', 'crash {machine} at {site}', {
-      machine: past.nameOf(lane),
-      site,
-    });
+    const label =
+      own ??
+      msg('etcd-step/failpoint', 'crash {machine} at {site}', {
+        machine: past.nameOf(lane),
+        site,
+      });
     return armed.splice(at, 1).map(({ event }) => ({ fault: event, event: order, label }));
   });
 }

@@ -14,7 +14,8 @@ export interface EtcdFaultContext {
   /** Like `repeat`, but can redirect the messages to another member or truncate them. */
   forge(from: number, to: number, type: number, how: Forgery): void;
   setAtlas(mode: AtlasMode): void;
-  hasFailpoint(site: string): boolean;
+  /** Returns the failpoints of the members that can have this effect. */
+  failpointSites(effect: FailpointEffect): readonly string[];
   /** Sends the member `via` a request to add, remove or promote `member`, or to make it the leader. */
   changeCluster(via: number, request: ClusterRequest, member: number, cause: number): void;
   /** Sends a member `count` no-op requests, each of which adds an entry to the Raft log. */
@@ -24,10 +25,29 @@ export interface EtcdFaultContext {
 /** Defines a fault of etcd. */
 export const etcdFault = faultFor<EtcdFaultContext>();
 
+/** The effect of a failpoint: the member loses power, the goroutine sleeps, or the function fails. */
+export type FailpointEffect = 'crash' | 'sleep' | 'error';
+
+/** A `failpoint` fault. With neither `sleepNs` nor `error`, it is a crash. */
+export interface ArmedFailpoint {
+  readonly site: string;
+  readonly skip: number;
+  readonly mode?: CrashMode | undefined;
+  readonly sleepNs?: number | undefined;
+  readonly error?: true | undefined;
+  /** The number of passes at which it fires (default 1). */
+  readonly times?: number | undefined;
+}
+
+/** Returns the effect of a `failpoint` fault. */
+export function effectOf({ sleepNs, error }: ArmedFailpoint): FailpointEffect {
+  return sleepNs !== undefined ? 'sleep' : error === true ? 'error' : 'crash';
+}
+
 export interface MemberMachine {
   readonly failpoints: {
     readonly isArmed: boolean;
-    arm(site: string, skip: number, mode?: CrashMode): void;
+    arm(failpoint: ArmedFailpoint): void;
     disarm(): void;
   };
   /** Whether the member is running and accepts requests. */

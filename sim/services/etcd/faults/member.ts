@@ -4,26 +4,38 @@
  */
 import * as z from 'zod';
 import { isBugId } from '../../../../core/bugs.ts';
+import { nsPerMs } from '../../../../core/limits.ts';
 import { wholeNumber } from '../../../base/input.ts';
-import { msg, type StructuredMessage } from '../../../base/message.ts';
-import { faultLabel, type FaultLabel, namesIn, type VerbHost } from '../../../faults/fault.ts';
-import { aMember, type MachineRef } from '../../../faults/fields.ts';
+import { type MessageField, msg, type StructuredMessage } from '../../../base/message.ts';
+import {
+  faultLabel,
+  type FaultLabel,
+  formatShortDuration,
+  namesIn,
+  type VerbHost,
+} from '../../../faults/fault.ts';
+import { aMember, checkArguments, type MachineRef, millisecondsBetween } from '../../../faults/fields.ts';
 import { aCrashMode, runningOf } from '../../../faults/process.ts';
-import type { CrashMode } from '../../../world/disk/faults.ts';
-import { type ClusterRequest, etcdFault } from './context.ts';
+import { type ArmedFailpoint, type ClusterRequest, effectOf, etcdFault } from './context.ts';
+import type { FailpointAction } from './methods.ts';
+
+const sleepMsMax = 60_000;
 
 const failpoint = etcdFault('failpoint', {
   member: aMember,
   site: z.string(),
   skip: wholeNumber(0),
   mode: aCrashMode.optional(),
+  sleepNs: wholeNumber(1, sleepMsMax * nsPerMs).optional(),
+  error: z.literal(true).optional(),
+  times: wholeNumber(1).optional(),
 })({
-  does: 'arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes. `mode` is as for `crash` (default: `random`)',
-  permits: (world, action) => world.hasFailpoint(action.site),
-  apply: (world, action) =>
-    world.machine(action.member).failpoints.arm(action.site, action.skip, action.mode),
+  does: 'arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes. `mode` is as for `crash` (default: `random`). On upstream etcd, the goroutine can instead sleep for `sleepNs` or return an `error`, at `times` passes',
+  permits: (world, action) => world.failpointSites(effectOf(action)).includes(action.site),
+  apply: (world, action) => world.machine(action.member).failpoints.arm(action),
   describe: (action, nameOf) => {
     const { site, skip } = action;
+    if (effectOf(action) !== 'crash') return describeWithoutCrash(action, nameOf(action.member));
     return skip === 0
       ? msg('fault/failpoint', 'crash {machine} at {site}, the next time', {
           machine: nameOf(action.member),
@@ -38,28 +50,67 @@ const failpoint = etcdFault('failpoint', {
   flag: (actions, nameOf) => {
     const [{ site, skip }] = actions;
     return faultLabel(
-      skip === 0
-        ? msg('fault/failpoint-flag', '{machines} will lose power at {site}', {
-            machines: namesIn(actions, nameOf),
-            site,
-          })
-        : msg(
-            'fault/failpoint-later-flag',
-            '{machines} will lose power at {site} after passing it {skip} times',
-            { machines: namesIn(actions, nameOf), site, skip },
-          ),
+      effectOf(actions[0]) !== 'crash'
+        ? describeWithoutCrash(actions[0], namesIn(actions, nameOf))
+        : skip === 0
+          ? msg('fault/failpoint-flag', '{machines} will lose power at {site}', {
+              machines: namesIn(actions, nameOf),
+              site,
+            })
+          : msg(
+              'fault/failpoint-later-flag',
+              '{machines} will lose power at {site} after passing it {skip} times',
+              { machines: namesIn(actions, nameOf), site, skip },
+            ),
       msg('fault/failpoint-short', 'failpoint {machines}', { machines: namesIn(actions, nameOf) }),
     );
   },
-  shrink: (action) => (action.skip === 0 ? [] : [{ ...action, skip: 0 }]),
-  line: ({ member, site, skip, mode }, literal) =>
-    `failpoint(${member}, ${literal(site)}, ${skip}${mode === undefined ? '' : `, ${literal(mode)}`})`,
+  shrink: (action) => [
+    ...(action.skip === 0 ? [] : [{ ...action, skip: 0 }]),
+    ...((action.times ?? 1) === 1 ? [] : [{ ...action, times: Math.ceil((action.times ?? 1) / 4) }]),
+  ],
+  line({ member, site, skip, mode, sleepNs, error, times }, literal) {
+    const action =
+      sleepNs === undefined ? ((error && 'error') ?? mode) : { sleepMs: sleepNs / nsPerMs, times };
+    return `failpoint(${member}, ${literal(site)}, ${skip}${action === undefined ? '' : `, ${literal(action)}`})`;
+  },
   nemesisMethods: {
-    failpoint(this: VerbHost, member: MachineRef, site: string, skip = 0, mode?: CrashMode): boolean {
-      return this.inject({ kind: 'failpoint', member, site, skip, ...(mode && { mode }) });
+    failpoint(this: VerbHost, member: MachineRef, site: string, skip = 0, action?: FailpointAction): boolean {
+      return this.inject({ kind: 'failpoint', member, site, skip, ...fieldsOf(action) });
     },
   },
 });
+
+function fieldsOf(action: FailpointAction | undefined): Omit<ArmedFailpoint, 'site' | 'skip'> {
+  if (action === undefined) return {};
+  if (typeof action === 'string') return action === 'error' ? { error: true } : { mode: action };
+  const { sleepMs, times = 1 } = action;
+  checkArguments('failpoint', { sleepMs }, { sleepMs: millisecondsBetween(0, sleepMsMax) });
+  return { sleepNs: Math.max(1, Math.round(sleepMs * nsPerMs)), times };
+}
+
+function describeWithoutCrash(
+  { site, skip, sleepNs, times = 1 }: ArmedFailpoint,
+  machine: MessageField,
+): StructuredMessage {
+  const [first, last] = [skip + 1, skip + times];
+  const when =
+    times === 1
+      ? msg('fault/failpoint-pass', 'on pass {first}', { first })
+      : msg('fault/failpoint-passes', 'on passes {first} to {last}', { first, last });
+  return sleepNs === undefined
+    ? msg('fault/failpoint-error', 'make {machine} return an error at {site}, {when}', {
+        machine,
+        site,
+        when,
+      })
+    : msg('fault/failpoint-sleep', 'make {machine} sleep for {time} at {site}, {when}', {
+        machine,
+        time: formatShortDuration(sleepNs),
+        site,
+        when,
+      });
+}
 
 const disarm = etcdFault('disarm', { member: aMember })({
   does: "disarms a member's failpoints that have not fired",

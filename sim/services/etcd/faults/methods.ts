@@ -4,16 +4,25 @@ import type { CrashMode } from '../../../world/disk/faults.ts';
 import type { ClientCall, NamedVia } from './client.ts';
 
 /**
+ * The action of a failpoint. Only upstream etcd has the last two.
+ *
+ * - A `CrashMode`: the member loses power, and the mode decides which unsynced writes survive.
+ * - `error`: the function fails, as its gofail comment says.
+ * - `sleepMs`: the goroutine sleeps this long (at most 60,000), at this and later passes (`times`, default 1).
+ */
+export type FailpointAction = CrashMode | 'error' | { readonly sleepMs: number; readonly times?: number };
+
+/**
  * The methods that etcd's fault types add to the nemesis. Each method is implemented in the `nemesisMethods`
  * field of its fault type's definition.
  */
 export interface EtcdFaultMethods {
   /**
-   * Arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes.
-   * `failpointSites` lists the sites. `skip` defaults to 0. `mode` decides which unsynced writes survive, as
-   * for `crash` (default: `random`).
+   * Arms a failpoint, which fires when the member reaches `site`, after `skip` earlier passes (default 0).
+   * `failpointSites` lists the sites. `action` defaults to `random`. Returns false, with a warning, if this
+   * etcd lacks the site or the action. Throws UsageError for an unknown site.
    */
-  failpoint(member: MachineRef, site: string, skip?: number, mode?: CrashMode): boolean;
+  failpoint(member: MachineRef, site: string, skip?: number, action?: FailpointAction): boolean;
   /**
    * Sends the member `count` no-op requests, each of which adds an entry to the Raft log. Returns false if
    * the member does not accept requests now.

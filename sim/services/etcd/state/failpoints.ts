@@ -1,25 +1,22 @@
 import { FailpointCrash } from '../../../../core/ports.ts';
 import type { CrashMode } from '../../../world/disk/faults.ts';
+import type { ArmedFailpoint } from '../faults/context.ts';
 
 /**
- * The armed failpoints of one machine. Each crashes the process once. It stays armed, even across restarts,
- * until it fires or is disarmed.
+ * The armed failpoints of one machine. Each stays armed, even across restarts, until it has fired its number
+ * of times or is disarmed.
  */
 export class ArmedFailpoints {
-  /** The failpoints that have fired, in order. */
+  /** The failpoints that have fired, in order. One that fires several times is listed once. */
   readonly fired: string[] = [];
   /**
    * The crash mode of the failpoint that fired last, if it has one. It decides the fate of unsynced writes.
    */
   firedMode: CrashMode | undefined;
-  private armed: { readonly site: string; skip: number; readonly mode: CrashMode | undefined }[] = [];
+  private armed: { readonly failpoint: ArmedFailpoint; passes: number }[] = [];
 
-  /**
-   * Arms the failpoint `site`. The process passes it `skip` more times unharmed, and crashes the time after
-   * that.
-   */
-  arm(site: string, skip: number, mode?: CrashMode): void {
-    this.armed.push({ site, skip, mode });
+  arm(failpoint: ArmedFailpoint): void {
+    this.armed.push({ failpoint, passes: 0 });
   }
 
   get isArmed(): boolean {
@@ -31,19 +28,32 @@ export class ArmedFailpoints {
     this.armed = [];
   }
 
+  /** Passes a site of detcd's own etcd, whose failpoints can only crash it. Throws FailpointCrash. */
   pass(site: string): void {
-    // A member passes several failpoints in each event, so the usual case must not allocate.
-    for (const one of this.armed) if (one.site === site) return this.reach(site);
+    if (this.reach(site) !== null) throw new FailpointCrash(site);
   }
 
-  private reach(site: string): void {
-    const reached = this.armed.filter((one) => one.site === site);
-    const due = reached.find(({ skip }) => skip === 0);
-    for (const one of reached) one.skip--;
-    if (due === undefined) return;
-    this.armed = this.armed.filter((one) => one !== due);
-    this.fired.push(site);
-    this.firedMode = due.mode;
-    throw new FailpointCrash(site);
+  /** Passes a site, and returns the failpoint that fires there. */
+  reach(site: string): ArmedFailpoint | null {
+    // A member passes several failpoints in each event, so the usual case must not allocate.
+    for (const { failpoint } of this.armed) if (failpoint.site === site) return this.count(site);
+    return null;
+  }
+
+  private count(site: string): ArmedFailpoint | null {
+    const reached = this.armed.filter(({ failpoint }) => failpoint.site === site);
+    for (const one of reached) one.passes++;
+    const due = reached.filter(({ failpoint, passes }) => passes > failpoint.skip);
+    // The one that is due for the first time wins, so that a long series of sleeps does not hide a crash.
+    const firing = due.find(({ failpoint, passes }) => passes === failpoint.skip + 1) ?? due[0];
+    if (firing === undefined) return null;
+    const { failpoint, passes } = firing;
+    // The others fire at later passes.
+    for (const one of due) if (one !== firing) one.passes--;
+    if (passes === failpoint.skip + (failpoint.times ?? 1))
+      this.armed = this.armed.filter((one) => one !== firing);
+    if (passes === failpoint.skip + 1) this.fired.push(site);
+    this.firedMode = failpoint.mode;
+    return failpoint;
   }
 }

@@ -23,6 +23,7 @@ import type { Lease } from '../../../../core/store/lease/lease.ts';
 import type { KeyRange, LeaseId, RevisionRecord } from '../../../../core/store/mvcc/revision.ts';
 import type { Watcher } from '../../../../core/store/watch/watch_stream.ts';
 import type { RoleName } from '../../../trace/kinds.ts';
+import type { StructuredMessage } from '../../../base/message.ts';
 import type { Trace } from '../../../trace/trace.ts';
 
 /** A member's position in Raft and in its store. */
@@ -72,8 +73,8 @@ interface Contents {
   };
   /** `keys` is set when a compaction has finished. */
   site: { readonly site: FailpointSite; readonly status: MemberStatus; readonly keys?: KeyRevisions };
-  /** A failpoint has caused a crash. The record's event is the note that announces it. */
-  failpoint: { readonly site: string };
+  /** A failpoint has fired. The record's event is the note that announces it. `label` is not for a crash. */
+  failpoint: { readonly site: string; readonly label?: StructuredMessage };
   /** `index` is the entry that carried the request, or 0. */
   response: {
     readonly operation: number;

@@ -67,7 +67,7 @@ export const memberBoundaryKinds = [
    * watch starts at a past revision.
    */
   'watchFromPast',
-  /** The member crashed at a failpoint. */
+  /** The member crashed at a failpoint, or exited after an error that a failpoint injected. */
   'failpoint',
 ] as const;
 

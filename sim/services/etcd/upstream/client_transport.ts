@@ -1,4 +1,6 @@
 /** Carries the requests and watch streams of the workload's clients to upstream members, over gRPC. */
+import type { WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
+import { nsPerMs } from '../../../../core/limits.ts';
 import { tcpOf } from '../../../run/world/tcp_bridge.ts';
 import type { ClientActor, ClientTransport } from '../clients/client_actor.ts';
 import type { StreamFrame } from '../builtin/member/streams.ts';
@@ -6,6 +8,7 @@ import type { RequestEnvelope } from '../builtin/member/transport.ts';
 import type { World } from '../state/world.ts';
 import { CallTraffic } from './call_traffic.ts';
 import { Channel, type WatchCall } from './channel.ts';
+import { avoidedResponse, type IssueFilter } from './issue_filter.ts';
 import type { Membership } from './membership.ts';
 
 /** The channels of all clients. */
@@ -21,11 +24,13 @@ export class GrpcTransport implements ClientTransport {
   readonly calls = new CallTraffic();
   private readonly world: World;
   private readonly membership: Membership;
+  private readonly issues: IssueFilter;
   private readonly channels = new Map<number, Channel>();
-  private readonly streams = new Map<number, WatchCall>();
+  private readonly streams = new Map<number, WatchCall & { readonly progress: StreamProgress }>();
   private lastStream = 0;
 
-  constructor(world: World, membership: Membership) {
+  constructor(world: World, membership: Membership, issues: IssueFilter) {
+    this.issues = issues;
     this.world = world;
     this.membership = membership;
   }
@@ -33,6 +38,10 @@ export class GrpcTransport implements ClientTransport {
   sendRequest(cause: number, to: number, envelope: RequestEnvelope, deadlineNs: number): void {
     const { client, call, operation, token } = envelope;
     const request = this.membership.withIds(envelope.request);
+    if (this.issues.avoidsRequest(request, token !== undefined)) {
+      const response = { call, operation, response: avoidedResponse };
+      return this.world.shared.after(nsPerMs, () => this.clientAt(client)?.response(response));
+    }
     this.channelOf(client).request(to, request, { token, deadlineNs, cause, operation }, (response) => {
       if (response?.kind === 'lease_grant') this.world.onTrigger('lease', to);
       this.clientAt(client)?.response({ call, operation, response });
@@ -53,8 +62,10 @@ export class GrpcTransport implements ClientTransport {
   private openStream(client: number, member: number, window: number, token: string | undefined): number {
     const stream = ++this.lastStream;
     const receive = (frame: StreamFrame): void => this.clientAt(client)?.frame({ stream, frame });
-    const call = this.channelOf(client).watch(member, token, window, {
+    const progress = new StreamProgress();
+    const call: WatchCall = this.channelOf(client).watch(member, token, window, {
       onResponse: (response) => {
+        if (progress.mayBeEarly(response) && this.issues.avoids('earlyProgress')) return call.take(1);
         if (response.fragment) this.world.onTrigger('fragment', member);
         receive({ kind: 'response', response });
       },
@@ -63,14 +74,17 @@ export class GrpcTransport implements ClientTransport {
         receive({ kind: 'closed', reason: 'connection lost' });
       },
     });
-    this.streams.set(stream, call);
+    this.streams.set(stream, { ...call, progress });
     return stream;
   }
 
   private sendFrame(stream: number, frame: StreamFrame): void {
     const call = this.streams.get(stream);
-    if (frame.kind === 'request') call?.send(frame.request);
-    else if (frame.kind === 'taken') call?.take(frame.count);
+    if (frame.kind === 'request') {
+      if (frame.request.kind === 'progress' && this.issues.avoids('progressRequest')) return;
+      call?.progress.onRequest(frame.request);
+      call?.send(frame.request);
+    } else if (frame.kind === 'taken') call?.take(frame.count);
     else if (frame.kind === 'closed' && this.streams.delete(stream)) call?.cancel();
   }
 
@@ -79,5 +93,30 @@ export class GrpcTransport implements ClientTransport {
     tcpOf(this.world.shared).powerOff(client);
     this.channels.get(client)?.close();
     this.channels.delete(client);
+  }
+}
+
+/**
+ * Recognizes the responses to a stream's progress requests that a member may have computed before it created
+ * a watch, although they arrive after that watch's confirmation. A member ignores some requests, so only an
+ * upper bound on the pending ones is known.
+ */
+export class StreamProgress {
+  private requests = 0;
+  private responses = 0;
+  /** For each watch that is not confirmed yet: the number of progress requests before it. */
+  private readonly creations: number[] = [];
+  private newest = { requests: 0, revision: 0 };
+
+  onRequest({ kind }: WatchRequest): void {
+    if (kind === 'progress') this.requests++;
+    else if (kind === 'create') this.creations.push(this.requests);
+  }
+
+  /** Must be called for each response. */
+  mayBeEarly({ created, canceled, watch_id: id, header: { revision } }: WatchResponse): boolean {
+    if (created) this.newest = { requests: this.creations.shift() ?? 0, revision };
+    if (created || canceled || id !== -1) return false;
+    return ++this.responses <= this.newest.requests && revision <= this.newest.revision;
   }
 }

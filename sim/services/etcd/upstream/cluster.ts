@@ -1,6 +1,6 @@
 /**
- * A cluster of upstream etcd. Its members are unmodified Go programs, so everything that the simulator knows
- * about them comes from outside:
+ * A cluster of upstream etcd. Its members are Go programs with a few hooks (hooks.ts). Everything that the
+ * simulator knows about them comes from outside:
  *
  *     workload's clients --gRPC--> :2379        their history (client_transport.ts)
  *     simulator --gRPC, loopback--> :2379       administrative requests and the final checks
@@ -11,12 +11,12 @@ import { errors } from '../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
 import { fromText } from '../../../../core/base/bytes.ts';
 import { nsPerSecond } from '../../../../core/limits.ts';
-import { isFailpointSite } from '../../../../core/server/config.ts';
 import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
 import type { ProcessHost, Runtime } from '../../../run/machines/process.ts';
 import type { Endpoint, World as SharedWorld } from '../../../run/world/world.ts';
+import type { Hook } from '../../../runtimes/go/patch.ts';
 import { GoRuntime } from '../../../runtimes/go/runtime.ts';
 import { BaseCluster } from '../cluster/base_cluster.ts';
 import { type ClientActor, ignoredCall } from '../clients/client_actor.ts';
@@ -25,8 +25,10 @@ import { adminRequest, machineAt } from '../state/machine.ts';
 import { Ev, World, type WorldOptions } from '../state/world.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { GrpcTransport } from './client_transport.ts';
-import { memberFlags, settingFlags } from './flags.ts';
+import { sitesOf } from './failpoints.ts';
+import { configure, memberFlags } from './flags.ts';
 import { withSimulatedPeerUrls } from './imported.ts';
+import type { IssueFilter } from './issue_filter.ts';
 import { UpstreamMachine } from './machine.ts';
 import { UpstreamMember } from './member_log.ts';
 import { Membership } from './membership.ts';
@@ -54,6 +56,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   private readonly traffic: PeerTraffic;
   private readonly hasPrograms: boolean;
   private readonly calls: CallTraffic;
+  /** The hooks of all versions that members can run. */
+  private readonly hooks: Hook[] = [];
 
   /**
    * `versionsOf` returns the versions that a machine can run. It starts with the first. `hasPrograms` tells
@@ -65,10 +69,11 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     options: WorldOptions,
     versionsOf: (machine: number) => readonly string[],
     hasPrograms: boolean,
+    issues: IssueFilter,
   ) {
     const world = new World(shared, options);
     const membership = new Membership(world);
-    const transport = new GrpcTransport(world, membership);
+    const transport = new GrpcTransport(world, membership, issues);
     const machines = Array.from({ length: world.machines }, (_, i) => new UpstreamMachine(world, i + 1));
     super(world, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
@@ -104,15 +109,21 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
 
   private createRuntime(version: string): Runtime {
     const { world } = this;
-    const settings = settingFlags(
-      findVersion(version),
-      world.options.member ?? {},
-      world.options.knobs ?? {},
-    );
+    const build = buildEtcd(version);
+    const { member = {}, knobs = {} } = world.options;
+    const { args, env } = configure({ ...findVersion(version), hooks: build.hooks }, member, knobs);
+    this.hooks.push(...build.hooks);
     const runtime: Runtime = new GoRuntime(world.shared, {
-      build: buildEtcd(version),
-      args: (host) => [...this.placementFlags(host), ...settings],
-      env: { ETCD_UNSUPPORTED_ARCH: 'wasm' },
+      build,
+      args: (host) => [...this.placementFlags(host), ...args],
+      env: { ETCD_UNSUPPORTED_ARCH: 'wasm', ...env },
+      imports: (host, memory) => {
+        const machine = this.process(host.machine.number);
+        return {
+          failpoint: (at: number, length: number) =>
+            machine.failpoints.isArmed ? machine.onFailpoint(memory.text(at, length), host) : 0,
+        };
+      },
       // etcd 3.5 opens a socket for systemd's journal, even if it logs elsewhere. Metrics read /proc.
       optionalFeatures: ['netlink sockets', 'unixgram sockets', '/proc', '/sys'],
       // The JSON gateway connects to its own member's listening address. Only a program can need it.
@@ -188,7 +199,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       repeat,
       forge,
       setAtlas: (mode) => this.copies.setMode(mode),
-      hasFailpoint: isFailpointSite,
+      failpointSites: (effect) => sitesOf(this.hooks, effect),
       changeCluster: (via, request, member, cause) => {
         const call = admin.allocate();
         this.request(via, adminRequest(request, member), cause, (response) => {

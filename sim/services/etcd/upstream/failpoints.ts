@@ -1,46 +1,101 @@
-/**
- * etcd's failpoints are comments in its source, which only a build with gofail turns into code. A crash at a
- * failpoint is indistinguishable from one at the last I/O boundary before it (world/boundaries.ts), so an
- * unmodified member crashes at a boundary next to the site instead. Sites without a recognizable boundary are
- * not applicable.
- */
-import type { FailpointSite } from '../../../../core/server/config.ts';
+/** The failpoints of upstream etcd's builds (hooks.ts), and the script that arms them by default. */
+import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { formatShortDuration } from '../../../faults/fault.ts';
+import type { FaultFamily } from '../../../faults/default_nemesis.ts';
+import type { Hook } from '../../../runtimes/go/patch.ts';
+import type { Script } from '../../../world/script.ts';
+import type { ArmedFailpoint, FailpointEffect } from '../faults/context.ts';
+import type { EtcdNemesis } from '../service.ts';
 
-/**
- * The sites by boundary. A key is the message of a log line, or the kind of a boundary and the kind of its
- * file. `compacting db` is the backend while a compaction is in progress.
- */
-const sitesByBoundary = new Map<string, readonly FailpointSite[]>([
-  ['sync wal', ['walBeforeSync']],
-  ['synced wal', ['walAfterSync', 'raftAfterSave']],
-  ['synced snap', ['raftBeforeWALSaveSnapshot']],
-  ['applying snapshot', ['applyBeforeOpenSnapshot']],
-  ['restoring lease store', ['applyAfterOpenSnapshot']],
-  ['applied incoming Raft snapshot', ['raftAfterApplySnap']],
-  ['sync db', ['beforeSyncDataPages', 'beforeSyncMetaPage']],
-  ['synced db', ['afterCommit']],
-  ['compact tree index', ['compactAfterCommitScheduledCompact']],
-  ['sync compacting db', ['compactBeforeCommitBatch']],
-  ['synced compacting db', ['compactAfterCommitBatch']],
-  ['finished scheduled compaction', ['compactAfterSetFinishedCompact']],
-  ['defragmenting', ['defragBeforeCopy']],
-  ['synced defragmented db', ['defragBeforeRename']],
-]);
-
-/** The failpoints that an upstream member can crash at. */
-export const upstreamFailpoints: ReadonlySet<string> = new Set([...sitesByBoundary.values()].flat());
-
-/** Returns the failpoints that a member passes when it logs this message. */
-export function sitesAtLog(message: string): readonly FailpointSite[] {
-  return sitesByBoundary.get(message) ?? [];
+/** Returns the site of a gofail variable. Upstream misspells one, and scripts use the same name on any etcd. */
+export function siteOf(name: string): string {
+  return name === 'raftBeforeWALSaveSnaphot' ? 'raftBeforeWALSaveSnapshot' : name;
 }
 
-/** Returns the failpoints that a member passes at a boundary of the file at `path`. */
-export function sitesAtFile(kind: string, path: string, isCompacting: boolean): readonly FailpointSite[] {
-  const at = (file: string): readonly FailpointSite[] => sitesByBoundary.get(`${kind} ${file}`) ?? [];
-  if (path.endsWith('.wal')) return at('wal');
-  if (path.endsWith('.snap')) return at('snap');
-  if (path.includes('/db.tmp')) return at('defragmented db');
-  if (!path.endsWith('/db')) return [];
-  return isCompacting ? [...at('db'), ...at('compacting db')] : at('db');
+/** Describes a failpoint that fires. */
+export function describeFiring({ site, sleepNs, error }: ArmedFailpoint, machine: string): StructuredMessage {
+  if (error === true)
+    return msg('etcd-step/failpoint-error', '{machine} returns an error at {site}', { machine, site });
+  if (sleepNs === undefined)
+    return msg('etcd-step/failpoint', 'crash {machine} at {site}', { machine, site });
+  const time = formatShortDuration(sleepNs);
+  return msg('etcd-step/failpoint-sleep', '{machine} sleeps for {time} at {site}', { machine, time, site });
+}
+
+/** Returns the sites of some builds that can have this effect, sorted. */
+export function sitesOf(hooks: readonly Hook[], effect: FailpointEffect): string[] {
+  const sites = hooks
+    .filter(({ kind }) => kind === 'error' || (kind === 'failpoint' && effect !== 'error'))
+    .map(({ name }) => siteOf(name));
+  return [...new Set(sites)].sort((a, b) => (a < b ? -1 : 1));
+}
+
+/** The families of the default nemesis that allow each effect. A member exits after most errors. */
+export const familyOf: Readonly<Record<FailpointEffect, FaultFamily>> = {
+  crash: 'crash',
+  sleep: 'preemption',
+  error: 'crash',
+};
+
+/**
+ * Many short sleeps make one goroutine fall behind the others. A few long ones let an election, a compaction
+ * or a second snapshot happen in the middle of its step.
+ */
+const sleeps = [
+  { sleepMs: 5, times: 300 },
+  { sleepMs: 50, times: 40 },
+  { sleepMs: 400, times: 5 },
+  { sleepMs: 2500, times: 1 },
+] as const;
+
+/** The sites that a member passes with each write. A fault there waits for a later pass. */
+const isFrequent = (site: string): boolean => !/Snap|snap|defrag|[cC]ompact|Lease|Conf|Release/.test(site);
+
+/**
+ * Keeps arming random failpoints on these machines, in three seeds out of four. Each seed draws a few of the
+ * sites, so that one of them is armed often enough to meet a rare state. `start` runs a script alongside.
+ */
+export function* armRepeatedly(
+  nemesis: EtcdNemesis,
+  machines: readonly number[],
+  effects: readonly FailpointEffect[],
+  start: (script: Script) => void,
+): Script {
+  const { random } = nemesis;
+  if (effects.length === 0 || !random.chance(3, 4)) return;
+  const weighted = (['sleep', 'sleep', 'sleep', 'crash', 'crash', 'error'] as const).filter(
+    (effect) => effects.includes(effect) && nemesis.failpointSites(effect).length > 0,
+  );
+  const chosen = Array.from({ length: weighted.length === 0 ? 0 : random.between(2, 8) }, () => {
+    const effect = random.pick(weighted);
+    return { effect, site: random.pick(nemesis.failpointSites(effect)) };
+  });
+  start(restartAfterFailpoints(nemesis, machines, start));
+  while (chosen.length > 0) {
+    yield* nemesis.sleepBetween(100, 3000);
+    const [member, { effect, site }] = [random.pick(machines), random.pick(chosen)];
+    const skip = random.below(isFrequent(site) ? 20 : 2);
+    if (!nemesis.members.includes(member)) continue;
+    if (effect === 'crash') nemesis.failpoint(member, site, skip, random.pick(['keep', 'drop', 'random']));
+    else nemesis.failpoint(member, site, skip, effect === 'sleep' ? random.pick(sleeps) : effect);
+  }
+}
+
+function* restartAfterFailpoints(
+  nemesis: EtcdNemesis,
+  machines: readonly number[],
+  start: (script: Script) => void,
+): Script {
+  function* restart(member: number): Script {
+    yield* nemesis.sleepBetween(1, 500);
+    if (nemesis.members.includes(member) && !nemesis.isUp(member)) nemesis.restart(member);
+  }
+  for (;;) {
+    const boundary = yield* nemesis.untilBoundary({
+      machine: machines,
+      where: ({ kind }) => kind === 'failpoint',
+    });
+    if (boundary === null) return;
+    start(restart(boundary.machine));
+  }
 }

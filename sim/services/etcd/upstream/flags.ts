@@ -1,75 +1,93 @@
 /** Translates a scenario's settings and a run's knobs into the command line of an upstream member. */
+import { nsPerMs } from '../../../../core/limits.ts';
+import type { Hook } from '../../../runtimes/go/patch.ts';
 import type { Knobs } from '../../../trace/run_info.ts';
 import type { MemberSettings } from '../workload/scenario.ts';
 import { clientPort } from './channel.ts';
-import type { EtcdVersion } from './versions.ts';
+import { type HookKind, limitVariable } from './hooks.ts';
 
-type Release = Pick<EtcdVersion, 'minor' | 'patch'>;
+/** A build of etcd. Its source decides which flags it has, so that a checkout needs no table. */
+export interface Configurable {
+  /** The 6 of v3.6.18. */
+  readonly minor: number;
+  readonly hooks: readonly Hook[];
+}
 
 /** A flag that takes a setting's value. */
 interface Flag {
-  /** Its name since 3.6. */
+  /** Its name, without the prefix `experimental-` that it has in older releases. */
   readonly name: string;
   readonly unit?: 'ms';
-  /** If 3.5 has it only with the prefix `experimental-`: the first 3.5 release that is known to have it. */
-  readonly experimentalFrom?: number;
   /** Since 3.6, this feature gate replaces it. */
   readonly gate?: string;
 }
 
 const flags: Readonly<Record<string, Flag>> = {
   snapshotCount: { name: 'snapshot-count' },
-  catchUpEntries: { name: 'snapshot-catchup-entries', experimentalFrom: 37 },
+  catchUpEntries: { name: 'snapshot-catchup-entries' },
   walFilesKept: { name: 'max-wals' },
   snapshotFilesKept: { name: 'max-snapshots' },
   batchIntervalMs: { name: 'backend-batch-interval', unit: 'ms' },
   batchOperationsMax: { name: 'backend-batch-limit' },
-  compactionBatchLimit: { name: 'compaction-batch-limit', experimentalFrom: 0 },
-  compactionPauseMs: { name: 'compaction-sleep-interval', unit: 'ms', experimentalFrom: 37 },
-  corruptCheckMs: { name: 'corrupt-check-time', unit: 'ms', experimentalFrom: 0 },
-  watchProgressIntervalMs: { name: 'watch-progress-notify-interval', unit: 'ms', experimentalFrom: 0 },
+  compactionBatchLimit: { name: 'compaction-batch-limit' },
+  compactionPauseMs: { name: 'compaction-sleep-interval', unit: 'ms' },
+  corruptCheckMs: { name: 'corrupt-check-time', unit: 'ms' },
+  watchProgressIntervalMs: { name: 'watch-progress-notify-interval', unit: 'ms' },
   authTokenTtlSeconds: { name: 'auth-token-ttl' },
   preVote: { name: 'pre-vote' },
   strictReconfiguration: { name: 'strict-reconfig-check' },
   quotaBytes: { name: 'quota-backend-bytes' },
-  leaseCheckpoints: { name: 'enable-lease-checkpoint', experimentalFrom: 0, gate: 'LeaseCheckpoint' },
-  persistLeaseCheckpoints: {
-    name: 'enable-lease-checkpoint-persist',
-    experimentalFrom: 2,
-    gate: 'LeaseCheckpointPersist',
-  },
+  leaseCheckpoints: { name: 'enable-lease-checkpoint', gate: 'LeaseCheckpoint' },
+  persistLeaseCheckpoints: { name: 'enable-lease-checkpoint-persist', gate: 'LeaseCheckpointPersist' },
 };
 
 /** The knobs of the workload's clients, which apply to any etcd. */
 const clientKnobs: ReadonlySet<string> = new Set(['clientTimeoutMs', 'clientWatchWindow']);
 
-/** Whether a release can be given this setting or knob. */
-export function hasSetting({ minor, patch }: Release, setting: string): boolean {
-  if (clientKnobs.has(setting) || setting === 'autoCompaction') return true;
-  const flag = flags[setting];
-  return flag !== undefined && (minor > 5 || patch >= (flag.experimentalFrom ?? 0));
+const has = ({ hooks }: Configurable, kind: HookKind, name: string): boolean =>
+  hooks.some((hook) => hook.kind === kind && hook.name === name);
+
+/** Returns the way in which a build takes a setting: as a flag, a feature gate or an environment variable. */
+function findInput(
+  build: Configurable,
+  setting: string,
+): { readonly kind: 'flag' | 'gate' | 'variable'; readonly name: string } | null {
+  const { name, gate } = flags[setting] ?? {};
+  if (gate !== undefined && build.minor > 5) return { kind: 'gate', name: gate };
+  const flag = name && [name, `experimental-${name}`].find((each) => has(build, 'flag', each));
+  if (flag !== undefined) return { kind: 'flag', name: flag };
+  return has(build, 'limit', setting) ? { kind: 'variable', name: limitVariable(setting) } : null;
 }
 
-/** Returns the flags for those of the settings and knobs that the release has. */
-export function settingFlags(release: Release, settings: MemberSettings, knobs: Knobs): string[] {
+/** Whether a build can be given this setting or knob. */
+export function hasSetting(build: Configurable, setting: string): boolean {
+  return clientKnobs.has(setting) || setting === 'autoCompaction' || findInput(build, setting) !== null;
+}
+
+/** Returns the arguments and the environment for those of the settings and knobs that the build has. */
+export function configure(
+  build: Configurable,
+  settings: MemberSettings,
+  knobs: Knobs,
+): { readonly args: readonly string[]; readonly env: Readonly<Record<string, string>> } {
   const { autoCompaction = { mode: 'off' }, ...plain } = { ...knobs, ...settings };
   const args: string[] = [];
   const gates: string[] = [];
+  const env: Record<string, string> = {};
   for (const [setting, value] of Object.entries(plain)) {
-    const flag = flags[setting];
-    if (flag === undefined || !hasSetting(release, setting)) continue;
-    const prefix = release.minor === 5 && flag.experimentalFrom !== undefined ? 'experimental-' : '';
-    if (flag.gate !== undefined && release.minor > 5) gates.push(`${flag.gate}=${value}`);
-    else args.push(`--${prefix}${flag.name}=${value}${flag.unit ?? ''}`);
+    const input = findInput(build, setting);
+    if (input?.kind === 'gate') gates.push(`${input.name}=${value}`);
+    else if (input?.kind === 'flag') args.push(`--${input.name}=${value}${flags[setting]?.unit ?? ''}`);
+    else if (input !== null)
+      env[input.name] = String(Math.round(Number(value) * (setting.endsWith('Ms') ? nsPerMs : 1)));
   }
   if (gates.length > 0) args.push(`--feature-gates=${gates.join(',')}`);
-  if (autoCompaction.mode === 'off') return args;
-  const retention = autoCompaction.mode === 'periodic' ? `${autoCompaction.ms}ms` : autoCompaction.revisions;
-  return [
-    ...args,
-    `--auto-compaction-mode=${autoCompaction.mode}`,
-    `--auto-compaction-retention=${retention}`,
-  ];
+  if (autoCompaction.mode !== 'off')
+    args.push(
+      `--auto-compaction-mode=${autoCompaction.mode}`,
+      `--auto-compaction-retention=${autoCompaction.mode === 'periodic' ? `${autoCompaction.ms}ms` : autoCompaction.revisions}`,
+    );
+  return { args, env };
 }
 
 /** The peer URL of the member on a machine. */

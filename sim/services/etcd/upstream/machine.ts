@@ -1,9 +1,8 @@
 /**
  * The machine of an upstream member. Its process is a Go program, which the machine watches from outside:
- * through its log, its I/O boundaries and its exit.
+ * through its log, its I/O boundaries, its failpoints and its exit.
  */
 import { nsPerSecond } from '../../../../core/limits.ts';
-import { FailpointCrash } from '../../../../core/ports.ts';
 import type { ProcessHost } from '../../../run/machines/process.ts';
 import { ProcessMachine } from '../../../run/machines/process_machine.ts';
 import type { GoCrash } from '../../../runtimes/go/output.ts';
@@ -14,7 +13,8 @@ import type { MemberMachine } from '../faults/context.ts';
 import type { EtcdMachine } from '../state/machine.ts';
 import type { World } from '../state/world.ts';
 import { Channel } from './channel.ts';
-import { sitesAtFile, sitesAtLog } from './failpoints.ts';
+import { describeFiring, siteOf } from './failpoints.ts';
+import { failpointFails, injectedError } from './hooks.ts';
 import { parseLine, type UpstreamMember } from './member_log.ts';
 
 /** The machine of a member or a spare. */
@@ -69,31 +69,30 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     });
   }
 
-  /** Called at each I/O boundary of the process. An armed failpoint cuts the power here. */
+  /** Called at each I/O boundary of the process. */
   onBoundary({ kind, target, text }: Boundary): void {
-    const { member, world } = this;
-    if (member === null) return;
-    if (kind === 'log') {
-      const line = parseLine(text);
-      if (line === null) return;
-      member.onLine(line);
-      this.passFailpoints(sitesAtLog(line.msg));
-    } else if (kind === 'sync' || kind === 'synced') {
-      if (kind === 'sync' && target.endsWith('/db')) world.onTrigger('commit', this.number);
-      this.passFailpoints(sitesAtFile(kind, target, member.isCompacting));
-    }
+    const line = kind === 'log' ? parseLine(text) : null;
+    if (line !== null) this.member?.onLine(line);
+    else if (kind === 'sync' && target.endsWith('/db')) this.world.onTrigger('commit', this.number);
   }
 
-  private passFailpoints(sites: readonly string[]): void {
-    const { world, number } = this;
-    try {
-      for (const site of sites) this.failpoints.pass(site);
-    } catch (error) {
-      if (!(error instanceof FailpointCrash)) throw error;
-      const event = world.shared.addEvent('note', `n${number} ${error.message}`, this.cause);
-      this.crash(this.disk.hasLied ? 'drop' : 'random', event);
-      world.onTrigger('failpoint', number);
-    }
+  /** Called when the process passes a failpoint. Returns the result of the import (hooks.ts). */
+  onFailpoint(name: string, host: ProcessHost): number {
+    const { world, number, failpoints } = this;
+    const before = failpoints.fired.length;
+    const failpoint = failpoints.reach(siteOf(name));
+    if (failpoint === null) return 0;
+    const { site, sleepNs, error, mode = this.disk.hasLied ? 'drop' : 'random' } = failpoint;
+    // Only the first of a series of sleeps is traced.
+    if (failpoints.fired.length === before) return sleepNs ?? failpointFails;
+    const label = describeFiring(failpoint, `n${number}`);
+    const event = world.shared.addEvent('note', label.message, this.cause);
+    world.journal?.add('failpoint', number, { site, label }, event);
+    if (sleepNs !== undefined || error === true) return sleepNs ?? failpointFails;
+    this.crash(mode, event);
+    world.onTrigger('failpoint', number);
+    host.checkRunning();
+    return 0;
   }
 
   /** Called when the process is about to exit by itself, unless a disk fault excuses that. */
@@ -101,8 +100,10 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const { world, number, latest } = this;
     if (latest === null || latest.isStopping || !world.roster.members.includes(number)) return;
     const failure = (latest.failure ??= crash?.text ?? `exit code ${code}`);
+    // etcd gives up after most errors of its storage, on purpose.
+    if (failure.includes(injectedError(''))) world.onTrigger('failpoint', number);
     // A new member exits if no peer responds, or if the membership differs from its flags. It gets new ones.
-    if (!this.hasLog && /cannot fetch cluster info|error validating peerURLs/.test(failure))
+    else if (!this.hasLog && /cannot fetch cluster info|error validating peerURLs/.test(failure))
       world.shared.after(nsPerSecond, () => this.canStart && this.latest === latest && this.scheduleBoot());
     else
       world.invariants.onPanic(

@@ -42,7 +42,6 @@ export class UpstreamMember implements MemberState {
   term = 0;
   /** Whether it serves clients, which it does once it has reached a quorum. */
   serves = false;
-  isCompacting = false;
   /** The reason why it is about to exit: its first fatal error or panic. */
   failure: string | null = null;
   readonly host: ProcessHost;
@@ -102,10 +101,6 @@ export class UpstreamMember implements MemberState {
         return membership.advance(hexId(line['removed-remote-peer-id']), 'removed');
       case 'ready to serve client requests':
         this.serves = true;
-        return;
-      case 'compact tree index':
-      case 'finished scheduled compaction':
-        this.isCompacting = message === 'compact tree index';
         return;
       case 'starting auto periodic compaction':
       case 'starting auto revision compaction':

@@ -5,20 +5,24 @@
  */
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
+import { targetsOf } from '../../../faults/default_nemesis.ts';
 import type { AnyAction } from '../../../faults/fault.ts';
 import type { AnyService, CheckReport, ServiceContext } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
 import { startPreemptions } from '../../../runtimes/go/preemption.ts';
 import type { CheckResult } from '../../../trace/violation.ts';
-import { until } from '../../../world/script.ts';
+import { type Script, until } from '../../../world/script.ts';
 import { createInstance, type EtcdInstance } from '../cluster/instance.ts';
 import { invariantGuarantees, type InvariantName } from '../invariants/invariants.ts';
-import { type EtcdOptions, isEtcdService, whyOptionsNotOnUpstream } from '../service.ts';
+import { type ArmedFailpoint, effectOf } from '../faults/context.ts';
+import { type EtcdNemesis, type EtcdOptions, isEtcdService, whyOptionsNotOnUpstream } from '../service.ts';
 import type { WorldOptions } from '../state/world.ts';
 import { UpstreamCluster } from './cluster.ts';
-import { upstreamFailpoints } from './failpoints.ts';
+import { armRepeatedly, familyOf } from './failpoints.ts';
 import { hasSetting } from './flags.ts';
 import { UpstreamInspector } from './inspector.ts';
+import { IssueFilter } from './issue_filter.ts';
+import { type IssueTrigger, knownIssues } from './known_issues.ts';
 import { buildEtcd, findVersion } from './versions.ts';
 
 /** The invariants that can be checked from outside the members. */
@@ -36,6 +40,14 @@ const internalIds: ReadonlySet<string> = new Set(
     observable.includes(name as InvariantName) ? [] : id,
   ),
 );
+
+const issueIds: readonly string[] = knownIssues.map(({ id }) => id);
+
+/** The settings that some known issue needs. */
+const triggersBySetting: Readonly<Record<string, IssueTrigger>> = {
+  catchUpEntries: 'smallCatchUp',
+  compactionBatchLimit: 'smallCompactionBatch',
+};
 
 /** After this long, the run goes on, and its checks report why the cluster does not serve. */
 const bootTimeoutMs = 20_000;
@@ -55,12 +67,18 @@ export function withUpstream<Given extends AnyService>(service: Given): Given {
   if (!isEtcdService(service)) return service;
   return {
     ...service,
+    bugs: [...(service.bugs ?? []), ...issueIds],
     prepare() {
       const { version = [], upgrades = [] } = service.options;
       for (const each of [version, upgrades].flat()) buildEtcd(each);
     },
-    create: (context: ServiceContext) =>
-      service.create({ ...context, createUpstream: createUpstreamInstance }),
+    create(context: ServiceContext) {
+      const { bugs = [], etcd = service.options.version } = context.parameters;
+      const issue = bugs.find((bug) => issueIds.includes(bug));
+      if (issue !== undefined && etcd === undefined)
+        throw new UsageError(`${issue} is a bug of upstream etcd: add --etcd with a release that has it.`);
+      return service.create({ ...context, createUpstream: createUpstreamInstance });
+    },
   };
 }
 
@@ -77,12 +95,21 @@ function createUpstreamInstance(
   checkApplicable(context, options);
   const initial = [parameters.etcd ?? options.version ?? []].flat();
   const { upgrades = [], triggeredFaults } = options;
-  const releases = [...initial, ...upgrades].map(findVersion);
-  const hasFlag = (setting: string): boolean => releases.every((release) => hasSetting(release, setting));
-  const knobs = Object.entries(worldOptions.knobs ?? {});
+  const builds = [...initial, ...upgrades].map((each) => ({
+    ...findVersion(each),
+    hooks: buildEtcd(each).hooks,
+  }));
+  const issues = new IssueFilter(world, builds, parameters.bugs ?? []);
+  const hasFlag = (setting: string): boolean => builds.every((build) => hasSetting(build, setting));
+  const usable = <Settings extends object>(settings: Settings | undefined): Settings =>
+    Object.fromEntries(
+      Object.entries(settings ?? {}).filter(
+        ([name]) => hasFlag(name) && !issues.avoids(triggersBySetting[name] ?? null),
+      ),
+    ) as Settings;
   const chosen = [
     ...Object.keys(worldOptions.member ?? {}),
-    ...(options.knobs === 'drawn' ? [] : knobs.map(([name]) => name)),
+    ...(options.knobs === 'drawn' ? [] : Object.keys(worldOptions.knobs ?? {})),
   ];
   for (const setting of chosen.filter((each) => !hasFlag(each)))
     world.warn(
@@ -96,42 +123,54 @@ function createUpstreamInstance(
   const cluster = new UpstreamCluster(
     world,
     injector,
-    { ...worldOptions, knobs: Object.fromEntries(knobs.filter(([name]) => hasFlag(name))) },
+    { ...worldOptions, member: usable(worldOptions.member), knobs: usable(worldOptions.knobs) },
     (machine) => [...new Set([initial[Math.min(machine, initial.length) - 1] as string, ...upgrades])],
     hasPrograms,
+    issues,
   );
   const inspector = new UpstreamInspector(cluster, hasPrograms);
   const instance = createInstance(cluster, triggeredFaults === true, inspector);
   const isReady = (): boolean =>
     cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
   const noChecks: CheckReport = { checks: [], violations: [] };
+  const named = (report: CheckReport): CheckReport =>
+    issues.name(report, {
+      history: cluster.history,
+      facts: cluster.world.facts.facts(),
+      faults: new Set(injector.record.map(({ kind }) => kind)),
+    });
   return {
     ...instance,
     recordedOptions: {
       ...instance.recordedOptions,
       ...(parameters.etcd !== undefined && { etcd: parameters.etcd }),
     },
+    knownFailures: issues.knownFailures,
     isReady,
     // No fault lands before the cluster has formed, because upstream does not survive a crash during its
     // bootstrap (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
     *setup() {
       yield* until(isReady, bootTimeoutMs);
     },
-    vetoes: (action) => vetoes(world, action),
+    vetoes: (action) => vetoes(world, action) || issues.avoids(triggerOf(cluster, action)),
     startFaults(createNemesis) {
       instance.startFaults?.(createNemesis);
       if (triggeredFaults !== false && context.nemesisOptions?.faults?.includes('preemption') !== false)
         startPreemptions(world, createNemesis(`preempt/${context.name}`), machines);
+      startFailpoints(context, createNemesis(`failpoints/${context.name}`), triggeredFaults);
+      if (triggeredFaults === true)
+        world.startNemesis(resetDuringPartitions(world, createNemesis(`resets/${context.name}`)), 1);
     },
     checkHistory() {
-      const report = instance.checkHistory?.() ?? noChecks;
+      issues.maskHistory(cluster.history);
+      const report = named(instance.checkHistory?.() ?? noChecks);
       // A checker would blame etcd for the writes that it does not know of.
       return hasPrograms
         ? { ...noChecks, checks: report.checks.map((each) => notApplicable(each, needsHistory)) }
         : report;
     },
     report() {
-      const report = instance.report?.() ?? noChecks;
+      const report = named(instance.report?.() ?? noChecks);
       const checks = report.checks.map((check) => {
         if (check.id === 'etcd/convergence' && inspector.isLockedOut) return notApplicable(check, needsRoot);
         return check.status === 'not exercised' && internalIds.has(check.id)
@@ -143,15 +182,59 @@ function createUpstreamInstance(
   };
 }
 
+/** Arms failpoints as part of the default nemesis, or alongside a script that asks for triggered faults. */
+function startFailpoints(
+  { world, machines, nemesisOptions }: ServiceContext,
+  nemesis: EtcdNemesis,
+  triggeredFaults: boolean | undefined,
+): void {
+  if (!(triggeredFaults ?? nemesisOptions !== null)) return;
+  const { generic } = targetsOf(nemesis, nemesisOptions ?? {});
+  const targets = machines.filter((machine) => generic.includes(machine));
+  const effects = (['crash', 'sleep', 'error'] as const).filter(
+    (effect) => nemesisOptions?.faults?.includes(familyOf[effect]) ?? true,
+  );
+  // A replay applies a fault before all events of its time, and some of those may have run already.
+  const start = (script: Script): void => world.startNemesis(script, 1);
+  if (targets.length > 0) start(armRepeatedly(nemesis, targets, effects, start));
+}
+
+/**
+ * In half of the seeds, resets connections between partitioned members. Otherwise TCP delivers everything
+ * after a short partition, and a follower hardly ever needs a snapshot.
+ */
+function* resetDuringPartitions({ network }: World, nemesis: EtcdNemesis): Script {
+  if (nemesis.random.chance(1, 2)) return;
+  for (;;) {
+    yield* nemesis.sleepBetween(200, 800);
+    const { members } = nemesis;
+    for (const [from, to] of network.disturbed())
+      if (members.includes(from) && members.includes(to)) nemesis.resetConnections([from], [to]);
+  }
+}
+
+/** Returns the trigger of a known issue that a fault would be. */
+function triggerOf({ world, processes }: UpstreamCluster, action: AnyAction): IssueTrigger | null {
+  const {
+    kind,
+    member = 0,
+    forNs,
+  } = action as AnyAction & { readonly member?: number; readonly forNs?: number };
+  const effect = kind === 'failpoint' ? effectOf(action as AnyAction & ArmedFailpoint) : null;
+  if (processes[member - 1] === undefined) return null;
+  if (effect === 'sleep' || (kind === 'preempt' && forNs !== 0)) return 'stall';
+  const endsProcess = effect !== null || kind === 'crash' || kind === 'kill';
+  return endsProcess && world.roster.voters.length === 1 ? 'soleVoterCrash' : null;
+}
+
 function checkApplicable(
   { name, parameters: { etcd, bugs = [] } }: ServiceContext,
   options: EtcdOptions,
 ): void {
   const { upgrades: _, ...own } = options;
-  const reason =
-    bugs.length > 0
-      ? "injected bugs exist only in detcd's own etcd"
-      : whyOptionsNotOnUpstream(etcd === undefined ? own : options);
+  const reason = bugs.some((bug) => !issueIds.includes(bug))
+    ? "injected bugs exist only in detcd's own etcd"
+    : whyOptionsNotOnUpstream(etcd === undefined ? own : options);
   if (reason !== null)
     throw new UsageError(`machines.${name} is not applicable to upstream etcd: ${reason}.`);
 }
@@ -162,20 +245,12 @@ function notApplicable({ id, guarantee }: CheckResult, detail: StructuredMessage
 
 /** Refuses a fault that needs the internals of detcd's own etcd, and warns that it was not injected. */
 function vetoes(world: World, action: AnyAction): boolean {
-  const { kind, only, site } = action as AnyAction & { readonly only?: unknown; readonly site?: string };
+  const { kind, only } = action as AnyAction & { readonly only?: unknown };
   if (only !== undefined || kind === 'repeat' || kind === 'forge')
     world.warn(
       msg(
         'upstream/no-message-faults',
         'faults on single Raft messages are not applicable: upstream etcd sends them within TCP streams',
-      ),
-    );
-  else if (kind === 'failpoint' && !upstreamFailpoints.has(site ?? ''))
-    world.warn(
-      msg(
-        'upstream/no-failpoint',
-        'the failpoint {site} is not applicable: no I/O of upstream etcd reveals it',
-        { site: site ?? '' },
       ),
     );
   else if (kind === 'switchBug')

@@ -3,6 +3,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { UsageError } from '../../../base/usage_error.ts';
 import { buildGo, type GoBuild } from '../../../runtimes/go/build.ts';
+import { defineBuilds } from '../../../runtimes/node/host_inputs.ts';
+import { etcdHooks } from './hooks.ts';
 import { testedReleases } from './releases.ts';
 
 /** A version of etcd. */
@@ -17,6 +19,8 @@ export interface EtcdVersion {
 
 const serverModule = 'go.etcd.io/etcd/server/v3';
 const oldestMinor = 5;
+
+defineBuilds('etcd', (program) => buildGo(program, etcdHooks).hash);
 
 /** Resolves a release, a minor version or the path of a checkout. Throws UsageError. */
 export function findVersion(given: string): EtcdVersion {
@@ -43,5 +47,5 @@ function readCheckout(path: string): readonly [program: string, version: string]
 
 /** Builds a version with the user's Go, unless the build is cached. Throws UsageError. */
 export function buildEtcd(given: string): GoBuild {
-  return buildGo(findVersion(given).program);
+  return buildGo(findVersion(given).program, etcdHooks);
 }

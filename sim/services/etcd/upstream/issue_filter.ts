@@ -1,0 +1,139 @@
+/**
+ * Keeps the known bugs of a release (known_issues.ts) from hiding new ones:
+ *
+ *                          by default                       with `--bug ID`
+ *     its trigger          is avoided, with a warning       is allowed, even if another bug shares it
+ *     a matching failure   is named, and counted as known   is named, and fails the run
+ *
+ * Only faults, settings and the requests of the workload's clients can be avoided. A program sends what it
+ * likes.
+ */
+import { errors } from '../../../../core/api/errors.ts';
+import type { RangeResponse, RequestOp, ResponseOp, TxnRequest } from '../../../../core/api/kv.ts';
+import type { ClientRequest } from '../../../../core/api/rpcs.ts';
+import { msg } from '../../../base/message.ts';
+import type { CheckReport } from '../../../run/scenario/service.ts';
+import type { World } from '../../../run/world/world.ts';
+import type { KnownFailure } from '../../../trace/known_failure.ts';
+import type { Violation } from '../../../trace/violation.ts';
+import type { CallHistory } from '../clients/call_history.ts';
+import {
+  affects,
+  type IssueTrigger,
+  type KnownIssue,
+  knownIssues,
+  type RunEvidence,
+  triggers,
+} from './known_issues.ts';
+import type { EtcdVersion } from './versions.ts';
+
+/** The response to a request that is avoided. A client neither retries it, nor takes it to have an effect. */
+export const avoidedResponse = errors.notCapable;
+
+/** The known issues of one run. */
+export class IssueFilter {
+  /** The entries that tolerate the violations which `name` has matched. */
+  readonly knownFailures: readonly KnownFailure[];
+  private readonly world: Pick<World, 'warn'>;
+  /** The issues that some member has. Those that are enabled come first. */
+  private readonly present: readonly KnownIssue[];
+  private readonly allowed: ReadonlySet<IssueTrigger | undefined>;
+  private readonly occurred = new Set<IssueTrigger | undefined>([undefined]);
+
+  /** `enabled` has the ids that `--bug` names. */
+  constructor(
+    world: Pick<World, 'warn'>,
+    releases: readonly Pick<EtcdVersion, 'minor' | 'patch'>[],
+    enabled: readonly string[],
+  ) {
+    const isEnabled = ({ id }: KnownIssue): boolean => enabled.includes(id);
+    const present = knownIssues.filter((issue) => releases.some((release) => affects(issue, release)));
+    const tolerated = present.filter((issue) => !isEnabled(issue));
+    this.world = world;
+    this.present = [...present.filter(isEnabled), ...tolerated];
+    this.allowed = new Set(knownIssues.filter(isEnabled).map(({ trigger }) => trigger));
+    this.knownFailures = tolerated.map(({ id, title }) => ({
+      id: '*',
+      cause: { issue: id },
+      reason: `${id}: ${title}`,
+    }));
+  }
+
+  /** Whether the run must do without a trigger now. Otherwise the trigger counts as having occurred. */
+  avoids(trigger: IssueTrigger | null): boolean {
+    if (trigger === null) return false;
+    const issue = this.allowed.has(trigger)
+      ? undefined
+      : this.present.find((each) => each.trigger === trigger);
+    if (issue === undefined) this.occurred.add(trigger);
+    else
+      this.world.warn(
+        msg(
+          'upstream/avoided',
+          'left out {trigger}, to avoid the known issue {issue} ({title}). To find it, add --bug {issue}',
+          { trigger: triggers[trigger], issue: issue.id, title: issue.title },
+        ),
+      );
+    return issue !== undefined;
+  }
+
+  /** Whether a client must not send this request. `isSignedIn` tells whether it has a token. */
+  avoidsRequest(request: ClientRequest, isSignedIn: boolean): boolean {
+    return this.avoids(triggerOf(request, isSignedIn));
+  }
+
+  /** Removes the leases from the responses to keys-only ranges, if the release omits them. */
+  maskHistory({ calls }: CallHistory): void {
+    for (const { request, outcome } of calls) {
+      if (outcome?.status !== 'ok') continue;
+      for (const { kvs } of keysOnlyResponses(request as RequestOp, outcome.response as ResponseOp))
+        if (kvs.length > 0 && this.avoids('keysOnlyLease'))
+          for (const pair of kvs) Reflect.deleteProperty(pair, 'lease');
+    }
+  }
+
+  /** Returns the report with each violation that matches a known issue marked as such. */
+  name(report: CheckReport, run: RunEvidence): CheckReport {
+    if (report.violations.length === 0) return report;
+    for (const { request, user, outcome } of run.history.calls)
+      if (outcome?.status !== 'fail' || outcome.error !== avoidedResponse)
+        this.occurred.add(triggerOf(request, user !== null) ?? undefined);
+    return { ...report, violations: report.violations.map((violation) => this.named(violation, run)) };
+  }
+
+  private named(violation: Violation, run: RunEvidence): Violation {
+    const issue = this.present.find(
+      (each) => this.occurred.has(each.trigger) && each.matches(violation, run),
+    );
+    if (issue === undefined) return violation;
+    const line = msg('upstream/known-issue', 'This matches the known issue {issue}: {title}.', {
+      issue: issue.id,
+      title: issue.title,
+    });
+    return { ...violation, cause: { issue: issue.id }, details: [line, ...violation.details] };
+  }
+}
+
+function triggerOf(request: ClientRequest, isSignedIn: boolean): IssueTrigger | null {
+  if (request.kind === 'defragment') return 'defragmentation';
+  if (request.kind === 'compact') return request.compact.revision === 0 ? 'compactionAtZero' : null;
+  if (request.kind !== 'txn') return null;
+  const writes = operationsOf(request.txn).some(({ kind }) => kind === 'put' || kind === 'delete_range');
+  // The other members drop only the ranges of the outermost txn.
+  const mayFail = [...request.txn.success, ...request.txn.failure].some(
+    (each) => each.kind === 'range' && (isSignedIn || (each.range.revision ?? 0) > 0),
+  );
+  return writes && mayFail ? 'failingTxnRead' : null;
+}
+
+function operationsOf({ success, failure }: TxnRequest): RequestOp[] {
+  return [...success, ...failure].flatMap((each) => (each.kind === 'txn' ? operationsOf(each.txn) : each));
+}
+
+function keysOnlyResponses(request: RequestOp | undefined, response: ResponseOp): RangeResponse[] {
+  if (request?.kind === 'range' && response.kind === 'range')
+    return request.range.keys_only === true ? [response.range] : [];
+  if (request?.kind !== 'txn' || response.kind !== 'txn') return [];
+  const branch = response.txn.succeeded ? request.txn.success : request.txn.failure;
+  return response.txn.responses.flatMap((each, at) => keysOnlyResponses(branch[at], each));
+}

@@ -1,0 +1,238 @@
+/**
+ * The known bugs of upstream etcd, by release. docs/reference/upstream-findings.md describes them, and
+ * issue_filter.ts applies them to a run.
+ *
+ * A bug that makes members diverge spoils the rest of a run, so it has a trigger that runs avoid. Any other
+ * is only recognized. Each range of releases comes from the source of the first release that has the fix.
+ */
+import type { Violation } from '../../../trace/violation.ts';
+import type { CallHistory } from '../clients/call_history.ts';
+import { startRevisionOf } from '../checkers/history/etcd_history.ts';
+import type { RunFacts } from '../workload/scenario.ts';
+
+/** The conditions that a run can avoid, each with what the run then does without. */
+export const triggers = {
+  stall: 'preemptions and sleeping failpoints',
+  soleVoterCrash: 'crashes of the only voter',
+  smallCatchUp: 'the setting catchUpEntries, and thus snapshots from the leader',
+  smallCompactionBatch: 'the setting compactionBatchLimit',
+  defragmentation: 'defragmentations',
+  progressRequest: 'progress requests',
+  earlyProgress: 'progress responses that may be older than a watch',
+  failingTxnRead: 'txns that write, and also read at a revision or as a user',
+  compactionAtZero: 'compactions to revision 0',
+  keysOnlyLease: 'the check of leases in keys-only ranges',
+} as const;
+
+/** A key of `triggers`. */
+export type IssueTrigger = keyof typeof triggers;
+
+/** The part of a run that tells one bug from another. */
+export interface RunEvidence {
+  readonly history: CallHistory;
+  readonly facts: RunFacts;
+  /** The kinds of the faults that were injected. */
+  readonly faults: ReadonlySet<string>;
+}
+
+/** A bug of upstream etcd. */
+export interface KnownIssue {
+  /** The value of `--bug`. It has the number of etcd's issue, if there is one. */
+  readonly id: `etcd-${string}`;
+  readonly title: string;
+  /** By minor version: the first patch release that has the bug, and the first that has the fix. */
+  readonly releases: Readonly<Record<number, readonly [first: number, fixed: number]>>;
+  /** The bug needs this condition. */
+  readonly trigger?: IssueTrigger;
+  /** Whether a violation is a symptom of the bug, in a run that had its trigger. */
+  matches(violation: Violation, run: RunEvidence): boolean;
+}
+
+/** A range of releases whose last one is affected too. */
+const unfixed = [0, Infinity] as const;
+const everywhere = { 5: unfixed, 6: unfixed, 7: unfixed };
+
+/** Whether a violation can follow from members that have different data. */
+const isDivergence = ({ id }: Violation): boolean =>
+  /^(?:history|store|watch|lease|auth)\//.test(id) || id === 'etcd/hash-kv' || id === 'etcd/convergence';
+
+const isWatch = ({ id }: Violation): boolean => id.startsWith('watch/');
+
+/** Whether a member ended with this error. The text is etcd's own. */
+const isPanic = ({ messageId, fields: { text } }: Violation, error: RegExp): boolean =>
+  messageId === 'etcd/panic' && typeof text === 'string' && error.test(text);
+
+/** Returns the watch of a violation, and the revision that was wrong or missing. */
+function watchOf(violation: Violation, { history }: RunEvidence) {
+  const { watch, revision = 0 } = (violation as { data?: { watch?: number; revision?: number } }).data ?? {};
+  return { watch: history.watches.find(({ id }) => id === watch), revision };
+}
+
+/** Whether a watch has missed an event, whose revision relates like this to that of some compaction. */
+function isMissed(
+  violation: Violation,
+  run: RunEvidence,
+  relates: (revision: number, compacted: number) => boolean,
+): boolean {
+  const { revision } = watchOf(violation, run);
+  return (
+    /^watch\/(?:skipped-change|early-progress|partial-revision|wrong-event)$/.test(violation.messageId) &&
+    violation.id !== 'watch/bookmarkable' &&
+    run.history.calls.some(
+      ({ request, outcome }) =>
+        request.kind === 'compact' &&
+        outcome?.status !== 'fail' &&
+        relates(revision, request.compact.revision),
+    )
+  );
+}
+
+const isAt = (revision: number, compacted: number): boolean => revision === compacted;
+
+/** If a violation matches several, the first counts. So those with narrow symptoms come first. */
+export const knownIssues: readonly KnownIssue[] = [
+  {
+    id: 'etcd-18055',
+    title: 'A member panics if it receives two snapshots in a short time',
+    releases: everywhere,
+    matches: (violation) => isPanic(violation, /^failed to open snapshot backend: failed to find database/),
+  },
+  {
+    id: 'etcd-22209',
+    title: 'A keys-only range omits leases',
+    releases: { 7: unfixed },
+    trigger: 'keysOnlyLease',
+    matches: ({ id }) => id === 'store/linearizability',
+  },
+  {
+    id: 'etcd-zero-compaction',
+    title: 'A compaction to revision 0 freezes the hash',
+    releases: { 5: [5, Infinity], 6: unfixed, 7: unfixed },
+    trigger: 'compactionAtZero',
+    matches: ({ id }) => id === 'etcd/progress',
+  },
+  {
+    id: 'etcd-15220',
+    title: 'A progress notification overtakes events',
+    releases: { 5: [0, 8] },
+    trigger: 'progressRequest',
+    matches: ({ messageId }) => /^watch\/.*progress/.test(messageId),
+  },
+  {
+    id: 'etcd-early-progress',
+    title: 'Progress overtakes the events of a new watch',
+    releases: everywhere,
+    trigger: 'earlyProgress',
+    matches: ({ messageId }) => messageId === 'watch/early-progress',
+  },
+  {
+    id: 'etcd-18089',
+    title: 'A watch misses a delete at the compacted revision',
+    releases: { 5: [0, 16] },
+    matches: (violation, run) => isMissed(violation, run, isAt),
+  },
+  {
+    id: 'etcd-19179',
+    title: 'A watch misses a delete at the compacted revision after a restart',
+    releases: { 5: [0, 18] },
+    trigger: 'smallCompactionBatch',
+    matches: (violation, run) => run.facts.crashes > 0 && isMissed(violation, run, isAt),
+  },
+  {
+    id: 'etcd-17529',
+    title: 'A slow watch misses compacted events',
+    releases: { 5: [0, 13] },
+    matches: (violation, run) => isMissed(violation, run, (revision, compacted) => revision < compacted),
+  },
+  {
+    id: 'etcd-20221',
+    title: 'A watch on a future revision receives earlier events or progress',
+    releases: { 5: [0, 22], 6: [0, 2] },
+    matches(violation, run) {
+      const { watch, revision } = watchOf(violation, run);
+      const start = watch === undefined ? 0 : startRevisionOf(watch.request);
+      const isEarly = ({ response }: NonNullable<typeof watch>['responses'][number]): boolean =>
+        response.created !== true && response.canceled !== true && response.header.revision < start - 1;
+      return isWatch(violation) && (revision < start || watch?.responses.some(isEarly) === true);
+    },
+  },
+  {
+    id: 'etcd-15271',
+    title: 'A watch goes back in time after a snapshot',
+    releases: { 5: [0, 8] },
+    trigger: 'smallCatchUp',
+    matches: ({ id }, { facts }) => facts.snapshotsInstalled > 0 && /^watch\/(?:ordered|unique)$/.test(id),
+  },
+  {
+    id: 'etcd-18667',
+    title: 'A txn whose read fails is applied by the other members',
+    releases: { 5: unfixed, 6: unfixed },
+    trigger: 'failingTxnRead',
+    matches: isDivergence,
+  },
+  {
+    id: 'etcd-14571',
+    title: 'A member denies permitted requests after a snapshot',
+    releases: { 5: [5, 6] },
+    trigger: 'smallCatchUp',
+    matches: (violation, { facts, history }) =>
+      facts.snapshotsInstalled > 0 &&
+      history.authCalls.some(({ request }) => request.kind === 'auth_enable') &&
+      isDivergence(violation),
+  },
+  {
+    id: 'etcd-14685',
+    title: 'A crash during a defragmentation applies entries twice',
+    releases: { 5: [0, 6] },
+    trigger: 'defragmentation',
+    matches: (violation, { facts }) => facts.crashes > 0 && isDivergence(violation),
+  },
+  {
+    id: 'etcd-20271',
+    title: 'A defragmentation replaces the database of a snapshot',
+    releases: { 5: [0, 23], 6: [0, 5] },
+    trigger: 'defragmentation',
+    matches: (violation) => violation.id === 'etcd/no-panic' || isDivergence(violation),
+  },
+  {
+    id: 'etcd-17780',
+    title: 'A crash during a compaction lowers the revision',
+    releases: { 5: [0, 14] },
+    trigger: 'smallCompactionBatch',
+    matches: (violation, { facts }) => facts.crashes > 0 && isDivergence(violation),
+  },
+  {
+    id: 'etcd-14370',
+    title: 'A single member loses an acknowledged write in a crash',
+    releases: { 5: [0, 5] },
+    trigger: 'soleVoterCrash',
+    matches: isDivergence,
+  },
+  {
+    id: 'etcd-13766',
+    title: 'A member skips an entry after a crash',
+    releases: { 5: [0, 3] },
+    trigger: 'stall',
+    matches: (violation, { facts }) => facts.crashes > 0 && isDivergence(violation),
+  },
+  {
+    id: 'etcd-20418',
+    title: 'A paused leader serves a stale read',
+    releases: { 5: [0, 28], 6: [0, 9] },
+    matches: ({ id, operations: [culprit] }, { faults, history }) =>
+      /^(?:history|store)\//.test(id) &&
+      faults.has('pause') &&
+      history.calls.some((call) => call.id === culprit && call.request.kind === 'range'),
+  },
+];
+
+const newestMinor = 7;
+
+/** Whether a release has the bug. A minor version after the newest is like its last release. */
+export function affects(
+  { releases }: KnownIssue,
+  { minor, patch }: { minor: number; patch: number },
+): boolean {
+  const [first = 0, fixed = 0] = releases[Math.min(minor, newestMinor)] ?? [];
+  return minor > newestMinor ? fixed === Infinity : patch >= first && patch < fixed;
+}
