@@ -20,6 +20,8 @@ import { type DropReason, otherTraffic } from './network.ts';
 import { type BindOptions, isLoopback, PortTable, type SocketAddress, sourceFor } from './ports.ts';
 import type { RandomStream } from './random.ts';
 import type {
+  ConnectionEnd,
+  ConnectionTap,
   PathFault,
   Segmentation,
   SegmentDecoder,
@@ -288,6 +290,11 @@ export class TcpSockets {
    * @internal
    */
   decoder: SegmentDecoder | null = null;
+  /**
+   * May return an observer for a connection that a listener of the process gets.
+   * @internal
+   */
+  tapAccepted: ((end: ConnectionEnd) => ConnectionTap | undefined) | null = null;
   private readonly tcp: TcpNetwork;
   private readonly listeners = new Set<TcpListener>();
 
@@ -316,6 +323,7 @@ export class TcpSockets {
     const onAccept = (socket: TcpSocket): void => {
       this.tcp.everCalled.add(machine);
       this.owner.onAccept?.(address, socket.remote);
+      socket.tap = this.tapAccepted?.(socket);
       accept(socket);
     };
     const binding: Binding = { sockets: this, accept: onAccept, lastTurn: 0 };

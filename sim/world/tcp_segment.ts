@@ -38,7 +38,7 @@ export interface ProtocolMessage {
   readonly onArrival?: () => void;
 }
 
-/** One end of a connection, as a `SegmentDecoder` sees it. */
+/** One end of a connection, as an observer sees it. */
 export interface ConnectionEnd {
   readonly local: SocketAddress;
   readonly remote: SocketAddress;
@@ -142,7 +142,7 @@ export interface KeepAlive {
   readonly probes: number;
 }
 
-/** Observes what a client does with one connection. The bytes are valid only during the call. */
+/** Observes what a process does with one connection. The bytes are valid only during the call. */
 export interface ConnectionTap {
   onWrite(bytes: Uint8Array): void;
   onRead(bytes: Uint8Array): void;

@@ -35,6 +35,7 @@ import type {
   WatchOptions,
 } from '../../../../core/client/api.ts';
 import type { Caller, CallId, ClientObserver } from '../../../../core/client/calls.ts';
+import { prefixRange } from '../../../../core/client/keys.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { authRefusalOf, isAboutAuth } from '../checkers/auth.ts';
 import { requestJson, watchRequestJson } from '../checkers/history/call_json.ts';
@@ -65,7 +66,7 @@ import { Kind, operationKindNames, statusNames, type WatchedChange } from '../..
 import { Attempts, type CallProblem } from '../invariants/response_invariants.ts';
 import type { World } from '../state/world.ts';
 import { toKvOperation } from '../checkers/history/register_conversion.ts';
-import { msg } from '../../../base/message.ts';
+import { msg, type StructuredMessage } from '../../../base/message.ts';
 
 /** A key or lease request and its outcome. Auth requests use `RecordedCall<AuthCall>`. */
 export interface RecordedCall<Request extends ClientRequest = EtcdRequest> {
@@ -118,6 +119,11 @@ export class CallHistory {
    * See `RunInfo.unscriptedOperations`.
    */
   readonly unscripted: number[] = [];
+  /**
+   * The reasons why calls that may have changed the store are missing, by the prefix of the keys that they
+   * may have written. Null stands for calls that may have changed anything, including users and roles.
+   */
+  readonly gaps = new Map<ByteString | null, StructuredMessage>();
   /** Allocates the next operation id. Ids start at 1. */
   readonly nextId: () => number;
   private sequence = 0;
@@ -775,12 +781,15 @@ function outcomeOf({ request, outcome }: RecordedCall): EtcdOperation['outcome']
 
 /**
  * Returns the single-key operations, for checking each key as a separate register. A key is left out if
- * another kind of operation, such as a range delete or a multi-key txn, may have written it.
+ * another kind of operation, such as a range delete or a multi-key txn, may have written it. So is a key
+ * that a call in one of the history's gaps may have written.
  */
-export function registersOf({ calls }: CallHistory): KvOperation[] {
+export function registersOf({ calls, gaps }: CallHistory): KvOperation[] {
   const registers: KvOperation[] = [];
   const written = new Set<string>();
-  const ranges: { readonly key: ByteString; readonly range_end?: ByteString }[] = [];
+  const ranges: { readonly key: ByteString; readonly range_end?: ByteString }[] = [...gaps.keys()].map(
+    (prefix) => prefixRange(prefix ?? emptyByteString),
+  );
   /**
    * Collects the keys that a request may write, so that they are left out. A put with a lease also gets here,
    * because the lease's expiry can delete its key.

@@ -4,16 +4,21 @@
  *
  * A correct history is guaranteed only as long as Raft's safety holds. If disk damage voided safety during
  * the run and a check fails, only the history before that damage is checked again.
+ *
+ * If calls are missing from the history (`CallHistory.gaps`), a checker would blame etcd for their effects.
+ * The checks that they can affect are then not applicable.
  */
-import { checkEtcd } from '../checkers/etcd_checks.ts';
+import { authGuarantee } from '../checkers/auth.ts';
+import { checkEtcd, historyCheckers } from '../checkers/etcd_checks.ts';
 import type { EtcdHistory } from '../checkers/history/etcd_history.ts';
+import { storeGuarantee } from '../checkers/store/check.ts';
 import type { Operation } from '../../../checkers/history/operation.ts';
 import type { LinearizabilityReport } from '../../../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../../../checkers/linearizability/keys.ts';
-import { etcdHistoryOf, registersOf } from '../clients/call_history.ts';
+import { type CallHistory, etcdHistoryOf, registersOf } from '../clients/call_history.ts';
 import type { BaseCluster } from './base_cluster.ts';
-import { msg } from '../../../base/message.ts';
-import type { CheckResult, Violation } from '../../../trace/violation.ts';
+import { msg, type StructuredMessage } from '../../../base/message.ts';
+import type { CheckResult, Property, Violation } from '../../../trace/violation.ts';
 
 /**
  * The step limit of the linearizability search per key. Beyond it the result is "unknown", and the run does
@@ -43,14 +48,20 @@ export function checkClusterHistory(cluster: BaseCluster, safetyLostNs: number):
   const registers = registersOf(cluster.history);
   const keys = checkLinearizability(registers, { stepsMax: searchStepsMax });
   const { linearizations } = keys;
-  const byKeys = limitToGuaranteed(keys, safetyLostNs, () =>
+  const { gaps } = cluster.history;
+  const gap = gaps.get(null) ?? [...gaps.values()][0];
+  const hasNoKeys = gap !== undefined && registers.length === 0;
+  const ofKeys = hasNoKeys ? { checks: notApplicable(keys.checks, gap), violations: [] } : keys;
+  const byKeys = limitToGuaranteed(ofKeys, safetyLostNs, () =>
     checkLinearizability(until(registers, safetyLostNs), { stepsMax: searchStepsMax }),
   );
   if (!isMoreThanKeys(cluster)) return { ...byKeys, linearizations };
   const { fastestPpm: fastPpm, slowestPpm: slowPpm } = cluster.injector.clocks;
   const history = { ...etcdHistoryOf(cluster.history), clocks: { fastPpm, slowPpm } };
-  const ofStore = limitToGuaranteed(checkWholeStore(history), safetyLostNs, () =>
-    checkWholeStore(historyUntil(history, safetyLostNs)),
+  const check = (part: EtcdHistory): CheckFindings =>
+    gap === undefined ? checkWholeStore(part) : checkDespiteGaps(part, gaps, gap);
+  const ofStore = limitToGuaranteed(check(history), safetyLostNs, () =>
+    check(historyUntil(history, safetyLostNs)),
   );
   return {
     checks: [...byKeys.checks, ...ofStore.checks],
@@ -66,7 +77,7 @@ export function checkClusterHistory(cluster: BaseCluster, safetyLostNs: number):
  * then unknown.
  */
 function isMoreThanKeys({ history, world }: BaseCluster): boolean {
-  return history.isMoreThanKeys && world.options.imported === undefined;
+  return (history.isMoreThanKeys || history.gaps.size > 0) && world.options.imported === undefined;
 }
 
 function limitToGuaranteed(
@@ -126,6 +137,31 @@ function checkWholeStore(history: EtcdHistory): CheckFindings {
     }),
   }));
   return { checks, violations: result.violations };
+}
+
+/** A missing write shifts all later revisions, so at most the check of users and roles still applies. */
+function checkDespiteGaps(
+  history: EtcdHistory,
+  gaps: CallHistory['gaps'],
+  reason: StructuredMessage,
+): CheckFindings {
+  const ofAuth = checkWholeStore({
+    operations: [],
+    watches: [],
+    auth: gaps.has(null) ? [] : (history.auth ?? []),
+  });
+  const applicable = ofAuth.checks.filter(({ id }) => id === authGuarantee.id);
+  const others = historyCheckers
+    .flatMap(({ concerns, guarantees }) => (concerns(history) ? Object.values(guarantees) : []))
+    .filter(({ id }) => !applicable.some((check) => check.id === id));
+  return {
+    checks: [...applicable, ...notApplicable([storeGuarantee, ...others], reason)],
+    violations: ofAuth.violations,
+  };
+}
+
+function notApplicable(properties: readonly Property[], detail: StructuredMessage): CheckResult[] {
+  return properties.map(({ id, guarantee }) => ({ id, guarantee, status: 'not applicable', detail }));
 }
 
 // --- Truncating a history at a given time (calls that return after it get an unknown outcome)

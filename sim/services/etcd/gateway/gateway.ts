@@ -3,16 +3,16 @@
  * process on each member's machine, which pauses and ends with the member.
  *
  *     program --TCP--> endpoints.ts (worker thread) --> member_calls.ts (the world's thread) --> the member
- *                                                        +--> recorder.ts --> the cluster's history
+ *                                                        +--> ProgramRecorder --> the cluster's history
  */
 import { ProcessHost } from '../../../run/machines/process.ts';
 import { sessionOf } from '../../../runtimes/node/session.ts';
 import { startBuiltIn } from '../../../runtimes/node/system_calls.ts';
 import type { Cluster } from '../builtin/cluster.ts';
 import type { MemberProcess } from '../builtin/member/process.ts';
+import { ProgramRecorder } from '../clients/program_recorder.ts';
 import { type EtcdInstance, type EtcdService, findCluster } from '../service.ts';
 import { createMemberCalls } from './member_calls.ts';
-import { GatewayRecorder } from './recorder.ts';
 import { describeCall } from './describe.ts';
 
 /**
@@ -37,7 +37,7 @@ export function withGateway(service: EtcdService): EtcdService {
 function addGateways(instance: EtcdInstance, cluster: Cluster): EtcdInstance {
   const world = cluster.world.shared;
   const session = sessionOf(world);
-  const recorder = new GatewayRecorder(cluster);
+  const recorder = new ProgramRecorder(cluster);
   const serving = new Set<number>();
   let isAccepting = true;
   const start = (machine: MemberProcess): void => {
@@ -69,13 +69,7 @@ function addGateways(instance: EtcdInstance, cluster: Cluster): EtcdInstance {
       isAccepting = false;
       instance.finalReads?.();
     },
-    checkHistory() {
-      const report = instance.checkHistory?.() ?? { checks: [], violations: [] };
-      return {
-        ...report,
-        violations: report.violations.map((violation) => recorder.withEvidence(violation)),
-      };
-    },
+    checkHistory: () => recorder.withEvidence(instance.checkHistory?.() ?? { checks: [], violations: [] }),
     dispose() {
       instance.dispose?.();
       session.close();

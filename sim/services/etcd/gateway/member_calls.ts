@@ -18,7 +18,7 @@ import type { CallbackId } from '../../../runtimes/node/protocol.ts';
 import type { RemoteProcess } from '../../../runtimes/node/remote_process.ts';
 import type { MemberProcess } from '../builtin/member/process.ts';
 import type { StreamFrame } from '../builtin/member/streams.ts';
-import { type GatewayRecorder, WatchRecorder } from './recorder.ts';
+import { type ProgramRecorder, WatchRecorder } from '../clients/program_recorder.ts';
 
 /** The calls that the gateway process can make on its member, in addition to the usual system calls. */
 export type MemberCalls = ReturnType<typeof createMemberCalls>;
@@ -38,7 +38,7 @@ const errorData = ({ code, reason, index }: V2Error): V2ErrorData => ({ kind: 'e
 export function createMemberCalls(
   process: RemoteProcess,
   machine: MemberProcess,
-  recorder: GatewayRecorder,
+  recorder: ProgramRecorder,
   isAccepting: () => boolean,
 ) {
   const streams = new Map<number, WatchRecorder>();
@@ -58,7 +58,12 @@ export function createMemberCalls(
       if (!machine.takesConnections) return process.post(callback, errors.stopped);
       // The liveness checks identify pending requests by this id.
       const operation = process.host.world.nextOperationId();
-      const complete = recorder.begin(operation, machine, request, token);
+      const complete = recorder.begin(request, {
+        id: operation,
+        client: process.host.name,
+        event: machine.cause,
+        token,
+      });
       const respond = (response: ClientResponse): void => {
         complete(response);
         process.post(callback, response);

@@ -21,7 +21,7 @@ import { nsPerMs } from '../../../../core/limits.ts';
 import { tcpOf } from '../../../run/world/tcp_bridge.ts';
 import type { World } from '../../../run/world/world.ts';
 import { TcpSockets } from '../../../world/tcp.ts';
-import type { KeepAlive } from '../../../world/tcp_segment.ts';
+import type { KeepAlive, TcpPath } from '../../../world/tcp_segment.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { type CallEnd, type CallHandler, type GrpcCall, GrpcConnection } from './grpc_connection.ts';
 
@@ -41,6 +41,13 @@ const connectionLost: ErrorResponse = {
   code: grpcCodes.UNAVAILABLE,
   message: 'connection lost',
 };
+
+const channelPaths = new WeakSet<TcpPath>();
+
+/** Whether a connection is a channel's, as opposed to a program's. */
+export function isOfChannel(path: TcpPath): boolean {
+  return channelPaths.has(path);
+}
 
 /** Options of one call. */
 export interface ChannelCall {
@@ -167,6 +174,7 @@ export class Channel {
     if (known?.isUsable === true) return known;
     const socket = this.sockets.connect({ machine, port: clientPort });
     socket.setKeepAlive(keepAlive);
+    channelPaths.add(socket.path);
     this.traffic?.observe(socket.path);
     const connection = new GrpcConnection(socket, `${this.world.nameOf(machine)}:${clientPort}`);
     this.connections.set(machine, connection);
@@ -175,7 +183,7 @@ export class Channel {
 }
 
 /** Recognizes an error by its message, as etcd's client does, because some codes differ between releases. */
-function errorOf(end: Exclude<CallEnd, 'unsent'>): ErrorResponse {
+export function errorOf(end: Exclude<CallEnd, 'unsent'>): ErrorResponse {
   if (end === 'lost' || end.code === 0) return connectionLost;
   return errorFromMessage(end.message) ?? { kind: 'error', code: end.code as GrpcCode, message: end.message };
 }

@@ -3,6 +3,7 @@
  * simulator knows about them comes from outside:
  *
  *     workload's clients --gRPC--> :2379        their history (client_transport.ts)
+ *     programs --gRPC or JSON--> :2379          their history (program_calls.ts)
  *     simulator --gRPC, loopback--> :2379       administrative requests and the final checks
  *     member <--rafthttp--> :2380               Raft messages and commit indexes (peer_traffic.ts)
  *     member --> its log                        roles, membership and snapshots (member_log.ts)
@@ -33,6 +34,7 @@ import { UpstreamMachine } from './machine.ts';
 import { UpstreamMember } from './member_log.ts';
 import { Membership } from './membership.ts';
 import { PeerTraffic } from './peer_traffic.ts';
+import { ProgramCalls } from './program_calls.ts';
 import { buildEtcd, findVersion } from './versions.ts';
 
 /** Longer than etcd's own request timeout of 7 s, so that the member reports why a request failed. */
@@ -52,6 +54,7 @@ function rejectV2(): never {
 /** The members and clients of one run. */
 export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements Endpoint {
   readonly faultContext: EtcdFaultContext;
+  readonly programCalls = new ProgramCalls(this);
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
   private readonly hasPrograms: boolean;
@@ -141,6 +144,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
         const member = new UpstreamMember(world, host, this.membership, this.traffic);
         this.process(host.machine.number).onStart(host, member, version);
         this.traffic.attach(host, this.calls.decoder);
+        this.programCalls.attach(host);
         return runtime.start(host);
       },
     };

@@ -47,6 +47,15 @@ function uint32(value: number): Buffer {
   return bytes;
 }
 
+/** Reads the server's status from the headers that end a call. */
+export function statusOf(trailers: ReadonlyMap<string, string>): Exclude<CallEnd, 'unsent'> {
+  const code = trailers.get('grpc-status');
+  const message = (trailers.get('grpc-message') ?? '').replace(/%([\da-f]{2})/gi, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+  return code === undefined ? 'lost' : { code: Number(code), message };
+}
+
 /** One call, which is one HTTP/2 stream. */
 export class GrpcCall {
   /** The stream's id, or 0 while the call has not been sent. */
@@ -288,11 +297,7 @@ export class GrpcConnection {
     if ((flags & FrameFlag.endHeaders) === 0) return;
     const fields = new Map(this.hpack.decode(headerBlock.bytes));
     if (call === undefined || !headerBlock.endsStream) return;
-    const code = fields.get('grpc-status');
-    const message = (fields.get('grpc-message') ?? '').replace(/%([\da-f]{2})/gi, (_, hex: string) =>
-      String.fromCharCode(Number.parseInt(hex, 16)),
-    );
-    call.end = code === undefined ? 'lost' : { code: Number(code), message };
+    call.end = statusOf(fields);
     this.deliver(call);
   }
 

@@ -146,6 +146,7 @@ export class UpstreamInspector implements ClusterInspector {
     const timeoutMs = cluster.copies.safetyLostNs >= 0 ? unguaranteedTimeoutMs : convergenceTimeoutMs;
     const endNs = scheduler.nowNs + timeoutMs * nsPerMs;
     let difference = this.findDifference();
+    if (difference !== null) this.blockPrograms();
     while (difference !== null && scheduler.nowNs < endNs) {
       cluster.run(scheduler.nowNs + pollNs);
       difference = this.findDifference();
@@ -154,6 +155,42 @@ export class UpstreamInspector implements ClusterInspector {
     invariants.violate('equalHashes', difference.description, cluster.members);
     cluster.traceViolations();
     return difference.description;
+  }
+
+  /**
+   * Drops what programs send to the members from now on. The members might never be seen in the same state
+   * while programs keep writing.
+   */
+  private blockPrograms(): void {
+    const { world, injector, clients, processes } = this.cluster;
+    const { machines, clients: allClients } = world.shared.sizes;
+    // etcd's machines are numbered first. The clients are numbered last, and may be programs too.
+    const last = clients.length > 0 ? machines : machines + allClients;
+    const from = Array.from({ length: last - processes.length }, (_, i) => processes.length + 1 + i);
+    const to = processes.map(({ number }) => number);
+    if (from.length > 0) injector.applyUnrecorded({ kind: 'partition', from, to });
+  }
+
+  /**
+   * Adds a linearizable read of all keys to the history. It reveals a lost write even if no program has used
+   * the cluster since.
+   */
+  recordFinalRead(): void {
+    const { world, processes, programCalls } = this.cluster;
+    const machine = processes.find(({ number, serves }) => serves && world.roster.voters.includes(number));
+    if (machine === undefined || this.isLockedOut) return;
+    const request = { kind: 'range', range: allKeys } as const;
+    const complete = programCalls.recorder.begin(request, {
+      id: world.shared.nextOperationId(),
+      client: 'detcd',
+      event: world.shared.addEvent('note', `n${machine.number} receives the final read of all keys`),
+      token: undefined,
+    });
+    try {
+      for (const range of this.requestAll<'range'>([machine], request)) complete({ kind: 'range', range });
+    } catch (error) {
+      if (!(error instanceof NoReply)) throw error;
+    }
   }
 
   private findDifference(): Difference | null {

@@ -53,10 +53,6 @@ const triggersBySetting: Readonly<Record<string, IssueTrigger>> = {
 const bootTimeoutMs = 20_000;
 
 const needsInternals = msg('upstream/needs-internals', "it needs the memory of detcd's own etcd");
-const needsHistory = msg(
-  'upstream/needs-history',
-  'the calls that programs make to upstream etcd are not recorded',
-);
 const needsRoot = msg('upstream/needs-root', 'auth is enabled, and the simulator has no password');
 
 /**
@@ -161,13 +157,13 @@ function createUpstreamInstance(
       if (triggeredFaults === true)
         world.startNemesis(resetDuringPartitions(world, createNemesis(`resets/${context.name}`)), 1);
     },
+    finalReads() {
+      instance.finalReads?.();
+      if (hasPrograms) inspector.recordFinalRead();
+    },
     checkHistory() {
       issues.maskHistory(cluster.history);
-      const report = named(instance.checkHistory?.() ?? noChecks);
-      // A checker would blame etcd for the writes that it does not know of.
-      return hasPrograms
-        ? { ...noChecks, checks: report.checks.map((each) => notApplicable(each, needsHistory)) }
-        : report;
+      return cluster.programCalls.recorder.withEvidence(named(instance.checkHistory?.() ?? noChecks));
     },
     report() {
       const report = named(instance.report?.() ?? noChecks);

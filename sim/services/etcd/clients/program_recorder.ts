@@ -1,6 +1,6 @@
 /**
- * Records the requests that pass through the gateways in the cluster's history, so that etcd's checkers also
- * cover real client libraries.
+ * Records the calls of programs in the cluster's history, so that etcd's checkers also cover real client
+ * libraries. The gateway of detcd's own etcd feeds it, and so do the sockets of upstream members.
  *
  * A recorded call lasts from its arrival at the member until the member's response, which lies within the
  * interval that the program sees. Each retry is recorded as a separate call. The history is therefore valid
@@ -12,48 +12,61 @@ import type { WatchEvent, WatchRequest, WatchResponse } from '../../../../core/a
 import type { ByteString } from '../../../../core/base/bytes.ts';
 import type { Outcome } from '../../../../core/client/api.ts';
 import { isReadOnly } from '../../../../core/client/calls.ts';
-import type { Violation } from '../../../trace/violation.ts';
-import type { RecordedCall, RecordedWatch } from '../clients/call_history.ts';
+import type { CheckReport } from '../../../run/scenario/service.ts';
 import { isAboutAuth } from '../checkers/auth.ts';
-import { isCheckedRequest } from '../checkers/history/etcd_history.ts';
-import type { Cluster } from '../builtin/cluster.ts';
-import type { MemberProcess } from '../builtin/member/process.ts';
+import { isCheckedRequest, watchResponseKind } from '../checkers/history/etcd_history.ts';
+import type { CallHistory, RecordedCall, RecordedWatch } from './call_history.ts';
 
-/** Records the calls of all gateways of a cluster. */
-export class GatewayRecorder {
-  readonly cluster: Cluster;
+/** The parts of a cluster that a recorder uses. */
+export interface RecordedCluster {
+  readonly history: CallHistory;
+  readonly world: { readonly scheduler: { readonly nowNs: number } };
+}
+
+/** The arrival of a request at a member. */
+interface Arrival {
+  /** The id of its operation. */
+  readonly id: number;
+  /** The name under which the history has the caller. */
+  readonly client: string;
+  /** The trace event that delivered it. */
+  readonly event: number;
+  readonly token: ByteString | undefined;
+}
+
+/** Records the calls that programs make to the members of one cluster. */
+export class ProgramRecorder {
+  readonly cluster: RecordedCluster;
   /** By operation id: the trace event that delivered the request. */
   private readonly arrivals = new Map<number, number>();
   private readonly usersByToken = new Map<ByteString | undefined, RecordedCall['user']>();
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: RecordedCluster) {
     this.cluster = cluster;
   }
 
   /**
-   * Adds to a violation's evidence the trace events at which its requests arrived. Calls through a gateway
+   * Adds to the evidence of each violation the trace events at which its requests arrived. A program's calls
    * have no `invoke` events to point at.
    */
-  withEvidence(violation: Violation): Violation {
-    const arrivals = violation.operations
-      .map((id) => this.arrivals.get(id) ?? -1)
-      .filter((event) => event >= 0);
-    return { ...violation, evidence: [...violation.evidence, ...arrivals] };
+  withEvidence(report: CheckReport): CheckReport {
+    const violations = report.violations.map((violation) => {
+      const arrivals = violation.operations
+        .map((id) => this.arrivals.get(id) ?? -1)
+        .filter((event) => event >= 0);
+      return { ...violation, evidence: [...violation.evidence, ...arrivals] };
+    });
+    return { ...report, violations };
   }
 
   /**
    * Records the start of a call, and returns a function that records its response. If that function is never
    * called, the outcome is unknown.
    */
-  begin(
-    id: number,
-    machine: MemberProcess,
-    request: ClientRequest,
-    token: ByteString | undefined,
-  ): (response: ClientResponse) => void {
+  begin(request: ClientRequest, { id, client, event, token }: Arrival): (response: ClientResponse) => void {
     const {
       history,
-      world: { scheduler, shared },
+      world: { scheduler },
     } = this.cluster;
     const add = <Request extends ClientRequest>(
       calls: RecordedCall<Request>[],
@@ -62,7 +75,7 @@ export class GatewayRecorder {
       const call: RecordedCall<Request> = {
         id,
         process: history.newProcess(),
-        client: shared.nameOf(machine.number),
+        client,
         callNs: scheduler.nowNs,
         callSequence: history.nextSequence(),
         returnNs: -1,
@@ -73,7 +86,7 @@ export class GatewayRecorder {
         outcome: null,
       };
       calls.push(call);
-      this.arrivals.set(call.id, machine.cause);
+      this.arrivals.set(id, event);
       return call;
     };
     const call = isCheckedRequest(request)
@@ -98,15 +111,20 @@ function classify(request: ClientRequest, response: ClientResponse): Outcome {
   return { status: mayHaveEffect ? 'unknown' : 'fail', message: response.message, error: response };
 }
 
+/** The watch id of a response that is addressed to the whole stream. */
+const allWatches = -1;
+
 /**
  * Records the watches of one stream. If a client resumes a watch on another stream, it is recorded as a new
  * watch.
  */
 export class WatchRecorder {
-  private readonly cluster: Cluster;
+  private readonly cluster: RecordedCluster;
   private readonly client: string;
   /** The pending create requests. A member responds to them in order. */
   private readonly requested: Pick<RecordedWatch, 'request' | 'callNs' | 'callSequence'>[] = [];
+  /** The history's sequence numbers of the progress requests that have had no response, oldest first. */
+  private readonly progressRequests: number[] = [];
   /**
    * The active watches by watch id. `fragments` buffers the events of a fragmented response until its last
    * fragment arrives.
@@ -116,14 +134,15 @@ export class WatchRecorder {
     { readonly record: RecordedWatch; readonly fragments: (readonly WatchEvent[])[] }
   >();
 
-  constructor(cluster: Cluster, client: string) {
+  constructor(cluster: RecordedCluster, client: string) {
     this.cluster = cluster;
     this.client = client;
   }
 
   onRequest(request: WatchRequest): void {
     const { history, world } = this.cluster;
-    if (request.kind === 'create')
+    if (request.kind === 'progress') this.progressRequests.push(history.nextSequence());
+    else if (request.kind === 'create')
       this.requested.push({
         request: request.create,
         callNs: world.scheduler.nowNs,
@@ -132,25 +151,38 @@ export class WatchRecorder {
   }
 
   onResponse(response: WatchResponse): void {
-    const { history, world } = this.cluster;
+    const { history } = this.cluster;
     if (response.created) {
       const creation = this.requested.shift();
       if (creation === undefined || response.canceled) return;
+      // Larger ids are clamped when they are decoded, so their watches could be confused.
+      if (Math.abs(response.watch_id) >= Number.MAX_SAFE_INTEGER) return;
       const record = { ...creation, id: history.watches.length + 1, client: this.client, responses: [] };
       history.watches.push(record);
       this.active.set(response.watch_id, { record, fragments: [] });
-    }
-    // There may be no matching watch: the response to a progress request is addressed to the whole stream.
+    } else if (response.watch_id === allWatches && watchResponseKind(response) === 'progress')
+      return this.onStreamProgress(response);
     const watch = this.active.get(response.watch_id);
     if (watch === undefined) return;
     if (response.canceled) this.active.delete(response.watch_id);
     watch.fragments.push(response.events);
     if (response.fragment) return;
     const events = watch.fragments.splice(0).flat();
-    watch.record.responses.push({
-      ns: world.scheduler.nowNs,
-      sequence: history.nextSequence(),
-      response: { ...response, events },
-    });
+    this.add(watch.record, { ...response, events });
+  }
+
+  /**
+   * A member may ignore a progress request, so the response could be to any that is open. It certainly covers
+   * the watches that were requested before the oldest of them.
+   */
+  private onStreamProgress(response: WatchResponse): void {
+    const requested = this.progressRequests.shift() ?? -1;
+    for (const { record, fragments } of this.active.values())
+      if (record.callSequence < requested && fragments.length === 0) this.add(record, response);
+  }
+
+  private add({ responses }: RecordedWatch, response: WatchResponse): void {
+    const { history, world } = this.cluster;
+    responses.push({ ns: world.scheduler.nowNs, sequence: history.nextSequence(), response });
   }
 }

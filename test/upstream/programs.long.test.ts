@@ -1,0 +1,131 @@
+/** The history checks on upstream etcd, with real client programs. */
+import { describe, expect, it } from 'vitest';
+import { etcd } from '../../sim/api/library.ts';
+import type { Scenario } from '../../sim/run/scenario/scenario.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { hasGo } from '../runtimes/go/support.ts';
+import { simulated } from '../runtimes/node/project.ts';
+
+const connect = `import { setTimeout as sleep } from 'node:timers/promises';
+  import { Etcd3 } from 'etcd3';
+  const client = new Etcd3({ hosts: 'etcd:2379' });
+  const post = async (path, body) =>
+    (await fetch('http://etcd:2379/v3/' + path, { method: 'POST', body: JSON.stringify(body) })).json();`;
+
+/** Runs a program on a cluster of one, without faults by default. */
+function runProgram(program: string, fields: Scenario = {}, version = '3.6') {
+  return simulated({ 'app.mjs': `${connect}\n${program}` }, (node) => ({
+    machines: { etcd: etcd({ version, members: 1 }), app: node('app.mjs') },
+    durationMs: 3000,
+    recoveryMs: 0,
+    ...fields,
+  }));
+}
+
+const checkOf = ({ verdict }: RunInfo, id: string) => verdict.checks.find((check) => check.id === id);
+const statusesOf = (info: RunInfo, ...ids: string[]) => ids.map((id) => checkOf(info, id)?.status);
+const storeChecks = ['history/linearizability', 'store/linearizability'];
+
+describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
+  it('passes under the default nemesis', () => {
+    const program = `${connect}
+      const ignore = () => undefined;
+      client.watch().prefix('').withPreviousKV().watcher().on('error', ignore);
+      for (let n = 0; ; n++) {
+        const lease = client.lease(2).on('lost', ignore);
+        try {
+          await lease.put('owner').value(process.env.HOSTNAME);
+          const count = await client.get('count').string();
+          await client.put('count').value(process.env.HOSTNAME + n);
+          await client.if('count', 'Value', '==', count ?? '').then(client.delete().key('count')).commit();
+          await lease.keepaliveOnce();
+          if (n % 2 === 0) await lease.revoke();
+        } catch {}
+        lease.release();
+        await sleep(200);
+      }`;
+    const { info, violations } = simulated({ 'app.mjs': program }, (node) => ({
+      machines: { etcd: etcd({ version: '3.6' }), app: node('app.mjs', { count: 2, mayFail: true }) },
+      durationMs: 8000,
+      nemesis: {},
+    }));
+    const ids = ['store/linearizability', 'watch/reliable', 'watch/prev-kv', 'lease/renewal-holds'];
+    expect([violations, statusesOf(info, ...ids)]).toEqual([[], ids.map(() => 'passed')]);
+    expect(info.faultSchedule.length).toBeGreaterThan(0);
+  });
+
+  /** The member loses power right after it has acknowledged a write, or while it is still syncing that. */
+  const powerLoss: Scenario = {
+    durationMs: 5000,
+    *nemesis(nemesis) {
+      yield* nemesis.untilLeader();
+      nemesis.slowDisk(1, { syncMinMs: 500, syncMeanMs: 501 });
+      yield* nemesis.untilBoundary({ kind: 'log', text: 'acknowledged' });
+      nemesis.crash(1, 'drop');
+    },
+  };
+  const writeOnce = `await sleep(1000);
+    await client.put('key').value('value');
+    console.log('acknowledged');`;
+
+  it.each([
+    ['v3.5.0', 'violated'],
+    ['3.6', 'passed'],
+  ])('shows whether %s loses an acknowledged write (#14370): %s', (version, status) => {
+    const { info, violations, lines } = runProgram(writeOnce, powerLoss, version);
+    expect(lines).toContain('acknowledged');
+    expect(statusesOf(info, 'store/linearizability')).toEqual([status]);
+    for (const { evidence } of violations) expect(evidence.length).toBeGreaterThan(0);
+  });
+
+  it("includes the JSON gateway's calls, the workload's, and those of a user", () => {
+    const program = `await post('kv/put', { key: btoa('shared'), value: btoa('json') });
+      await sleep(1000);
+      await client.get('shared').string();
+      await (await client.user('root').create('secret')).addRole('root');
+      await client.auth.authEnable();
+      await client.get('shared').string().catch(() => console.log('denied'));
+      const root = new Etcd3({ hosts: 'etcd:2379', auth: { username: 'root', password: 'secret' } });
+      await root.put('shared').value('root');
+      await root.auth.authDisable();
+      console.log('done');`;
+    const { info, violations, lines } = runProgram(program, {
+      clients: 1,
+      *workload(client) {
+        yield* client.sleep(500);
+        yield* client.get('shared');
+        yield* client.put('shared', 'workload');
+      },
+    });
+    expect(lines).toEqual(expect.arrayContaining(['denied', 'done']));
+    expect([violations, statusesOf(info, ...storeChecks, 'auth/linearizability')]).toEqual([
+      [],
+      ['passed', 'passed', 'passed'],
+    ]);
+  });
+
+  it('is checked only key by key once a program has used the lock service', () => {
+    const { info, violations } = runProgram(`const { key } = await post('lock/lock', { name: btoa('lock') });
+      await client.get(atob(key)).string();
+      await client.put('key').value('value');`);
+    expect([violations, statusesOf(info, ...storeChecks)]).toEqual([[], ['passed', 'not applicable']]);
+    expect(checkOf(info, 'store/linearizability')?.detail?.messageId).toBe('upstream/gap-method');
+  });
+
+  it('passes, and the members converge, although a program never stops writing', () => {
+    const program = `${connect}
+      for (const key of ['a', 'b', 'c', 'd', 'e', 'f'])
+        void (async () => {
+          for (let n = 0; ; n++) await client.put(key).value(n).catch(() => sleep(100));
+        })();`;
+    const { info, violations } = simulated({ 'app.mjs': program }, (node) => ({
+      machines: { etcd: etcd({ version: '3.6' }), app: node('app.mjs') },
+      durationMs: 2000,
+      recoveryMs: 0,
+    }));
+    expect([violations, statusesOf(info, ...storeChecks, 'etcd/convergence')]).toEqual([
+      [],
+      ['passed', 'passed', 'passed'],
+    ]);
+  });
+});
