@@ -15,7 +15,7 @@ const connect = `import { setTimeout as sleep } from 'node:timers/promises';
 /** Runs a program on a cluster of one, without faults by default. */
 function runProgram(program: string, fields: Scenario = {}, version = '3.6') {
   return simulated({ 'app.mjs': `${connect}\n${program}` }, (node) => ({
-    machines: { etcd: etcd({ version, members: 1 }), app: node('app.mjs') },
+    machines: { etcd: etcd({ version, members: 1, triggeredFaults: false }), app: node('app.mjs') },
     durationMs: 3000,
     recoveryMs: 0,
     ...fields,
@@ -54,14 +54,13 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
     expect(info.faultSchedule.length).toBeGreaterThan(0);
   });
 
-  /** The member loses power right after it has acknowledged a write, or while it is still syncing that. */
+  /** The member loses power right after it has acknowledged a write. v3.5.0 is then still syncing its WAL. */
   const powerLoss: Scenario = {
     durationMs: 5000,
     *nemesis(nemesis) {
-      yield* nemesis.untilLeader();
-      nemesis.slowDisk(1, { syncMinMs: 500, syncMeanMs: 501 });
+      nemesis.slowDisk('n1', { syncMinMs: 500, syncMeanMs: 500, under: 'member/wal' });
       yield* nemesis.untilBoundary({ kind: 'log', text: 'acknowledged' });
-      nemesis.crash(1, 'drop');
+      nemesis.crash('n1', 'drop');
     },
   };
   const writeOnce = `await sleep(1000);
@@ -120,7 +119,7 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
         })();`;
     const { info, violations } = simulated({ 'app.mjs': program }, (node) => ({
       machines: { etcd: etcd({ version: '3.6' }), app: node('app.mjs') },
-      durationMs: 2000,
+      durationMs: 1500,
       recoveryMs: 0,
     }));
     expect([violations, statusesOf(info, ...storeChecks, 'etcd/convergence')]).toEqual([
