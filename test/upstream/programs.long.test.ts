@@ -1,7 +1,9 @@
 /** The history checks on upstream etcd, with real client programs. */
 import { describe, expect, it } from 'vitest';
 import { etcd } from '../../sim/api/library.ts';
+import type { RunRequest } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { hasGo } from '../runtimes/go/support.ts';
 import { simulated } from '../runtimes/node/project.ts';
@@ -13,13 +15,17 @@ const connect = `import { setTimeout as sleep } from 'node:timers/promises';
     (await fetch('http://etcd:2379/v3/' + path, { method: 'POST', body: JSON.stringify(body) })).json();`;
 
 /** Runs a program on a cluster of one, without faults by default. */
-function runProgram(program: string, fields: Scenario = {}, version = '3.6') {
-  return simulated({ 'app.mjs': `${connect}\n${program}` }, (node) => ({
-    machines: { etcd: etcd({ version, members: 1, triggeredFaults: false }), app: node('app.mjs') },
-    durationMs: 3000,
-    recoveryMs: 0,
-    ...fields,
-  }));
+function runProgram(program: string, fields: Scenario = {}, request: Partial<RunRequest> = {}) {
+  return simulated(
+    { 'app.mjs': `${connect}\n${program}` },
+    (node) => ({
+      machines: { etcd: etcd({ version: '3.6', members: 1, triggeredFaults: false }), app: node('app.mjs') },
+      durationMs: 3000,
+      recoveryMs: 0,
+      ...fields,
+    }),
+    request,
+  );
 }
 
 const checkOf = ({ verdict }: RunInfo, id: string) => verdict.checks.find((check) => check.id === id);
@@ -67,14 +73,12 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
     await client.put('key').value('value');
     console.log('acknowledged');`;
 
-  it.each([
-    ['v3.5.0', 'violated'],
-    ['3.6', 'passed'],
-  ])('shows whether %s loses an acknowledged write (#14370): %s', (version, status) => {
-    const { info, violations, lines } = runProgram(writeOnce, powerLoss, version);
-    expect(lines).toContain('acknowledged');
-    expect(statusesOf(info, 'store/linearizability')).toEqual([status]);
-    for (const { evidence } of violations) expect(evidence.length).toBeGreaterThan(0);
+  it('shows that v3.5.0 loses an acknowledged write (#14370), and that 3.6 does not', () => {
+    const { violations } = runProgram(writeOnce, powerLoss, { etcd: 'v3.5.0', bugs: ['etcd-14370'] });
+    expect(violations).toMatchObject([{ id: 'store/linearizability', cause: { issue: 'etcd-14370' } }]);
+    expect(violations[0]?.evidence).toHaveLength(2);
+    const { info } = runProgram(writeOnce, powerLoss);
+    expect([info.summary.crashes, statusesOf(info, ...storeChecks)]).toEqual([1, ['passed', 'passed']]);
   });
 
   it("includes the JSON gateway's calls, the workload's, and those of a user", () => {
@@ -90,7 +94,7 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
       console.log('done');`;
     const { info, violations, lines } = runProgram(program, {
       clients: 1,
-      *workload(client) {
+      *workload(client: WorkloadClient) {
         yield* client.sleep(500);
         yield* client.get('shared');
         yield* client.put('shared', 'workload');

@@ -5,8 +5,8 @@
  *     program --JSON--> the member's gateway --gRPC--> :2379 -->
  *
  * A call starts when the member reads the last byte of the request, before which it cannot have an effect. It
- * returns when the member writes the last byte of the response, whether or not the program receives it. Without
- * a response, its outcome stays unknown.
+ * returns when the member writes the last byte of the response, whether or not the program receives it.
+ * Without a response, its outcome stays unknown.
  *
  * The JSON gateway is a gRPC client of its own member, so its calls are recorded under the member's name. A
  * call that may change the store and cannot be recorded is a gap in the history (`CallHistory.gaps`).
@@ -47,7 +47,7 @@ const ofLeader = messageSchema('OfLeader', {
   leader: message(1, messageSchema('Leader', { key: bytes(2) })),
 });
 
-/** Returns the prefix of the keys that a method without a `RequestKind` may write, or null if it is unknown. */
+/** Returns the prefix of the keys that an unrecorded method may write, or null if that is unknown. */
 function writtenPrefix(path: string, request: Uint8Array): ByteString | null {
   if (/\/(?:Lock|Unlock|Campaign)$/.test(path)) return decodeMessage(named, request).name;
   return /\/(?:Proclaim|Resign)$/.test(path) ? decodeMessage(ofLeader, request).leader.key : null;
