@@ -108,7 +108,7 @@ export const watchGuarantees = {
   },
   notBefore: {
     id: 'watch/start-revision',
-    guarantee: 'A watcher receives no change from before its start revision.',
+    guarantee: 'A watcher receives no change and no progress from before its start revision.',
   },
   ordered: { id: 'watch/ordered', guarantee: 'Events come in the order of their revisions.' },
   unique: { id: 'watch/unique', guarantee: 'No event appears twice on a watch.' },
@@ -295,6 +295,19 @@ class WatchReader {
           'watch/progress-regressed',
           '{watch}: progress went back from revision {progress} to {revision}, at {time}',
           { ...context, progress: this.progress, revision },
+        ),
+      );
+    }
+    // A client that resumes from such a notification receives events from before its start (etcd #20221).
+    if (revision < this.start - 1) {
+      this.fail('notBefore', revision, null, (context) =>
+        msg(
+          'watch/progress-before-start',
+          '{watch}: progress was reported at revision {revision}, before its start, at {time}',
+          {
+            ...context,
+            revision,
+          },
         ),
       );
     }

@@ -7,7 +7,7 @@
  */
 import type { Violation } from '../../../trace/violation.ts';
 import type { CallHistory } from '../clients/call_history.ts';
-import { startRevisionOf } from '../checkers/history/etcd_history.ts';
+import type { EtcdViolation } from '../checkers/etcd_checks.ts';
 import type { RunFacts } from '../workload/scenario.ts';
 
 /** The conditions that a run can avoid, each with what the run then does without. */
@@ -56,17 +56,9 @@ const everywhere = { 5: unfixed, 6: unfixed, 7: unfixed };
 const isDivergence = ({ id }: Violation): boolean =>
   /^(?:history|store|watch|lease|auth)\//.test(id) || id === 'etcd/hash-kv' || id === 'etcd/convergence';
 
-const isWatch = ({ id }: Violation): boolean => id.startsWith('watch/');
-
 /** Whether a member ended with this error. The text is etcd's own. */
 const isPanic = ({ messageId, fields: { text } }: Violation, error: RegExp): boolean =>
   messageId === 'etcd/panic' && typeof text === 'string' && error.test(text);
-
-/** Returns the watch of a violation, and the revision that was wrong or missing. */
-function watchOf(violation: Violation, { history }: RunEvidence) {
-  const { watch, revision = 0 } = (violation as { data?: { watch?: number; revision?: number } }).data ?? {};
-  return { watch: history.watches.find(({ id }) => id === watch), revision };
-}
 
 /** Whether a watch has missed an event, whose revision relates like this to that of some compaction. */
 function isMissed(
@@ -74,7 +66,7 @@ function isMissed(
   run: RunEvidence,
   relates: (revision: number, compacted: number) => boolean,
 ): boolean {
-  const { revision } = watchOf(violation, run);
+  const { revision = 0 } = ((violation as EtcdViolation).data ?? {}) as { readonly revision?: number };
   return (
     /^watch\/(?:skipped-change|early-progress|partial-revision|wrong-event)$/.test(violation.messageId) &&
     violation.id !== 'watch/bookmarkable' &&
@@ -116,7 +108,7 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A progress notification overtakes events',
     releases: { 5: [0, 8] },
     trigger: 'progressRequest',
-    matches: ({ messageId }) => /^watch\/.*progress/.test(messageId),
+    matches: ({ messageId }) => /^watch\/(?:early-progress|event-after-progress)$/.test(messageId),
   },
   {
     id: 'etcd-early-progress',
@@ -148,13 +140,7 @@ export const knownIssues: readonly KnownIssue[] = [
     id: 'etcd-20221',
     title: 'A watch on a future revision receives earlier events or progress',
     releases: { 5: [0, 22], 6: [0, 2] },
-    matches(violation, run) {
-      const { watch, revision } = watchOf(violation, run);
-      const start = watch === undefined ? 0 : startRevisionOf(watch.request);
-      const isEarly = ({ response }: NonNullable<typeof watch>['responses'][number]): boolean =>
-        response.created !== true && response.canceled !== true && response.header.revision < start - 1;
-      return isWatch(violation) && (revision < start || watch?.responses.some(isEarly) === true);
-    },
+    matches: ({ messageId }) => /^watch\/(?:progress-)?before-start$/.test(messageId),
   },
   {
     id: 'etcd-15271',

@@ -1,0 +1,147 @@
+/** The rows of the track record of etcd's robustness suite (tests/robustness/README.md in etcd v3.7.4). */
+
+/**
+ * @typedef {object} Row
+ * @property {string} name The key in results.json: the number of etcd's issue, with a suffix if it has two rows.
+ * @property {string} title
+ * @property {string} affected The last release that has the bug, on the branch that is tested.
+ * @property {string | null} fixed The first release that has the fix, or null if there is none.
+ * @property {string} scenario A scenario of the catalogue. Its seeds choose the faults.
+ * @property {string} [messageId] The kind of violation, if a match with the known issue is not enough.
+ * @property {Revert} [revert] For a bug that no release has: the edits that restore it in `affected`.
+ */
+
+/** @typedef {{ file: string, edits: [RegExp, string][] }} Revert */
+
+/** @type {Row[]} */
+export const rows = [
+  {
+    name: '13766',
+    title: 'A member skips an entry after a crash',
+    affected: 'v3.5.2',
+    fixed: 'v3.5.3',
+    scenario: 'crash-storm',
+  },
+  {
+    name: '14370',
+    title: 'A single member loses an acknowledged write',
+    affected: 'v3.5.4',
+    fixed: 'v3.5.5',
+    scenario: 'all-alone',
+  },
+  {
+    name: '14571',
+    title: 'Members diverge with auth enabled',
+    affected: 'v3.5.5',
+    fixed: 'v3.5.6',
+    scenario: 'auth-trespass',
+  },
+  {
+    name: '14685',
+    title: 'A crash during a defragmentation applies entries twice',
+    affected: 'v3.5.5',
+    fixed: 'v3.5.6',
+    scenario: 'defrag-storm',
+  },
+  {
+    name: '15220',
+    title: 'A progress notification overtakes events',
+    affected: 'v3.5.7',
+    fixed: 'v3.5.8',
+    scenario: 'slow-readers',
+  },
+  {
+    name: '15271',
+    title: 'A watch goes back in time after a snapshot',
+    affected: 'v3.5.7',
+    fixed: 'v3.5.8',
+    scenario: 'snapshot-storm',
+  },
+  {
+    name: '17247',
+    title: 'A watch receives an event twice',
+    affected: 'v3.6.18',
+    fixed: 'v3.6.18',
+    scenario: 'compaction-storm',
+    messageId: 'watch/duplicate-event',
+    revert: {
+      file: 'server/storage/backend/tx_buffer.go',
+      edits: [
+        [/if .*!seq(?= \{\s+wb\.dedupe)/, 'if true'],
+        [/(?<=dedupe\(\) \{\s+if ).*(?= \{)/, 'false'],
+      ],
+    },
+  },
+  {
+    name: '17529',
+    title: 'A slow watch misses compacted events',
+    affected: 'v3.5.12',
+    fixed: 'v3.5.13',
+    scenario: 'kubernetes',
+  },
+  {
+    name: '17780',
+    title: 'A crash during a compaction lowers the revision',
+    affected: 'v3.5.13',
+    fixed: 'v3.5.14',
+    scenario: 'cleaning-up',
+  },
+  {
+    name: '18089',
+    title: 'A watch misses a delete at the compacted revision',
+    affected: 'v3.5.15',
+    fixed: 'v3.5.16',
+    scenario: 'cleaning-up',
+  },
+  {
+    name: '18055',
+    title: 'A panic after two snapshots in a short time',
+    affected: 'v3.7.5',
+    fixed: null,
+    scenario: 'snapshot-storm',
+  },
+  {
+    name: '18667',
+    title: 'A txn whose read fails is applied by the other members',
+    affected: 'v3.6.18',
+    fixed: 'v3.7.5',
+    scenario: 'defrag-storm',
+  },
+  {
+    name: '19179',
+    title: 'A watch misses a delete after a restart',
+    affected: 'v3.5.17',
+    fixed: 'v3.5.18',
+    scenario: 'cleaning-up',
+  },
+  {
+    name: '20221-progress',
+    title: 'A watch on a future revision receives progress',
+    affected: 'v3.6.1',
+    fixed: 'v3.6.2',
+    scenario: 'snapshot-storm',
+    messageId: 'watch/progress-before-start',
+  },
+  {
+    name: '20221-events',
+    title: 'A watch on a future revision receives old events',
+    affected: 'v3.6.1',
+    fixed: 'v3.6.2',
+    scenario: 'snapshot-storm',
+    messageId: 'watch/before-start',
+  },
+  {
+    name: '20271',
+    title: 'A defragmentation races with a snapshot',
+    affected: 'v3.6.4',
+    fixed: 'v3.6.5',
+    scenario: 'snapshot-storm',
+  },
+  {
+    name: '20418',
+    title: 'A paused leader serves a stale read',
+    affected: 'v3.6.8',
+    fixed: 'v3.6.9',
+    scenario: 'late-messages',
+  },
+];
