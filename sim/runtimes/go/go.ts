@@ -20,7 +20,7 @@ import { findProgram, writeFiles } from '../node/node.ts';
 import { buildGo, isReleased } from './build.ts';
 import type { Substitution } from './linux_files.ts';
 import { startPreemptions } from './preemption.ts';
-import { contextOfCrash, GoRuntime } from './runtime.ts';
+import { contextOfCrash, GoRuntime, releaseGoProcesses } from './runtime.ts';
 
 /** One machine of a `go()` service. */
 export interface GoMachine {
@@ -220,6 +220,7 @@ function createInstance(
       );
     },
     finalReads: () => supervision.conclude(absent),
+    dispose: () => releaseGoProcesses(world),
   };
 }
 

@@ -63,6 +63,11 @@ export class Mappings {
   /** The mappings of files, and whether `mprotect` can make their stores reach the file. */
   private readonly mapped = new Map<Mapping, boolean>();
 
+  /** The windows of the read-only mappings that the process had at its end. They have been zeroed. */
+  private readonly cleared: Window[] = [];
+  /** Whether the process could store beyond the end of a window, where nothing knows of it. */
+  private mayHaveStrayStores = false;
+
   constructor(kernel: Kernel, files: Files) {
     this.kernel = kernel;
     this.files = files;
@@ -72,8 +77,37 @@ export class Mappings {
         if (!lostPower) mapping.writeBack(0, Infinity);
         mapping.file.unmap();
       }
-      this.mapped.clear();
+      this.forgetAll();
     });
+  }
+
+  /** Whether the process can store to a file. */
+  get hasWritable(): boolean {
+    return [...this.mapped.keys()].some(({ isWritable }) => isWritable);
+  }
+
+  /**
+   * Drops the mappings of a process that never runs again, and returns ranges of its memory that are zero.
+   * Returns null if it may have written beyond the memory that Go knows of.
+   */
+  clear(): Window[] | null {
+    this.forgetAll();
+    return this.mayHaveStrayStores ? null : [...this.free, ...this.cleared];
+  }
+
+  private forgetAll(): void {
+    for (const mapping of this.mapped.keys()) {
+      this.noteAccess(mapping);
+      if (mapping.isWritable) continue;
+      mapping.forget(0);
+      this.cleared.push(mapping.window);
+    }
+    this.mapped.clear();
+  }
+
+  /** Call it before a mapping's length or window changes. */
+  private noteAccess({ isWritable, length, window }: Mapping): void {
+    this.mayHaveStrayStores ||= isWritable && length > window.bytes;
   }
 
   /** Takes the memory that Go has reserved after `needsMemory`. Returns an error number. */
@@ -223,6 +257,7 @@ export class Mappings {
   /** Unmaps all but the first `length` bytes. */
   private shorten(mapping: Mapping, length: number): void {
     const { address, bytes } = mapping.window;
+    this.noteAccess(mapping);
     mapping.writeBack(mapping.options.offset + length, Infinity);
     mapping.forget(length);
     mapping.length = length;
@@ -268,6 +303,7 @@ export class Mappings {
 
   /** Makes a mapping longer, in its own window or in a new one. */
   private move(mapping: Mapping, window: Window, length: number): void {
+    this.noteAccess(mapping);
     const loaded = window === mapping.window ? mapping.length : 0;
     if (window !== mapping.window) {
       mapping.writeBack(0, Infinity);

@@ -35,8 +35,8 @@ const unsupported = (feature: string): string => `SimUnsupported("${feature}")`;
 const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'runtime/os_wasm.go': { osinit: 'simStart()' },
   'runtime/os_wasip1.go': {
-    nanotime1: 'return int64(simMonotonicClock())',
-    walltime1: 'sec = int64(simWallClock(&nsec)); return',
+    nanotime1: 'return simMonotonicClock()',
+    walltime1: 'return simWallClock()',
   },
   'runtime/proc.go': {
     runqget: 'simShuffle(pp)',
@@ -138,6 +138,8 @@ export function standardOverlay({ root, version }: Toolchain): Overlay {
         (head) => `${head} ${statement};`,
       );
   edit('runtime/rt0_wasip1_wasm.s', /^TEXT _rt0_wasm_wasip1\(.*/m, () => own('pause.s'));
+  // One thread needs no barrier, so the compiler may inline these. `Casp1` would bring a write barrier along.
+  edit('internal/runtime/atomic/atomic_wasm.go', /^\/\/go:noinline(?=\nfunc (?!Casp1))/gm, () => '//');
   edit('net/fd_fake.go', /netfd = newFD.*/, (line) => `${line}; netfd.simName(fd)`);
   edit('net/fd_fake.go', /"fd_(?:read|write)"/g, (name) => name.replace('fd_', ''));
   // Programs see Linux. SimGOOS is the compiler's target.

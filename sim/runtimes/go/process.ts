@@ -1,7 +1,7 @@
 /**
  * One Go process: an instance of the program's module, in the simulator's own thread. Each call of the
  * module's `_start` is one turn, which ends when no goroutine can run (see scheduler.ts). To end the process,
- * a system call throws ProcessEnded through the module, and the instance is dropped.
+ * a system call throws ProcessEnded through the module, and the instance is released (see instances.ts).
  */
 import { msg } from '../../base/message.ts';
 import { fullySimulated, noFailure, type Process, type ProcessHost } from '../../run/machines/process.ts';
@@ -9,6 +9,7 @@ import type { ConnectionAttempt } from '../supervision.ts';
 import { withLoopLimit } from '../../world/open_call.ts';
 import type { GoBuild } from './build.ts';
 import { catchingFileErrors, fileCalls, Files } from './files.ts';
+import { Instance } from './instances.ts';
 import { Descriptors, type Kernel, type SystemCalls } from './kernel.ts';
 import { Mappings } from './mappings.ts';
 import { type GoCrash, levelOf, parseCrash, StandardStream } from './output.ts';
@@ -19,7 +20,7 @@ import { hostCalls, rawSocketCalls } from './system_calls.ts';
 import { udpCalls } from './udp.ts';
 import { udpMessageCalls } from './udp_messages.ts';
 import { UnsupportedCalls } from './unsupported.ts';
-import { Errno, type Imports, Memory, wasm, wasmPageBytes } from './wasm.ts';
+import { Errno, type Imports, Memory, wasm } from './wasm.ts';
 
 /** The program, arguments and environment of a Go process, and the callbacks through which it reports. */
 export interface GoStart {
@@ -73,7 +74,8 @@ export class GoProcess implements Process, Kernel {
   private readonly symbols: Symbols;
   private readonly scheduler: GoScheduler;
   private readonly unsupportedCalls: UnsupportedCalls;
-  private resume: () => void;
+  /** Null once it is released. */
+  private instance: Instance | null;
   /** The lines that Go has printed since it began to crash, or null before that. */
   private crashReport: string[] | null = null;
   /** Go prints this line before it begins to die. */
@@ -94,7 +96,7 @@ export class GoProcess implements Process, Kernel {
       host,
       memory,
       this.symbols,
-      () => this.runTurn(),
+      () => this.resume(),
       (stallNs) => this.unsupportedCalls.onStall(stallNs),
     );
     for (let i = 0; i < 3; i++) descriptors.add(new StandardStream(memory, (line) => this.log(line)));
@@ -117,26 +119,30 @@ export class GoProcess implements Process, Kernel {
       ...rawSocketCalls(this, calls),
       ...udpMessageCalls(this),
     });
-    const imports: Record<string, Imports> = {};
-    for (const { module, name } of wasm.Module.imports(build.module))
-      (imports[module] ??= {})[name] =
+    const instance = Instance.acquire(
+      build,
+      (module, name) =>
         calls[name] ??
         (() => {
           this.unsupportedCalls.add(`the import ${module}.${name}`, null);
           this.exit(1);
-        });
-    const { exports } = new wasm.Instance(build.module, imports);
-    // Go would grow its memory in small steps, and V8 collects garbage at each. Pages cost nothing until
-    // used.
-    exports.memory.grow(Math.ceil(Math.min(16 * build.bytes, 2 ** 30) / wasmPageBytes));
-    memory.source = exports.memory;
-    this.resume = exports._start;
-    // Timers and sockets of the world can outlive the process, and must not keep its memory.
-    host.onEnd(() => {
-      this.resume = () => undefined;
-      memory.release();
-    });
-    this.runTurn();
+        }),
+    );
+    this.instance = instance;
+    memory.source = instance.memory;
+    host.onEnd(() => this.release());
+    this.runTurn(instance);
+  }
+
+  /** Gives up the memory of a process that never runs again. Timers and sockets must not keep it alive. */
+  release(): void {
+    const { instance } = this;
+    // The disk of a finished run can still be read, and that looks for stores in writable mappings.
+    if (instance === null || this.mappings.hasWritable) return;
+    const zeroRanges = this.mappings.clear();
+    this.instance = null;
+    this.memory.release();
+    if (zeroRanges !== null) instance.release(zeroRanges);
   }
 
   onTerminate(): void {
@@ -174,11 +180,17 @@ export class GoProcess implements Process, Kernel {
     });
   }
 
-  private runTurn(): void {
+  private resume(): void {
+    if (this.instance === null) return;
+    this.scheduler.beginTurn();
+    this.runTurn(this.instance);
+  }
+
+  private runTurn(instance: Instance): void {
     // V8 compiles each function when it is first called, so a larger program gets more time.
     const limitSeconds = 10 + Math.floor(this.start.build.bytes / 2 ** 20);
     try {
-      withLoopLimit(limitSeconds, (stack) => this.describeLoop(stack, limitSeconds), this.resume);
+      withLoopLimit(limitSeconds, (stack) => this.describeLoop(stack, limitSeconds), instance.run);
       this.mappings.share();
     } catch (error) {
       this.host.checkRunning();
@@ -258,10 +270,9 @@ export class GoProcess implements Process, Kernel {
       ...stringListCalls(memory, 'args', start.argv),
       ...stringListCalls(memory, 'environ', env),
       symbols: (header: number, data: number, text: number) => this.symbols.locate(header, data, text),
-      wall_clock(nsAt: number) {
-        const [seconds, ns] = scheduler.readWallClock();
-        memory.setUint32(nsAt, ns);
-        return seconds;
+      share: (sharedAt: number, memoryEndAt: number) => {
+        if (this.instance !== null) this.instance.memoryEndAt = memoryEndAt;
+        scheduler.locate(sharedAt);
       },
       clock_time_get: (_clock: number, _precision: bigint, at: number) =>
         memory.setUint64(at, scheduler.readWallNs()),

@@ -48,6 +48,13 @@ export interface GoRuntimeOptions {
 }
 
 const callsShown = 12;
+/** The processes of each run that have not ended. */
+const liveProcesses = new WeakMap<World, Set<GoProcess>>();
+
+/** Makes the memory of a run's Go processes available to later runs. Call it from a service's `dispose`. */
+export function releaseGoProcesses(world: World): void {
+  for (const process of liveProcesses.get(world) ?? []) process.release();
+}
 
 /** Runs one build in one run. */
 export class GoRuntime implements Runtime {
@@ -66,7 +73,7 @@ export class GoRuntime implements Runtime {
     const { build, args = [], env = {}, mayFail = false } = options;
     const name = basename(build.program.replace(/(?:\/v\d+)?@[^/\\]*$/, ''));
     options.onStart?.(host);
-    return new GoProcess(host, {
+    const process = new GoProcess(host, {
       build,
       argv: [name, ...(typeof args === 'function' ? args(host) : args)],
       env: {
@@ -88,6 +95,10 @@ export class GoRuntime implements Runtime {
         options.onExit?.(host, code, crash);
       },
     });
+    const live = liveProcesses.get(host.world) ?? new Set();
+    liveProcesses.set(host.world, live.add(process));
+    host.onEnd(() => live.delete(process));
+    return process;
   }
 }
 

@@ -1,32 +1,32 @@
 /**
  * Decides when the goroutines of one process run. Go's runtime does the switching, and asks here:
  *
- *     pick      which runnable goroutine is next. The seed decides
  *     preempt   whether a goroutine stalls at a preemption point: a lock, a channel operation, a reading of
  *               the clock or the return from a system call. A `preempt` fault decides
  *     poll      what has happened, once no goroutine can run. If nothing has, the process pauses
  *
- * A turn lasts from one pause to the next, and takes no virtual time.
+ * A turn lasts from one pause to the next, and takes no virtual time. So the clocks are set once per turn,
+ * and Go asks at preemption points only in a turn that needs it (see shared_state.ts). The seed decides which
+ * runnable goroutine is next.
  */
-import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
+import { nsPerMs } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { Kind } from '../../trace/kinds.ts';
+import type { Preemption } from '../../world/preemption.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { drawLatenessNs } from '../../world/time.ts';
 import { formatShortDuration } from '../../faults/fault.ts';
 import type { Moment, RuntimeWaits } from '../../run/world/snapshot.ts';
 import { Goroutines } from './goroutines.ts';
+import { SharedState, uptimeNs } from './shared_state.ts';
 import type { Site, Symbols } from './symbols.ts';
 import type { Imports, Memory } from './wasm.ts';
 
 /** The constants of overlay/netpoll.go and overlay/syscall.go. */
-const noEvent = 0;
 const mustPause = 2;
 const pending = 0xffff;
 
-/** Go's monotonic clock must not start at 0. */
-const uptimeNs = nsPerSecond;
 const billion = 1_000_000_000n;
 /** Deadlines this close count as the same. Each reading moves Go's clock, so they are never equal. */
 const deadlineSlackNs = 10_000;
@@ -42,11 +42,11 @@ const sliceNsMax = 128 * nsPerMs;
 /** The scheduler and the clocks of one process. */
 export class GoScheduler {
   private readonly host: ProcessHost;
+  private readonly memory: Memory;
   private readonly symbols: Symbols;
   /** Continues the process until it pauses again. */
   private readonly runTurn: () => void;
   private readonly onStall: (stallNs: number) => void;
-  private readonly order: RandomStream;
   private readonly lateness: RandomStream;
   /** The queue of events that `poll` has yet to return. */
   private readonly events: number[] = [];
@@ -54,12 +54,13 @@ export class GoScheduler {
   private readonly results = new Map<number, number>();
   /** The newest operation. Go names its goroutine right after the call that started it. */
   private operation = { goroutine: 0 };
-  /** The last reading. Each is later than the one before, as Go's garbage collector expects. */
-  private clockNs = 0;
+  /** Set as Go's runtime starts, before it makes any other call. */
+  private shared!: SharedState;
+  /** The fault in effect as the turn began. One that begins during a turn applies from the next. */
+  private preemption: Preemption | null = null;
   /** When Go's next timer is due, and the deadline that a timer of the machine is set for. */
   private deadlineNs = Infinity;
   private armedNs = Infinity;
-  private points = 0;
   /** The first trace event that `attributeEvents` has not seen. */
   private nextEvent = 0;
   private onNextPoint: ((site: Site | null) => void) | null = null;
@@ -79,11 +80,11 @@ export class GoScheduler {
     onStall: (stallNs: number) => void,
   ) {
     this.host = host;
+    this.memory = memory;
     this.symbols = symbols;
     this.runTurn = runTurn;
     this.onStall = onStall;
     this.nextEvent = host.world.trace.length;
-    this.order = host.forkRandom().fork('goroutines');
     this.lateness = host.forkRandom().fork('timers');
     if (host.world.recorder?.hasSources !== true) return;
     const goroutines = (this.goroutines = new Goroutines(memory, symbols));
@@ -91,6 +92,25 @@ export class GoScheduler {
       tasks: goroutines.blocked(this.lastTurn),
       timers: this.deadlineNs === Infinity ? [] : undefined,
     });
+  }
+
+  /** Takes the address of the shared variables, and begins the first turn. */
+  locate(address: number): void {
+    this.shared = new SharedState(this.memory, address, this.host.forkRandom().fork('goroutines'));
+    this.beginTurn();
+  }
+
+  /** Tells Go the time, and what it must ask for in the turn that follows. */
+  beginTurn(): void {
+    const { host, shared } = this;
+    const { preemption } = host.machine;
+    this.preemption =
+      preemption !== null && host.world.scheduler.nowNs < preemption.endNs ? preemption : null;
+    const needsPoints = this.preemption !== null || this.goroutines !== null || this.onNextPoint !== null;
+    shared.setQuietPoints(needsPoints ? 0 : pointsPerSlice);
+    shared.setTime(host.nowNs(), host.wallNs());
+    shared.setHasEvents(this.events.length > 0);
+    this.nextEvent = host.world.trace.length;
   }
 
   /** See `Kernel.block`. */
@@ -111,11 +131,11 @@ export class GoScheduler {
   /** Calls back with the line that has made the current system call, as the call returns. */
   locateCall(callback: (site: Site | null) => void): void {
     this.onNextPoint = callback;
+    this.shared.setQuietPoints(0);
   }
 
   get calls(): Imports {
     return {
-      pick: (count: number) => this.order.below(count),
       preempt: (sp: number) => this.preempt(sp),
       poll: (delayNs: number) => this.poll(delayNs),
       wait: (goroutine: number) => {
@@ -124,14 +144,18 @@ export class GoScheduler {
       },
       result: (goroutine: number) => this.results.get(goroutine),
       timer: (whenNs: number, isPeriodic: number) =>
-        this.host.noteTimeout(whenNs - uptimeNs - this.clockNs, isPeriodic !== 0),
-      monotonic_clock: () => uptimeNs + this.readClock(),
+        this.host.noteTimeout(whenNs - uptimeNs - this.shared.clockNs, isPeriodic !== 0),
     };
+  }
+
+  /** Returns the time on Go's monotonic clock. */
+  readMonotonicNs(): number {
+    return uptimeNs + ++this.shared.clockNs;
   }
 
   /** Returns the wall-clock time. */
   readWallNs(): bigint {
-    return this.host.wallNs() + BigInt(this.readClock() - this.host.nowNs());
+    return this.host.wallNs() + BigInt(++this.shared.clockNs - this.host.nowNs());
   }
 
   /** Returns the wall-clock time as whole seconds and the rest. */
@@ -140,24 +164,22 @@ export class GoScheduler {
     return [Number(ns / billion), Number(ns % billion)];
   }
 
-  private readClock(): number {
-    return (this.clockNs = Math.max(this.clockNs + 1, this.host.nowNs()));
-  }
-
   private deliver(event: number): void {
     this.events.push(event);
     this.runTurn();
   }
 
-  /** A negative delay has no limit. */
+  /** A negative delay has no limit. The delay is 0 only if there is an event. */
   private poll(delayNs: number): number {
+    const { shared } = this;
     if (this.goroutines !== null && this.lastTurn?.atNs !== this.host.world.trace.nowNs)
       this.lastTurn = this.host.world.recorder?.now(this.host.machine);
     const event = this.events.shift();
+    shared.setHasEvents(this.events.length > 0);
     this.nextEvent = this.host.world.trace.length;
-    if (event !== undefined || delayNs === 0) return event ?? noEvent;
-    this.points = 0;
-    this.deadlineNs = delayNs < 0 ? Infinity : this.clockNs + delayNs;
+    if (event !== undefined) return event;
+    shared.points = 0;
+    this.deadlineNs = delayNs < 0 ? Infinity : shared.clockNs + delayNs;
     this.arm();
     return mustPause;
   }
@@ -182,7 +204,7 @@ export class GoScheduler {
     this.onNextPoint = null;
     this.attributeEvents(sp);
     if (this.goroutines !== null) this.recordPoint(this.goroutines, sp);
-    const stallNs = ++this.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(sp);
+    const stallNs = this.shared.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(sp);
     if (stallNs <= 0) return false;
     this.onStall(stallNs);
     this.block((finish) => this.host.post(() => finish(0), stallNs));
@@ -228,9 +250,9 @@ export class GoScheduler {
 
   private drawStallNs(sp: number): number {
     const { world, machine } = this.host;
-    const { preemption } = machine;
+    const { preemption } = this;
     const { nowNs } = world.scheduler;
-    if (preemption === null || nowNs >= preemption.endNs) return 0;
+    if (preemption === null) return 0;
     const site = this.symbols.siteOnStack(sp);
     const stallNs = site === null ? 0 : preemption.drawStallNs(site.name, nowNs);
     if (site === null || stallNs === 0) return 0;
@@ -264,7 +286,7 @@ export class GoScheduler {
         ),
         { location: { file: site.file, line: site.line } },
       );
-    this.points = 0;
+    this.shared.points = 0;
     this.slice = { ns, endNs: nowNs + ns };
     return ns;
   }

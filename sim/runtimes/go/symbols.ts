@@ -97,8 +97,10 @@ export class Symbols {
   }
 
   private frameAt(pc: number): Frame {
-    let frame = this.frames.get(pc);
-    if (frame === undefined) this.frames.set(pc, (frame = this.readFrame(pc)));
+    // V8 hashes a 32-bit integer much faster than a double.
+    const key = pc < 2 ** 32 ? pc | 0 : pc;
+    let frame = this.frames.get(key);
+    if (frame === undefined) this.frames.set(key, (frame = this.readFrame(pc)));
     return frame;
   }
 

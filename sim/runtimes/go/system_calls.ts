@@ -35,7 +35,7 @@ export function hostCalls(kernel: Kernel, imports: Imports, scheduler: GoSchedul
   const returning = (value: number) => (): 0 => kernel.setResult(value);
   const readClock = (clock: number): readonly [seconds: number, ns: number] => {
     if (wallClocks.includes(clock)) return scheduler.readWallClock();
-    const ns = cpuClocks.includes(clock) ? 0 : callImport(imports, 'monotonic_clock');
+    const ns = cpuClocks.includes(clock) ? 0 : scheduler.readMonotonicNs();
     return [Math.floor(ns / nsPerSecond), ns % nsPerSecond];
   };
   return {

@@ -112,6 +112,12 @@ export class Memory {
     return 0;
   }
 
+  /** Writes a safe integer. Unlike `setUint64`, it allocates no bigint. */
+  setInt64(address: number, value: number): void {
+    this.setUint32(address, value);
+    this.setUint32(address + 4, Math.floor(value / 2 ** 32));
+  }
+
   setUint64(address: number, value: number | bigint): 0 {
     this.view.setBigUint64(address >>> 0, BigInt(value), true);
     return 0;

@@ -5,11 +5,9 @@ package runtime
 
 import "unsafe"
 
-// The results of simPoll that are not events. An event is twice a descriptor plus 1, or a goroutine's address.
-const (
-	simNoEvent   = 0
-	simMustPause = 2
-)
+// simMustPause is the result of simPoll if there is no event. An event is twice a descriptor plus 1, or a goroutine's
+// address.
+const simMustPause = 2
 
 //go:wasmimport detcd poll
 func simPoll(delayNs float64) uint32
@@ -36,11 +34,9 @@ func netpollclose(fd uintptr) int32 {
 }
 
 func netpoll(delay int64) (ready gList, waiters int32) {
-	for ; ; delay = 0 {
+	for ; delay != 0 || simShared.hasEvents; delay = 0 {
 		event := uintptr(simPoll(float64(delay)))
 		switch fd := event >> 1; {
-		case event == simNoEvent:
-			return ready, waiters
 		case event == simMustPause:
 			simPause()
 		case event&1 == 0:
@@ -50,4 +46,5 @@ func netpoll(delay int64) (ready gList, waiters int32) {
 			waiters += netpollready(&ready, simPolled[fd], 'r'+'w')
 		}
 	}
+	return ready, waiters
 }

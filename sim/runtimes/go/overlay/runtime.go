@@ -1,5 +1,5 @@
-// Added to package runtime. The simulator decides everything: this file only asks it, through the imports of
-// the module "detcd" (see ../process.ts).
+// Added to package runtime. The simulator decides everything: this file asks it through the imports of the
+// module "detcd" (see ../process.ts), or reads what it has stored in simShared.
 
 package runtime
 
@@ -7,6 +7,14 @@ import (
 	"internal/runtime/sys"
 	"unsafe"
 )
+
+// simShared holds what is needed too often for a call of JavaScript. ../shared_state.ts describes the fields.
+var simShared struct {
+	clockNs, wallSeconds, wallNs int64
+	order                        uint64
+	points, quietPoints          uint32
+	hasEvents                    bool
+}
 
 // The registers of a paused process.
 var simSP, simG uint64
@@ -17,22 +25,15 @@ func simPause()
 //go:wasmimport detcd symbols
 func simSymbols(pcHeader, gofunc, text uint32)
 
-//go:wasmimport detcd monotonic_clock
-func simMonotonicClock() float64
-
-// simWallClock returns the seconds since 1970.
+// simShare passes the addresses of simShared and of the variable that holds the end of the used memory.
 //
-//go:wasmimport detcd wall_clock
-//go:noescape
-func simWallClock(ns *int32) float64
+//go:wasmimport detcd share
+func simShare(shared, memoryEnd uint32)
 
 // simTimer reports that a timer, a ticker or a deadline is set for a time of the monotonic clock.
 //
 //go:wasmimport detcd timer
 func simTimer(whenNs float64, isPeriodic bool)
-
-//go:wasmimport detcd pick
-func simPick(count uint32) uint32
 
 // simPreempt returns whether the goroutine must wait. The simulator reads its stack from sp on.
 //
@@ -68,6 +69,25 @@ func simSleepNs(ns int64) int64 {
 func simStart() {
 	module := &firstmoduledata
 	simSymbols(uint32(uintptr(unsafe.Pointer(module.pcHeader))), uint32(module.gofunc), uint32(module.text))
+	simShare(uint32(uintptr(unsafe.Pointer(&simShared))), uint32(uintptr(unsafe.Pointer(&bloc))))
+}
+
+//go:nosplit
+func simMonotonicClock() int64 {
+	simShared.clockNs++
+	return simShared.clockNs
+}
+
+//go:nosplit
+func simWallClock() (seconds int64, ns int32) {
+	total := simShared.wallNs + simMonotonicClock()
+	return simShared.wallSeconds + total/1e9, int32(total % 1e9)
+}
+
+// simPick returns a random number below count, from the high bits of Knuth's linear congruential generator.
+func simPick(count uint32) uint32 {
+	simShared.order = simShared.order*6364136223846793005 + 1442695040888963407
+	return uint32((simShared.order >> 32) * uint64(count) >> 32)
 }
 
 // simAwait blocks the goroutine until the operation that it has just started is complete, and returns its result.
@@ -86,9 +106,14 @@ func simAwait() uint32 {
 //
 //go:linkname simPoint
 //go:yeswritebarrierrec
+//go:noinline
 func simPoint() {
 	gp := getg()
-	if m := gp.m; gp == m.curg && canPreemptM(m) && simPreempt(uint32(sys.GetCallerSP())) {
+	if m := gp.m; gp != m.curg || !canPreemptM(m) {
+		return
+	}
+	simShared.points++
+	if simShared.points > simShared.quietPoints && simPreempt(uint32(sys.GetCallerSP())) {
 		simAwait()
 	}
 }

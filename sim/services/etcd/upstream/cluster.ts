@@ -119,7 +119,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const runtime: Runtime = new GoRuntime(world.shared, {
       build,
       args: (host) => [...this.placementFlags(host), ...args],
-      env: { ETCD_UNSUPPORTED_ARCH: 'wasm', ...env },
+      // A member's heap is small, so with Go's default of 100 its GC would run several times per start.
+      env: { ETCD_UNSUPPORTED_ARCH: 'wasm', GOGC: '400', ...env },
       imports: (host, memory) => {
         const machine = this.process(host.machine.number);
         return {

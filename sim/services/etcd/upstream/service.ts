@@ -10,6 +10,7 @@ import type { AnyAction } from '../../../faults/fault.ts';
 import type { AnyService, CheckReport, ServiceContext } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
 import { startPreemptions } from '../../../runtimes/go/preemption.ts';
+import { releaseGoProcesses } from '../../../runtimes/go/runtime.ts';
 import type { CheckResult } from '../../../trace/violation.ts';
 import { type Script, until } from '../../../world/script.ts';
 import { createInstance, type EtcdInstance } from '../cluster/instance.ts';
@@ -149,6 +150,7 @@ function createUpstreamInstance(
       yield* until(isReady, bootTimeoutMs);
     },
     vetoes: (action) => vetoes(world, action) || issues.avoids(triggerOf(cluster, action)),
+    dispose: () => releaseGoProcesses(world),
     startFaults(createNemesis) {
       instance.startFaults?.(createNemesis);
       if (triggeredFaults !== false && context.nemesisOptions?.faults?.includes('preemption') !== false)
