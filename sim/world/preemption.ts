@@ -22,6 +22,22 @@ export interface PreemptionSettings {
   readonly lines?: readonly string[];
 }
 
+/** A source line at which a thread can stall. */
+export interface PreemptionLine {
+  /** `file:line`. */
+  readonly name: string;
+  /** The result of `lineIdOf(name)`. A run passes millions of points, too many to look each up by name. */
+  readonly id: number;
+}
+
+const lineIds = new Map<string, number>();
+
+/** Returns a small number that stands for a line in this thread. It has no effect on a run. */
+export function lineIdOf(name: string): number {
+  if (!lineIds.has(name)) lineIds.set(name, lineIds.size);
+  return lineIds.get(name) as number;
+}
+
 /** One `preempt` fault in effect. */
 export class Preemption {
   readonly settings: PreemptionSettings;
@@ -30,8 +46,8 @@ export class Preemption {
   /** The number of stalls so far. */
   stalls = 0;
   private readonly startNs: number;
-  /** Null for a line that never stalls. */
-  private readonly streams = new Map<string, RandomStream | null>();
+  /** By line id. Null for a line that never stalls. */
+  private readonly streams: (RandomStream | null | undefined)[] = [];
 
   constructor(settings: PreemptionSettings, nowNs: number) {
     this.settings = settings;
@@ -40,13 +56,15 @@ export class Preemption {
   }
 
   /** Returns how long a thread stalls that reaches `line` now, before `endNs`. It is usually 0. */
-  drawStallNs(line: string, nowNs: number): number {
+  drawStallNs({ name: line, id }: PreemptionLine, nowNs: number): number {
     const { seed, oneIn, stallNs, lines } = this.settings;
-    let random = this.streams.get(line);
+    // V8 turns an array with large gaps into a hash table.
+    while (this.streams.length <= id) this.streams.push(undefined);
+    let random = this.streams[id];
     if (random === undefined) {
       const isSelected = lines?.some((each) => `/${line}`.endsWith(`/${each}`)) ?? true;
       random = isSelected ? new RandomStream(`preempt/${seed}/${line}`) : null;
-      this.streams.set(line, random);
+      this.streams[id] = random;
     }
     if (random === null || !random.chance(1, oneIn)) return 0;
     const ns = random.between(Math.ceil(stallNs / 2), stallNs);

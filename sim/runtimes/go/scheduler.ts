@@ -254,7 +254,7 @@ export class GoScheduler {
     const { nowNs } = world.scheduler;
     if (preemption === null) return 0;
     const site = this.symbols.siteOnStack(sp);
-    const stallNs = site === null ? 0 : preemption.drawStallNs(site.name, nowNs);
+    const stallNs = site === null ? 0 : preemption.drawStallNs(site, nowNs);
     if (site === null || stallNs === 0) return 0;
     const line = site.name;
     world.stalledLines.add(line);

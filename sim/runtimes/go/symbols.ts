@@ -9,13 +9,12 @@
  *     sp - 8   where this function continues      sp   its locals      sp + size   where its caller continues
  */
 import type { SourceLine } from '../../trace/violation.ts';
+import { lineIdOf, type PreemptionLine } from '../../world/preemption.ts';
 import type { GoBuild } from './build.ts';
 import type { Memory } from './wasm.ts';
 
 /** A line of the program or of a dependency. */
-export interface Site extends SourceLine {
-  /** `file:line`. */
-  readonly name: string;
+export interface Site extends SourceLine, PreemptionLine {
   readonly isDependency: boolean;
 }
 
@@ -38,7 +37,13 @@ const blocksPerFunction = 65_536;
 /** The number of the module's first own function. */
 const firstFunction = 0x1000;
 
-const framesByBuild = new WeakMap<GoBuild, Map<number, Frame>>();
+/** `Frames` starts with this length, because V8 turns an array with large gaps into a hash table. */
+const usualFunctionsMax = 65_536;
+
+/** The frames that have been read, by function number and block. */
+type Frames = (Frame[] | undefined)[];
+
+const framesByBuild = new WeakMap<GoBuild, Frames>();
 
 /** Whether a path in a stack trace is in the standard library, or in its extension for system calls. */
 export function isStandardFile({ standardFolders, ownPackages }: GoBuild, path: string): boolean {
@@ -54,7 +59,7 @@ export const withoutVersion = (path: string): string => path.replace(/@[^/]*/, '
 export class Symbols {
   private readonly build: GoBuild;
   private readonly memory: Memory;
-  private readonly frames: Map<number, Frame>;
+  private readonly frames: Frames;
   private header = 0;
   private data = 0;
   private text = 0;
@@ -62,7 +67,7 @@ export class Symbols {
   constructor(build: GoBuild, memory: Memory) {
     this.build = build;
     this.memory = memory;
-    this.frames = framesByBuild.get(build) ?? new Map<number, Frame>();
+    this.frames = framesByBuild.get(build) ?? Array.from({ length: usualFunctionsMax });
     framesByBuild.set(build, this.frames);
   }
 
@@ -97,11 +102,8 @@ export class Symbols {
   }
 
   private frameAt(pc: number): Frame {
-    // V8 hashes a 32-bit integer much faster than a double.
-    const key = pc < 2 ** 32 ? pc | 0 : pc;
-    let frame = this.frames.get(key);
-    if (frame === undefined) this.frames.set(key, (frame = this.readFrame(pc)));
-    return frame;
+    const number = Math.floor(pc / blocksPerFunction);
+    return ((this.frames[number] ??= [])[pc - number * blocksPerFunction] ??= this.readFrame(pc));
   }
 
   private readFrame(pc: number): Frame {
@@ -118,7 +120,8 @@ export class Symbols {
     const path = this.fileOf(func, this.valueAt(func + Func.file, block));
     if (!isStandardFile(this.build, path)) {
       const [file, line] = [withoutVersion(path), this.valueAt(func + Func.line, block)];
-      return { file, line, name: `${file}:${line}`, isDependency: file !== path };
+      const name = `${file}:${line}`;
+      return { file, line, name, id: lineIdOf(name), isDependency: file !== path };
     }
     const tableCount = memory.uint32(func + Func.tableCount);
     const call =
