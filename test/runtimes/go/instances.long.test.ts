@@ -33,7 +33,7 @@ describe.runIf(hasGo)('an instance of a Go module', () => {
     expect(created()).toBeLessThanOrEqual(1);
   });
 
-  it.each(['mapping', 'order', 'tick'])('has the bytes of a new one after the experiment %s', (command) => {
+  it.each(['mapped', 'order', 'tick'])('has the bytes of a new one after the experiment %s', (command) => {
     simulated({ machines: { app: probe(command) } });
     const created = countInstances();
     const reused = acquire();

@@ -71,6 +71,13 @@ func mapping() {
 	report("mapping", "first", first, "later", later, "truncated", int(mapped[0]), "error", syscall.Munmap(mapped))
 }
 
+// mapped ends with data in a mapping.
+func mapped() {
+	file := must(os.Create("/data/mapped"))
+	must(file.WriteAt([]byte("data"), 100_000))
+	must(syscall.Mmap(int(file.Fd()), 0, 1<<20, syscall.PROT_READ, syscall.MAP_SHARED))
+}
+
 func overflow() {
 	file := must(os.Create("/data/mapped"))
 	must(syscall.Mmap(int(file.Fd()), 0, 10<<30, syscall.PROT_READ, syscall.MAP_SHARED))

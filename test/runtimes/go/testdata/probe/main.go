@@ -31,6 +31,7 @@ var experiments = map[string]func(){
 	"journal":  journal,
 	"lock":     lock,
 	"mapping":  mapping,
+	"mapped":   mapped,
 	"overflow": overflow,
 	"echo":     echo,
 	"dial":     dial,
