@@ -94,7 +94,7 @@ function describeName(name: string): string {
     case 'engine':
       return `the ${subject} engine`;
     case 'go':
-    case 'etcd':
+    case 'patched':
       return `the build of ${subject}`;
     case 'link':
       return `the target of ${subject}`;

@@ -105,6 +105,8 @@ const builds = new HostCache<GoBuild>();
 
 defineBuilds('go', (program) => buildGo(program).hash);
 
+const kindOf = (patch: GoPatch | undefined) => (patch === undefined ? 'go' : 'patched');
+
 /** Whether a program is written as `package@version`, and not as a directory. */
 export function isReleased(program: string): boolean {
   return !isAbsolute(program) && /^[^./\\][^@]*@/.test(program);
@@ -117,7 +119,7 @@ export function isReleased(program: string): boolean {
  */
 export function buildGo(program: string, patch?: GoPatch): GoBuild {
   lookAgain();
-  return builds.get(`${patch?.kind ?? 'go'} ${program}`, () => withoutWatchdog(() => load(program, patch)));
+  return builds.get(`${kindOf(patch)} ${program}`, () => withoutWatchdog(() => load(program, patch)));
 }
 
 function load(program: string, patch: GoPatch | undefined): GoBuild {
@@ -133,7 +135,7 @@ function load(program: string, patch: GoPatch | undefined): GoBuild {
     return {
       program,
       hash,
-      inputs: [...(recording.log ?? []), { kind: patch?.kind ?? 'go', subject: program, value: hash }],
+      inputs: [...(recording.log ?? []), { kind: kindOf(patch), subject: program, value: hash }],
       module: new wasm.Module(bytes),
       bytes: bytes.length,
       standardFolders: new Set(readdirSync(join(toolchain.root, 'src'))),

@@ -1,7 +1,6 @@
 /** Lets a service add hooks to the source of the program that it builds. Only the overlay has the changes. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { HostInput } from '../node/host_inputs.ts';
 import type { PackageChanges } from './linux_files.ts';
 
 /** A named place in a program, such as a failpoint. Its patch defines the kinds. */
@@ -10,10 +9,8 @@ export interface Hook {
   readonly name: string;
 }
 
-/** Changes to the packages of a program. */
+/** Changes to the packages of a program. Its owner defines the builds of the kind `patched`. */
 export interface GoPatch {
-  /** The kind under which a run's fingerprint lists the build. */
-  readonly kind: HostInput['kind'];
   /** JSON data that changes whenever the patch does. It is part of the key of a cached build. */
   readonly recipe: unknown;
   /** Whether to call `edit` for the package with this import path. */

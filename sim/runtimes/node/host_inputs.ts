@@ -20,7 +20,7 @@ import { performance } from 'node:perf_hooks';
 import thread from 'node:process';
 import { withoutGuard } from '../../world/guard.ts';
 
-const buildKinds = ['go', 'etcd', 'engine'] as const;
+const buildKinds = ['go', 'patched', 'engine'] as const;
 type BuildKind = (typeof buildKinds)[number];
 
 /** Whether an input of this kind is a build, and not a file. */

@@ -99,7 +99,6 @@ const pass = (site: string): string => `detcdFailpoint("${site}")`;
 
 /** Adds the hooks to etcd's server and to bbolt. */
 export const etcdHooks: GoPatch = {
-  kind: 'etcd',
   // Increase the number when a change to the code below changes the module.
   recipe: [1, support, [...backports, ...limits].flat().map(String)],
   appliesTo: (path) => /^go\.etcd\.io\/(?:etcd\/server\/|bbolt$)/.test(path),

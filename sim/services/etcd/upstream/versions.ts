@@ -20,7 +20,7 @@ export interface EtcdVersion {
 const serverModule = 'go.etcd.io/etcd/server/v3';
 const oldestMinor = 5;
 
-defineBuilds('etcd', (program) => buildGo(program, etcdHooks).hash);
+defineBuilds('patched', (program) => buildGo(program, etcdHooks).hash);
 
 /** Resolves a release, a minor version or the path of a checkout. Throws UsageError. */
 export function findVersion(given: string): EtcdVersion {
