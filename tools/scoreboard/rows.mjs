@@ -62,7 +62,7 @@ export const rows = [
     title: 'A watch receives an event twice',
     affected: 'v3.6.18',
     fixed: 'v3.6.18',
-    scenario: 'compaction-storm',
+    scenario: 'defrag-storm',
     messageId: 'watch/duplicate-event',
     revert: {
       file: 'server/storage/backend/tx_buffer.go',

@@ -181,6 +181,8 @@ class WatchReader {
   private lastKey = '';
   private readonly lastKeys = new Set<string>();
   private progress = 0;
+  /** The first progress notification from before the start. It hides no worse violation. */
+  private beforeStart: { readonly revision: number; readonly atNs: number } | null = null;
   /**
    * The position of the next change that the watch should receive. It is an index into `changes`, or into
    * `own` for a single-key watch.
@@ -236,7 +238,25 @@ class WatchReader {
       if (this.violation !== null) break;
     }
     if (this.violation === null) this.atEnd();
+    if (this.violation === null) this.checkProgressBeforeStart();
     return this.violation;
+  }
+
+  /** A client that resumes from such a notification receives events from before its start (etcd #20221). */
+  private checkProgressBeforeStart(): void {
+    if (this.beforeStart === null) return;
+    const { revision, atNs } = this.beforeStart;
+    this.atNs = atNs;
+    this.fail('notBefore', revision, null, (context) =>
+      msg(
+        'watch/progress-before-start',
+        '{watch}: progress was reported at revision {revision}, before its start, at {time}',
+        {
+          ...context,
+          revision,
+        },
+      ),
+    );
   }
 
   /**
@@ -298,19 +318,7 @@ class WatchReader {
         ),
       );
     }
-    // A client that resumes from such a notification receives events from before its start (etcd #20221).
-    if (revision < this.start - 1) {
-      this.fail('notBefore', revision, null, (context) =>
-        msg(
-          'watch/progress-before-start',
-          '{watch}: progress was reported at revision {revision}, before its start, at {time}',
-          {
-            ...context,
-            revision,
-          },
-        ),
-      );
-    }
+    if (revision < this.start - 1) this.beforeStart ??= { revision, atNs: this.atNs };
     this.progress = Math.max(this.progress, revision);
     const due = this.due();
     if (due < 0 || (this.changes?.revision[due] as number) > revision) return;

@@ -113,8 +113,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   private createRuntime(version: string): Runtime {
     const { world } = this;
     const build = buildEtcd(version);
-    const { member = {}, knobs = {} } = world.options;
-    const { args, env } = configure({ ...findVersion(version), hooks: build.hooks }, member, knobs);
+    const { member: settings = {}, knobs = {} } = world.options;
+    const { args, env } = configure({ ...findVersion(version), hooks: build.hooks }, settings, knobs);
     this.hooks.push(...build.hooks);
     const runtime: Runtime = new GoRuntime(world.shared, {
       build,

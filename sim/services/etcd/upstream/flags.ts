@@ -2,6 +2,7 @@
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { Hook } from '../../../runtimes/go/patch.ts';
 import type { Knobs } from '../../../trace/run_info.ts';
+import { memberSettingsOf } from '../state/knobs.ts';
 import type { MemberSettings } from '../workload/scenario.ts';
 import { clientPort } from './channel.ts';
 import { type HookKind, limitVariable } from './hooks.ts';
@@ -70,7 +71,11 @@ export function configure(
   settings: MemberSettings,
   knobs: Knobs,
 ): { readonly args: readonly string[]; readonly env: Readonly<Record<string, string>> } {
-  const { autoCompaction = { mode: 'off' }, ...plain } = { ...knobs, ...settings };
+  const { autoCompaction = { mode: 'off' }, ...plain } = {
+    ...knobs,
+    ...memberSettingsOf(knobs),
+    ...settings,
+  };
   const args: string[] = [];
   const gates: string[] = [];
   const env: Record<string, string> = {};

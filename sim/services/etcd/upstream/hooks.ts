@@ -83,6 +83,7 @@ const limits: readonly (readonly [name: string, file: string, type: string, valu
   ['releaseDelayAfterSnapshotMs', 'server.go', 'time.Duration', /(?<=After\()releaseDelayAfterSnapshot/g],
   ['messageBytesMax', '', 'uint64', /(?<=MaxSizePerMsg: +)maxSizePerMsg/g],
   ['inflightMessagesMax', '', 'int', /(?<=MaxInflightMsgs: +)maxInflightMsgs/g],
+  ['leaseCheckpointMs', 'lessor.go', 'time.Duration', /(?<=Interval = )defaultLeaseCheckpointInterval/g],
   ['watchChannelSlots', 'watchable_store.go', 'int', /(?<=chanBufLen = )\d+/g],
   ['watchersPerSync', 'watchable_store.go', 'int', /(?<=maxWatchersPerSync = )\d+/g],
   ['watchBatchRevisionsMax', 'watcher_group.go', 'int', /(?<=watchBatchMaxRevs = )\d+/g],

@@ -140,7 +140,10 @@ export const knownIssues: readonly KnownIssue[] = [
     id: 'etcd-20221',
     title: 'A watch on a future revision receives earlier events or progress',
     releases: { 5: [0, 22], 6: [0, 2] },
-    matches: ({ messageId }) => /^watch\/(?:progress-)?before-start$/.test(messageId),
+    // A watch that resumes on a lagging member is on a future revision there.
+    matches: ({ id, messageId }) =>
+      /^watch\/(?:start-revision|ordered|unique)$/.test(id) ||
+      /^watch\/(?:progress-regressed|event-after-progress)$/.test(messageId),
   },
   {
     id: 'etcd-15271',
