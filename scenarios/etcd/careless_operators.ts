@@ -35,11 +35,14 @@ function* operator(client: WorkloadClient): Script {
   for (let quiet = 0; quiet < 5; yield* client.sleep(500)) quiet = (yield* disarm(client)) ? quiet + 1 : 0;
 }
 
+const urlOf = (member: number | bigint, port = 2380) => bytes(`http://n${member}:${port}`);
+
 function anyChange({ random, members }: WorkloadClient, nearAbsent: number): ClientRequest {
   const absent = (): number => random.between(Math.max(firstAbsent, nearAbsent - 2), nearAbsent + 1);
   const anyMember = (): number => (random.chance(1, 2) ? absent() : random.between(1, members));
   const ID = BigInt(anyMember());
-  const peerURLs = [bytes(`http://n${anyMember()}:${random.pick([2380, 2380, 2381])}`)];
+  const url = urlOf(anyMember(), random.pick([2380, 2380, 2381]));
+  const peerURLs = [url];
   if (random.chance(1, 8))
     return random.pick<ClientRequest>([
       { kind: 'move_leader', move_leader: { targetID: ID } },
@@ -49,7 +52,11 @@ function anyChange({ random, members }: WorkloadClient, nearAbsent: number): Cli
     ]);
   return random.pick<ClientRequest>([
     { kind: 'member_add', member_add: { peerURLs, isLearner: true } },
-    { kind: 'member_update', member_update: { ID, peerURLs } },
+    // A running member keeps its real address, without which upstream etcd could not send it a snapshot.
+    {
+      kind: 'member_update',
+      member_update: { ID, peerURLs: ID < firstAbsent ? [urlOf(ID), url] : peerURLs },
+    },
     { kind: 'member_promote', member_promote: { ID } },
     { kind: 'member_remove', member_remove: { ID: BigInt(absent()) } },
     { kind: 'member_list', member_list: {} },

@@ -9,7 +9,7 @@ import { watchReaders } from '../workloads/watch_readers.ts';
 
 const inTheMiddle = 'a member crashed during a compaction';
 
-/** Compacts at the current revision or at that of the round before, as the API server does every 5 minutes. */
+/** Compacts at the current revision or, as the API server does, at that of the round before. */
 const compactor: Workload = function* (client): Script {
   const { etcd, random } = client;
   for (let previous = 1; ;) {

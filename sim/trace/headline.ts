@@ -291,7 +291,7 @@ function ofProperty(id: string): StructuredMessage | undefined {
       return msg('headline/watch-filter', 'A watcher received an event that it had not asked for.');
     case 'watch/start-revision':
     case 'v2-watch/start-index':
-      return msg('headline/watch-start', 'A watcher received an event from before its start.');
+      return msg('headline/watch-start', 'A watcher received an event or progress from before its start.');
     case 'watch/ordered':
     case 'v2-watch/ordered':
       return msg('headline/watch-order', 'A watcher received events out of order.');

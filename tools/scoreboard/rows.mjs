@@ -20,7 +20,7 @@ export const rows = [
     title: 'A member skips an entry after a crash',
     affected: 'v3.5.2',
     fixed: 'v3.5.3',
-    scenario: 'crash-storm',
+    scenario: 'multi-key-txns',
   },
   {
     name: '14370',

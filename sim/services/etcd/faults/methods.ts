@@ -8,7 +8,7 @@ import type { ClientCall, NamedVia } from './client.ts';
  *
  * - A `CrashMode`: the member loses power, and the mode decides which unsynced writes survive.
  * - `error`: the function fails, as its gofail comment says.
- * - `sleepMs`: the goroutine sleeps this long (at most 60,000), at this and later passes (`times`, default 1).
+ * - `sleepMs`: the goroutine sleeps this long (at most 60,000), at `times` passes in a row (default 1).
  */
 export type FailpointAction = CrashMode | 'error' | { readonly sleepMs: number; readonly times?: number };
 

@@ -26,7 +26,7 @@ export class GrpcTransport implements ClientTransport {
   private readonly membership: Membership;
   private readonly issues: IssueFilter;
   private readonly channels = new Map<number, Channel>();
-  private readonly streams = new Map<number, WatchCall & { readonly progress: StreamProgress }>();
+  private readonly streams = new Map<number, WatchCall>();
   private lastStream = 0;
 
   constructor(world: World, membership: Membership, issues: IssueFilter) {
@@ -74,17 +74,20 @@ export class GrpcTransport implements ClientTransport {
         receive({ kind: 'closed', reason: 'connection lost' });
       },
     });
-    this.streams.set(stream, { ...call, progress });
+    const send = (wanted: WatchRequest): void => {
+      const request = this.issues.onWatchRequest(wanted, token !== undefined);
+      if (request === null) return;
+      progress.onRequest(request);
+      call.send(request);
+    };
+    this.streams.set(stream, { ...call, send });
     return stream;
   }
 
   private sendFrame(stream: number, frame: StreamFrame): void {
     const call = this.streams.get(stream);
-    if (frame.kind === 'request') {
-      if (frame.request.kind === 'progress' && this.issues.avoids('progressRequest')) return;
-      call?.progress.onRequest(frame.request);
-      call?.send(frame.request);
-    } else if (frame.kind === 'taken') call?.take(frame.count);
+    if (frame.kind === 'request') call?.send(frame.request);
+    else if (frame.kind === 'taken') call?.take(frame.count);
     else if (frame.kind === 'closed' && this.streams.delete(stream)) call?.cancel();
   }
 

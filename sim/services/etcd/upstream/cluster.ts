@@ -26,7 +26,7 @@ import { adminRequest, machineAt } from '../state/machine.ts';
 import { Ev, World, type WorldOptions } from '../state/world.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { GrpcTransport } from './client_transport.ts';
-import { sitesOf } from './failpoints.ts';
+import { siteOf, sitesOf } from './failpoints.ts';
 import { configure, memberFlags } from './flags.ts';
 import { withSimulatedPeerUrls } from './imported.ts';
 import type { IssueFilter } from './issue_filter.ts';
@@ -54,6 +54,8 @@ function rejectV2(): never {
 /** The members and clients of one run. */
 export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements Endpoint {
   readonly faultContext: EtcdFaultContext;
+  /** The failpoints that some member has passed. */
+  readonly passedSites = new Set<string>();
   readonly programCalls = new ProgramCalls(this);
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
@@ -77,7 +79,10 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const world = new World(shared, options);
     const membership = new Membership(world);
     const transport = new GrpcTransport(world, membership, issues);
-    const machines = Array.from({ length: world.machines }, (_, i) => new UpstreamMachine(world, i + 1));
+    const machines = Array.from(
+      { length: world.machines },
+      (_, i) => new UpstreamMachine(world, i + 1, issues),
+    );
     super(world, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
     this.hasPrograms = hasPrograms;
@@ -116,6 +121,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const { member: settings = {}, knobs = {} } = world.options;
     const { args, env } = configure({ ...findVersion(version), hooks: build.hooks }, settings, knobs);
     this.hooks.push(...build.hooks);
+    // A name is a constant of the build, so it need be decoded only once.
+    const sitesByAddress = new Map<number, string>();
     const runtime: Runtime = new GoRuntime(world.shared, {
       build,
       args: (host) => [...this.placementFlags(host), ...args],
@@ -124,8 +131,14 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       imports: (host, memory) => {
         const machine = this.process(host.machine.number);
         return {
-          failpoint: (at: number, length: number) =>
-            machine.failpoints.isArmed ? machine.onFailpoint(memory.text(at, length), host) : 0,
+          failpoint: (at: number, length: number) => {
+            const site = sitesByAddress.get(at) ?? siteOf(memory.text(at, length));
+            if (!sitesByAddress.has(at)) {
+              sitesByAddress.set(at, site);
+              this.passedSites.add(site);
+            }
+            return machine.onFailpoint(site, host);
+          },
         };
       },
       // etcd 3.5 opens a socket for systemd's journal, even if it logs elsewhere. Metrics read /proc.

@@ -7,7 +7,7 @@ import type { Script } from '../../../world/script.ts';
 import type { ArmedFailpoint, FailpointEffect } from '../faults/context.ts';
 import type { EtcdNemesis } from '../service.ts';
 
-/** Returns the site of a gofail variable. Upstream misspells one, and scripts use the same name on any etcd. */
+/** Returns the site of a gofail variable. Upstream misspells one, but a script should run on any etcd. */
 export function siteOf(name: string): string {
   return name === 'raftBeforeWALSaveSnaphot' ? 'raftBeforeWALSaveSnapshot' : name;
 }
@@ -51,29 +51,40 @@ const sleeps = [
 /** The sites that a member passes with each write. A fault there waits for a later pass. */
 const isFrequent = (site: string): boolean => !/Snap|snap|defrag|[cC]ompact|Lease|Conf|Release/.test(site);
 
+/** The inputs of `armRepeatedly`. */
+interface ArmingOptions {
+  readonly machines: readonly number[];
+  readonly effects: readonly FailpointEffect[];
+  /** The sites that the run has passed so far. */
+  readonly passedSites: ReadonlySet<string>;
+  /** Runs a script alongside. */
+  readonly start: (script: Script) => void;
+}
+
 /**
- * Keeps arming random failpoints on these machines, in three seeds out of four. Each seed draws a few of the
- * sites, so that one of them is armed often enough to meet a rare state. `start` runs a script alongside.
+ * Keeps arming random failpoints, in three seeds out of four. Each seed sticks to a few, so that one of them
+ * is armed often enough to meet a rare state. Most are sites that the workload has already reached.
  */
 export function* armRepeatedly(
   nemesis: EtcdNemesis,
-  machines: readonly number[],
-  effects: readonly FailpointEffect[],
-  start: (script: Script) => void,
+  { machines, effects, passedSites, start }: ArmingOptions,
 ): Script {
   const { random } = nemesis;
-  if (effects.length === 0 || !random.chance(3, 4)) return;
   const weighted = (['sleep', 'sleep', 'sleep', 'crash', 'crash', 'error'] as const).filter(
     (effect) => effects.includes(effect) && nemesis.failpointSites(effect).length > 0,
   );
-  const chosen = Array.from({ length: weighted.length === 0 ? 0 : random.between(2, 8) }, () => {
+  if (weighted.length === 0 || !random.chance(3, 4)) return;
+  const draw = () => {
     const effect = random.pick(weighted);
-    return { effect, site: random.pick(nemesis.failpointSites(effect)) };
-  });
+    const all = nemesis.failpointSites(effect);
+    const passed = all.filter((site) => passedSites.has(site));
+    return { effect, site: random.pick(passed.length > 0 && random.chance(3, 4) ? passed : all) };
+  };
+  const [chosen, count] = [[] as ReturnType<typeof draw>[], random.between(2, 8)];
   start(restartAfterFailpoints(nemesis, machines, start));
-  while (chosen.length > 0) {
+  for (;;) {
     yield* nemesis.sleepBetween(100, 3000);
-    const [member, { effect, site }] = [random.pick(machines), random.pick(chosen)];
+    const [member, { effect, site }] = [random.pick(machines), (chosen[random.below(count)] ??= draw())];
     const skip = random.below(isFrequent(site) ? 20 : 2);
     if (!nemesis.members.includes(member)) continue;
     if (effect === 'crash') nemesis.failpoint(member, site, skip, random.pick(['keep', 'drop', 'random']));

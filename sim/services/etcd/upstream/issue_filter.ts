@@ -11,6 +11,9 @@
 import { errors } from '../../../../core/api/errors.ts';
 import type { RangeResponse, RequestOp, ResponseOp, TxnRequest } from '../../../../core/api/kv.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
+import type { WatchRequest } from '../../../../core/api/watch.ts';
+import type { ByteString } from '../../../../core/base/bytes.ts';
+import { endOfKeys } from '../../../../core/client/keys.ts';
 import { msg } from '../../../base/message.ts';
 import type { CheckReport } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
@@ -30,15 +33,21 @@ import type { EtcdVersion } from './versions.ts';
 /** The response to a request that is avoided. A client neither retries it, nor takes it to have an effect. */
 export const avoidedResponse = errors.notCapable;
 
+/** An ordinary end of a range, after any key that a workload uses. */
+const beyondAllKeys = '\xff'.repeat(8) as ByteString;
+
 /** The known issues of one run. */
 export class IssueFilter {
   /** The entries that tolerate the violations which `name` has matched. */
   readonly knownFailures: readonly KnownFailure[];
   private readonly world: Pick<World, 'warn'>;
-  /** The issues that some member has. Those that are enabled come first. */
+  /** The issues that some member has, in the order in which they are matched. */
   private readonly present: readonly KnownIssue[];
   private readonly allowed: ReadonlySet<IssueTrigger | undefined>;
   private readonly occurred = new Set<IssueTrigger | undefined>([undefined]);
+  /** The machines whose member is in the middle of these. */
+  private readonly busy = { defragmenting: new Set<number>(), installing: new Set<number>() };
+  private readonly duringDefragmentation = new Set<'crash' | 'snapshot'>();
 
   /** `enabled` has the ids that `--bug` names. */
   constructor(
@@ -50,7 +59,9 @@ export class IssueFilter {
     const present = knownIssues.filter((issue) => releases.some((release) => affects(issue, release)));
     const tolerated = present.filter((issue) => !isEnabled(issue));
     this.world = world;
-    this.present = [...present.filter(isEnabled), ...tolerated];
+    // The symptoms of a divergence do not tell its cause, so the enabled issue is the best guess.
+    const rankOf = (issue: KnownIssue): number => (issue.diverges !== true ? 0 : isEnabled(issue) ? 1 : 2);
+    this.present = present.toSorted((a, b) => rankOf(a) - rankOf(b));
     this.allowed = new Set(knownIssues.filter(isEnabled).map(({ trigger }) => trigger));
     this.knownFailures = tolerated.map(({ id, title }) => ({
       id: '*',
@@ -79,7 +90,34 @@ export class IssueFilter {
 
   /** Whether a client must not send this request. `isSignedIn` tells whether it has a token. */
   avoidsRequest(request: ClientRequest, isSignedIn: boolean): boolean {
-    return this.avoids(triggerOf(request, isSignedIn));
+    return triggersOf(request, isSignedIn).some((trigger) => this.avoids(trigger));
+  }
+
+  /** Returns the request to send on a watch stream instead of this one, or null to send none. */
+  onWatchRequest(request: WatchRequest, isSignedIn: boolean): WatchRequest | null {
+    if (request.kind === 'progress' && this.avoids('progressRequest')) return null;
+    const isOpen = request.kind === 'create' && request.create.range_end === endOfKeys;
+    return isOpen && isSignedIn && this.avoids('openWatch')
+      ? { kind: 'create', create: { ...request.create, range_end: beyondAllKeys } }
+      : request;
+  }
+
+  /** Called with the message of each line that a member logs. */
+  onLog(machine: number, message: string): void {
+    const { defragmenting, installing } = this.busy;
+    if (message === 'defragmenting') {
+      this.occurred.add('defragmentation');
+      defragmenting.add(machine);
+    } else if (message === 'applying snapshot') installing.add(machine);
+    else if (message === 'closed old backend file') installing.delete(machine);
+    if (defragmenting.has(machine) && installing.has(machine)) this.duringDefragmentation.add('snapshot');
+    if (/^(?:finished|failed to) defragment/.test(message)) defragmenting.delete(machine);
+  }
+
+  /** Called when a member's process has ended. */
+  onEnd(machine: number): void {
+    if (this.busy.defragmenting.delete(machine)) this.duringDefragmentation.add('crash');
+    this.busy.installing.delete(machine);
   }
 
   /** Removes the leases from the responses to keys-only ranges, if the release omits them. */
@@ -93,11 +131,16 @@ export class IssueFilter {
   }
 
   /** Returns the report with each violation that matches a known issue marked as such. */
-  name(report: CheckReport, run: RunEvidence): CheckReport {
+  name(report: CheckReport, evidence: Omit<RunEvidence, 'duringDefragmentation'>): CheckReport {
     if (report.violations.length === 0) return report;
+    const run = { ...evidence, duringDefragmentation: this.duringDefragmentation };
+    // Only the history has the requests of programs.
+    const responses = run.history.watches.flatMap((watch) => watch.responses);
+    if (responses.some(({ response }) => 'watch_id' in response && response.watch_id === -1))
+      this.occurred.add('progressRequest');
     for (const { request, user, outcome } of run.history.calls)
       if (outcome?.status !== 'fail' || outcome.error !== avoidedResponse)
-        this.occurred.add(triggerOf(request, user !== null) ?? undefined);
+        for (const trigger of triggersOf(request, user !== null)) this.occurred.add(trigger);
     return { ...report, violations: report.violations.map((violation) => this.named(violation, run)) };
   }
 
@@ -114,16 +157,23 @@ export class IssueFilter {
   }
 }
 
-function triggerOf(request: ClientRequest, isSignedIn: boolean): IssueTrigger | null {
-  if (request.kind === 'defragment') return 'defragmentation';
-  if (request.kind === 'compact') return request.compact.revision === 0 ? 'compactionAtZero' : null;
-  if (request.kind !== 'txn') return null;
+function triggersOf(request: ClientRequest, isSignedIn: boolean): IssueTrigger[] {
+  if (request.kind === 'defragment') return ['defragmentation'];
+  if (request.kind === 'compact') return request.compact.revision === 0 ? ['compactionAtZero'] : [];
+  if (request.kind !== 'txn') return [];
+  const outermost = [...request.txn.success, ...request.txn.failure];
   const writes = operationsOf(request.txn).some(({ kind }) => kind === 'put' || kind === 'delete_range');
   // The other members drop only the ranges of the outermost txn.
-  const mayFail = [...request.txn.success, ...request.txn.failure].some(
+  const mayFail = outermost.some(
     (each) => each.kind === 'range' && (isSignedIn || (each.range.revision ?? 0) > 0),
   );
-  return writes && mayFail ? 'failingTxnRead' : null;
+  const isUnchecked = outermost.some(
+    (each) => each.kind === 'txn' || (each.kind === 'put' && (each.put.prev_kv === true || !!each.put.lease)),
+  );
+  return [
+    ...(writes && mayFail ? (['failingTxnRead'] as const) : []),
+    ...(isSignedIn && isUnchecked ? (['uncheckedTxn'] as const) : []),
+  ];
 }
 
 function operationsOf({ success, failure }: TxnRequest): RequestOp[] {

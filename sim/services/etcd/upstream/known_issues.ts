@@ -6,20 +6,25 @@
  * is only recognized. Each range of releases comes from the source of the first release that has the fix.
  */
 import type { Violation } from '../../../trace/violation.ts';
-import type { CallHistory } from '../clients/call_history.ts';
+import type { CallHistory, RecordedWatch } from '../clients/call_history.ts';
 import type { EtcdViolation } from '../checkers/etcd_checks.ts';
+import { startRevisionOf } from '../checkers/history/etcd_history.ts';
 import type { RunFacts } from '../workload/scenario.ts';
 
 /** The conditions that a run can avoid, each with what the run then does without. */
 export const triggers = {
   stall: 'preemptions and sleeping failpoints',
   soleVoterCrash: 'crashes of the only voter',
+  diskStall: 'disk stalls',
+  flood: 'floods of proposals',
   smallCatchUp: 'the setting catchUpEntries, and thus snapshots from the leader',
   smallCompactionBatch: 'the setting compactionBatchLimit',
   defragmentation: 'defragmentations',
   progressRequest: 'progress requests',
   earlyProgress: 'progress responses that may be older than a watch',
   failingTxnRead: 'txns that write, and also read at a revision or as a user',
+  uncheckedTxn: 'txns of users that nest txns, or put with a lease or prev_kv',
+  openWatch: 'the open ends of the ranges that users watch',
   compactionAtZero: 'compactions to revision 0',
   keysOnlyLease: 'the check of leases in keys-only ranges',
 } as const;
@@ -33,6 +38,10 @@ export interface RunEvidence {
   readonly facts: RunFacts;
   /** The kinds of the faults that were injected. */
   readonly faults: ReadonlySet<string>;
+  /** The names of the members' settings and knobs. */
+  readonly settings: ReadonlySet<string>;
+  /** The events that some member's defragmentation overlapped with. */
+  readonly duringDefragmentation: ReadonlySet<'crash' | 'snapshot'>;
 }
 
 /** A bug of upstream etcd. */
@@ -44,6 +53,8 @@ export interface KnownIssue {
   readonly releases: Readonly<Record<number, readonly [first: number, fixed: number]>>;
   /** The bug needs this condition. */
   readonly trigger?: IssueTrigger;
+  /** Whether it makes members diverge, after which almost any property can be violated (default false). */
+  readonly diverges?: true;
   /** Whether a violation is a symptom of the bug, in a run that had its trigger. */
   matches(violation: Violation, run: RunEvidence): boolean;
 }
@@ -60,13 +71,24 @@ const isDivergence = ({ id }: Violation): boolean =>
 const isPanic = ({ messageId, fields: { text } }: Violation, error: RegExp): boolean =>
   messageId === 'etcd/panic' && typeof text === 'string' && error.test(text);
 
+/** Returns the id of a violation's watch, and the revision that was wrong or missing. */
+const dataOf = (violation: Violation): { readonly watch?: number; readonly revision?: number } =>
+  (violation as EtcdViolation).data ?? {};
+
+const watchOf = (violation: Violation, { history }: RunEvidence): RecordedWatch | undefined =>
+  history.watches.find(({ id }) => id === dataOf(violation).watch);
+
+/** Returns the kind of the request whose response violates the property. */
+const culpritOf = ({ operations: [culprit] }: Violation, { history }: RunEvidence): string | undefined =>
+  history.calls.find(({ id }) => id === culprit)?.request.kind;
+
 /** Whether a watch has missed an event, whose revision relates like this to that of some compaction. */
 function isMissed(
   violation: Violation,
   run: RunEvidence,
   relates: (revision: number, compacted: number) => boolean,
 ): boolean {
-  const { revision = 0 } = ((violation as EtcdViolation).data ?? {}) as { readonly revision?: number };
+  const { revision = 0 } = dataOf(violation);
   return (
     /^watch\/(?:skipped-change|early-progress|partial-revision|wrong-event)$/.test(violation.messageId) &&
     violation.id !== 'watch/bookmarkable' &&
@@ -79,15 +101,83 @@ function isMissed(
   );
 }
 
+const lacksSnapshotFile = /^failed to recover v3 backend from snapshot: failed to find/;
+
+/** Whether a renewal or a request for a lease's TTL has not found a lease that exists. */
+const missesLease = (violation: Violation, run: RunEvidence): boolean =>
+  violation.id === 'lease/no-early-expiry' &&
+  /^lease_(?:keep_alive|time_to_live)$/.test(culpritOf(violation, run) ?? '');
+
 const isAt = (revision: number, compacted: number): boolean => revision === compacted;
 
-/** If a violation matches several, the first counts. So those with narrow symptoms come first. */
+/** If a violation matches several, the first counts. */
 export const knownIssues: readonly KnownIssue[] = [
   {
     id: 'etcd-18055',
     title: 'A member panics if it receives two snapshots in a short time',
     releases: everywhere,
     matches: (violation) => isPanic(violation, /^failed to open snapshot backend: failed to find database/),
+  },
+  {
+    id: 'etcd-14382',
+    title: 'A member cannot restart after a snapshot that follows requests for the alarms',
+    releases: { 5: [3, 5] },
+    trigger: 'flood',
+    matches: (violation) => isPanic(violation, lacksSnapshotFile),
+  },
+  {
+    id: 'etcd-22340',
+    title: 'A power loss removes the file of a received snapshot',
+    releases: { 5: [0, 35], 6: [0, 15], 7: [0, 2] },
+    matches: (violation, { facts }) => facts.crashes > 0 && isPanic(violation, lacksSnapshotFile),
+  },
+  {
+    id: 'etcd-early-renewal',
+    title: 'A leader that applies slowly does not find a new lease',
+    releases: everywhere,
+    matches: (violation, run) => run.settings.has('messageBytesMax') && missesLease(violation, run),
+  },
+  {
+    id: 'etcd-13675',
+    title: 'A leader renews a lease before it has applied the grant',
+    releases: { 5: [0, 3] },
+    matches: missesLease,
+  },
+  {
+    id: 'etcd-15247',
+    title: 'A deposed leader whose disk has stalled revokes leases',
+    releases: { 5: [0, 13] },
+    trigger: 'diskStall',
+    matches: ({ id }) => id.startsWith('lease/'),
+  },
+  {
+    id: 'etcd-txn-permissions',
+    title: 'Parts of a txn are not checked for permissions (CVE-2026-33343 and its sequel)',
+    releases: { 5: [0, 30], 6: [0, 11] },
+    trigger: 'uncheckedTxn',
+    matches: ({ id }) => id.startsWith('auth/'),
+  },
+  {
+    id: 'etcd-watch-permissions',
+    title: 'A watch without an end is checked only for its first key (GHSA-xg4h-6gfc-h4m8)',
+    releases: { 5: [0, 33], 6: [0, 14], 7: [0, 1] },
+    trigger: 'openWatch',
+    matches: ({ id }) => id.startsWith('auth/'),
+  },
+  {
+    id: 'etcd-20709',
+    title: 'A watch from a negative revision is accepted',
+    releases: { 5: [0, 24], 6: [0, 6] },
+    matches: (violation, run) => (watchOf(violation, run)?.request.start_revision ?? 0) < 0,
+  },
+  {
+    id: 'etcd-late-confirmation',
+    title: 'The confirmation of a watch has a revision after its first event',
+    releases: { 5: [22, Infinity], 6: [2, Infinity], 7: unfixed },
+    matches(violation, run) {
+      const watch = violation.id === 'watch/start-revision' ? watchOf(violation, run) : undefined;
+      return watch !== undefined && startRevisionOf(watch.request) === 0;
+    },
   },
   {
     id: 'etcd-22209',
@@ -137,6 +227,16 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: (violation, run) => isMissed(violation, run, (revision, compacted) => revision < compacted),
   },
   {
+    id: 'etcd-15271',
+    title: 'A watch goes back in time after a snapshot',
+    releases: { 5: [0, 8] },
+    trigger: 'smallCatchUp',
+    matches: (violation, run) =>
+      run.facts.snapshotsInstalled > 0 &&
+      /^watch\/(?:ordered|unique)$/.test(violation.id) &&
+      watchOf(violation, run)?.isResumed !== true,
+  },
+  {
     id: 'etcd-20221',
     title: 'A watch on a future revision receives earlier events or progress',
     releases: { 5: [0, 22], 6: [0, 2] },
@@ -146,17 +246,11 @@ export const knownIssues: readonly KnownIssue[] = [
       /^watch\/(?:progress-regressed|event-after-progress)$/.test(messageId),
   },
   {
-    id: 'etcd-15271',
-    title: 'A watch goes back in time after a snapshot',
-    releases: { 5: [0, 8] },
-    trigger: 'smallCatchUp',
-    matches: ({ id }, { facts }) => facts.snapshotsInstalled > 0 && /^watch\/(?:ordered|unique)$/.test(id),
-  },
-  {
     id: 'etcd-18667',
     title: 'A txn whose read fails is applied by the other members',
     releases: { 5: unfixed, 6: unfixed },
     trigger: 'failingTxnRead',
+    diverges: true,
     matches: isDivergence,
   },
   {
@@ -164,6 +258,7 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A member denies permitted requests after a snapshot',
     releases: { 5: [5, 6] },
     trigger: 'smallCatchUp',
+    diverges: true,
     matches: (violation, { facts, history }) =>
       facts.snapshotsInstalled > 0 &&
       history.authCalls.some(({ request }) => request.kind === 'auth_enable') &&
@@ -174,20 +269,25 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A crash during a defragmentation applies entries twice',
     releases: { 5: [0, 6] },
     trigger: 'defragmentation',
-    matches: (violation, { facts }) => facts.crashes > 0 && isDivergence(violation),
+    diverges: true,
+    matches: (violation, run) => run.duringDefragmentation.has('crash') && isDivergence(violation),
   },
   {
     id: 'etcd-20271',
     title: 'A defragmentation replaces the database of a snapshot',
     releases: { 5: [0, 23], 6: [0, 5] },
     trigger: 'defragmentation',
-    matches: (violation) => violation.id === 'etcd/no-panic' || isDivergence(violation),
+    diverges: true,
+    matches: (violation, run) =>
+      run.duringDefragmentation.has('snapshot') &&
+      (violation.id === 'etcd/no-panic' || isDivergence(violation)),
   },
   {
     id: 'etcd-17780',
     title: 'A crash during a compaction lowers the revision',
     releases: { 5: [0, 14] },
     trigger: 'smallCompactionBatch',
+    diverges: true,
     matches: (violation, { facts }) => facts.crashes > 0 && isDivergence(violation),
   },
   {
@@ -195,6 +295,7 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A single member loses an acknowledged write in a crash',
     releases: { 5: [0, 5] },
     trigger: 'soleVoterCrash',
+    diverges: true,
     matches: isDivergence,
   },
   {
@@ -202,16 +303,17 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A member skips an entry after a crash',
     releases: { 5: [0, 3] },
     trigger: 'stall',
+    diverges: true,
     matches: (violation, { facts }) => facts.crashes > 0 && isDivergence(violation),
   },
   {
     id: 'etcd-20418',
     title: 'A paused leader serves a stale read',
     releases: { 5: [0, 28], 6: [0, 9] },
-    matches: ({ id, operations: [culprit] }, { faults, history }) =>
-      /^(?:history|store)\//.test(id) &&
-      faults.has('pause') &&
-      history.calls.some((call) => call.id === culprit && call.request.kind === 'range'),
+    matches: (violation, run) =>
+      /^(?:history|store)\//.test(violation.id) &&
+      run.faults.has('pause') &&
+      culpritOf(violation, run) === 'range',
   },
 ];
 

@@ -13,8 +13,9 @@ import type { MemberMachine } from '../faults/context.ts';
 import type { EtcdMachine } from '../state/machine.ts';
 import type { World } from '../state/world.ts';
 import { Channel } from './channel.ts';
-import { describeFiring, siteOf } from './failpoints.ts';
+import { describeFiring } from './failpoints.ts';
 import { failpointFails, injectedError } from './hooks.ts';
+import type { IssueFilter } from './issue_filter.ts';
 import { parseLine, type UpstreamMember } from './member_log.ts';
 
 /** The machine of a member or a spare. */
@@ -30,9 +31,11 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   /** The version of its latest process, as the user wrote it. */
   version = '';
   private readonly world: World;
+  private readonly issues: IssueFilter;
 
-  constructor(world: World, number: number) {
+  constructor(world: World, number: number, issues: IssueFilter) {
     super(world.shared, number);
+    this.issues = issues;
     this.world = world;
     this.channel = new Channel(world.shared, number);
   }
@@ -65,6 +68,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     this.world.invariants.checkCounts.noPanic++;
     host.onEnd((lostPower) => {
       if (!lostPower && host.isTerminating) this.world.facts.gracefulStops++;
+      this.issues.onEnd(this.number);
       this.channel.close();
     });
   }
@@ -72,17 +76,19 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   /** Called at each I/O boundary of the process. */
   onBoundary({ kind, target, text }: Boundary): void {
     const line = kind === 'log' ? parseLine(text) : null;
-    if (line !== null) this.member?.onLine(line);
-    else if (kind === 'sync' && target.endsWith('/db')) this.world.onTrigger('commit', this.number);
+    if (line !== null) {
+      this.issues.onLog(this.number, line.msg);
+      this.member?.onLine(line);
+    } else if (kind === 'sync' && target.endsWith('/db')) this.world.onTrigger('commit', this.number);
   }
 
   /** Called when the process passes a failpoint. Returns the result of the import (hooks.ts). */
-  onFailpoint(name: string, host: ProcessHost): number {
+  onFailpoint(site: string, host: ProcessHost): number {
     const { world, number, failpoints } = this;
     const before = failpoints.fired.length;
-    const failpoint = failpoints.reach(siteOf(name));
+    const failpoint = failpoints.reach(site);
     if (failpoint === null) return 0;
-    const { site, sleepNs, error, mode = this.disk.hasLied ? 'drop' : 'random' } = failpoint;
+    const { sleepNs, error, mode = this.disk.hasLied ? 'drop' : 'random' } = failpoint;
     // Only the first of a series of sleeps is traced.
     if (failpoints.fired.length === before) return sleepNs ?? failpointFails;
     const label = describeFiring(failpoint, `n${number}`);

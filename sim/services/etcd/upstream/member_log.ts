@@ -33,7 +33,13 @@ const triggers = new Map<string, Trigger>([
 ]);
 
 const hexId = (text: unknown): bigint => BigInt(`0x${String(text)}`);
-const decimalIds = (list = ''): bigint[] => (list.match(/\d+/g) ?? []).map(BigInt);
+
+/** Parses the ids of a Raft configuration. They are decimal up to 3.6, and hexadecimal since 3.7. */
+export function parseIds(list = ''): bigint[] {
+  const ids = list.match(/\w+/g) ?? [];
+  // Ids are hashes, so a decimal one has more than 16 digits, except once in 2,000.
+  return ids.map(ids.some((id) => id.length > 16) ? BigInt : hexId);
+}
 
 /** The state of one process. */
 export class UpstreamMember implements MemberState {
@@ -94,7 +100,7 @@ export class UpstreamMember implements MemberState {
       case 'forcing restart member':
         return membership.locate(hexId(line['local-member-id']), number);
       case 'added member': {
-        const machine = /\/\/n(\d+):/.exec(String(line['added-peer-peer-urls']))?.[1];
+        const machine = /\/\/n(\d+):2380\b/.exec(String(line['added-peer-peer-urls']))?.[1];
         return membership.locate(hexId(line['added-peer-id']), Number(machine ?? 0));
       }
       case 'removed member':
@@ -151,8 +157,8 @@ export class UpstreamMember implements MemberState {
       this.traceRole();
       world.onTrigger('start', number);
     } else if ((match = /to configuration voters=\((.*?)\)(?: learners=\((.*?)\))?/.exec(message)) !== null) {
-      for (const id of decimalIds(match[1])) membership.advance(id, 'voter');
-      for (const id of decimalIds(match[2])) membership.advance(id, 'learner');
+      for (const id of parseIds(match[1])) membership.advance(id, 'voter');
+      for (const id of parseIds(match[2])) membership.advance(id, 'learner');
       if (this.ready) world.onTrigger('change', number);
     } else if (message.includes(' cast MsgVote for ')) world.onTrigger('vote', number);
   }

@@ -134,6 +134,7 @@ function createUpstreamInstance(
     issues.name(report, {
       history: cluster.history,
       facts: cluster.world.facts.facts(),
+      settings: new Set(Object.keys({ ...cluster.world.options.member, ...cluster.world.options.knobs })),
       faults: new Set(injector.record.map(({ kind }) => kind)),
     });
   return {
@@ -155,7 +156,7 @@ function createUpstreamInstance(
       instance.startFaults?.(createNemesis);
       if (triggeredFaults !== false && context.nemesisOptions?.faults?.includes('preemption') !== false)
         startPreemptions(world, createNemesis(`preempt/${context.name}`), machines);
-      startFailpoints(context, createNemesis(`failpoints/${context.name}`), triggeredFaults);
+      startFailpoints(context, cluster, createNemesis(`failpoints/${context.name}`), triggeredFaults);
       if (triggeredFaults === true)
         world.startNemesis(resetDuringPartitions(world, createNemesis(`resets/${context.name}`)), 1);
     },
@@ -183,6 +184,7 @@ function createUpstreamInstance(
 /** Arms failpoints as part of the default nemesis, or alongside a script that asks for triggered faults. */
 function startFailpoints(
   { world, machines, nemesisOptions }: ServiceContext,
+  { passedSites }: UpstreamCluster,
   nemesis: EtcdNemesis,
   triggeredFaults: boolean | undefined,
 ): void {
@@ -194,7 +196,7 @@ function startFailpoints(
   );
   // A replay applies a fault before all events of its time, and some of those may have run already.
   const start = (script: Script): void => world.startNemesis(script, 1);
-  if (targets.length > 0) start(armRepeatedly(nemesis, targets, effects, start));
+  if (targets.length > 0) start(armRepeatedly(nemesis, { machines: targets, effects, passedSites, start }));
 }
 
 /**
@@ -220,6 +222,7 @@ function triggerOf({ world, processes }: UpstreamCluster, action: AnyAction): Is
   } = action as AnyAction & { readonly member?: number; readonly forNs?: number };
   const effect = kind === 'failpoint' ? effectOf(action as AnyAction & ArmedFailpoint) : null;
   if (processes[member - 1] === undefined) return null;
+  if (kind === 'diskStall' || kind === 'flood') return kind;
   if (effect === 'sleep' || (kind === 'preempt' && forNs !== 0)) return 'stall';
   const endsProcess = effect !== null || kind === 'crash' || kind === 'kill';
   return endsProcess && world.roster.voters.length === 1 ? 'soleVoterCrash' : null;
