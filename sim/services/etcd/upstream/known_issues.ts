@@ -242,7 +242,7 @@ export const knownIssues: readonly KnownIssue[] = [
     releases: { 5: [0, 22], 6: [0, 2] },
     // A watch that resumes on a lagging member is on a future revision there.
     matches: ({ id, messageId }) =>
-      /^watch\/(?:start-revision|ordered|unique)$/.test(id) ||
+      /^(?:watch\/(?:start-revision|ordered|unique)|client\/watch-resumption)$/.test(id) ||
       /^watch\/(?:progress-regressed|event-after-progress)$/.test(messageId),
   },
   {
