@@ -112,7 +112,7 @@ function parseName(name: string): string {
 /** Parses the values of `--inject`. A fault without `atMs` happens at `atNs`. Throws UsageError. */
 function parseFaults(
   texts: readonly string[],
-  { scenario, members, clients }: RunRequest,
+  { scenario, members, clients, etcd }: RunRequest,
   atNs: number,
 ): readonly ScheduledFault[] {
   const list = texts.map((json) => {
@@ -131,7 +131,8 @@ function parseFaults(
     if (error instanceof UsageError) throw new UsageError(`detcd fork: --inject: ${error.message}`);
     throw error;
   }
-  checkSites(faultSchedule);
+  // Upstream etcd has the sites of its release.
+  if (etcd === undefined) checkSites(faultSchedule);
   return faultSchedule;
 }
 

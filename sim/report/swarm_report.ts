@@ -189,7 +189,7 @@ export function reportJson(collected: CampaignResults) {
     knownFailures: sumKnownFailures(counted.results),
     faults: counted.faults,
     failpoints: counted.failpoints,
-    failpointsNeverArmed: failpointSites.filter((site) => counted.failpoints[site] === undefined),
+    failpointsNeverArmed: neverArmed(counted),
     disagreements: counted.disagreements,
   };
 }
@@ -379,6 +379,12 @@ function canaryLines({ canary: { bug, runs, found } }: SwarmTally, style: Style)
   return [found === 0 ? style(line, 'red') : line];
 }
 
+/** The results do not list the failpoints of a build of upstream etcd, so it gets none. */
+function neverArmed({ failpoints, results }: CampaignResults['counted']): string[] {
+  if (results.some(({ etcd }) => etcd !== undefined)) return [];
+  return failpointSites.filter((site) => failpoints[site] === undefined);
+}
+
 function numberLines({ counted, seedsPerMinute, elapsedMs }: CampaignResults): string[] {
   const { faults, failpoints, virtualNs } = counted;
   const speed = `${grouped(Math.round(seedsPerMinute))} seeds/min`;
@@ -391,8 +397,8 @@ function numberLines({ counted, seedsPerMinute, elapsedMs }: CampaignResults): s
   if (sites.length > 0) {
     const fired = sites.filter(([, count]) => count > 0).length;
     const silent = sites.filter(([, count]) => count === 0).map(([site]) => site);
-    const known = `${fired} of ${failpointSites.length} fired`;
-    const never = failpointSites.filter((site) => failpoints[site] === undefined);
+    const never = neverArmed(counted);
+    const known = `${fired} of ${sites.length + never.length} fired`;
     const unfired = silent.length > 0 ? `; armed but never fired: ${someOf(silent)}` : '';
     const unarmed = never.length > 0 ? `; never armed: ${someOf(never)}` : '';
     const line = `failpoints  ${known}${unfired}${unarmed}`;

@@ -27,6 +27,8 @@ export class GrpcTransport implements ClientTransport {
   private readonly issues: IssueFilter;
   private readonly channels = new Map<number, Channel>();
   private readonly streams = new Map<number, WatchCall>();
+  /** The tokens of the users other than root. */
+  private readonly userTokens = new Set<string | undefined>();
   private lastStream = 0;
 
   constructor(world: World, membership: Membership, issues: IssueFilter) {
@@ -38,11 +40,17 @@ export class GrpcTransport implements ClientTransport {
   sendRequest(cause: number, to: number, envelope: RequestEnvelope, deadlineNs: number): void {
     const { client, call, operation, token } = envelope;
     const request = this.membership.withIds(envelope.request);
-    if (this.issues.avoidsRequest(request, token !== undefined)) {
+    if (this.issues.avoidsRequest(request, this.userTokens.has(token))) {
       const response = { call, operation, response: avoidedResponse };
       return this.world.shared.after(nsPerMs, () => this.clientAt(client)?.response(response));
     }
     this.channelOf(client).request(to, request, { token, deadlineNs, cause, operation }, (response) => {
+      if (
+        request.kind === 'authenticate' &&
+        response?.kind === 'authenticate' &&
+        request.authenticate.name !== 'root'
+      )
+        this.userTokens.add(response.authenticate.token);
       if (response?.kind === 'lease_grant') this.world.onTrigger('lease', to);
       this.clientAt(client)?.response({ call, operation, response });
     });
@@ -75,7 +83,7 @@ export class GrpcTransport implements ClientTransport {
       },
     });
     const send = (wanted: WatchRequest): void => {
-      const request = this.issues.onWatchRequest(wanted, token !== undefined);
+      const request = this.issues.onWatchRequest(wanted, this.userTokens.has(token));
       if (request === null) return;
       progress.onRequest(request);
       call.send(request);

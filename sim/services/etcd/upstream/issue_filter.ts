@@ -88,16 +88,16 @@ export class IssueFilter {
     return issue !== undefined;
   }
 
-  /** Whether a client must not send this request. `isSignedIn` tells whether it has a token. */
-  avoidsRequest(request: ClientRequest, isSignedIn: boolean): boolean {
-    return triggersOf(request, isSignedIn).some((trigger) => this.avoids(trigger));
+  /** Whether a client must not send this request. `isUser` tells whether it is a user other than root. */
+  avoidsRequest(request: ClientRequest, isUser: boolean): boolean {
+    return triggersOf(request, isUser).some((trigger) => this.avoids(trigger));
   }
 
   /** Returns the request to send on a watch stream instead of this one, or null to send none. */
-  onWatchRequest(request: WatchRequest, isSignedIn: boolean): WatchRequest | null {
+  onWatchRequest(request: WatchRequest, isUser: boolean): WatchRequest | null {
     if (request.kind === 'progress' && this.avoids('progressRequest')) return null;
     const isOpen = request.kind === 'create' && request.create.range_end === endOfKeys;
-    return isOpen && isSignedIn && this.avoids('openWatch')
+    return isOpen && isUser && this.avoids('openWatch')
       ? { kind: 'create', create: { ...request.create, range_end: beyondAllKeys } }
       : request;
   }
@@ -140,7 +140,8 @@ export class IssueFilter {
       this.occurred.add('progressRequest');
     for (const { request, user, outcome } of run.history.calls)
       if (outcome?.status !== 'fail' || outcome.error !== avoidedResponse)
-        for (const trigger of triggersOf(request, user !== null)) this.occurred.add(trigger);
+        for (const trigger of triggersOf(request, user !== null && user.name !== 'root'))
+          this.occurred.add(trigger);
     return { ...report, violations: report.violations.map((violation) => this.named(violation, run)) };
   }
 
@@ -157,22 +158,31 @@ export class IssueFilter {
   }
 }
 
-function triggersOf(request: ClientRequest, isSignedIn: boolean): IssueTrigger[] {
+const uncheckedKinds: ReadonlySet<string> = new Set([
+  'lease_keep_alive',
+  'lease_time_to_live',
+  'lease_leases',
+  'alarm',
+  'compact',
+]);
+
+function triggersOf(request: ClientRequest, isUser: boolean): IssueTrigger[] {
   if (request.kind === 'defragment') return ['defragmentation'];
-  if (request.kind === 'compact') return request.compact.revision === 0 ? ['compactionAtZero'] : [];
+  if (request.kind === 'compact' && request.compact.revision === 0) return ['compactionAtZero'];
+  if (isUser && uncheckedKinds.has(request.kind)) return ['uncheckedRequest'];
   if (request.kind !== 'txn') return [];
   const outermost = [...request.txn.success, ...request.txn.failure];
   const writes = operationsOf(request.txn).some(({ kind }) => kind === 'put' || kind === 'delete_range');
   // The other members drop only the ranges of the outermost txn.
   const mayFail = outermost.some(
-    (each) => each.kind === 'range' && (isSignedIn || (each.range.revision ?? 0) > 0),
+    (each) => each.kind === 'range' && (isUser || (each.range.revision ?? 0) > 0),
   );
   const isUnchecked = outermost.some(
     (each) => each.kind === 'txn' || (each.kind === 'put' && (each.put.prev_kv === true || !!each.put.lease)),
   );
   return [
     ...(writes && mayFail ? (['failingTxnRead'] as const) : []),
-    ...(isSignedIn && isUnchecked ? (['uncheckedTxn'] as const) : []),
+    ...(isUser && isUnchecked ? (['uncheckedTxn'] as const) : []),
   ];
 }
 

@@ -23,6 +23,7 @@ export const triggers = {
   progressRequest: 'progress requests',
   earlyProgress: 'progress responses that may be older than a watch',
   failingTxnRead: 'txns that write, and also read at a revision or as a user',
+  uncheckedRequest: 'the requests of users for leases, alarms and compactions',
   uncheckedTxn: 'txns of users that nest txns, or put with a lease or prev_kv',
   openWatch: 'the open ends of the ranges that users watch',
   compactionAtZero: 'compactions to revision 0',
@@ -78,9 +79,9 @@ const dataOf = (violation: Violation): { readonly watch?: number; readonly revis
 const watchOf = (violation: Violation, { history }: RunEvidence): RecordedWatch | undefined =>
   history.watches.find(({ id }) => id === dataOf(violation).watch);
 
-/** Returns the kind of the request whose response violates the property. */
-const culpritOf = ({ operations: [culprit] }: Violation, { history }: RunEvidence): string | undefined =>
-  history.calls.find(({ id }) => id === culprit)?.request.kind;
+/** Returns the kinds of the requests that a violation cites, in its order. */
+const requestsOf = ({ operations }: Violation, { history }: RunEvidence): (string | undefined)[] =>
+  operations.map((cited) => history.calls.find(({ id }) => id === cited)?.request.kind);
 
 /** Whether a watch has missed an event, whose revision relates like this to that of some compaction. */
 function isMissed(
@@ -106,7 +107,7 @@ const lacksSnapshotFile = /^failed to recover v3 backend from snapshot: failed t
 /** Whether a renewal or a request for a lease's TTL has not found a lease that exists. */
 const missesLease = (violation: Violation, run: RunEvidence): boolean =>
   violation.id === 'lease/no-early-expiry' &&
-  /^lease_(?:keep_alive|time_to_live)$/.test(culpritOf(violation, run) ?? '');
+  /^lease_(?:keep_alive|time_to_live)$/.test(requestsOf(violation, run)[1] ?? '');
 
 const isAt = (revision: number, compacted: number): boolean => revision === compacted;
 
@@ -149,6 +150,13 @@ export const knownIssues: readonly KnownIssue[] = [
     releases: { 5: [0, 13] },
     trigger: 'diskStall',
     matches: ({ id }) => id.startsWith('lease/'),
+  },
+  {
+    id: 'etcd-lease-permissions',
+    title: 'Requests for leases, alarms and compactions are not checked for permissions',
+    releases: { 5: [0, 28], 6: [0, 9] },
+    trigger: 'uncheckedRequest',
+    matches: ({ id }) => id.startsWith('auth/'),
   },
   {
     id: 'etcd-txn-permissions',
@@ -313,7 +321,7 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: (violation, run) =>
       /^(?:history|store)\//.test(violation.id) &&
       run.faults.has('pause') &&
-      culpritOf(violation, run) === 'range',
+      requestsOf(violation, run)[0] === 'range',
   },
 ];
 
