@@ -100,7 +100,7 @@ const readContextByBytes: InjectedBug = {
   id: 'read-context-by-bytes',
   code: 'R3',
   source: 'etcd #20418',
-  versions: 'etcd up to 3.6.2',
+  versions: 'etcd 3.4.20 and later, 3.5.0 to 3.5.27, and 3.6.0 to 3.6.8',
   title: 'A stale heartbeat response confirms a new read',
   cause:
     'Before it serves a read, the leader confirms that it is still the leader by sending heartbeats tagged with an id, called the context. Responses from a quorum with that context confirm the read and all reads queued before it. With this bug, the context is a value chosen by the member that requested the read, so a retried or duplicated request is queued again under the same context. A delayed response to the first request’s heartbeats then confirms the second request and every read queued in between, even if the leader has since been deposed.',

@@ -251,7 +251,7 @@ const defragRacesSnapshot: InjectedBug = {
   id: 'defrag-races-snapshot',
   code: 'B7',
   source: 'etcd #20271',
-  versions: 'etcd 3.6.0 and earlier',
+  versions: 'etcd 3.4, 3.5.0 to 3.5.22, and 3.6.0 to 3.6.4',
   title: 'Defragmentation restores the old database over a snapshot',
   cause:
     'Defragmentation copies the database to a new file, and renames the copy to the database’s path once it is durable. Installing a snapshot renames the database received from the leader to the same path. With this bug, the two operations can run at the same time. The defragmentation finishes last and replaces the leader’s database with its copy of the old database. The member does not notice, and corrupts that file by writing pages that belong to the leader’s database.',
@@ -306,7 +306,7 @@ const snapshotReleasedEarly: InjectedBug = {
   id: 'snapshot-released-early',
   code: 'B8',
   source: 'etcd #18055',
-  versions: 'etcd up to 3.5.14',
+  versions: 'etcd 3.4 to 3.7',
   title: 'A second snapshot deletes the first one’s database file',
   cause:
     'A follower receives a snapshot’s database file before Raft processes the snapshot, and opens the file only after it has recorded the snapshot in its write-ahead log (WAL). If a second snapshot arrives in between, the follower deletes older snapshot files as obsolete. With this bug, nothing marks the first file as still needed, so it is deleted, and installing the first snapshot fails.',

@@ -242,7 +242,7 @@ const compactionDropsTombstone: InjectedBug = {
   id: 'compaction-drops-tombstone',
   code: 'W5',
   source: 'etcd #18089',
-  versions: 'etcd 3.4 and 3.5, up to the releases of autumn 2024',
+  versions: 'etcd 3.4, and 3.5.0 to 3.5.15',
   title: 'A delete at the compaction revision is lost',
   cause:
     'After a compaction at revision N, revision N is still readable, and a watch may start at N. Compaction reduced each key’s history to its latest put and removed all tombstones (the records of deletes), even a tombstone at exactly N. A watch that started at N therefore missed that delete. The fix removes only tombstones before N.',
@@ -288,7 +288,7 @@ const restartForgetsTombstone: InjectedBug = {
   id: 'restart-forgets-tombstone',
   code: 'W6',
   source: 'etcd #19179',
-  versions: 'etcd 3.4 and 3.5, up to the releases of early 2025',
+  versions: 'etcd 3.4, and 3.5.0 to 3.5.17',
   title: 'A restart loses a tombstone',
   cause:
     'At startup, a member rebuilds its in-memory key index from the revisions in its database. If a crash had interrupted a compaction after it removed a deleted key’s puts, the key’s only record was its tombstone (the record of the delete). The rebuild skipped tombstones of keys that it did not know. The resumed compaction then removed the tombstone because it was not in the index, even if it was at the compaction revision, where a watch may still start.',
@@ -350,7 +350,7 @@ const watchFutureRewound: InjectedBug = {
   id: 'watch-future-rewound',
   code: 'W7',
   source: 'etcd #20221',
-  versions: 'etcd 3.5, and 3.6.0 to 3.6.1',
+  versions: 'etcd 3.4, 3.5.0 to 3.5.21, and 3.6.0 to 3.6.1',
   title: 'A watch on a future revision receives earlier events',
   cause:
     'A watch may start at a future revision, and then waits until the store reaches that revision. When a member installed a snapshot, it made all its watchers catch up with the new store, and afterwards set each watcher to continue at the store’s next revision. For a watcher that was waiting for a future revision, this lowered the start revision, so it received events from long before the revision that it had requested. The fix never lowers a watcher’s start revision.',
@@ -384,7 +384,7 @@ const watchNegativeStart: InjectedBug = {
   id: 'watch-negative-start',
   code: 'W8',
   source: 'etcd #20709',
-  versions: 'etcd 3.5, and 3.6.0 to 3.6.5',
+  versions: 'etcd 3.5.0 to 3.5.23, and 3.6.0 to 3.6.5',
   title: 'A watch from a negative revision makes other watches miss events',
   cause:
     'The server did not validate a watch’s start revision. A negative revision counted as a past revision, but its byte encoding sorts after all stored revisions. The server reads the history once for all watchers that need past events, starting at the lowest revision that any of them needs. Starting at the negative revision, that read found nothing, so all those watchers were treated as caught up without receiving their events.',

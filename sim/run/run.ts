@@ -70,6 +70,7 @@ import { World } from './world/world.ts';
 import { withoutCombinations } from './scenario/deployment.ts';
 import { Recorder } from './world/recorder.ts';
 import { entriesBesides } from '../trace/known_failure.ts';
+import type { Violation } from '../trace/violation.ts';
 import { KnownFailures } from './verdict/known_failures.ts';
 
 /** Everything that a run is a function of, besides the build. */
@@ -530,10 +531,17 @@ export class Run {
       reportDeclared(this.world),
       ...this.services.flatMap(({ instance }) => instance.report?.() ?? []),
     ];
-    const violations = reports.flatMap((report) => report.violations);
+    const violations = this.violationsOf(reports);
     return this.describe(
       this.knownFailures.applyTo({ passed: violations.length === 0, checks: [], violations }),
       [],
+    );
+  }
+
+  private violationsOf(reports: readonly CheckReport[]): Violation[] {
+    return this.services.reduce(
+      (all, { instance }) => all.map((each) => instance.identify?.(each) ?? each),
+      reports.flatMap((report) => report.violations),
     );
   }
 
@@ -573,7 +581,7 @@ export class Run {
     ];
     this.evaluateGoals();
     const checks = reports.flatMap((report) => report.checks);
-    const found = reports.flatMap((report) => report.violations).map((each) => withEvidence(world, each));
+    const found = this.violationsOf(reports).map((each) => withEvidence(world, each));
     const verdict = {
       passed:
         found.length === 0 && checks.every(({ status }) => status !== 'violated' && status !== 'unknown'),

@@ -5,8 +5,8 @@ import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { checkRunsOnUpstream, etcd, whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
-import { sitesAtFile } from '../../sim/services/etcd/upstream/failpoints.ts';
-import { hasSetting, settingFlags } from '../../sim/services/etcd/upstream/flags.ts';
+import { configure, hasSetting } from '../../sim/services/etcd/upstream/flags.ts';
+import { parseIds } from '../../sim/services/etcd/upstream/member_log.ts';
 import { findVersion } from '../../sim/services/etcd/upstream/versions.ts';
 import { project } from '../runtimes/node/project.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
@@ -26,31 +26,47 @@ it('finds a release, a minor version and a checkout', () => {
   expect(() => etcd({ upgrades: ['3.7'] })).toThrow(UsageError);
 });
 
-it('gives each release the flags that it has', () => {
+it('gives each build the settings that its source has', () => {
   const settings = { compactionBatchLimit: 3, catchUpEntries: 10, leaseCheckpoints: true };
-  const knobs = { batchIntervalMs: 10, compactionBatchLimit: 50, pageBytes: 1024 };
-  expect(settingFlags(findVersion('v3.5.0'), settings, knobs)).toEqual([
-    '--backend-batch-interval=10ms',
-    '--experimental-compaction-batch-limit=3',
-    '--experimental-enable-lease-checkpoint=true',
-  ]);
-  expect(settingFlags(findVersion('3.7'), settings, knobs)).toEqual([
+  const knobs = { batchIntervalMs: 10, compactionBatchLimit: 50, pageBytes: 1024, purgeIntervalMs: 100 };
+  const buildOf = (minor: number, ...flags: string[]) => ({
+    minor,
+    hooks: [
+      ...['backend-batch-interval', ...flags].map((name) => ({ kind: 'flag', name })),
+      ...['catchUpEntries', 'purgeIntervalMs'].map((name) => ({ kind: 'limit', name })),
+    ],
+  });
+  const old = buildOf(5, 'experimental-compaction-batch-limit', 'experimental-enable-lease-checkpoint');
+  expect(configure(old, settings, knobs)).toEqual({
+    args: [
+      '--backend-batch-interval=10ms',
+      '--experimental-compaction-batch-limit=3',
+      '--experimental-enable-lease-checkpoint=true',
+    ],
+    env: { DETCD_purgeIntervalMs: '100000000', DETCD_catchUpEntries: '10' },
+  });
+  const recent = buildOf(
+    6,
+    'experimental-compaction-batch-limit',
+    'compaction-batch-limit',
+    'snapshot-catchup-entries',
+  );
+  expect(configure(recent, settings, knobs).args).toEqual([
     '--backend-batch-interval=10ms',
     '--compaction-batch-limit=3',
     '--snapshot-catchup-entries=10',
     '--feature-gates=LeaseCheckpoint=true',
   ]);
-  expect(hasSetting(findVersion('3.7'), 'pageBytes')).toBe(false);
+  expect(hasSetting(recent, 'pageBytes')).toBe(false);
 });
 
-it('passes the failpoints of a compaction only while one is in progress', () => {
-  expect(sitesAtFile('synced', 'member/snap/db', false)).toEqual(['afterCommit']);
-  expect(sitesAtFile('synced', 'member/snap/db', true)).toEqual(['afterCommit', 'compactAfterCommitBatch']);
+it('reads the ids of a Raft configuration in both formats', () => {
+  const ids = [0x9b116f88cab4dc9n, 0x5440112233632778n];
+  expect([parseIds(ids.join(' ')), parseIds(ids.map((id) => id.toString(16)).join(' '))]).toEqual([ids, ids]);
 });
 
 it('refuses the scenarios and the injected bugs that need the built-in etcd', () => {
   expect(catalogue.filter((each) => whyNotOnUpstream(each) !== null).map(({ name }) => name)).toEqual([
-    'slow-apply',
     'rolling-upgrade',
     'one-entry-at-a-time',
     'replaced-machines',
@@ -69,6 +85,12 @@ it('refuses the scenarios and the injected bugs that need the built-in etcd', ()
     expect(() => runScenario({ scenario: loader.load(name), seed: '1', bugs, etcd: '3.6' })).toThrow(
       /not applicable/,
     );
+});
+
+it('refuses a known issue of upstream on the built-in etcd', () => {
+  expect(() => runScenario({ scenario: loader.load('calm-days'), seed: '1', bugs: ['etcd-18667'] })).toThrow(
+    /add --etcd/,
+  );
 });
 
 it('keeps the version in the reproduce command', () => {

@@ -32,7 +32,7 @@ function search({ name, affected, fixed, scenario, messageId, revert }) {
   const version = revert === undefined ? affected : join(root, 'runs/scoreboard', name);
   if (revert !== undefined) writeCheckout(affected, revert, version);
   const definition = findScenario(scenario) ?? fail(`there is no scenario ${scenario}.`);
-  /** @type {(release: string, seed: number) => import('detcd').RunResult} */
+  /** @type {(release: string, seed: number) => import('detcd').Run} */
   const runOn = (release, seed) => run(definition, { etcd: release, seed, bugs: revert ? [] : [issue] });
   /** @param {import('detcd').Violation} each */
   const isIt = (each) =>

@@ -277,6 +277,11 @@ export interface ServiceInstance<
    * @internal
    */
   explain?(violation: Violation): ServiceAccount | null;
+  /**
+   * Returns any violation of the run, with a `cause` added if it recognizes one of its known bugs.
+   * @internal
+   */
+  identify?(violation: Violation): Violation;
   /** Adds what it counts itself to the run's summary. */
   summarize?(summary: RunSummary): RunSummary;
   /**
@@ -318,6 +323,7 @@ export const instanceSchema: z.ZodType = z
     damage: syncFunction,
     describeCall: syncFunction,
     explain: syncFunction,
+    identify: syncFunction,
     summarize: syncFunction,
     shareWith: syncFunction,
     dispose: syncFunction,

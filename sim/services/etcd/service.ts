@@ -43,7 +43,8 @@ export interface EtcdOptions extends MemberSettings {
   readonly sparesTakeOver?: boolean;
   /**
    * Whether to also inject faults right after a member does something risky, such as voting or saving a
-   * snapshot (default false). These faults come in addition to the nemesis's own.
+   * snapshot (default false). These faults come in addition to the nemesis's own. Upstream etcd also gets
+   * preemptions and, under the default nemesis, failpoints, unless this is false.
    */
   readonly triggeredFaults?: boolean;
   /**

@@ -106,6 +106,13 @@ describe('watches', () => {
     expect(check(watch(2, [[event('a', 2)], [event('b', 2)]]))).toBe('atomic');
     expect(check(watch(3, [[event('a', 2)]]))).toBe('notBefore');
     expect(check(watch(1, [[event('a', 2)], [event('b', 1)]]))).toBe('ordered');
+    const withProgress = (revision: number, { responses, ...rest }: WatchRecord): WatchRecord => ({
+      ...rest,
+      responses: [{ kind: 'progress', revision, ns: 0, sequence: 0 }, ...responses],
+    });
+    expect(check(withProgress(4, watch(5, [])))).toBeUndefined();
+    expect(check(withProgress(3, watch(5, [])))).toBe('notBefore');
+    expect(check(withProgress(3, watch(5, [[event('a', 6)], [event('b', 5)]])))).toBe('ordered');
   });
 
   it('are undecided where the changes of the store are not known', () => {

@@ -15,7 +15,6 @@ import type { WatchRequest } from '../../../../core/api/watch.ts';
 import type { ByteString } from '../../../../core/base/bytes.ts';
 import { endOfKeys } from '../../../../core/client/keys.ts';
 import { msg } from '../../../base/message.ts';
-import type { CheckReport } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
 import type { KnownFailure } from '../../../trace/known_failure.ts';
 import type { Violation } from '../../../trace/violation.ts';
@@ -38,7 +37,7 @@ const beyondAllKeys = '\xff'.repeat(8) as ByteString;
 
 /** The known issues of one run. */
 export class IssueFilter {
-  /** The entries that tolerate the violations which `name` has matched. */
+  /** The entries that tolerate the violations which `identify` has matched. */
   readonly knownFailures: readonly KnownFailure[];
   private readonly world: Pick<World, 'warn'>;
   /** The issues that some member has, in the order in which they are matched. */
@@ -130,22 +129,22 @@ export class IssueFilter {
     }
   }
 
-  /** Returns the report with each violation that matches a known issue marked as such. */
-  name(report: CheckReport, evidence: Omit<RunEvidence, 'duringDefragmentation'>): CheckReport {
-    if (report.violations.length === 0) return report;
-    const run = { ...evidence, duringDefragmentation: this.duringDefragmentation };
-    // Only the history has the requests of programs.
-    const responses = run.history.watches.flatMap((watch) => watch.responses);
+  /** Adds the triggers that only the history shows, because programs have sent them. */
+  private addTriggersOf({ watches, calls }: CallHistory): void {
+    const responses = watches.flatMap((watch) => watch.responses);
     if (responses.some(({ response }) => 'watch_id' in response && response.watch_id === -1))
       this.occurred.add('progressRequest');
-    for (const { request, user, outcome } of run.history.calls)
-      if (outcome?.status !== 'fail' || outcome.error !== avoidedResponse)
-        for (const trigger of triggersOf(request, user !== null && user.name !== 'root'))
-          this.occurred.add(trigger);
-    return { ...report, violations: report.violations.map((violation) => this.named(violation, run)) };
+    for (const { request, user, outcome } of calls) {
+      if (outcome?.status === 'fail' && outcome.error === avoidedResponse) continue;
+      for (const trigger of triggersOf(request, user !== null && user.name !== 'root'))
+        if (trigger !== 'failingTxnRead' || outcome?.status !== 'ok') this.occurred.add(trigger);
+    }
   }
 
-  private named(violation: Violation, run: RunEvidence): Violation {
+  /** Returns the violation, with the known issue that it matches as its `cause`. */
+  identify(violation: Violation, evidence: Omit<RunEvidence, 'duringDefragmentation'>): Violation {
+    const run = { ...evidence, duringDefragmentation: this.duringDefragmentation };
+    this.addTriggersOf(run.history);
     const issue = this.present.find(
       (each) => this.occurred.has(each.trigger) && each.matches(violation, run),
     );

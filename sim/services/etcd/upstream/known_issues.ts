@@ -64,9 +64,18 @@ export interface KnownIssue {
 const unfixed = [0, Infinity] as const;
 const everywhere = { 5: unfixed, 6: unfixed, 7: unfixed };
 
-/** Whether a violation can follow from members that have different data. */
-const isDivergence = ({ id }: Violation): boolean =>
-  /^(?:history|store|watch|lease|auth)\//.test(id) || id === 'etcd/hash-kv' || id === 'etcd/convergence';
+/**
+ * Whether a violation can follow from members that have different data. The history of a user's program has
+ * some of the same properties, but other operations.
+ */
+function isDivergence({ id, operations: [first] }: Violation, { history }: RunEvidence): boolean {
+  return (
+    /^(?:(?:history|store|session|watch|lease|auth)\/|etcd\/(?:hash-kv|convergence|txn-atomicity)$)/.test(
+      id,
+    ) &&
+    (first === undefined || [...history.calls, ...history.authCalls].some((call) => call.id === first))
+  );
+}
 
 /** Whether a member ended with this error. The text is etcd's own. */
 const isPanic = ({ messageId, fields: { text } }: Violation, error: RegExp): boolean =>
@@ -139,6 +148,13 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: (violation, run) => run.settings.has('messageBytesMax') && missesLease(violation, run),
   },
   {
+    id: 'etcd-short-renewal',
+    title: 'A renewal that races with a checkpoint lasts less than its TTL',
+    releases: everywhere,
+    matches: ({ id }, { settings }) =>
+      /^lease\/(?:renewal-holds|holder-keeps-lease)$/.test(id) && settings.has('leaseCheckpointMs'),
+  },
+  {
     id: 'etcd-13675',
     title: 'A leader renews a lease before it has applied the grant',
     releases: { 5: [0, 3] },
@@ -186,6 +202,12 @@ export const knownIssues: readonly KnownIssue[] = [
       const watch = violation.id === 'watch/start-revision' ? watchOf(violation, run) : undefined;
       return watch !== undefined && startRevisionOf(watch.request) === 0;
     },
+  },
+  {
+    id: 'etcd-18385',
+    title: 'A second voter takes 7 s to join',
+    releases: everywhere,
+    matches: ({ id }, { faults }) => id === 'etcd/prompt-responses' && faults.has('admin'),
   },
   {
     id: 'etcd-22209',
@@ -267,10 +289,10 @@ export const knownIssues: readonly KnownIssue[] = [
     releases: { 5: [5, 6] },
     trigger: 'smallCatchUp',
     diverges: true,
-    matches: (violation, { facts, history }) =>
-      facts.snapshotsInstalled > 0 &&
-      history.authCalls.some(({ request }) => request.kind === 'auth_enable') &&
-      isDivergence(violation),
+    matches: (violation, run) =>
+      run.facts.snapshotsInstalled > 0 &&
+      run.history.authCalls.some(({ request }) => request.kind === 'auth_enable') &&
+      isDivergence(violation, run),
   },
   {
     id: 'etcd-14685',
@@ -278,7 +300,7 @@ export const knownIssues: readonly KnownIssue[] = [
     releases: { 5: [0, 6] },
     trigger: 'defragmentation',
     diverges: true,
-    matches: (violation, run) => run.duringDefragmentation.has('crash') && isDivergence(violation),
+    matches: (violation, run) => run.duringDefragmentation.has('crash') && isDivergence(violation, run),
   },
   {
     id: 'etcd-20271',
@@ -288,7 +310,7 @@ export const knownIssues: readonly KnownIssue[] = [
     diverges: true,
     matches: (violation, run) =>
       run.duringDefragmentation.has('snapshot') &&
-      (violation.id === 'etcd/no-panic' || isDivergence(violation)),
+      (violation.id === 'etcd/no-panic' || isDivergence(violation, run)),
   },
   {
     id: 'etcd-17780',
@@ -296,7 +318,7 @@ export const knownIssues: readonly KnownIssue[] = [
     releases: { 5: [0, 14] },
     trigger: 'smallCompactionBatch',
     diverges: true,
-    matches: (violation, { facts }) => facts.crashes > 0 && isDivergence(violation),
+    matches: (violation, run) => run.facts.crashes > 0 && isDivergence(violation, run),
   },
   {
     id: 'etcd-14370',
@@ -312,7 +334,7 @@ export const knownIssues: readonly KnownIssue[] = [
     releases: { 5: [0, 3] },
     trigger: 'stall',
     diverges: true,
-    matches: (violation, { facts }) => facts.crashes > 0 && isDivergence(violation),
+    matches: (violation, run) => run.facts.crashes > 0 && isDivergence(violation, run),
   },
   {
     id: 'etcd-20418',

@@ -130,13 +130,6 @@ function createUpstreamInstance(
   const isReady = (): boolean =>
     cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
   const noChecks: CheckReport = { checks: [], violations: [] };
-  const named = (report: CheckReport): CheckReport =>
-    issues.name(report, {
-      history: cluster.history,
-      facts: cluster.world.facts.facts(),
-      settings: new Set(Object.keys({ ...cluster.world.options.member, ...cluster.world.options.knobs })),
-      faults: new Set(injector.record.map(({ kind }) => kind)),
-    });
   return {
     ...instance,
     recordedOptions: {
@@ -144,6 +137,13 @@ function createUpstreamInstance(
       ...(parameters.etcd !== undefined && { etcd: parameters.etcd }),
     },
     knownFailures: issues.knownFailures,
+    identify: (violation) =>
+      issues.identify(violation, {
+        history: cluster.history,
+        facts: cluster.world.facts.facts(),
+        settings: new Set(Object.keys({ ...cluster.world.options.member, ...cluster.world.options.knobs })),
+        faults: new Set(injector.record.map(({ kind }) => kind)),
+      }),
     isReady,
     // No fault lands before the cluster has formed, because upstream does not survive a crash during its
     // bootstrap (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
@@ -166,10 +166,10 @@ function createUpstreamInstance(
     },
     checkHistory() {
       issues.maskHistory(cluster.history);
-      return cluster.programCalls.recorder.withEvidence(named(instance.checkHistory?.() ?? noChecks));
+      return cluster.programCalls.recorder.withEvidence(instance.checkHistory?.() ?? noChecks);
     },
     report() {
-      const report = named(instance.report?.() ?? noChecks);
+      const report = instance.report?.() ?? noChecks;
       const checks = report.checks.map((check) => {
         if (check.id === 'etcd/convergence' && inspector.isLockedOut) return notApplicable(check, needsRoot);
         return check.status === 'not exercised' && internalIds.has(check.id)
