@@ -25,7 +25,7 @@ import type { RunFile } from '../trace/codec.ts';
 import { msg } from '../base/message.ts';
 import type { RunInfo, RunOptions, RunSummary } from '../trace/run_info.ts';
 import type { Trace } from '../trace/trace.ts';
-import type { Property } from '../trace/violation.ts';
+import type { Property, Violation } from '../trace/violation.ts';
 import { writtenBytesAt } from '../world/disk/inodes.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
 import { deterministic } from '../world/guard.ts';
@@ -70,7 +70,6 @@ import { World } from './world/world.ts';
 import { withoutCombinations } from './scenario/deployment.ts';
 import { Recorder } from './world/recorder.ts';
 import { entriesBesides } from '../trace/known_failure.ts';
-import type { Violation } from '../trace/violation.ts';
 import { KnownFailures } from './verdict/known_failures.ts';
 
 /** Everything that a run is a function of, besides the build. */

@@ -39,7 +39,7 @@ function filterOf(version: string, ...enabled: string[]) {
   const history = new CallHistory(0, () => 1);
   const facts = { crashes: 1, snapshotsInstalled: 1 } as RunFacts;
   const classify = (violation: Violation) => {
-    const run = { history, facts, faults: new Set<string>(), settings: new Set<string>() };
+    const run = { history, facts, hasWalGap: false, faults: new Set<string>(), settings: new Set<string>() };
     const named = filter.identify(violation, run);
     const isTolerated = new KnownFailures([], filter.knownFailures).matching(named).length > 0;
     return [named.cause?.['issue'], isTolerated];

@@ -41,6 +41,8 @@ export interface RunEvidence {
   readonly faults: ReadonlySet<string>;
   /** The names of the members' settings and knobs. */
   readonly settings: ReadonlySet<string>;
+  /** Whether the segments of some member's WAL are not numbered consecutively. */
+  readonly hasWalGap: boolean;
   /** The events that some member's defragmentation overlapped with. */
   readonly duringDefragmentation: ReadonlySet<'crash' | 'snapshot'>;
 }
@@ -140,6 +142,12 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A power loss removes the file of a received snapshot',
     releases: { 5: [0, 35], 6: [0, 15], 7: [0, 2] },
     matches: (violation, { facts }) => facts.crashes > 0 && isPanic(violation, lacksSnapshotFile),
+  },
+  {
+    id: 'etcd-purge-gap',
+    title: 'A member cannot start if a power loss undoes only a part of a purge of its WAL',
+    releases: everywhere,
+    matches: (violation, { hasWalGap }) => hasWalGap && isPanic(violation, /crc mismatch$/),
   },
   {
     id: 'etcd-early-renewal',

@@ -50,7 +50,18 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
 
   /** Whether its disk has a WAL, in which case a member restarts instead of joining. */
   get hasLog(): boolean {
-    return this.disk.list('member/wal').some((name) => name.endsWith('.wal'));
+    return this.segmentNumbers().length > 0;
+  }
+
+  /** Whether a segment is missing between two others. */
+  get hasWalGap(): boolean {
+    const numbers = this.segmentNumbers();
+    return Math.max(...numbers) - Math.min(...numbers) >= numbers.length;
+  }
+
+  private segmentNumbers(): number[] {
+    const names = this.disk.list('member/wal').filter((name) => name.endsWith('.wal'));
+    return names.map((name) => Number.parseInt(name, 16));
   }
 
   hasBug(): boolean {

@@ -142,6 +142,7 @@ function createUpstreamInstance(
         history: cluster.history,
         facts: cluster.world.facts.facts(),
         settings: new Set(Object.keys({ ...cluster.world.options.member, ...cluster.world.options.knobs })),
+        hasWalGap: cluster.processes.some(({ hasWalGap }) => hasWalGap),
         faults: new Set(injector.record.map(({ kind }) => kind)),
       }),
     isReady,
