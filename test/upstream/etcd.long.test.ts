@@ -1,10 +1,17 @@
 /** Builds releases of upstream etcd, and runs scenarios on them. The first run of a release takes minutes. */
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { nodeId } from '../../core/base/ids.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { etcd } from '../../sim/api/library.ts';
+import type { NemesisOptions } from '../../sim/faults/default_nemesis.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
+import { effectOf } from '../../sim/services/etcd/faults/context.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { sumKnownFailures } from '../../sim/trace/known_failure.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
+import type { Violation } from '../../sim/trace/violation.ts';
+import { writeCheckout } from '../../tools/scoreboard/checkout.mjs';
 import { detcdIn } from '../cli/run_here.ts';
 import { hasGo } from '../runtimes/go/support.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
@@ -16,30 +23,23 @@ function runOf(name: string, seed: number, request: Partial<RunRequest> = {}): R
 
 const violatedIn = ({ verdict }: RunInfo): string[] => verdict.violations.map(({ id }) => id);
 
-/**
- * Returns the first seed from `first` on that violates `id`. The search makes up for another patch release of Go,
- * which gives other runs for the same seeds.
- */
-function findSeed(name: string, id: string, first: number, request: Partial<RunRequest>): number {
-  for (let seed = first; seed < first + 80; seed++)
-    if (violatedIn(runOf(name, seed, request)).includes(id)) return seed;
-  throw new Error(`no seed of ${name} violates ${id}`);
+/** Returns the first seed with such a violation. Which one that is depends on the patch release of Go. */
+function findSeed(
+  name: string,
+  request: Partial<RunRequest>,
+  isWanted: (violation: Violation) => boolean,
+): number {
+  for (let seed = 1; seed <= 80; seed++)
+    if (runOf(name, seed, request).verdict.violations.some(isWanted)) return seed;
+  throw new Error(`no seed of ${name} has the violation`);
 }
 
 describe.runIf(hasGo)('upstream etcd', () => {
-  const subjects = ['lease-holders', 'auto-compaction', 'lagging-followers', 'power-failure'];
+  const subjects = ['lease-holders', 'auto-compaction', 'lagging-followers', 'power-failure', 'slow-readers'];
   it.each(catalogue.filter(({ name }) => subjects.includes(name)))('3.6 passes $name', ({ name }) => {
     const { verdict, summary } = runOf(name, 1, { etcd: '3.6', members: 3, durationMs: 6000 });
     expect([verdict.violations, verdict.passed]).toEqual([[], true]);
     expect(summary.operations.ok).toBeGreaterThan(0);
-  });
-
-  // See "Progress overtakes the events of a new watch" in docs/reference/upstream-findings.md.
-  it('3.6 passes slow-readers, except where progress overtakes a new watch', () => {
-    const request = { etcd: '3.6', members: 3, durationMs: 6000 };
-    const results = [1, 2, 3].map((seed) => violatedIn(runOf('slow-readers', seed, request)));
-    expect(results).toContainEqual([]);
-    expect(results.flat().filter((id) => id !== 'watch/bookmarkable')).toEqual([]);
   });
 
   it('repairs a torn WAL record', () => {
@@ -113,20 +113,97 @@ describe.runIf(hasGo)('upstream etcd', () => {
   });
 
   it.each([
-    ['loses an acknowledged write (#14370)', 'all-alone', 'history/linearizability', 23],
-    ['skips an entry after a crash (#13766)', 'multi-key-txns', 'etcd/hash-kv', 18],
-  ] as const)('3.5.0 %s, and 3.6 does not', (_, name, id, first) => {
-    const seed = findSeed(name, id, first, { durationMs: 5000, etcd: 'v3.5.0' });
-    expect(violatedIn(runOf(name, seed, { durationMs: 5000, etcd: '3.6' }))).toEqual([]);
+    ['etcd-14370', 'all-alone', 'v3.5.0', '3.6'],
+    ['etcd-13766', 'multi-key-txns', 'v3.5.0', '3.6'],
+    ['etcd-18667', 'defrag-storm', '3.6', '3.7'],
+  ] as const)(
+    'has %s, which %s avoids on %s unless it is enabled, and which %s lacks',
+    (issue, name, affected, fixed) => {
+      const request = { etcd: affected, durationMs: 8000, bugs: [issue] };
+      const seed = findSeed(name, request, ({ cause }) => cause?.['issue'] === issue);
+      const avoiding = runOf(name, seed, { ...request, bugs: [] });
+      expect([violatedIn(avoiding), violatedIn(runOf(name, seed, { ...request, etcd: fixed }))]).toEqual([
+        [],
+        [],
+      ]);
+      expect(avoiding.warnings?.map(({ fields }) => fields['issue'])).toContain(issue);
+    },
+  );
+
+  it('counts a known issue without a trigger apart', () => {
+    const runs = [1, 2, 3, 4, 5, 6].map((seed) => runOf('snapshot-storm', seed, { etcd: '3.7' }).verdict);
+    expect(runs.flatMap(({ violations }) => violations)).toEqual([]);
+    expect(sumKnownFailures(runs).map(({ entry }) => entry.cause?.['issue'])).toContain('etcd-18055');
   });
 
-  it('3.6 diverges after a txn whose read fails (#18667), and 3.7 does not', () => {
-    const seed = findSeed('defrag-storm', 'etcd/hash-kv', 1, { etcd: '3.6', durationMs: 5000 });
-    const fixed = runOf('defrag-storm', seed, { etcd: '3.7', durationMs: 5000 });
-    expect(violatedIn(fixed)).not.toContain('etcd/hash-kv');
+  it('shows a reverted fix in a checkout', () => {
+    const folder = project({});
+    const edits: [RegExp, string][] = [[/max\(curRev\+1, w\.minRev\)/, 'curRev + 1']];
+    writeCheckout('v3.6.18', { file: 'server/storage/mvcc/watchable_store.go', edits }, join(folder, 'etcd'));
+    const request = { etcd: join(folder, 'etcd') };
+    expect(
+      findSeed('snapshot-storm', request, ({ messageId }) => messageId === 'watch/before-start'),
+    ).toBeLessThan(10);
+  });
+
+  it('sleeps, fails and crashes at failpoints, and takes a limit without a flag', () => {
+    const results: (string | number)[] = [];
+    const scenario: EtcdScenario = {
+      name: 'failpoints',
+      description: 'One member passes a failpoint of each kind.',
+      machines: { etcd: etcd({ members: 1, version: '3.6', triggeredFaults: false, walSegmentBytes: 1000 }) },
+      clients: 1,
+      durationMs: 6000,
+      *workload(client) {
+        yield* client.sleep(100);
+        const startNs = yield* client.etcd.now();
+        yield* client.put('key', 'value'.repeat(300));
+        results.push(Math.round(((yield* client.etcd.now()) - startNs) / 1e8));
+        const defragmented = yield* client.etcd.defragment(nodeId(1));
+        results.push(defragmented.status === 'ok' ? 'ok' : defragmented.message);
+        yield* client.etcd.compact(2);
+      },
+      *nemesis(nemesis) {
+        nemesis.failpoint(1, 'beforeApplyOneEntryNormal', 0, { sleepMs: 700 });
+        nemesis.failpoint(1, 'defragOpenFileError', 0, 'error');
+        nemesis.failpoint(1, 'compactBeforeSetFinishedCompact');
+        yield* nemesis.untilDown(1, 5000);
+        nemesis.restart(1);
+      },
+      check: ({ logs }) => logs().some(({ text }) => text.includes('created a new WAL segment')),
+    };
+    const { info } = runScenario({ scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' });
+    expect([violatedIn(info), results, info.summary.crashes, info.summary.firedFailpoints?.length]).toEqual([
+      [],
+      [7, expect.stringContaining('injected at failpoint defragOpenFileError')],
+      1,
+      3,
+    ]);
+  });
+
+  it('gets failpoints from the default nemesis, in the families that it has', () => {
+    const effectsWith = (nemesis: NemesisOptions): Set<string> => {
+      const given = { machines: { etcd: etcd({ members: 1, version: '3.6' }) }, nemesis, durationMs: 12_000 };
+      const scenario = loader.loadObject(given, 'etcd.long.test.ts');
+      const faults = ['1', '2', '3', '4'].flatMap(
+        (seed) => runScenario({ scenario, seed }).info.faultSchedule,
+      );
+      return new Set(faults.flatMap((each) => (each.kind === 'failpoint' ? effectOf(each) : [])));
+    };
+    expect([effectsWith({}).size > 1, effectsWith({ faults: ['preemption'] })]).toEqual([
+      true,
+      new Set(['sleep']),
+    ]);
+  });
+
+  it('follows the membership changes of 3.7', () => {
+    const { verdict, sometimes } = runOf('calm-changes', 1, { etcd: '3.7', members: 3, durationMs: 25_000 });
+    expect([verdict.violations, sometimes[0]?.reached]).toEqual([[], true]);
   });
 
   it('is lost if the leader of two exits before the other member learns of its removal', () => {
-    expect(findSeed('leader-removes-itself', 'etcd/progress', 1, { etcd: '3.6' })).toBeLessThan(10);
+    expect(
+      findSeed('leader-removes-itself', { etcd: '3.6' }, ({ id }) => id === 'etcd/progress'),
+    ).toBeLessThan(10);
   });
 });

@@ -51,6 +51,8 @@ const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
       'simPoint()',
     ]),
   ),
+  // On WebAssembly, a traceback from the scheduler's stack runs past its end, and can crash the program.
+  'runtime/mprof.go': { mProf_Malloc: 'if getg() == mp.g0 { return }' },
   'runtime/panic.go': { startpanic_m: 'simCrash()' },
   // It would spin.
   'runtime/sigqueue.go': { signalWaitUntilIdle: 'return' },

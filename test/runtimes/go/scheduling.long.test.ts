@@ -116,3 +116,8 @@ it.runIf(hasGo).for([
   const { explanation } = explain({ scenario }, { replays: 0 });
   expect(findingsOf(explanation)).toContain(`hang/waits ${file}:${lineOf(comment).line}`);
 });
+
+it.runIf(hasGo)('survives a memory profile of a timer', () => {
+  const { state, violations } = simulated({ machines: { app: probe('profiled') } });
+  expect([violations, state.logs('profiled').length]).toEqual([[], 1]);
+});

@@ -62,10 +62,11 @@ export class IssueFilter {
     const rankOf = (issue: KnownIssue): number => (issue.diverges !== true ? 0 : isEnabled(issue) ? 1 : 2);
     this.present = present.toSorted((a, b) => rankOf(a) - rankOf(b));
     this.allowed = new Set(knownIssues.filter(isEnabled).map(({ trigger }) => trigger));
-    this.knownFailures = tolerated.map(({ id, title }) => ({
+    this.knownFailures = tolerated.map(({ id, title, panics }) => ({
       id: '*',
       cause: { issue: id },
       reason: `${id}: ${title}`,
+      ...(panics && { consequences: ['etcd/progress', 'etcd/convergence'] }),
     }));
   }
 

@@ -58,6 +58,8 @@ export interface KnownIssue {
   readonly trigger?: IssueTrigger;
   /** Whether it makes members diverge, after which almost any property can be violated (default false). */
   readonly diverges?: true;
+  /** Whether a member exits, and so keeps the cluster from recovering (default false). */
+  readonly panics?: true;
   /** Whether a violation is a symptom of the bug, in a run that had its trigger. */
   matches(violation: Violation, run: RunEvidence): boolean;
 }
@@ -100,9 +102,11 @@ function isMissed(
   run: RunEvidence,
   relates: (revision: number, compacted: number) => boolean,
 ): boolean {
-  const { revision = 0 } = dataOf(violation);
+  const revision = Number(dataOf(violation).revision ?? violation.fields['revision']);
   return (
-    /^watch\/(?:skipped-change|early-progress|partial-revision|wrong-event)$/.test(violation.messageId) &&
+    /\/(?:skipped-change|early-progress|partial-revision|wrong-event|silent-watch)$/.test(
+      violation.messageId,
+    ) &&
     violation.id !== 'watch/bookmarkable' &&
     run.history.calls.some(
       ({ request, outcome }) =>
@@ -128,6 +132,7 @@ export const knownIssues: readonly KnownIssue[] = [
     id: 'etcd-18055',
     title: 'A member panics if it receives two snapshots in a short time',
     releases: everywhere,
+    panics: true,
     matches: (violation) => isPanic(violation, /^failed to open snapshot backend: failed to find database/),
   },
   {
@@ -135,23 +140,26 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A member cannot restart after a snapshot that follows requests for the alarms',
     releases: { 5: [3, 5] },
     trigger: 'flood',
+    panics: true,
     matches: (violation) => isPanic(violation, lacksSnapshotFile),
   },
   {
     id: 'etcd-22340',
     title: 'A power loss removes the file of a received snapshot',
     releases: { 5: [0, 35], 6: [0, 15], 7: [0, 2] },
+    panics: true,
     matches: (violation, { facts }) => facts.crashes > 0 && isPanic(violation, lacksSnapshotFile),
   },
   {
     id: 'etcd-purge-gap',
     title: 'A member cannot start if a power loss undoes only a part of a purge of its WAL',
     releases: everywhere,
+    panics: true,
     matches: (violation, { hasWalGap }) => hasWalGap && isPanic(violation, /crc mismatch$/),
   },
   {
     id: 'etcd-early-renewal',
-    title: 'A leader that applies slowly does not find a new lease',
+    title: 'A leader with a slow disk does not find a new lease',
     releases: everywhere,
     matches: (violation, run) => run.settings.has('messageBytesMax') && missesLease(violation, run),
   },
@@ -316,6 +324,7 @@ export const knownIssues: readonly KnownIssue[] = [
     releases: { 5: [0, 23], 6: [0, 5] },
     trigger: 'defragmentation',
     diverges: true,
+    panics: true,
     matches: (violation, run) =>
       run.duringDefragmentation.has('snapshot') &&
       (violation.id === 'etcd/no-panic' || isDivergence(violation, run)),

@@ -24,6 +24,7 @@ var experiments = map[string]func(){
 	"deadlock": func() { <-make(chan int) },
 	"exit":     func() { os.Exit(3) },
 	"spawn":    spawn,
+	"profiled": profiled,
 	"spin":     spin,
 	"forever":  forever,
 	"loop":     loop,
@@ -208,4 +209,24 @@ func forever() {
 func loop() { // the loop
 	for {
 	}
+}
+
+var ballast []byte
+
+// profiled samples each allocation, also those of timers on the system stack. With the ballast, the address of a
+// goroutine looks like that of a function.
+func profiled() {
+	ballast = make([]byte, 257<<20)
+	runtime.MemProfileRate = 1
+	runtime.MemProfile(nil, false)
+	var done sync.WaitGroup
+	for range 2000 {
+		done.Go(func() {
+			time.AfterFunc(time.Millisecond, func() { time.Sleep(time.Second) })
+			time.Sleep(time.Second)
+		})
+		time.Sleep(100 * time.Microsecond)
+	}
+	done.Wait()
+	report("profiled")
 }
