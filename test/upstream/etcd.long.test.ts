@@ -76,7 +76,11 @@ describe.runIf(hasGo)('upstream etcd', () => {
   });
 
   it('says which checks and faults are not applicable', () => {
-    const { verdict, warnings } = runOf('defrag-storm', 1, { etcd: '3.6', durationMs: 2000 });
+    const given = { machines: { etcd: etcd({ version: '3.6', pageBytes: 1024 }) }, durationMs: 2000 };
+    const { verdict, warnings } = runScenario({
+      scenario: loader.loadObject(given, 'etcd.long.test.ts'),
+      seed: '1',
+    }).info;
     expect(verdict.checks.find(({ id }) => id === 'raft/state-machine-safety')?.status).toBe(
       'not applicable',
     );

@@ -163,7 +163,7 @@ describe('the documents (DETCD_UPDATE=1 regenerates them)', () => {
     const table = knownIssues
       .toSorted((a, b) => (a.id < b.id ? -1 : 1))
       .map((issue) => {
-        const avoided = issue.trigger === undefined ? 'Nothing' : triggers[issue.trigger];
+        const avoided = issue.trigger === undefined ? 'nothing' : triggers[issue.trigger];
         return `| \`${issue.id}\` | ${issue.title} | ${describeReleases(issue)} | ${avoided} |\n`;
       });
     const text = readFileSync(filepath, 'utf8').replace(/(?:^\| `etcd-.*\n)+/m, table.join(''));
