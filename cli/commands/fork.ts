@@ -1,5 +1,5 @@
 /** `detcd fork`: replays a run up to a virtual time, and continues it with different faults. */
-import { failpointSites } from '../../core/server/config.ts';
+import { failpointSitesOf } from '../../sim/services/etcd/upstream/service.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { type Fork, ForkError, forkRun, type ForkContinuation } from '../../sim/search/timeline.ts';
@@ -131,8 +131,8 @@ function parseFaults(
     if (error instanceof UsageError) throw new UsageError(`detcd fork: --inject: ${error.message}`);
     throw error;
   }
-  // Upstream etcd has the sites of its release.
-  if (etcd === undefined) checkSites(faultSchedule);
+  const sites = Object.values(scenario.machines).flatMap((service) => failpointSitesOf(service, etcd));
+  checkSites(faultSchedule, [...new Set(sites)]);
   return faultSchedule;
 }
 
@@ -186,10 +186,10 @@ function withoutEffect(
   return given.filter((each) => !done.has(keyOf(each)));
 }
 
-function checkSites(faultSchedule: readonly ScheduledFault[]): void {
+function checkSites(faultSchedule: readonly ScheduledFault[], sites: readonly string[]): void {
   for (const each of faultSchedule) {
-    if (each.kind !== 'failpoint' || failpointSites.some((site) => site === each.site)) continue;
-    const hint = hintFor(each.site, failpointSites, `Known: ${failpointSites.join(', ')}.`);
+    if (each.kind !== 'failpoint' || sites.includes(each.site)) continue;
+    const hint = hintFor(each.site, sites, `Known: ${sites.join(', ')}.`);
     throw new UsageError(`detcd fork: --inject: there is no failpoint "${each.site}". ${hint}`);
   }
 }

@@ -277,20 +277,20 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   };
 }
 
-/** Returns the catalogue's scenarios that run on upstream etcd, and lists the others on stderr. */
-function upstreamCatalogue(): CompleteScenario[] {
-  return catalogue.filter((scenario) => {
-    const reason = whyNotOnUpstream(scenario);
-    if (reason !== null) printError(`not applicable to upstream etcd: ${scenario.name}: ${reason}\n`);
-    return reason === null;
-  });
+/** Returns the catalogue's scenarios that run on upstream etcd, and counts the others on stderr. */
+function upstreamCatalogue(etcd: string): CompleteScenario[] {
+  const applicable = catalogue.filter((scenario) => whyNotOnUpstream(scenario) === null);
+  printError(
+    `${catalogue.length - applicable.length} scenarios are not applicable to upstream etcd. \`detcd list --etcd ${etcd}\` says why.\n`,
+  );
+  return applicable;
 }
 
 function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): Map<string, ChosenScenario> {
   const addresses =
     names.length > 0
       ? withAllTests(names)
-      : (etcd === undefined ? catalogue : upstreamCatalogue()).map(({ name }) => name);
+      : (etcd === undefined ? catalogue : upstreamCatalogue(etcd)).map(({ name }) => name);
   const chosen = new Map<string, ChosenScenario>();
   for (const address of addresses) {
     const scenario = loader.load(address);

@@ -92,6 +92,9 @@ describe.runIf(hasGo)('upstream etcd', () => {
     const ran = detcdIn(folder, 'run', 'all-alone', '--seed', '2', '--duration', '3s', '--etcd', '3.6');
     expect([ran.code, ran.out]).toEqual([0, expect.stringContaining('--etcd 3.6')]);
     expect(detcdIn(folder, 'replay', 'runs/all-alone-2-3.6/trace.detcd').code).toBe(0);
+    const typo = JSON.stringify({ kind: 'failpoint', member: 1, site: 'defragOpenFileErro', skip: 0 });
+    const fork = detcdIn(folder, 'fork', 'runs/all-alone-2-3.6/trace.detcd', '--at', '2s', '--inject', typo);
+    expect([fork.code, fork.err]).toEqual([2, expect.stringContaining('Did you mean defragOpenFileError?')]);
   });
 
   it('serves an unmodified Node program', () => {
@@ -138,6 +141,9 @@ describe.runIf(hasGo)('upstream etcd', () => {
     const runs = [1, 2, 3, 4, 5, 6].map((seed) => runOf('snapshot-storm', seed, { etcd: '3.7' }).verdict);
     expect(runs.flatMap(({ violations }) => violations)).toEqual([]);
     expect(sumKnownFailures(runs).map(({ entry }) => entry.cause?.['issue'])).toContain('etcd-18055');
+    // The members that have not panicked are still compared.
+    const statuses = runs.map(({ checks }) => checks.find(({ id }) => id === 'etcd/hash-kv')?.status);
+    expect(new Set(statuses)).toEqual(new Set(['passed']));
   });
 
   it('shows a reverted fix in a checkout', () => {
@@ -145,9 +151,10 @@ describe.runIf(hasGo)('upstream etcd', () => {
     const edits: [RegExp, string][] = [[/max\(curRev\+1, w\.minRev\)/, 'curRev + 1']];
     writeCheckout('v3.6.18', { file: 'server/storage/mvcc/watchable_store.go', edits }, join(folder, 'etcd'));
     const request = { etcd: join(folder, 'etcd') };
-    expect(
-      findSeed('snapshot-storm', request, ({ messageId }) => messageId === 'watch/before-start'),
-    ).toBeLessThan(10);
+    const seed = findSeed('snapshot-storm', request, ({ messageId }) => messageId === 'watch/before-start');
+    expect(seed).toBeLessThan(10);
+    const { out } = detcdIn(folder, 'run', 'snapshot-storm', '--seed', String(seed), '--etcd', './etcd');
+    expect(out).toMatch(/ (n\d) +installs the leader's snapshot[^]* \1 +serves watch/);
   });
 
   it('sleeps, fails and crashes at failpoints, and takes a limit without a flag', () => {
@@ -183,6 +190,23 @@ describe.runIf(hasGo)('upstream etcd', () => {
       1,
       3,
     ]);
+  });
+
+  it('recovers from a sleep at a failpoint that outlasts the faults', () => {
+    const scenario: EtcdScenario = {
+      name: 'long-sleep',
+      description: 'The only member is still asleep when the faults end.',
+      machines: { etcd: etcd({ members: 1, version: '3.6', triggeredFaults: false }) },
+      clients: 0,
+      durationMs: 2000,
+      *nemesis(nemesis) {
+        nemesis.failpoint(1, 'raftBeforeSave', 0, { sleepMs: 60_000 });
+        nemesis.flood(1, 1);
+        yield* nemesis.sleep(500);
+      },
+    };
+    const { info } = runScenario({ scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' });
+    expect([violatedIn(info), info.summary.firedFailpoints?.length]).toEqual([[], 1]);
   });
 
   it('gets failpoints from the default nemesis, in the families that it has', () => {

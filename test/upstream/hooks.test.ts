@@ -18,9 +18,9 @@ describe('the patch for etcd', () => {
       '\t// gofail: var first struct{}',
       '\t// gofail: var second string',
       '\t// undo()',
-      '\t// return errors.New(second)',
+      '\t// return errors.New(second) // A reason.',
       '',
-      '\t// An ordinary comment.',
+      '\t// This is not // gofail: var fourth string',
       '\t// gofail-go: var third struct{}',
       '\t// continue again',
     );
@@ -31,7 +31,7 @@ describe('the patch for etcd', () => {
       '\t undo()',
       '\t return errors.New(second) }',
       '',
-      '\t// An ordinary comment.',
+      '\t// This is not // gofail: var fourth string',
       '\tif detcdFailpoint("third") { var third struct{}; _ = third',
       '\t continue again }',
     ]);

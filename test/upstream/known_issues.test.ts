@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { env } from 'node:process';
 import { format, resolveConfig } from 'prettier';
 import { describe, expect, it } from 'vitest';
+import { errors } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import { type ClientRequest, revisionHeader } from '../../core/api/rpcs.ts';
 import { type WatchResponse, watchResponse } from '../../core/api/watch.ts';
@@ -38,8 +39,10 @@ function filterOf(version: string, ...enabled: string[]) {
   const filter = new IssueFilter({ warn: (each) => void warnings.push(each) }, [releaseOf(version)], enabled);
   const history = new CallHistory(0, () => 1);
   const facts = { crashes: 1, snapshotsInstalled: 1 } as RunFacts;
-  const classify = (violation: Violation) => {
-    const run = { history, facts, hasWalGap: false, faults: new Set<string>(), settings: new Set<string>() };
+  const classify = (violation: Violation, secondVoterStartsNs: number[] = []) => {
+    const [faults, settings] = [new Set<string>(), new Set<string>()];
+    const run = { history, facts, hasWalGap: false, faults, settings, secondVoterStartsNs };
+    filter.addTriggersOf(history);
     const named = filter.identify(violation, run);
     const isTolerated = new KnownFailures([], filter.knownFailures).matching(named).length > 0;
     return [named.cause?.['issue'], isTolerated];
@@ -54,6 +57,8 @@ const txnOf = (...success: RequestOp[]): ClientRequest => ({
 });
 const put: RequestOp = { kind: 'put', put: { key } };
 const pastRead: RequestOp = { kind: 'range', range: { key, revision: 2 } };
+const failedTxn = (error: unknown) =>
+  ({ id: 1, request: txnOf(put, pastRead), user: null, outcome: { status: 'fail', error } }) as RecordedCall;
 const divergence = createViolation('etcd/hash-kv', msg('sample', 'the hashes differ'), 0);
 const panicOf = (text: string) => createViolation('etcd/no-panic', msg('etcd/panic', '{text}', { text }), 0);
 
@@ -86,13 +91,38 @@ describe('a known issue', () => {
 
   it('is named and tolerated if a program has sent its trigger', () => {
     const { history, classify } = filterOf('3.6.12');
-    history.calls.push({ request: txnOf(put, pastRead), user: null, outcome: null } as RecordedCall);
+    history.calls.push(failedTxn(errors.noLeader));
+    expect(classify(divergence)).toEqual([undefined, false]);
+    history.calls.push(failedTxn(errors.compacted));
     expect(classify(divergence)).toEqual(['etcd-18667', true]);
+  });
+
+  it('wins over a tolerated one with the same symptom once it is enabled', () => {
+    const { filter, history, classify } = filterOf('3.5.15', 'etcd-19179');
+    filter.avoids('smallCompactionBatch');
+    const request: ClientRequest = { kind: 'compact', compact: { revision: 5 } };
+    history.calls.push({ request, user: null, outcome: null } as RecordedCall);
+    const missed = createViolation(
+      'watch/reliable',
+      msg('watch/skipped-change', '{revision}', { revision: 5 }),
+      0,
+    );
+    expect(classify(missed)).toEqual(['etcd-19179', false]);
+  });
+
+  it('causes a warning if it is enabled for a release without it', () => {
+    expect(filterOf('3.7.5', 'etcd-14370').warnings).toMatchObject([{ messageId: 'upstream/not-affected' }]);
+  });
+
+  it('excuses a slow response only while a second voter joins', () => {
+    const { classify } = filterOf('3.7.5');
+    const slow = createViolation('etcd/prompt-responses', msg('sample', 'slow'), 20e9);
+    expect([classify(slow, [13e9])[0], classify(slow, [1e9])[0]]).toEqual(['etcd-18385', undefined]);
   });
 
   it("does not excuse a violation in a program's own history", () => {
     const { history, classify } = filterOf('3.6.12');
-    history.calls.push({ id: 1, request: txnOf(put, pastRead), user: null, outcome: null } as RecordedCall);
+    history.calls.push(failedTxn(errors.compacted));
     const citing = (id: number) => ({ ...divergence, id: 'history/linearizability', operations: [id] });
     expect([classify(citing(1))[1], classify(citing(2))[1]]).toEqual([true, false]);
   });

@@ -1,6 +1,7 @@
 /** The history checks on upstream etcd, with real client programs. */
 import { describe, expect, it } from 'vitest';
 import { etcd } from '../../sim/api/library.ts';
+import { verbatim } from '../../sim/base/message.ts';
 import type { RunRequest } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
@@ -119,16 +120,28 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
     const program = `${connect}
       for (const key of ['a', 'b', 'c', 'd', 'e', 'f'])
         void (async () => {
-          for (let n = 0; ; n++) await client.put(key).value(n).catch(() => sleep(100));
+          const timeout = () => ({ deadline: Date.now() + 200 });
+          await sleep(1000);
+          for (let n = 0; ; n++) await client.put(key).value(n).options(timeout()).exec();
         })();`;
     const { info, violations } = simulated({ 'app.mjs': program }, (node) => ({
-      machines: { etcd: etcd({ version: '3.6' }), app: node('app.mjs') },
-      durationMs: 1500,
+      machines: { etcd: etcd({ version: '3.6', triggeredFaults: false }), app: node('app.mjs') },
+      durationMs: 2000,
       recoveryMs: 0,
     }));
-    expect([violations, statusesOf(info, ...storeChecks, 'etcd/convergence')]).toEqual([
+    expect([violations, statusesOf(info, ...storeChecks, 'etcd/convergence', 'etcd/hash-kv')]).toEqual([
       [],
-      ['passed', 'passed', 'passed'],
+      ['passed', 'passed', 'passed', 'passed'],
     ]);
+  });
+
+  it("does not excuse the failure of a program's own check with a known issue", () => {
+    const program = `const key = btoa('key');
+      await post('kv/txn', { success: [{ request_put: { key } }, { request_range: { key, revision: 9 } }] });`;
+    const violations = [{ ...verbatim('two owners'), atNs: 1 }];
+    const { info } = runProgram(program, {
+      check: () => [{ id: 'session/one-owner', guarantee: 'One owner.', violations }],
+    });
+    expect(info.verdict.violations.map(({ id }) => id)).toEqual(['session/one-owner']);
   });
 });

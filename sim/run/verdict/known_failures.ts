@@ -92,7 +92,10 @@ export class KnownFailures {
       return { ...check, status: 'known failure', detail };
     });
     const withHint = (violation: Violation): Violation => {
-      const earlier = matches.find(({ known }) => known.atNs <= violation.atNs && known.id !== violation.id);
+      const earlier = matches.find(
+        ({ entry, known }) =>
+          this.listed.includes(entry) && known.atNs <= violation.atNs && known.id !== violation.id,
+      );
       // A crash is better served by its own entry, which is narrower.
       if (earlier === undefined || [fullySimulated.id, noFailure.id].includes(violation.id)) return violation;
       const hint = msg(
@@ -134,7 +137,7 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   const { id, messageId, location, cause, operations, fields } = violation;
   if (id === fullySimulated.id) return undefined;
   // A history checker describes one bug as a stale read in one seed, and as a lost write in the next.
-  if (operations.length > 0 && location === undefined) return { id };
+  if (operations.length > 0 && location === undefined) return { id, ...(cause && { cause }) };
   const lines = sourceLinesOf(location);
   const code = lines.map((line) => codeAt(line) ?? '');
   const hasCode = lines.length > 0 && code.every((text) => text !== '' && redactText(text) === text);

@@ -216,6 +216,12 @@ function heal(
     if (disk.hidesLoss) powerOff(cluster, member);
     injector.applyUnrecorded({ kind: 'restart', member });
   }
+  // A sleep at a failpoint cannot be cut short.
+  const awakeNs = Math.max(
+    0,
+    ...only.map((member) => cluster.processes[member - 1]?.failpoints.awakeNs ?? 0),
+  );
+  if (awakeNs > cluster.world.scheduler.nowNs) cluster.run(awakeNs);
   if (stopping.length > 0) startWhenStopped(cluster, stopping);
 }
 

@@ -58,6 +58,15 @@ function addInstall(account: Account, install: number, rank: Rank): void {
         { index: fields.index, consistentIndex },
       ),
     );
+  // Upstream etcd does not log the revision.
+  if (fields.revision === 0)
+    return account.add(
+      install,
+      rank,
+      msg('etcd-step/installs-entry', "installs the leader's snapshot at entry {index}", {
+        index: fields.index,
+      }),
+    );
   const hasAuth = past.records('load').find(({ order }) => order === install)?.hasAuth === true;
   account.add(
     install,

@@ -49,12 +49,7 @@ export function followWatch(account: Account, watch: RecordedWatch): void {
     .records('watchRequest')
     .filter((each) => each.client === client && each.atNs >= watch.callNs);
   const created = requests.findLast(({ create }) => create?.key === watch.request.key);
-  if (created === undefined)
-    return account.add(
-      news[0],
-      Rank.stage,
-      msg('etcd-step/watch-opens', 'opens watch {watch}', { watch: watch.id }),
-    );
+  if (created === undefined) return followFromOutside(account, watch, news);
   account.figures.push(comparisonTable(rows, wrong));
   const { lane } = created;
   addCreation(account, created, Rank.turn);
@@ -112,6 +107,19 @@ export function followWatch(account: Account, watch: RecordedWatch): void {
         revision: commit.status.revision,
       }),
     );
+}
+
+/** Of an upstream member, only its responses, restarts and snapshots are known. */
+function followFromOutside(account: Account, { id: watch }: RecordedWatch, news: readonly number[]): void {
+  const { past } = account;
+  const [first, last = 0] = [news[0], news.at(-1)];
+  account.add(first, Rank.stage, msg('etcd-step/watch-opens', 'opens watch {watch}', { watch }));
+  const sent = past
+    .records('watchResponse')
+    .findLast(({ client, order }) => client === past.laneOf(last) && order < last);
+  if (sent === undefined) return;
+  account.add(sent, Rank.turn, msg('etcd-step/serves-watch', 'serves watch {watch}', { watch }));
+  addOrigin(account, sent.lane, Rank.turn);
 }
 
 function addReceived(

@@ -35,13 +35,18 @@ export interface ArmedFailpoint {
   readonly mode?: CrashMode | undefined;
   readonly sleepNs?: number | undefined;
   readonly error?: true | undefined;
-  /** The number of passes at which it fires (default 1). */
+  /** The number of passes at which it sleeps (default 1). */
   readonly times?: number | undefined;
 }
 
 /** Returns the effect of a `failpoint` fault. */
 export function effectOf({ sleepNs, error }: ArmedFailpoint): FailpointEffect {
   return sleepNs !== undefined ? 'sleep' : error === true ? 'error' : 'crash';
+}
+
+/** Returns the number of passes at which a `failpoint` fault fires. */
+export function timesOf({ sleepNs, times = 1 }: ArmedFailpoint): number {
+  return sleepNs === undefined ? 1 : times;
 }
 
 export interface MemberMachine {

@@ -16,7 +16,7 @@ import {
 } from '../../../faults/fault.ts';
 import { aMember, checkArguments, type MachineRef, millisecondsBetween } from '../../../faults/fields.ts';
 import { aCrashMode, runningOf } from '../../../faults/process.ts';
-import { type ArmedFailpoint, type ClusterRequest, effectOf, etcdFault } from './context.ts';
+import { type ArmedFailpoint, type ClusterRequest, effectOf, etcdFault, timesOf } from './context.ts';
 import type { FailpointAction } from './methods.ts';
 
 const sleepMsMax = 60_000;
@@ -30,7 +30,7 @@ const failpoint = etcdFault('failpoint', {
   error: z.literal(true).optional(),
   times: wholeNumber(1).optional(),
 })({
-  does: 'arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes. `mode` is as for `crash` (default: `random`). On upstream etcd, the goroutine can instead sleep for `sleepNs` or return an `error`, at `times` passes',
+  does: 'arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes. `mode` is as for `crash` (default: `random`). On upstream etcd, the goroutine can instead sleep for `sleepNs` at `times` passes, or else return an `error`',
   permits: (world, action) => world.failpointSites(effectOf(action)).includes(action.site),
   apply: (world, action) => world.machine(action.member).failpoints.arm(action),
   describe: (action, nameOf) => {
@@ -89,10 +89,8 @@ function fieldsOf(action: FailpointAction | undefined): Omit<ArmedFailpoint, 'si
   return { sleepNs: Math.max(1, Math.round(sleepMs * nsPerMs)), times };
 }
 
-function describeWithoutCrash(
-  { site, skip, sleepNs, times = 1 }: ArmedFailpoint,
-  machine: MessageField,
-): StructuredMessage {
+function describeWithoutCrash(failpoint: ArmedFailpoint, machine: MessageField): StructuredMessage {
+  const [{ site, skip, sleepNs }, times] = [failpoint, timesOf(failpoint)];
   const [first, last] = [skip + 1, skip + times];
   const when =
     times === 1

@@ -1,6 +1,6 @@
 import { FailpointCrash } from '../../../../core/ports.ts';
 import type { CrashMode } from '../../../world/disk/faults.ts';
-import type { ArmedFailpoint } from '../faults/context.ts';
+import { type ArmedFailpoint, timesOf } from '../faults/context.ts';
 
 /**
  * The armed failpoints of one machine. Each stays armed, even across restarts, until it has fired its number
@@ -13,6 +13,8 @@ export class ArmedFailpoints {
    * The crash mode of the failpoint that fired last, if it has one. It decides the fate of unsynced writes.
    */
   firedMode: CrashMode | undefined;
+  /** The time at which the last sleep at a failpoint ends. */
+  awakeNs = 0;
   private armed: { readonly failpoint: ArmedFailpoint; passes: number }[] = [];
 
   arm(failpoint: ArmedFailpoint): void {
@@ -50,7 +52,7 @@ export class ArmedFailpoints {
     const { failpoint, passes } = firing;
     // The others fire at later passes.
     for (const one of due) if (one !== firing) one.passes--;
-    if (passes === failpoint.skip + (failpoint.times ?? 1))
+    if (passes === failpoint.skip + timesOf(failpoint))
       this.armed = this.armed.filter((one) => one !== firing);
     if (passes === failpoint.skip + 1) this.fired.push(site);
     this.firedMode = failpoint.mode;

@@ -14,7 +14,7 @@ export function siteOf(name: string): string {
 
 /** Describes a failpoint that fires. */
 export function describeFiring({ site, sleepNs, error }: ArmedFailpoint, machine: string): StructuredMessage {
-  if (error === true)
+  if (sleepNs === undefined && error === true)
     return msg('etcd-step/failpoint-error', '{machine} returns an error at {site}', { machine, site });
   if (sleepNs === undefined)
     return msg('etcd-step/failpoint', 'crash {machine} at {site}', { machine, site });

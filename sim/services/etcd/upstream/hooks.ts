@@ -92,8 +92,9 @@ const limits: readonly (readonly [name: string, file: string, type: string, valu
   ['watchResponseBytesMax', 'watch.go', 'uint', /(?<=maxRequestBytes: )s\.Cfg\.\w+\(\)/g],
 ];
 
-const failpointComment = /\/\/ gofail(?:-go)?: var (\w+) (\S+)[ \t]*((?:\r?\n[ \t]*\/\/(?! gofail).*)*)/g;
-const labelComment = /\/\/ gofail: (\w+):/g;
+const failpointComment =
+  /(?<=^[ \t]*)\/\/ gofail(?:-go)?: var (\w+) (\S+)[ \t]*((?:\r?\n[ \t]*\/\/(?! gofail).*)*)/gm;
+const labelComment = /(?<=^[ \t]*)\/\/ gofail: (\w+):/gm;
 const flagDefinition = /\bfs\.\w+\([^"]*"([a-z][a-z\d-]*)"/g;
 
 const pass = (site: string): string => `detcdFailpoint("${site}")`;
@@ -134,7 +135,8 @@ function withFailpoints(source: string, hooks: Hook[]): string {
     hooks.push({ kind: comments === '' ? 'failpoint' : 'error', name: site });
     if (comments === '') return pass(site);
     const value = type === 'string' ? ` = "${injectedError(site)}"` : '';
-    const code = comments.replaceAll(/^([ \t]*)\/\//gm, '$1');
+    // A comment at the end would swallow the closing brace.
+    const code = comments.replaceAll(/^([ \t]*)\/\//gm, '$1').replace(/ \/\/[^"`\n]*$/, '');
     return `if ${pass(site)} { var ${site} ${type}${value}; _ = ${site}${code} }`;
   });
   return edited.replaceAll(labelComment, '$1:');

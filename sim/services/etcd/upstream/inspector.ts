@@ -6,7 +6,8 @@
  * 3. `Range`: every open watch must have received the last put of each key in its range.
  *
  * A lease may expire between two of these requests, so a difference counts only if it lasts until the
- * timeout.
+ * timeout. Programs may never stop writing. With them, a member need only apply what was committed at the
+ * first comparison, and the hashes are those of the latest revision that all members have.
  */
 import type { ClientRequest, ClientResponse, ResponseBodies } from '../../../../core/api/rpcs.ts';
 import { bodyOf } from '../../../../core/api/wire.ts';
@@ -59,14 +60,18 @@ export class UpstreamInspector implements ClusterInspector {
   private mirror: { revision: number; readonly pairs: Map<ByteString, KeyValue> } | null = null;
   /** The machines whose changes reach the mirror, or will once they respond. */
   private readonly followed = new Set<UpstreamMachine>();
+  private readonly hasPrograms: boolean;
+  /** How far the cluster was at the first comparison. Only used with programs. */
+  private goal: { readonly committed: number; readonly revision: number } | undefined;
 
   /**
-   * With `mirrorsKeys`, `readKeys` works throughout the run. That takes a watch on every member, which costs
-   * CPU time.
+   * With programs, `readKeys` works throughout the run. That takes a watch on every member, which costs CPU
+   * time.
    */
-  constructor(cluster: UpstreamCluster, mirrorsKeys: boolean) {
+  constructor(cluster: UpstreamCluster, hasPrograms: boolean) {
     this.cluster = cluster;
-    if (!mirrorsKeys) return;
+    this.hasPrograms = hasPrograms;
+    if (!hasPrograms) return;
     this.setMirror(0, []);
     cluster.world.shared.observe(() => {
       for (const machine of cluster.processes)
@@ -146,7 +151,6 @@ export class UpstreamInspector implements ClusterInspector {
     const timeoutMs = cluster.copies.safetyLostNs >= 0 ? unguaranteedTimeoutMs : convergenceTimeoutMs;
     const endNs = scheduler.nowNs + timeoutMs * nsPerMs;
     let difference = this.findDifference();
-    if (difference !== null) this.blockPrograms();
     while (difference !== null && scheduler.nowNs < endNs) {
       cluster.run(scheduler.nowNs + pollNs);
       difference = this.findDifference();
@@ -155,20 +159,6 @@ export class UpstreamInspector implements ClusterInspector {
     invariants.violate('equalHashes', difference.description, cluster.members);
     cluster.traceViolations();
     return difference.description;
-  }
-
-  /**
-   * Drops what programs send to the members from now on. The members might never be seen in the same state
-   * while programs keep writing.
-   */
-  private blockPrograms(): void {
-    const { world, injector, clients, processes } = this.cluster;
-    const { machines, clients: allClients } = world.shared.sizes;
-    // etcd's machines are numbered first. The clients are numbered last, and may be programs too.
-    const last = clients.length > 0 ? machines : machines + allClients;
-    const from = Array.from({ length: last - processes.length }, (_, i) => processes.length + 1 + i);
-    const to = processes.map(({ number }) => number);
-    if (from.length > 0) injector.applyUnrecorded({ kind: 'partition', from, to });
   }
 
   /**
@@ -201,10 +191,15 @@ export class UpstreamInspector implements ClusterInspector {
         members.includes(number) && (isUp || (incarnation > 0 && !copies.lostMembers().includes(number))),
     );
     const down = machines.find(({ isUp }) => !isUp);
-    if (down !== undefined)
-      return {
-        description: msg('convergence/member-down', '{member} is not running', { member: `n${down.number}` }),
-      };
+    // A known panic excuses a member that is down, but not a divergence of the others.
+    const difference = this.tryToCompare(machines.filter(({ isUp }) => isUp));
+    if (down === undefined || difference?.isCorruption === true) return difference;
+    return {
+      description: msg('convergence/member-down', '{member} is not running', { member: `n${down.number}` }),
+    };
+  }
+
+  private tryToCompare(machines: readonly UpstreamMachine[]): Difference | null {
     try {
       return this.compareMembers(machines);
     } catch (error) {
@@ -225,26 +220,29 @@ export class UpstreamInspector implements ClusterInspector {
     const statuses = this.requestAll<'status'>(machines, { kind: 'status', status: {} });
     const [first] = statuses;
     if (first === undefined) return null;
-    for (const { member, raftIndex, raftAppliedIndex: appliedIndex } of statuses) {
-      if (appliedIndex !== first.raftAppliedIndex)
-        return {
-          description: msg(
-            'convergence/applied-index-differs',
-            '{member} has applied {appliedIndex} entries, but {other} has applied {otherIndex}',
-            { member, appliedIndex, other: first.member, otherIndex: first.raftAppliedIndex },
-          ),
-        };
-      if (raftIndex !== appliedIndex)
-        return {
-          description: msg(
-            'convergence/unapplied-entries',
-            '{member} has not applied all committed entries',
-            { member },
-          ),
-        };
+    const revision = Math.min(...statuses.map(({ header }) => header.revision));
+    const committed = Math.max(...statuses.map(({ raftIndex }) => raftIndex));
+    const goal = this.hasPrograms
+      ? (this.goal ??= { committed, revision })
+      : { committed, revision: Infinity };
+    const isQuiet = statuses.every(({ raftAppliedIndex }) => raftAppliedIndex === committed);
+    for (const { member, raftAppliedIndex: appliedIndex } of statuses) {
+      if (appliedIndex >= goal.committed) continue;
+      const other = statuses.find(({ raftAppliedIndex }) => raftAppliedIndex > appliedIndex);
+      return {
+        description:
+          other === undefined
+            ? msg('convergence/unapplied-entries', '{member} has not applied all committed entries', {
+                member,
+              })
+            : msg(
+                'convergence/applied-index-differs',
+                '{member} has applied {appliedIndex} entries, but {other} has applied {otherIndex}',
+                { member, appliedIndex, other: other.member, otherIndex: other.raftAppliedIndex },
+              ),
+      };
     }
-    const { revision } = first.header;
-    const odd = statuses.find(({ header }) => header.revision !== revision);
+    const odd = statuses.find(({ header }) => isQuiet && header.revision !== first.header.revision);
     for (const machine of machines) machine.appliedRevision = revision;
     if (odd !== undefined) {
       const description = msg(
@@ -254,7 +252,7 @@ export class UpstreamInspector implements ClusterInspector {
           member: odd.member,
           revision: odd.header.revision,
           other: first.member,
-          otherRevision: revision,
+          otherRevision: first.header.revision,
           index: first.raftAppliedIndex,
         },
       );
@@ -262,7 +260,7 @@ export class UpstreamInspector implements ClusterInspector {
     }
     // Learners reject the remaining requests.
     const voters = machines.filter((_, at) => statuses[at]?.isLearner === false);
-    return this.compareHashes(voters, revision) ?? this.findSilentWatch(voters.slice(0, 1));
+    return this.compareHashes(voters, revision) ?? this.findSilentWatch(voters.slice(0, 1), goal.revision);
   }
 
   /**
@@ -297,7 +295,7 @@ export class UpstreamInspector implements ClusterInspector {
     return null;
   }
 
-  private findSilentWatch(machines: readonly UpstreamMachine[]): Difference | null {
+  private findSilentWatch(machines: readonly UpstreamMachine[], revisionMax: number): Difference | null {
     for (const { header, kvs } of this.requestAll<'range'>(machines, readAll)) {
       this.setMirror(header.revision, kvs);
       for (const watch of this.cluster.clients.flatMap(({ openWatches }) => openWatches)) {
@@ -306,6 +304,7 @@ export class UpstreamInspector implements ClusterInspector {
         const missing = kvs.find(
           (kv) =>
             kv.mod_revision > (received ?? Infinity) &&
+            kv.mod_revision <= revisionMax &&
             inRange(kv.key, firstKeyOf(request), request.range_end),
         );
         if (missing !== undefined) return { description: describeSilentWatch(watch, missing.mod_revision) };

@@ -58,10 +58,12 @@ export class IssueFilter {
     const present = knownIssues.filter((issue) => releases.some((release) => affects(issue, release)));
     const tolerated = present.filter((issue) => !isEnabled(issue));
     this.world = world;
-    // The symptoms of a divergence do not tell its cause, so the enabled issue is the best guess.
-    const rankOf = (issue: KnownIssue): number => (issue.diverges !== true ? 0 : isEnabled(issue) ? 1 : 2);
+    // Where symptoms overlap, the enabled issue is the best guess. Those of a divergence are the vaguest.
+    const rankOf = (issue: KnownIssue): number => (issue.diverges ? 2 : 0) + (isEnabled(issue) ? 0 : 1);
     this.present = present.toSorted((a, b) => rankOf(a) - rankOf(b));
     this.allowed = new Set(knownIssues.filter(isEnabled).map(({ trigger }) => trigger));
+    for (const { id } of knownIssues.filter((issue) => isEnabled(issue) && !present.includes(issue)))
+      world.warn(msg('upstream/not-affected', 'this release is not known to have {issue}', { issue: id }));
     this.knownFailures = tolerated.map(({ id, title, panics }) => ({
       id: '*',
       cause: { issue: id },
@@ -81,7 +83,7 @@ export class IssueFilter {
       this.world.warn(
         msg(
           'upstream/avoided',
-          'left out {trigger}, to avoid the known issue {issue} ({title}). To find it, add --bug {issue}',
+          'to avoid the known issue {issue} ({title}), this run leaves out {trigger}. To find it, add --bug {issue}',
           { trigger: triggers[trigger], issue: issue.id, title: issue.title },
         ),
       );
@@ -130,22 +132,21 @@ export class IssueFilter {
     }
   }
 
-  /** Adds the triggers that only the history shows, because programs have sent them. */
-  private addTriggersOf({ watches, calls }: CallHistory): void {
+  /** Adds the triggers that only the history shows. Call it only if programs may have sent some. */
+  addTriggersOf({ watches, calls }: CallHistory): void {
     const responses = watches.flatMap((watch) => watch.responses);
     if (responses.some(({ response }) => 'watch_id' in response && response.watch_id === -1))
-      this.occurred.add('progressRequest');
+      this.occurred.add('progressRequest').add('earlyProgress');
     for (const { request, user, outcome } of calls) {
-      if (outcome?.status === 'fail' && outcome.error === avoidedResponse) continue;
+      const error = outcome?.status === 'fail' ? outcome.error : null;
       for (const trigger of triggersOf(request, user !== null && user.name !== 'root'))
-        if (trigger !== 'failingTxnRead' || outcome?.status !== 'ok') this.occurred.add(trigger);
+        if (trigger === 'failingTxnRead' ? readErrors.has(error) : error === null) this.occurred.add(trigger);
     }
   }
 
   /** Returns the violation, with the known issue that it matches as its `cause`. */
   identify(violation: Violation, evidence: Omit<RunEvidence, 'duringDefragmentation'>): Violation {
     const run = { ...evidence, duringDefragmentation: this.duringDefragmentation };
-    this.addTriggersOf(run.history);
     const issue = this.present.find(
       (each) => this.occurred.has(each.trigger) && each.matches(violation, run),
     );
@@ -157,6 +158,12 @@ export class IssueFilter {
     return { ...violation, cause: { issue: issue.id }, details: [line, ...violation.details] };
   }
 }
+
+const readErrors: ReadonlySet<unknown> = new Set([
+  errors.compacted,
+  errors.futureRevision,
+  errors.permissionDenied,
+]);
 
 const uncheckedKinds: ReadonlySet<string> = new Set([
   'lease_keep_alive',

@@ -5,6 +5,7 @@
  * A bug that makes members diverge spoils the rest of a run, so it has a trigger that runs avoid. Any other
  * is only recognized. Each range of releases comes from the source of the first release that has the fix.
  */
+import { nsPerSecond } from '../../../../core/limits.ts';
 import type { Violation } from '../../../trace/violation.ts';
 import type { CallHistory, RecordedWatch } from '../clients/call_history.ts';
 import type { EtcdViolation } from '../checkers/etcd_checks.ts';
@@ -22,7 +23,7 @@ export const triggers = {
   defragmentation: 'defragmentations',
   progressRequest: 'progress requests',
   earlyProgress: 'progress responses that may be older than a watch',
-  failingTxnRead: 'txns that write, and also read at a revision or as a user',
+  failingTxnRead: 'txns with a write and a read that can fail',
   uncheckedRequest: 'the requests of users for leases, alarms and compactions',
   uncheckedTxn: 'txns of users that nest txns, or put with a lease or prev_kv',
   openWatch: 'the open ends of the ranges that users watch',
@@ -43,6 +44,8 @@ export interface RunEvidence {
   readonly settings: ReadonlySet<string>;
   /** Whether the segments of some member's WAL are not numbered consecutively. */
   readonly hasWalGap: boolean;
+  /** The times at which a new member started as one of two voters. */
+  readonly secondVoterStartsNs: readonly number[];
   /** The events that some member's defragmentation overlapped with. */
   readonly duringDefragmentation: ReadonlySet<'crash' | 'snapshot'>;
 }
@@ -215,7 +218,7 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'The confirmation of a watch has a revision after its first event',
     releases: { 5: [22, Infinity], 6: [2, Infinity], 7: unfixed },
     matches(violation, run) {
-      const watch = violation.id === 'watch/start-revision' ? watchOf(violation, run) : undefined;
+      const watch = violation.messageId === 'watch/before-start' ? watchOf(violation, run) : undefined;
       return watch !== undefined && startRevisionOf(watch.request) === 0;
     },
   },
@@ -223,7 +226,16 @@ export const knownIssues: readonly KnownIssue[] = [
     id: 'etcd-18385',
     title: 'A second voter takes 7 s to join',
     releases: everywhere,
-    matches: ({ id }, { faults }) => id === 'etcd/prompt-responses' && faults.has('admin'),
+    matches: ({ id, atNs }, { secondVoterStartsNs }) =>
+      id === 'etcd/prompt-responses' &&
+      secondVoterStartsNs.some((startNs) => Math.abs(atNs - startNs) < 10 * nsPerSecond),
+  },
+  {
+    id: 'etcd-needless-cancel',
+    title: 'A snapshot cancels an idle watch that has missed nothing',
+    releases: everywhere,
+    matches: ({ messageId }, { facts }) =>
+      messageId === 'watch/needless-cancel' && facts.snapshotsInstalled > 0,
   },
   {
     id: 'etcd-22209',

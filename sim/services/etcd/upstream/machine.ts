@@ -30,6 +30,8 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   latest: UpstreamMember | null = null;
   /** The version of its latest process, as the user wrote it. */
   version = '';
+  /** The times at which it started without a WAL, as one of two voters. */
+  readonly secondVoterStartsNs: number[] = [];
   private readonly world: World;
   private readonly issues: IssueFilter;
 
@@ -77,7 +79,10 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     this.latest = member;
     this.version = version;
     this.world.invariants.checkCounts.noPanic++;
+    if (this.world.roster.voters.length === 2 && !this.hasLog)
+      this.secondVoterStartsNs.push(this.world.scheduler.nowNs);
     host.onEnd((lostPower) => {
+      this.failpoints.awakeNs = 0;
       if (!lostPower && host.isTerminating) this.world.facts.gracefulStops++;
       this.issues.onEnd(this.number);
       this.channel.close();
@@ -100,6 +105,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const failpoint = failpoints.reach(site);
     if (failpoint === null) return 0;
     const { sleepNs, error, mode = this.disk.hasLied ? 'drop' : 'random' } = failpoint;
+    failpoints.awakeNs = Math.max(failpoints.awakeNs, world.scheduler.nowNs + (sleepNs ?? 0));
     // Only the first of a series of sleeps is traced.
     if (failpoints.fired.length === before) return sleepNs ?? failpointFails;
     const label = describeFiring(failpoint, `n${number}`);

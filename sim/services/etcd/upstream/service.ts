@@ -3,6 +3,7 @@
  * and the history checkers are the same. What needs the internals of detcd's own etcd is reported as not
  * applicable: a check in the verdict, and a fault or a setting as a warning.
  */
+import { failpointSites } from '../../../../core/server/config.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import { targetsOf } from '../../../faults/default_nemesis.ts';
@@ -19,7 +20,7 @@ import { type ArmedFailpoint, effectOf } from '../faults/context.ts';
 import { type EtcdNemesis, type EtcdOptions, isEtcdService, whyOptionsNotOnUpstream } from '../service.ts';
 import type { WorldOptions } from '../state/world.ts';
 import { UpstreamCluster } from './cluster.ts';
-import { armRepeatedly, familyOf } from './failpoints.ts';
+import { armRepeatedly, familyOf, sitesOf } from './failpoints.ts';
 import { hasSetting } from './flags.ts';
 import { UpstreamInspector } from './inspector.ts';
 import { IssueFilter } from './issue_filter.ts';
@@ -79,6 +80,16 @@ export function withUpstream<Given extends AnyService>(service: Given): Given {
   };
 }
 
+/** Returns the failpoints of a service in a run whose `--etcd` is `etcd`. It builds upstream if it has to. */
+export function failpointSitesOf(service: AnyService, etcd: string | undefined): readonly string[] {
+  if (!isEtcdService(service)) return [];
+  const { version, upgrades = [] } = service.options;
+  const initial = etcd ?? version;
+  if (initial === undefined) return failpointSites;
+  const hooks = [initial, upgrades].flat().flatMap((each) => buildEtcd(each).hooks);
+  return sitesOf(hooks, 'crash');
+}
+
 /**
  * Creates the cluster of one run. Throws UsageError if a version cannot be built, or the scenario does not
  * apply.
@@ -130,6 +141,11 @@ function createUpstreamInstance(
   const isReady = (): boolean =>
     cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
   const noChecks: CheckReport = { checks: [], violations: [] };
+  const ownIds = new Set<string>();
+  const own = (report: CheckReport): CheckReport => {
+    for (const { id } of [...report.checks, ...report.violations]) ownIds.add(id);
+    return report;
+  };
   return {
     ...instance,
     recordedOptions: {
@@ -137,14 +153,19 @@ function createUpstreamInstance(
       ...(parameters.etcd !== undefined && { etcd: parameters.etcd }),
     },
     knownFailures: issues.knownFailures,
-    identify: (violation) =>
-      issues.identify(violation, {
+    identify(violation) {
+      // The other properties are about the programs, even if their ids look like etcd's.
+      if (hasPrograms && !ownIds.has(violation.id)) return violation;
+      if (hasPrograms) issues.addTriggersOf(cluster.history);
+      return issues.identify(violation, {
         history: cluster.history,
         facts: cluster.world.facts.facts(),
         settings: new Set(Object.keys({ ...cluster.world.options.member, ...cluster.world.options.knobs })),
         hasWalGap: cluster.processes.some(({ hasWalGap }) => hasWalGap),
         faults: new Set(injector.record.map(({ kind }) => kind)),
-      }),
+        secondVoterStartsNs: cluster.processes.flatMap(({ secondVoterStartsNs }) => secondVoterStartsNs),
+      });
+    },
     isReady,
     // No fault lands before the cluster has formed, because upstream does not survive a crash during its
     // bootstrap (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
@@ -167,10 +188,10 @@ function createUpstreamInstance(
     },
     checkHistory() {
       issues.maskHistory(cluster.history);
-      return cluster.programCalls.recorder.withEvidence(instance.checkHistory?.() ?? noChecks);
+      return cluster.programCalls.recorder.withEvidence(own(instance.checkHistory?.() ?? noChecks));
     },
     report() {
-      const report = instance.report?.() ?? noChecks;
+      const report = own(instance.report?.() ?? noChecks);
       const checks = report.checks.map((check) => {
         if (check.id === 'etcd/convergence' && inspector.isLockedOut) return notApplicable(check, needsRoot);
         return check.status === 'not exercised' && internalIds.has(check.id)
