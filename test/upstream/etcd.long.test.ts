@@ -141,7 +141,7 @@ describe.runIf(hasGo)('upstream etcd', () => {
     const runs = [1, 2, 3, 4, 5, 6].map((seed) => runOf('snapshot-storm', seed, { etcd: '3.7' }).verdict);
     expect(runs.flatMap(({ violations }) => violations)).toEqual([]);
     expect(sumKnownFailures(runs).map(({ entry }) => entry.cause?.['issue'])).toContain('etcd-18055');
-    // The members that have not panicked are still compared.
+    // A run goes on after the panic, and its members are still compared.
     const statuses = runs.map(({ checks }) => checks.find(({ id }) => id === 'etcd/hash-kv')?.status);
     expect(new Set(statuses)).toEqual(new Set(['passed']));
   });

@@ -34,6 +34,10 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   readonly violations: TracedViolation[] = [];
   /** The violations that are expected, because the disk damage exceeded what Raft tolerates. */
   readonly expected: TracedViolation[] = [];
+  /** Whether an invariant was violated, apart from known panics. */
+  isBroken = false;
+  /** Whether a violation is a known panic. The run goes on after one, so that it hides nothing. */
+  isKnownPanic: (violation: TracedViolation) => boolean = () => false;
   private violationsSeen = 0;
 
   constructor(
@@ -90,7 +94,10 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
         invariantGuarantees[violation.invariant].id,
         cause,
       );
-      this.violations.push({ ...violation, atNs: trace.nowNs, event });
+      const traced = { ...violation, atNs: trace.nowNs, event };
+      this.violations.push(traced);
+      if (this.isKnownPanic(traced)) continue;
+      this.isBroken = true;
       if (!latentInvariants.has(violation.invariant)) this.world.shared.endFaultsEarly();
     }
     for (const violation of invariants.expected.slice(this.expected.length)) {

@@ -96,7 +96,7 @@ export class Recovery {
     const { cluster, checks } = this;
     waitForPendingCalls(cluster);
     const { stalled = null, waiting = [] } = this.quorumStall ?? this.explained(probe(cluster)) ?? {};
-    if (cluster.violations.length > 0) {
+    if (cluster.isBroken) {
       this.result = {
         checked: false,
         stalled: null,
@@ -258,7 +258,7 @@ function probeWithClient(
   // Use at least the default client timeout. Some knob values are shorter than a write takes on slow links.
   client.textOptions = { timeoutMs: Math.max(clientTimeoutMs, cluster.world.knob('clientTimeoutMs')) };
   client.start(finalScript(client.workloadClient, keys));
-  const timeoutMs = cluster.violations.length > 0 ? brokenTimeoutMs : livenessTimeoutMs;
+  const timeoutMs = cluster.isBroken ? brokenTimeoutMs : livenessTimeoutMs;
   cluster.run(scheduler.nowNs + timeoutMs * nsPerMs, () => client.finished);
   if (client.finished) return null;
   client.stop();

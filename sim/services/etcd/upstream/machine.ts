@@ -30,6 +30,8 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   latest: UpstreamMember | null = null;
   /** The version of its latest process, as the user wrote it. */
   version = '';
+  /** Whether it has exited with a segment of its WAL missing between two others. */
+  hadWalGap = false;
   /** The times at which it started without a WAL, as one of two voters. */
   readonly secondVoterStartsNs: number[] = [];
   private readonly world: World;
@@ -53,12 +55,6 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   /** Whether its disk has a WAL, in which case a member restarts instead of joining. */
   get hasLog(): boolean {
     return this.segmentNumbers().length > 0;
-  }
-
-  /** Whether a segment is missing between two others. */
-  get hasWalGap(): boolean {
-    const numbers = this.segmentNumbers();
-    return Math.max(...numbers) - Math.min(...numbers) >= numbers.length;
   }
 
   private segmentNumbers(): number[] {
@@ -123,6 +119,8 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const { world, number, latest } = this;
     if (latest === null || latest.isStopping || !world.roster.members.includes(number)) return;
     const failure = (latest.failure ??= crash?.text ?? `exit code ${code}`);
+    const segments = this.segmentNumbers();
+    this.hadWalGap ||= Math.max(...segments) - Math.min(...segments) >= segments.length;
     // etcd gives up after most errors of its storage, on purpose.
     if (failure.includes(injectedError(''))) world.onTrigger('failpoint', number);
     // A new member exits if no peer responds, or if the membership differs from its flags. It gets new ones.

@@ -12,7 +12,7 @@ import type { AnyService, CheckReport, ServiceContext } from '../../../run/scena
 import type { World } from '../../../run/world/world.ts';
 import { startPreemptions } from '../../../runtimes/go/preemption.ts';
 import { releaseGoProcesses } from '../../../runtimes/go/runtime.ts';
-import type { CheckResult } from '../../../trace/violation.ts';
+import { type CheckResult, createViolation, type Violation } from '../../../trace/violation.ts';
 import { type Script, until } from '../../../world/script.ts';
 import { createInstance, type EtcdInstance } from '../cluster/instance.ts';
 import { invariantGuarantees, type InvariantName } from '../invariants/invariants.ts';
@@ -141,6 +141,26 @@ function createUpstreamInstance(
   const isReady = (): boolean =>
     cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
   const noChecks: CheckReport = { checks: [], violations: [] };
+  const identify = (violation: Violation): Violation => {
+    const { history, processes } = cluster;
+    const {
+      facts,
+      options: { member, knobs },
+    } = cluster.world;
+    if (hasPrograms) issues.addTriggersOf(history);
+    return issues.identify(violation, {
+      history,
+      facts: facts.facts(),
+      settings: new Set(Object.keys({ ...member, ...knobs })),
+      hasWalGap: processes.some(({ hadWalGap }) => hadWalGap),
+      faults: new Set(injector.record.map(({ kind }) => kind)),
+      secondVoterStartsNs: processes.flatMap(({ secondVoterStartsNs }) => secondVoterStartsNs),
+    });
+  };
+  cluster.isKnownPanic = ({ invariant, description, atNs }) =>
+    invariant === 'noPanic' &&
+    world.knownFailuresOf(identify(createViolation(invariantGuarantees.noPanic.id, description, atNs)))
+      .length > 0;
   const ownIds = new Set<string>();
   const own = (report: CheckReport): CheckReport => {
     for (const { id } of [...report.checks, ...report.violations]) ownIds.add(id);
@@ -153,19 +173,8 @@ function createUpstreamInstance(
       ...(parameters.etcd !== undefined && { etcd: parameters.etcd }),
     },
     knownFailures: issues.knownFailures,
-    identify(violation) {
-      // The other properties are about the programs, even if their ids look like etcd's.
-      if (hasPrograms && !ownIds.has(violation.id)) return violation;
-      if (hasPrograms) issues.addTriggersOf(cluster.history);
-      return issues.identify(violation, {
-        history: cluster.history,
-        facts: cluster.world.facts.facts(),
-        settings: new Set(Object.keys({ ...cluster.world.options.member, ...cluster.world.options.knobs })),
-        hasWalGap: cluster.processes.some(({ hasWalGap }) => hasWalGap),
-        faults: new Set(injector.record.map(({ kind }) => kind)),
-        secondVoterStartsNs: cluster.processes.flatMap(({ secondVoterStartsNs }) => secondVoterStartsNs),
-      });
-    },
+    // The other properties are about the programs, even if their ids look like etcd's.
+    identify: (violation) => (hasPrograms && !ownIds.has(violation.id) ? violation : identify(violation)),
     isReady,
     // No fault lands before the cluster has formed, because upstream does not survive a crash during its
     // bootstrap (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
