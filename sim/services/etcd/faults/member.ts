@@ -89,8 +89,8 @@ function fieldsOf(action: FailpointAction | undefined): Omit<ArmedFailpoint, 'si
   return { sleepNs: Math.max(1, Math.round(sleepMs * nsPerMs)), times };
 }
 
-function describeWithoutCrash(failpoint: ArmedFailpoint, machine: MessageField): StructuredMessage {
-  const [{ site, skip, sleepNs }, times] = [failpoint, timesOf(failpoint)];
+function describeWithoutCrash(armed: ArmedFailpoint, machine: MessageField): StructuredMessage {
+  const [{ site, skip, sleepNs }, times] = [armed, timesOf(armed)];
   const [first, last] = [skip + 1, skip + times];
   const when =
     times === 1
