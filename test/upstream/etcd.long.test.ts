@@ -192,6 +192,32 @@ describe.runIf(hasGo)('upstream etcd', () => {
     ]);
   });
 
+  it('has a stale applied index if a snapshot is the last thing that a member receives', () => {
+    const settings = { snapshotCount: 10, catchUpEntries: 2 };
+    const scenario: EtcdScenario = {
+      name: 'last-snapshot',
+      description: 'A follower needs a snapshot, and nothing is written after it.',
+      machines: { etcd: etcd({ version: '3.7', triggeredFaults: false, ...settings }) },
+      clients: 0,
+      durationMs: 12_000,
+      *nemesis(nemesis) {
+        const leader = yield* nemesis.untilLeader();
+        const [member = 0] = nemesis.followers();
+        nemesis.partition([member], nemesis.peers(member));
+        nemesis.flood(leader, 50);
+        yield* nemesis.sleep(700);
+        nemesis.resetConnections([member], nemesis.peers(member));
+        nemesis.heal();
+      },
+    };
+    const request = { scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' };
+    const issue = 'etcd-stale-applied-index';
+    expect(runScenario(request).info.verdict.violations).toEqual([]);
+    expect(runScenario({ ...request, bugs: [issue] }).info.verdict.violations).toMatchObject([
+      { id: 'etcd/convergence', cause: { issue } },
+    ]);
+  });
+
   it('recovers from a sleep at a failpoint that outlasts the faults', () => {
     const scenario: EtcdScenario = {
       name: 'long-sleep',

@@ -11,7 +11,7 @@ trap 'exit 2' ERR
 
 etcd=${1:?usage: repro.sh ETCD}
 dir=$(mktemp -d)
-trap 'kill -9 $(jobs -p) 2>/dev/null || true; wait 2>/dev/null; rm -rf "$dir"' EXIT
+trap 'exec 2>/dev/null; kill -9 $(jobs -p) || true; wait; rm -rf "$dir"' EXIT
 
 start() {
   "$etcd" --name "n$1" --data-dir "$dir/$1" --snapshot-count 10 --snapshot-catchup-entries 2 \

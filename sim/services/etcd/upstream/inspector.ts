@@ -22,6 +22,7 @@ import type { ClusterInspector } from '../cluster/instance.ts';
 import { convergenceTimeoutMs, unguaranteedTimeoutMs } from '../state/limits.ts';
 import { describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
 import { needsCredentials, type UpstreamCluster } from './cluster.ts';
+import type { IssueFilter } from './issue_filter.ts';
 import type { UpstreamMachine } from './machine.ts';
 
 const pollNs = 250 * nsPerMs;
@@ -60,6 +61,7 @@ export class UpstreamInspector implements ClusterInspector {
   private mirror: { revision: number; readonly pairs: Map<ByteString, KeyValue> } | null = null;
   /** The machines whose changes reach the mirror, or will once they respond. */
   private readonly followed = new Set<UpstreamMachine>();
+  private readonly issues: IssueFilter;
   private readonly hasPrograms: boolean;
   /** How far the cluster was at the first comparison. Only used with programs. */
   private goal: { readonly committed: number; readonly revision: number } | undefined;
@@ -68,8 +70,9 @@ export class UpstreamInspector implements ClusterInspector {
    * With programs, `readKeys` works throughout the run. That takes a watch on every member, which costs CPU
    * time.
    */
-  constructor(cluster: UpstreamCluster, hasPrograms: boolean) {
+  constructor(cluster: UpstreamCluster, hasPrograms: boolean, issues: IssueFilter) {
     this.cluster = cluster;
+    this.issues = issues;
     this.hasPrograms = hasPrograms;
     if (!hasPrograms) return;
     this.setMirror(0, []);
@@ -217,7 +220,11 @@ export class UpstreamInspector implements ClusterInspector {
   }
 
   private compareMembers(machines: readonly UpstreamMachine[]): Difference | null {
-    const statuses = this.requestAll<'status'>(machines, { kind: 'status', status: {} });
+    const statuses = this.requestAll<'status'>(machines, { kind: 'status', status: {} }).map((status, at) => {
+      const installedIndex = machines[at]?.member?.installedIndex ?? 0;
+      const isStale = status.raftAppliedIndex < installedIndex && this.issues.avoids('indexAfterSnapshot');
+      return isStale ? { ...status, raftAppliedIndex: installedIndex } : status;
+    });
     const [first] = statuses;
     if (first === undefined) return null;
     const revision = Math.min(...statuses.map(({ header }) => header.revision));

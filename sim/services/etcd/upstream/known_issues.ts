@@ -28,6 +28,7 @@ export const triggers = {
   uncheckedTxn: 'txns of users that nest txns, or put with a lease or prev_kv',
   openWatch: 'the open ends of the ranges that users watch',
   compactionAtZero: 'compactions to revision 0',
+  indexAfterSnapshot: 'the check of the applied index right after a snapshot',
   keysOnlyLease: 'the check of leases in keys-only ranges',
 } as const;
 
@@ -243,6 +244,13 @@ export const knownIssues: readonly KnownIssue[] = [
     releases: { 7: unfixed },
     trigger: 'keysOnlyLease',
     matches: ({ id }) => id === 'store/linearizability',
+  },
+  {
+    id: 'etcd-stale-applied-index',
+    title: 'A snapshot does not advance the applied index',
+    releases: everywhere,
+    trigger: 'indexAfterSnapshot',
+    matches: ({ id }) => id === 'etcd/convergence',
   },
   {
     id: 'etcd-zero-compaction',

@@ -50,6 +50,8 @@ export class UpstreamMember implements MemberState {
   serves = false;
   /** The reason why it is about to exit: its first fatal error or panic. */
   failure: string | null = null;
+  /** The index of the last snapshot that it has installed, or 0. */
+  installedIndex = 0;
   readonly host: ProcessHost;
   private readonly world: World;
   private readonly membership: Membership;
@@ -121,7 +123,8 @@ export class UpstreamMember implements MemberState {
         return world.onTrigger('snapshotSaved', number);
       case 'applied snapshot':
         world.facts.snapshotsInstalled++;
-        this.trace(Kind.snapshotInstalled, Number(line['incoming-leader-snapshot-index']), this.term, 0);
+        this.installedIndex = Number(line['incoming-leader-snapshot-index']);
+        this.trace(Kind.snapshotInstalled, this.installedIndex, this.term, 0);
         return world.onTrigger('snapshotInstalled', number);
       case 'Recovering from snapshot backend':
         world.facts.snapshotsFoundAtBoot++;

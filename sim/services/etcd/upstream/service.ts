@@ -136,7 +136,7 @@ function createUpstreamInstance(
     hasPrograms,
     issues,
   );
-  const inspector = new UpstreamInspector(cluster, hasPrograms);
+  const inspector = new UpstreamInspector(cluster, hasPrograms, issues);
   const instance = createInstance(cluster, triggeredFaults === true, inspector);
   const isReady = (): boolean =>
     cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
