@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../core/base/ids.ts';
+import { bytes } from '../../core/client/keys.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { etcd } from '../../sim/api/library.ts';
 import type { NemesisOptions } from '../../sim/faults/default_nemesis.ts';
@@ -216,6 +217,25 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(runScenario({ ...request, bugs: [issue] }).info.verdict.violations).toMatchObject([
       { id: 'etcd/convergence', cause: { issue } },
     ]);
+  });
+
+  it('gets the time that a watch needs to catch up in small batches', () => {
+    const knobs = { watchBatchRevisionsMax: 1 };
+    const scenario: EtcdScenario = {
+      name: 'slow-catch-up',
+      description: 'A watch is 200 revisions behind when the workload ends.',
+      machines: { etcd: etcd({ members: 1, version: '3.6', triggeredFaults: false, knobs }) },
+      clients: 1,
+      durationMs: 4000,
+      *workload(client) {
+        for (let count = 0; count < 200; count++) yield* client.put('key', String(count));
+        const watch = yield* client.etcd.watch({ key: bytes('key'), start_revision: 1 });
+        for (;;) yield* watch.next(100);
+      },
+      nemesis: { faults: [] },
+    };
+    const { info } = runScenario({ scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' });
+    expect([violatedIn(info), info.summary.virtualNs > 20e9]).toEqual([[], true]);
   });
 
   it('recovers from a sleep at a failpoint that outlasts the faults', () => {

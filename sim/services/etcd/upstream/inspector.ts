@@ -38,6 +38,8 @@ interface Difference {
   readonly description: StructuredMessage;
   /** Whether members that have applied the same entries have different data. */
   readonly isCorruption?: boolean;
+  /** For a watch that is behind: a text that changes whenever it gets further. */
+  readonly position?: string;
 }
 
 /** Ends a round early, because a member did not respond with what was requested. */
@@ -152,11 +154,15 @@ export class UpstreamInspector implements ClusterInspector {
     const { cluster } = this;
     const { scheduler, invariants } = cluster.world;
     const timeoutMs = cluster.copies.safetyLostNs >= 0 ? unguaranteedTimeoutMs : convergenceTimeoutMs;
-    const endNs = scheduler.nowNs + timeoutMs * nsPerMs;
+    let endNs = scheduler.nowNs + timeoutMs * nsPerMs;
     let difference = this.findDifference();
     while (difference !== null && scheduler.nowNs < endNs) {
+      const { position } = difference;
       cluster.run(scheduler.nowNs + pollNs);
       difference = this.findDifference();
+      // With small batches, a watch may catch up by only ten revisions a second.
+      if (position !== undefined && (difference?.position ?? position) !== position)
+        endNs = scheduler.nowNs + timeoutMs * nsPerMs;
     }
     if (difference?.isCorruption !== true) return difference?.description ?? null;
     invariants.violate('equalHashes', difference.description, cluster.members);
@@ -314,7 +320,11 @@ export class UpstreamInspector implements ClusterInspector {
             kv.mod_revision <= revisionMax &&
             inRange(kv.key, firstKeyOf(request), request.range_end),
         );
-        if (missing !== undefined) return { description: describeSilentWatch(watch, missing.mod_revision) };
+        if (missing !== undefined)
+          return {
+            description: describeSilentWatch(watch, missing.mod_revision),
+            position: `${watch.id} ${received}`,
+          };
       }
     }
     return null;
