@@ -127,6 +127,16 @@ describe('a known issue', () => {
     expect([classify(citing(1))[1], classify(citing(2))[1]]).toEqual([true, false]);
   });
 
+  it('excuses a stall only after a long wait for the response to a snapshot', () => {
+    const issueAfter = (waitNs: number) => {
+      const { filter, classify } = filterOf('3.7.5');
+      filter.onLog(1, { msg: 'sending database snapshot' }, 0);
+      filter.onLog(1, { msg: 'failed to send database snapshot' }, waitNs);
+      return classify(createViolation('etcd/progress', msg('sample', 'stalled'), 31e9))[0];
+    };
+    expect([issueAfter(30e9), issueAfter(5e9)]).toEqual(['etcd-lost-snapshot', undefined]);
+  });
+
   it('is recognized by its own panic only', () => {
     const { classify } = filterOf('3.7.5');
     const texts = ['failed to open snapshot backend: failed to find database snapshot file', 'another'];
@@ -139,8 +149,8 @@ describe('a known issue', () => {
   it('is told from another with the same trigger by what the defragmentation overlapped with', () => {
     const issueAfter = (...lines: string[]) => {
       const { filter, classify } = filterOf('3.5.5', 'etcd-14685');
-      for (const line of lines) filter.onLog(1, line);
-      filter.onEnd(1);
+      for (const line of lines) filter.onLog(1, { msg: line }, 0);
+      filter.onEnd(1, 0);
       return classify(divergence)[0];
     };
     expect([

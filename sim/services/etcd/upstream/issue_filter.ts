@@ -27,6 +27,7 @@ import {
   type RunEvidence,
   triggers,
 } from './known_issues.ts';
+import type { LogFields } from './member_log.ts';
 import type { EtcdVersion } from './versions.ts';
 
 /** The response to a request that is avoided. A client neither retries it, nor takes it to have an effect. */
@@ -47,6 +48,8 @@ export class IssueFilter {
   /** The machines whose member is in the middle of these. */
   private readonly busy = { defragmenting: new Set<number>(), installing: new Set<number>() };
   private readonly duringDefragmentation = new Set<'crash' | 'snapshot'>();
+  /** `toNs` is Infinity until the response. */
+  private readonly snapshotWaits: { machine: number; peer: unknown; fromNs: number; toNs: number }[] = [];
 
   /** `enabled` has the ids that `--bug` names. */
   constructor(
@@ -104,8 +107,13 @@ export class IssueFilter {
       : request;
   }
 
-  /** Called with the message of each line that a member logs. */
-  onLog(machine: number, message: string): void {
+  /** Called with each line that a member logs. */
+  onLog(machine: number, { msg: message, 'remote-peer-id': peer }: LogFields, nowNs: number): void {
+    if (message === 'sending database snapshot')
+      this.snapshotWaits.push({ machine, peer, fromNs: nowNs, toNs: Infinity });
+    else if (/^(?:sent|failed to send) database snapshot$/.test(message))
+      for (const wait of this.snapshotWaits)
+        if (wait.machine === machine && wait.peer === peer) wait.toNs = Math.min(wait.toNs, nowNs);
     const { defragmenting, installing } = this.busy;
     if (message === 'defragmenting') {
       this.occurred.add('defragmentation');
@@ -117,7 +125,9 @@ export class IssueFilter {
   }
 
   /** Called when a member's process has ended. */
-  onEnd(machine: number): void {
+  onEnd(machine: number, nowNs: number): void {
+    for (const wait of this.snapshotWaits)
+      if (wait.machine === machine) wait.toNs = Math.min(wait.toNs, nowNs);
     if (this.busy.defragmenting.delete(machine)) this.duringDefragmentation.add('crash');
     this.busy.installing.delete(machine);
   }
@@ -145,8 +155,15 @@ export class IssueFilter {
   }
 
   /** Returns the violation, with the known issue that it matches as its `cause`. */
-  identify(violation: Violation, evidence: Omit<RunEvidence, 'duringDefragmentation'>): Violation {
-    const run = { ...evidence, duringDefragmentation: this.duringDefragmentation };
+  identify(
+    violation: Violation,
+    evidence: Omit<RunEvidence, 'duringDefragmentation' | 'snapshotWaits'>,
+  ): Violation {
+    const run = {
+      ...evidence,
+      duringDefragmentation: this.duringDefragmentation,
+      snapshotWaits: this.snapshotWaits,
+    };
     const issue = this.present.find(
       (each) => this.occurred.has(each.trigger) && each.matches(violation, run),
     );

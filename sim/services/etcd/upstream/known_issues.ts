@@ -47,6 +47,8 @@ export interface RunEvidence {
   readonly hasWalGap: boolean;
   /** The times at which a new member started as one of two voters. */
   readonly secondVoterStartsNs: readonly number[];
+  /** The periods in which some member waited for the response to a snapshot. */
+  readonly snapshotWaits: readonly { readonly fromNs: number; readonly toNs: number }[];
   /** The events that some member's defragmentation overlapped with. */
   readonly duringDefragmentation: ReadonlySet<'crash' | 'snapshot'>;
 }
@@ -251,6 +253,18 @@ export const knownIssues: readonly KnownIssue[] = [
     releases: everywhere,
     trigger: 'indexAfterSnapshot',
     matches: ({ id }) => id === 'etcd/convergence',
+  },
+  {
+    id: 'etcd-lost-snapshot',
+    title: 'A follower that loses power while it receives a snapshot is left behind for 30 s',
+    releases: everywhere,
+    matches: ({ id, atNs }, { snapshotWaits, facts }) =>
+      /^etcd\/(?:progress|convergence)$/.test(id) &&
+      facts.crashes > 0 &&
+      snapshotWaits.some(
+        ({ fromNs, toNs }) =>
+          Math.min(toNs, atNs) - fromNs > 10 * nsPerSecond && atNs - toNs < 30 * nsPerSecond,
+      ),
   },
   {
     id: 'etcd-zero-compaction',

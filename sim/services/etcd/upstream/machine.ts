@@ -80,7 +80,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     host.onEnd((lostPower) => {
       this.failpoints.awakeNs = 0;
       if (!lostPower && host.isTerminating) this.world.facts.gracefulStops++;
-      this.issues.onEnd(this.number);
+      this.issues.onEnd(this.number, this.world.scheduler.nowNs);
       this.channel.close();
     });
   }
@@ -89,7 +89,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   onBoundary({ kind, target, text }: Boundary): void {
     const line = kind === 'log' ? parseLine(text) : null;
     if (line !== null) {
-      this.issues.onLog(this.number, line.msg);
+      this.issues.onLog(this.number, line, this.world.scheduler.nowNs);
       this.member?.onLine(line);
     } else if (kind === 'sync' && target.endsWith('/db')) this.world.onTrigger('commit', this.number);
   }
