@@ -109,6 +109,8 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run engines': 'takes minutes, and tools/test_full.mjs runs it',
   'npm run engines -- valkey': 'takes minutes, like `npm run engines`',
   'npm install --save-dev ./detcd-postgres-0.1.0.tgz': 'packed.engine.test.ts installs the packed engines',
+  'detcd swarm --etcd ../etcd --stop-on-failure': 'needs a checkout of etcd',
+  'detcd swarm snapshot-storm --seeds 40 --etcd ../etcd': 'needs a checkout of etcd',
   'npm run scoreboard':
     'builds twenty releases of etcd, and test/upstream/etcd.long.test.ts has some of its rows',
   'detcd view --host': 'test/cli/view.test.ts runs it',
