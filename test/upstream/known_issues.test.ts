@@ -146,7 +146,7 @@ describe('a known issue', () => {
     ]);
   });
 
-  it('is told from another with the same trigger by what the defragmentation overlapped with', () => {
+  it('is distinguished from another with the same trigger by what the defragmentation overlapped with', () => {
     const issueAfter = (...lines: string[]) => {
       const { filter, classify } = filterOf('3.5.5', 'etcd-14685');
       for (const line of lines) filter.onLog(1, { msg: line }, 0);

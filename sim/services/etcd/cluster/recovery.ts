@@ -73,6 +73,7 @@ export class Recovery {
     if (!workloadContinues) for (const client of clients) client.stop();
     // The quorum check partitions the network without recording that in the fault schedule. Run it only if
     // etcd is the only service and has its own clients, so that the partition cannot affect other programs.
+    // Even a known panic rules it out: the quorum may then stall, which would replace the final reads.
     const { sizes } = world.shared;
     if (violations.length === 0 && world.machines === sizes.machines && clients.length === sizes.clients)
       this.quorumStall = this.explained(quorumAlone(cluster, workloadContinues || clients.length === 0));

@@ -66,7 +66,7 @@ export class UpstreamInspector implements ClusterInspector {
   private readonly issues: IssueFilter;
   private readonly hasPrograms: boolean;
   /** How far the cluster was at the first comparison. Only used with programs. */
-  private goal: { readonly committed: number; readonly revision: number } | undefined;
+  private cutoff: { readonly committed: number; readonly revision: number } | undefined;
 
   /**
    * With programs, `readKeys` works throughout the run. That takes a watch on every member, which costs CPU
@@ -226,54 +226,31 @@ export class UpstreamInspector implements ClusterInspector {
   }
 
   private compareMembers(machines: readonly UpstreamMachine[]): Difference | null {
-    const statuses = this.requestAll<'status'>(machines, { kind: 'status', status: {} }).map((status, at) => {
+    const statuses = this.readStatuses(machines);
+    if (statuses.length === 0) return null;
+    const revision = Math.min(...statuses.map(({ header }) => header.revision));
+    const committed = Math.max(...statuses.map(({ raftIndex }) => raftIndex));
+    if (this.hasPrograms) this.cutoff ??= { committed, revision };
+    const lag = findLag(statuses, this.cutoff?.committed ?? committed);
+    if (lag !== null) return lag;
+    for (const machine of machines) machine.appliedRevision = revision;
+    const isQuiet = statuses.every(({ raftAppliedIndex }) => raftAppliedIndex === committed);
+    // Learners reject the remaining requests.
+    const voters = machines.filter((_, at) => statuses[at]?.isLearner === false);
+    return (
+      (isQuiet ? compareRevisions(statuses) : null) ??
+      this.compareHashes(voters, revision) ??
+      this.findSilentWatch(voters.slice(0, 1), this.cutoff?.revision ?? Infinity)
+    );
+  }
+
+  /** Requests each member's status, and corrects an applied index that a snapshot has left stale. */
+  private readStatuses(machines: readonly UpstreamMachine[]): Reply<'status'>[] {
+    return this.requestAll<'status'>(machines, { kind: 'status', status: {} }).map((status, at) => {
       const installedIndex = machines[at]?.member?.installedIndex ?? 0;
       const isStale = status.raftAppliedIndex < installedIndex && this.issues.avoids('indexAfterSnapshot');
       return isStale ? { ...status, raftAppliedIndex: installedIndex } : status;
     });
-    const [first] = statuses;
-    if (first === undefined) return null;
-    const revision = Math.min(...statuses.map(({ header }) => header.revision));
-    const committed = Math.max(...statuses.map(({ raftIndex }) => raftIndex));
-    const goal = this.hasPrograms
-      ? (this.goal ??= { committed, revision })
-      : { committed, revision: Infinity };
-    const isQuiet = statuses.every(({ raftAppliedIndex }) => raftAppliedIndex === committed);
-    for (const { member, raftAppliedIndex: appliedIndex } of statuses) {
-      if (appliedIndex >= goal.committed) continue;
-      const other = statuses.find(({ raftAppliedIndex }) => raftAppliedIndex > appliedIndex);
-      return {
-        description:
-          other === undefined
-            ? msg('convergence/unapplied-entries', '{member} has not applied all committed entries', {
-                member,
-              })
-            : msg(
-                'convergence/applied-index-differs',
-                '{member} has applied {appliedIndex} entries, but {other} has applied {otherIndex}',
-                { member, appliedIndex, other: other.member, otherIndex: other.raftAppliedIndex },
-              ),
-      };
-    }
-    const odd = statuses.find(({ header }) => isQuiet && header.revision !== first.header.revision);
-    for (const machine of machines) machine.appliedRevision = revision;
-    if (odd !== undefined) {
-      const description = msg(
-        'upstream/revision-differs',
-        '{member} is at revision {revision} and {other} at {otherRevision}, although both have applied {index} entries',
-        {
-          member: odd.member,
-          revision: odd.header.revision,
-          other: first.member,
-          otherRevision: first.header.revision,
-          index: first.raftAppliedIndex,
-        },
-      );
-      return { description, isCorruption: true };
-    }
-    // Learners reject the remaining requests.
-    const voters = machines.filter((_, at) => statuses[at]?.isLearner === false);
-    return this.compareHashes(voters, revision) ?? this.findSilentWatch(voters.slice(0, 1), goal.revision);
   }
 
   /**
@@ -347,4 +324,40 @@ export class UpstreamInspector implements ClusterInspector {
       return { ...(bodyOf(response) as ResponseBodies[Kind]), member };
     });
   }
+}
+
+/** Finds a member that has not applied the entry `index`. */
+function findLag(statuses: readonly Reply<'status'>[], index: number): Difference | null {
+  const behind = statuses.find(({ raftAppliedIndex }) => raftAppliedIndex < index);
+  if (behind === undefined) return null;
+  const { member, raftAppliedIndex: appliedIndex } = behind;
+  const other = statuses.find(({ raftAppliedIndex }) => raftAppliedIndex > appliedIndex);
+  return {
+    description:
+      other === undefined
+        ? msg('convergence/unapplied-entries', '{member} has not applied all committed entries', { member })
+        : msg(
+            'convergence/applied-index-differs',
+            '{member} has applied {appliedIndex} entries, but {other} has applied {otherIndex}',
+            { member, appliedIndex, other: other.member, otherIndex: other.raftAppliedIndex },
+          ),
+  };
+}
+
+/** Compares the revisions of members that have applied the same entries. */
+function compareRevisions([first, ...others]: readonly Reply<'status'>[]): Difference | null {
+  const odd = others.find(({ header }) => header.revision !== first?.header.revision);
+  if (first === undefined || odd === undefined) return null;
+  const description = msg(
+    'upstream/revision-differs',
+    '{member} is at revision {revision} and {other} at {otherRevision}, although both have applied {index} entries',
+    {
+      member: odd.member,
+      revision: odd.header.revision,
+      other: first.member,
+      otherRevision: first.header.revision,
+      index: first.raftAppliedIndex,
+    },
+  );
+  return { description, isCorruption: true };
 }

@@ -67,8 +67,8 @@ export function withUpstream<Given extends AnyService>(service: Given): Given {
     ...service,
     bugs: [...(service.bugs ?? []), ...issueIds],
     prepare() {
-      const { version = [], upgrades = [] } = service.options;
-      for (const each of [version, upgrades].flat()) buildEtcd(each);
+      const { initial, upgrades } = versionsOf(service.options);
+      for (const each of [...initial, ...upgrades]) buildEtcd(each);
     },
     create(context: ServiceContext) {
       const { bugs = [], etcd = service.options.version } = context.parameters;
@@ -83,11 +83,18 @@ export function withUpstream<Given extends AnyService>(service: Given): Given {
 /** Returns the failpoints of a service in a run whose `--etcd` is `etcd`. It builds upstream if it has to. */
 export function failpointSitesOf(service: AnyService, etcd: string | undefined): readonly string[] {
   if (!isEtcdService(service)) return [];
-  const { version, upgrades = [] } = service.options;
-  const initial = etcd ?? version;
-  if (initial === undefined) return failpointSites;
-  const hooks = [initial, upgrades].flat().flatMap((each) => buildEtcd(each).hooks);
+  const { initial, upgrades } = versionsOf(service.options, etcd);
+  if (initial.length === 0) return failpointSites;
+  const hooks = [...initial, ...upgrades].flatMap((each) => buildEtcd(each).hooks);
   return sitesOf(hooks, 'crash');
+}
+
+/** Returns the versions that the members start with, and may upgrade to, if the run's `--etcd` is `etcd`. */
+function versionsOf(
+  { version = [], upgrades = [] }: EtcdOptions,
+  etcd?: string,
+): Record<'initial' | 'upgrades', readonly string[]> {
+  return { initial: [etcd ?? version].flat(), upgrades };
 }
 
 /**
@@ -101,8 +108,8 @@ function createUpstreamInstance(
 ): EtcdInstance {
   const { world, injector, parameters, machines } = context;
   checkApplicable(context, options);
-  const initial = [parameters.etcd ?? options.version ?? []].flat();
-  const { upgrades = [], triggeredFaults } = options;
+  const { initial, upgrades } = versionsOf(options, parameters.etcd);
+  const { triggeredFaults } = options;
   const builds = [...initial, ...upgrades].map((each) => ({
     ...findVersion(each),
     hooks: buildEtcd(each).hooks,
