@@ -255,6 +255,30 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect([violatedIn(info), info.summary.firedFailpoints?.length]).toEqual([[], 1]);
   });
 
+  it('restarts a member that exits because of an injected error only after the faults', () => {
+    const scenario: EtcdScenario = {
+      name: 'late-exit',
+      description: 'The only member stalls between an injected error and its exit.',
+      machines: { etcd: etcd({ members: 1, version: '3.6', triggeredFaults: false }) },
+      clients: 1,
+      durationMs: 2000,
+      *workload(client) {
+        for (; ; yield* client.sleep(50)) yield* client.put('key', 'value');
+      },
+      *nemesis(nemesis) {
+        nemesis.extendFaults(60_000);
+        yield* nemesis.sleep(2000);
+        yield* nemesis.untilBoundary({ kind: 'sync', target: '/db' });
+        nemesis.failpoint(1, 'beforeWriteMetaError', 0, 'error');
+        nemesis.preempt(1, { oneIn: 1, stallMs: 50, forMs: 30_000 });
+        yield* nemesis.untilLog('writeMeta failed');
+        nemesis.extendFaults(1);
+      },
+    };
+    const { info } = runScenario({ scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' });
+    expect([violatedIn(info), info.summary.firedFailpoints?.length]).toEqual([[], 1]);
+  });
+
   it('gets failpoints from the default nemesis, in the families that it has', () => {
     const effectsWith = (nemesis: NemesisOptions): Set<string> => {
       const given = { machines: { etcd: etcd({ members: 1, version: '3.6' }) }, nemesis, durationMs: 12_000 };

@@ -121,11 +121,17 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const failure = (latest.failure ??= crash?.text ?? `exit code ${code}`);
     const segments = this.segmentNumbers();
     this.hadWalGap ||= Math.max(...segments) - Math.min(...segments) >= segments.length;
+    const restartSoon = (): void =>
+      world.shared.after(nsPerSecond, () => this.canStart && this.latest === latest && this.scheduleBoot());
     // etcd gives up after most errors of its storage, on purpose.
-    if (failure.includes(injectedError(''))) world.onTrigger('failpoint', number);
+    if (failure.includes(injectedError(''))) {
+      world.onTrigger('failpoint', number);
+      // A stall can delay the exit until the recovery phase has restarted the members that were down.
+      if (world.scheduler.nowNs >= world.shared.faultsEndNs) restartSoon();
+    }
     // A new member exits if no peer responds, or if the membership differs from its flags. It gets new ones.
     else if (!this.hasLog && /cannot fetch cluster info|error validating peerURLs/.test(failure))
-      world.shared.after(nsPerSecond, () => this.canStart && this.latest === latest && this.scheduleBoot());
+      restartSoon();
     else
       world.invariants.onPanic(
         number,
