@@ -15,6 +15,8 @@ export {
 } from '../faults/nemesis.ts';
 export type { RequestResult, RequestOptions, Client, FetchOptions } from '../run/workload/clients.ts';
 export { refused } from '../run/machines/process.ts';
+export type { NodeStatus } from '../run/machines/status.ts';
+export type { LogEntry } from '../checkers/consensus/published_log.ts';
 export type { Finding } from '../run/scenario/service.ts';
 export type { Explanation } from '../trace/explanation.ts';
 export type { HttpRequest, HttpResponse } from '../run/workload/http_client.ts';
@@ -36,8 +38,10 @@ export {
   type Machine,
   type NodeState,
   type Program,
+  type Timer,
 } from '../runtimes/callback/callback.ts';
 export type { Files } from '../runtimes/callback/files.ts';
+export { openRecordLog, type RecordLog } from '../runtimes/callback/record_log.ts';
 export type { WorkloadClient } from '../services/etcd/workload/scenario.ts';
 export {
   etcd,

@@ -41,7 +41,7 @@ export type { DefaultMachines } from '../load/scenario_schema.ts';
 export { ProgramError } from '../run/machines/datagrams.ts';
 export type { FaultHooks } from '../run/machines/fault_injector.ts';
 export { VirtualMachine } from '../run/machines/machine.ts';
-export type { NodeStatus, Process, Runtime } from '../run/machines/process.ts';
+export type { Process, Runtime } from '../run/machines/process.ts';
 export { ProcessHost, withoutWatchdog } from '../run/machines/process.ts';
 export type { SpawnedProcess, SpawnOptions } from '../run/machines/process_machine.ts';
 export type { CombinedService, Parts } from '../run/scenario/deployment.ts';

@@ -80,7 +80,7 @@ const rollingUpgradeSchema = z.strictObject({ stepMs: aDuration, process: z.stri
 
 /** Selects I/O boundaries. A boundary must meet all the conditions that are given. */
 export interface BoundaryFilter {
-  /** One kind or several. A service may define more kinds, such as etcd's `vote`. */
+  /** One kind or several. A service may define more kinds, such as etcd's `alarm`. */
   readonly kind?: BoundaryKind | (string & {}) | readonly (BoundaryKind | (string & {}))[];
   /** A machine, a group or a list of them (default: all machines except the workload's clients). */
   readonly machine?: MachineRef | MachineList;

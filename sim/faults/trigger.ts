@@ -93,6 +93,9 @@ const phrases: Readonly<Record<BoundaryKind, Phrase>> = {
       ? msg('trigger/any-synced', 'just as an fsync on {machine} completes', { machine })
       : msg('trigger/synced', 'just as the fsync of {target} on {machine} completes', { machine, target }),
   log: ({ machine, text }) => msg('trigger/log', 'right after {machine} logs "{text}"', { machine, text }),
+  term: ({ machine }) => msg('trigger/term', 'right after {machine} enters a new term', { machine }),
+  vote: ({ machine }) => msg('trigger/vote', 'right after {machine} votes', { machine }),
+  lead: ({ machine }) => msg('trigger/lead', 'right after {machine} becomes the leader', { machine }),
 };
 
 /** Describes when a trigger fires: `after node-2 writes to log and before any fsync`. */

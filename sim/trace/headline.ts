@@ -72,6 +72,28 @@ function ofMessage(messageId: string): StructuredMessage | undefined {
       return msg('headline/vote-lost', 'A member forgot its vote or its term in a restart.');
     case 'raft/entry-lost':
       return msg('headline/entry-lost', 'A member lost an entry that it had acknowledged.');
+    case 'raft/votes-lost':
+      return msg('headline/votes-lost', 'A vote that had elected a leader was lost in a restart.');
+    case 'raft/committed-entry-lost':
+      return msg('headline/committed-entry-lost', 'A committed entry was lost in a restart.');
+    case 'raft/committed-entry-removed':
+      return msg('headline/committed-entry-removed', 'A member removed a committed entry from its log.');
+    case 'raft/term-decreased':
+      return msg('headline/term-decreased', 'A member went back to an earlier term.');
+    case 'raft/leader-overwrote':
+      return msg('headline/leader-overwrote', 'A leader changed an entry of its own log.');
+    case 'raft/rival-can-win':
+      return msg(
+        'headline/rival-can-win',
+        'An entry was committed although a later leader could overwrite it.',
+      );
+    case 'raft/uncommitted-snapshot':
+      return msg('headline/uncommitted-snapshot', 'A snapshot includes entries that are not committed.');
+    case 'raft/committed-entry-differs':
+      return msg(
+        'headline/committed-entry-differs',
+        'Different entries were committed at the same log index.',
+      );
     case 'raft/applied-entry-differs':
       return msg('headline/applied-entry-differs', 'Different entries were applied at the same log index.');
     case 'raft/removed-member-returned':
@@ -174,6 +196,8 @@ function ofProperty(id: string): StructuredMessage | undefined {
       return msg('headline/commit-quorum', 'An entry was committed before a quorum had it on disk.');
     case 'raft/election-quorum':
       return msg('headline/election-quorum', 'A member became leader without the votes of a quorum.');
+    case 'raft/one-vote':
+      return msg('headline/two-votes', 'A member voted twice in the same term.');
     case 'raft/candidate-membership':
       return msg(
         'headline/candidate-membership',

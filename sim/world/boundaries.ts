@@ -29,6 +29,9 @@ export const boundaryKinds = [
   'sync',
   'synced',
   'log',
+  'term',
+  'vote',
+  'lead',
 ] as const;
 
 /**
@@ -42,6 +45,8 @@ export const boundaryKinds = [
  * - `sync`: it has started an fsync, which has not completed.
  * - `synced`: its fsync has completed, and it is about to learn of that.
  * - `log`: it has logged a line.
+ * - `term`, `vote`, `lead`: it has published a higher term or epoch, a vote for another machine, or that it
+ *   is the leader. These come at the end of its turn, and only in a group of several machines.
  *
  * @useDeclaredType
  */
@@ -51,7 +56,7 @@ export type BoundaryKind = (typeof boundaryKinds)[number];
 export interface Boundary {
   /** The number of the process's machine. */
   readonly machine: number;
-  /** A `BoundaryKind`, or a kind that the machine's service defines, such as etcd's `vote`. */
+  /** A `BoundaryKind`, or a kind that the machine's service defines, such as etcd's `alarm`. */
   readonly kind: string;
   /** The file's path or the peer's name. Empty if there is neither. */
   readonly target: string;

@@ -15,8 +15,8 @@ function watching(timeoutMs: number, pingMs = 500): Scenario {
   const peer = callback(
     ({ number, after, send, log }) => {
       let heard = 0;
-      const ping = (): void => (send(3 - number, 'ping'), after(pingMs, ping));
-      const watch = (count: number): void => after(timeoutMs, () => heard === count && log('gave up'));
+      const ping = (): unknown => (send(3 - number, 'ping'), after(pingMs, ping));
+      const watch = (count: number): unknown => after(timeoutMs, () => heard === count && log('gave up'));
       ping();
       return { onMessage: () => void (++heard % Math.ceil(500 / pingMs) <= 1 && watch(heard)) };
     },

@@ -11,7 +11,7 @@ import { callback, type Machine } from '../../sim/runtimes/callback/callback.ts'
 
 /** Pings about 20 times as often as it saves. It logs its recovery only after a restart. */
 function replica({ number, disk, after, send, log }: Machine): object {
-  const every = (ms: number, work: () => void): void =>
+  const every = (ms: number, work: () => void): unknown =>
     after(ms, () => {
       every(ms, work);
       work();

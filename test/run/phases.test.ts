@@ -7,7 +7,7 @@ const idsOf = ({ violations }: ReturnType<typeof run>): string[] => violations.m
 
 /** Logs `tick` once a second. */
 function ticking({ after, log }: Machine): object {
-  const tick = (): void => after(1000, () => (log('tick'), tick()));
+  const tick = (): unknown => after(1000, () => (log('tick'), tick()));
   tick();
   return {};
 }

@@ -22,7 +22,7 @@ function requestOf(given: Partial<Scenario>, intervalMs = (_isRestarted: boolean
       disk.write('mark', 'x');
       disk.sync('mark', () => undefined);
       if (isRestarted) log('restarted');
-      const tick = (): void => after(intervalMs(isRestarted), tick);
+      const tick = (): unknown => after(intervalMs(isRestarted), tick);
       tick();
       return {};
     },
@@ -97,7 +97,7 @@ describe('an event storm', () => {
       if (disk.readText('mark') !== null) return (log('restarted'), {});
       disk.write('mark', 'x');
       disk.sync('mark', () => undefined);
-      const storm = (): void => after(0.00001, storm);
+      const storm = (): unknown => after(0.00001, storm);
       after(2050, storm);
       return {};
     },

@@ -23,7 +23,7 @@ import { boundaryOf, type FaultTrigger, triggerAt } from '../../faults/trigger.t
 import { siteOf } from '../../world/boundaries.ts';
 import { FaultReach } from './fault_reach.ts';
 import { VirtualMachine } from './machine.ts';
-import type { NodeStatus } from './process.ts';
+import type { NodeStatus } from './status.ts';
 import { ProcessMachine } from './process_machine.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';

@@ -31,6 +31,7 @@ import { formatUserFrames, locate } from '../world/location.ts';
 import type { Recorder } from '../world/recorder.ts';
 import type { ProcessSnapshot, RuntimeWaits } from '../world/snapshot.ts';
 import { VirtualMachine } from './machine.ts';
+import { checkStatus, type NodeStatus, onStatus, statusInLog } from './status.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import { type World, WorldEvent } from '../world/world.ts';
 
@@ -81,18 +82,6 @@ export interface Process {
    * process's events. It must not change anything.
    */
   inspect?(): MachineView;
-}
-
-/** A process's role in its cluster, for the timeline and the nemesis. */
-export interface NodeStatus {
-  /** `leader` is the node that serves writes. */
-  readonly role: 'follower' | 'candidate' | 'leader' | 'learner';
-  /** A number that grows with each change of leader: a term, an epoch or a view. */
-  readonly epoch?: number;
-  /** The node that it follows, or 0. */
-  readonly leader?: number;
-  /** Any other state, such as `3 keys locked`. It is logged whenever it changes. */
-  readonly description?: string;
 }
 
 /** The exit codes of a process that these signals ended. */
@@ -262,6 +251,11 @@ export class ProcessHost {
    * @internal
    */
   startObserver: StartObserver | undefined;
+  /**
+   * Runs as a part of each of its callbacks, at the end.
+   * @internal
+   */
+  afterCallback: (() => void) | undefined;
   /** @internal */
   onSocket: TcpOwner['onSocket'];
   private readonly randomLabel: string;
@@ -490,28 +484,36 @@ export class ProcessHost {
     const event = trace.add(Kind.log, number, cause, logLevelNames.indexOf(level), trace.string(text));
     logs.add({ machine: this.name, process: this.processName, atNs: trace.nowNs, event, text, fields });
     this.root.readiness?.onLog(text);
+    const status = statusInLog(this, text, fields);
+    if (status !== null) this.setStatus(status);
     this.boundary('log', '', text);
   }
 
   /**
-   * Sets the role that the timeline shows and that `nemesis.leader()` goes by. `leader` is a machine number.
+   * Publishes the process's status: see `NodeStatus`. Its `leader` and `vote` are machine numbers. Throws
+   * ProgramError for an invalid one.
    */
   setStatus(status: NodeStatus): void {
-    const role = roleNames.indexOf(status.role);
-    if (role < 0)
-      throw new ProgramError(
-        `expected the role in a status to be one of ${roleNames.join(', ')}, got ${String(status.role as unknown)}`,
-      );
     const { machine, status: before, world } = this;
-    if (status.role === 'leader' && before.role !== 'leader') world.counts.elections++;
-    this.status = { ...status };
+    checkStatus(status);
+    const { role, term, epoch = term, leader } = status;
+    this.status = epoch === undefined ? { ...status } : { ...status, epoch };
+    if (role === 'leader' && before.role !== 'leader') world.counts.elections++;
     if (
       before === initialStatus ||
-      status.role !== before.role ||
-      status.epoch !== before.epoch ||
-      status.leader !== before.leader
+      role !== before.role ||
+      epoch !== before.epoch ||
+      leader !== before.leader
     )
-      world.trace.add(Kind.role, machine.number, machine.cause, role, status.epoch ?? 0, status.leader ?? 0);
+      world.trace.add(
+        Kind.role,
+        machine.number,
+        machine.cause,
+        roleNames.indexOf(role),
+        epoch ?? 0,
+        leader ?? 0,
+      );
+    onStatus(this, before === initialStatus ? null : before);
     if (status.description !== undefined && status.description !== before.description)
       this.log(status.description);
   }
@@ -629,6 +631,7 @@ export class ProcessHost {
     try {
       if (discardPromise(watched('callback', callback)))
         throw new ProgramError(name + ' returned a Promise: it must be synchronous');
+      if (this.afterCallback !== undefined && !this.hasEnded) watched('callback', this.afterCallback);
     } catch (thrown) {
       if (thrown instanceof ProcessEnded) return;
       const error = thrown instanceof ScenarioCodeError ? thrown.cause : thrown;

@@ -6,9 +6,10 @@
  *     2  a server failed before it listened, even if its clients gave up earlier
  *     3  the workload's setup failed, so the workload never started
  *     4  a service never became ready
- *     5  all others, in the order of their checks
+ *     5  a consensus protocol broke a rule, which the clients may have noticed later
+ *     6  all others, in the order of their checks
  *
- * Within 4 and 5, a process failure is placed before the first violation that occurred at the same time or
+ * Within 4 to 6, a process failure is placed before the first violation that occurred at the same time or
  * later.
  */
 import type { Property, Violation } from '../../trace/violation.ts';
@@ -26,7 +27,12 @@ export const readiness: Property = {
 export function rootCauseFirst(world: World, violations: readonly Violation[]): Violation[] {
   const withId = ({ id }: Property): Violation[] => violations.filter((each) => each.id === id);
   const failures = withId(noFailure);
-  const ordered = [...withId(readiness), ...violations].filter((each) => !failures.includes(each));
+  const ofConsensus = violations.filter((each) =>
+    [...world.consensus.values()].some(({ violations: own }) => own.has(each)),
+  );
+  const ordered = [...withId(readiness), ...ofConsensus, ...violations].filter(
+    (each) => !failures.includes(each),
+  );
   for (const failure of failures) {
     const at = ordered.findIndex(({ id, atNs }) => id !== noFailure.id && atNs >= failure.atNs);
     ordered.splice(at < 0 ? ordered.length : at, 0, failure);

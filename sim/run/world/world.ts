@@ -37,6 +37,7 @@ import {
 } from '../../world/script.ts';
 import { Scheduler } from '../../world/time.ts';
 import { Timeouts } from '../../world/timeouts.ts';
+import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
 import type { Recorder } from './recorder.ts';
 import { isLiveness } from './snapshot.ts';
@@ -179,6 +180,11 @@ export class World implements Topology {
    * @internal
    */
   readonly rootCauses = new Set<Violation>();
+  /**
+   * The checks of the groups whose machines publish a term, by the group's name.
+   * @internal
+   */
+  readonly consensus = new Map<string, GroupConsensus>();
   /**
    * Returns the known failures that match a violation.
    * @internal

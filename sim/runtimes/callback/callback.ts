@@ -11,20 +11,22 @@
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
-import { checkInput, syncFunction, UsageError, wholeNumber } from '../../base/input.ts';
+import { checkInput, describeValue, syncFunction, UsageError, wholeNumber } from '../../base/input.ts';
 import { nearName } from '../../base/near_name.ts';
 import { ProgramError } from '../../run/machines/datagrams.ts';
 import {
   discardPromise,
-  type NodeStatus,
   type Process,
+  ProcessEnded,
   type ProcessHost,
   type Runtime,
 } from '../../run/machines/process.ts';
+import type { NodeStatus } from '../../run/machines/status.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { type Files, filesOf } from './files.ts';
+import { StormGuard } from './storm_guard.ts';
 
 /**
  * The event handlers that a program returns when its machine boots. They last until the machine stops.
@@ -49,6 +51,12 @@ export interface Program {
   inspect?(): MachineView;
 }
 
+/** A timer that `Machine.after` has started. */
+export interface Timer {
+  /** Prevents the callback. It does nothing if the timer has fired or was cancelled. */
+  readonly cancel: () => void;
+}
+
 /** A machine, as its program sees it. */
 export interface Machine {
   /** The machine's number within its group, starting at 1. */
@@ -64,7 +72,7 @@ export interface Machine {
   /** Wall-clock time in milliseconds since 1970. Clock faults can make it jump. */
   readonly wallMs: () => number;
   /** Calls back after this many milliseconds on the machine's clock. */
-  readonly after: (ms: number, then: () => void) => void;
+  readonly after: (ms: number, then: () => void) => Timer;
   /** Sends plain data to another member, or to any machine by name. */
   readonly send: (to: number | string, message: unknown) => void;
   /**
@@ -72,8 +80,17 @@ export interface Machine {
    * `logs()`.
    */
   readonly log: (text: string, fields?: object) => void;
-  /** Sets the role that the timeline shows. */
-  readonly show: (status: NodeStatus) => void;
+  /**
+   * Publishes the program's status, for the viewer, the nemesis and the consensus checks. Its `leader` and
+   * `vote` are numbers from `members`. A function is called after each event from now on, and must not change
+   * anything. Throws ProgramError for an invalid status.
+   */
+  readonly show: (status: NodeStatus | (() => NodeStatus)) => void;
+  /**
+   * Ends the program at once. With a code other than 0 (the default), it starts again one second later. Its
+   * unsynced writes stay in the page cache.
+   */
+  readonly exit: (code?: number) => never;
 }
 
 /** One machine's state, as the scenario's property checks read it in `services.NAME`. */
@@ -84,7 +101,7 @@ export interface NodeState<Running extends Program = Program> {
   readonly isUp: boolean;
   /** The value that the program returned at its last boot. Null while the machine is down. */
   readonly program: Running | null;
-  /** The status that the program last passed to `Machine.show`. */
+  /** The status that the program last published with `Machine.show`. */
   readonly status: NodeStatus;
 }
 
@@ -102,6 +119,11 @@ export interface CallbackOptions {
    * group's key in `machines`.
    */
   readonly namePrefix?: string;
+  /**
+   * The most messages that a machine may send per second, and the most timers that it may start (default
+   * 10,000). A burst may be ten times as large. Beyond that, the run fails with `process/no-storm`.
+   */
+  readonly eventsPerSecondMax?: number;
   /** Describes a message on the timeline, which otherwise shows its `type`. */
   describe?(this: void, message: unknown): string;
 }
@@ -114,6 +136,7 @@ const optionsSchema = z
     count: wholeNumber(1, membersMax),
     countMin: wholeNumber(1, membersMax),
     namePrefix: z.string().min(1),
+    eventsPerSecondMax: wholeNumber(1),
     describe: syncFunction,
   })
   .partial();
@@ -187,7 +210,7 @@ interface CallbackProcess<Running> extends Process {
 function callbackRuntime<Running extends Program>(
   start: (machine: Machine) => Running,
   group: readonly number[],
-  { describe }: CallbackOptions,
+  { describe, eventsPerSecondMax = 10_000 }: CallbackOptions,
 ): Runtime<CallbackProcess<Running>> {
   const members = group.map((_, i) => i + 1);
   const peer = (host: ProcessHost, to: number): number => {
@@ -202,6 +225,11 @@ function callbackRuntime<Running extends Program>(
     name: 'callback',
     start(host) {
       let status = initialStatus;
+      const storms = new StormGuard(host, eventsPerSecondMax);
+      const publish = (given: NodeStatus): void => {
+        host.setStatus(withMachineNumbers(given, group));
+        status = { ...given };
+      };
       const machine: Machine = {
         number: group.indexOf(host.machine.number) + 1,
         members,
@@ -216,10 +244,14 @@ function callbackRuntime<Running extends Program>(
               `after: expected a non-negative number of milliseconds, got ${String(ms)}`,
             );
           host.noteTimeout(ms * nsPerMs);
-          host.setTimer(ms * nsPerMs, then);
+          storms.onTimer();
+          let pending: (() => void) | null = then;
+          host.setTimer(ms * nsPerMs, () => pending?.());
+          return { cancel: () => void (pending = null) };
         },
         send(to, message) {
           host.checkRunning();
+          storms.onMessage(message);
           host.send(typeof to === 'string' ? to : peer(host, to), message, describe?.(message));
         },
         log: (text, fields) => {
@@ -227,14 +259,17 @@ function callbackRuntime<Running extends Program>(
           const json = fields && JSON.stringify(fields);
           host.log(json === undefined ? text : `${text} ${json}`, { fields: json });
         },
-        show(newStatus) {
+        show(given) {
           host.checkRunning();
-          status = { ...newStatus };
-          host.setStatus(
-            newStatus.leader === undefined
-              ? newStatus
-              : { ...newStatus, leader: group[newStatus.leader - 1] ?? 0 },
-          );
+          host.afterCallback = typeof given === 'function' ? () => publish(given()) : undefined;
+          if (typeof given !== 'function') publish(given);
+        },
+        exit(code = 0) {
+          host.checkRunning();
+          if (!Number.isInteger(code) || code < 0 || code > 255)
+            throw new ProgramError(`exit: expected a code from 0 to 255, got ${String(code)}`);
+          host.exit(code);
+          throw new ProcessEnded('the process has exited');
         },
       };
       const program = start(withSourceLines(machine, host));
@@ -254,6 +289,22 @@ function callbackRuntime<Running extends Program>(
         }),
       };
     },
+  };
+}
+
+/** Converts the member numbers in a status from the group's to the simulation's. */
+function withMachineNumbers(status: NodeStatus, group: readonly number[]): NodeStatus {
+  // The status has not been validated yet.
+  const { leader, vote } = Object(status) as NodeStatus;
+  if (!leader && !vote) return status;
+  if (vote && group[vote - 1] === undefined)
+    throw new ProgramError(
+      `show: expected \`vote\` to be from 1 to ${group.length}, or null, got ${describeValue(vote)}`,
+    );
+  return {
+    ...status,
+    ...(leader && { leader: group[leader - 1] ?? 0 }),
+    ...(vote && { vote: group[vote - 1] }),
   };
 }
 

@@ -9,7 +9,8 @@ type Callback = (error: string | null) => void;
 /**
  * The machine's files. A write is readable at once, but is certain to survive a power loss only after `sync`
  * has called back. After a failed sync the disk's contents are unknown, so a careful program stops serving.
- * Methods throw ProgramError for a name that contains "/", and `rename` and `sync` also for a missing file.
+ * Methods throw ProgramError for a name that contains "/", and `truncate`, `rename` and `sync` also for a
+ * missing file.
  */
 export interface Files {
   /** Returns the whole file, or null if it does not exist. */
@@ -23,6 +24,8 @@ export interface Files {
   readonly write: (path: string, content: Uint8Array | string) => void;
   /** Appends to a file. The write is not durable until it is synced. */
   readonly append: (path: string, content: Uint8Array | string) => void;
+  /** Cuts a file to this size, or extends it with zeros. The change is not durable until it is synced. */
+  readonly truncate: (path: string, sizeBytes: number) => void;
   /** Renames a file. */
   readonly rename: (from: string, to: string) => void;
   /** Deletes a file. */
@@ -85,6 +88,13 @@ export function filesOf(host: ProcessHost): Files {
       checkName('append', path);
       disk.write(path, Math.max(0, disk.sizeBytes(path)), bytesOf(content));
       host.boundary('write', path);
+    },
+    truncate(path, sizeBytes) {
+      checkExists('truncate', path);
+      if (!Number.isSafeInteger(sizeBytes) || sizeBytes < 0)
+        throw new ProgramError(`disk.truncate: expected a size in bytes, found ${describeValue(sizeBytes)}.`);
+      disk.truncate(path, sizeBytes);
+      host.boundary('truncate', path);
     },
     rename(from, to) {
       checkExists('rename', from);

@@ -99,7 +99,7 @@ describe('a callback program', () => {
   };
 
   itLong('cannot loop without time passing', () => {
-    const loop = (machine: Machine): void => machine.after(0, () => loop(machine));
+    const loop = (machine: Machine): unknown => machine.after(0, () => loop(machine));
     expect(errorOf(loop)).toContain('virtual time cannot advance');
   });
 

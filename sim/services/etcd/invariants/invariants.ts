@@ -1,14 +1,9 @@
 /**
  * The safety invariants that are checked after every event: Raft's, and etcd's guarantees to clients. They
- * see members only through calls from `Observation`. Each call costs O(1): log matching, for example, uses
- * one table of the (index, term) pairs that any member has held.
+ * see members only through calls from `Observation`. Each call costs O(1).
  *
- * The first four are the safety properties of the Raft paper (Ongaro and Ousterhout 2014, figure 3). Leader
- * Append-Only is covered by log matching.
- *
- *     index     1  2  3
- *     n1        1  1  2      <- the term of each entry
- *     n2        1  2  2         violates log matching: entry 3 is equal, but entry 2 differs
+ * The first four are the safety properties of the Raft paper, which sim/checkers/consensus defines for any
+ * protocol. Leader Append-Only is covered by log matching.
  *
  * The other *_invariants.ts files add more. Reports list them all in the order of `invariantGuarantees`.
  */
@@ -27,6 +22,14 @@ import {
   type Voters,
 } from './quorum_invariants.ts';
 import { msg, type PendingMessage, type StructuredMessage } from '../../../base/message.ts';
+import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
+import {
+  type Breach,
+  inSnapshot,
+  type LogReader,
+  RaftSafety,
+  type SettledEntry,
+} from '../../../checkers/consensus/raft_safety.ts';
 import type { Property } from '../../../trace/violation.ts';
 import type { SourceLocation } from '../../../trace/violation.ts';
 
@@ -54,30 +57,11 @@ const localGuarantees = {
 } as const satisfies Record<string, Property>;
 
 export const invariantGuarantees = {
-  electionSafety: {
-    id: 'raft/election-safety',
-    guarantee: 'At most one member becomes leader in a term (Raft paper, Election Safety).',
-  },
-  logMatching: {
-    id: 'raft/log-matching',
-    guarantee:
-      'If two logs hold an entry with the same index and term, the logs are identical up to there (Raft paper, Log Matching).',
-  },
-  leaderCompleteness: {
-    id: 'raft/leader-completeness',
-    guarantee:
-      'An entry committed in a term is in the log of every later leader (Raft paper, Leader Completeness).',
-  },
-  stateMachineSafety: {
-    id: 'raft/state-machine-safety',
-    guarantee:
-      'No two members apply different entries at the same index, and equal entries give equal states (Raft paper, State Machine Safety).',
-  },
-  durableState: {
-    id: 'raft/durable-state',
-    guarantee:
-      'What a member acknowledged (entries, its vote, its term) is still on its disk after a restart (Raft thesis 3.8).',
-  },
+  electionSafety: consensusGuarantees.electionSafety,
+  logMatching: consensusGuarantees.logMatching,
+  leaderCompleteness: consensusGuarantees.leaderCompleteness,
+  stateMachineSafety: consensusGuarantees.stateMachineSafety,
+  durableState: consensusGuarantees.durableState,
   ackedWrites: {
     id: 'etcd/acknowledged-writes',
     guarantee:
@@ -118,26 +102,6 @@ export interface InvariantViolation {
   readonly members: readonly number[];
   /** The line of upstream etcd that panicked. */
   readonly location?: SourceLocation;
-}
-
-/** The value that a `LogReader` returns for an entry that was compacted into the member's snapshot. */
-export const inSnapshot = -2;
-
-/**
- * Reads a member's log: the term of the entry at an index, -1 if the log does not hold it, or `inSnapshot`.
- */
-type LogReader = (index: number) => number;
-
-interface EntryFact {
-  readonly term: number;
-  /**
-   * The next recorded entry with the same index and a different term, if any. The entries of one index form a
-   * linked list.
-   */
-  readonly rival: EntryFact | undefined;
-  readonly previousTerm: number;
-  readonly hash: number;
-  readonly firstSeenOn: number;
 }
 
 interface AcknowledgedState {
@@ -201,8 +165,7 @@ export class Invariants {
   /** Checks that memory and backend match. */
   readonly audit: Audit;
 
-  private readonly leaderOfTerm = new Map<number, number>();
-  private readonly entriesByIndex: EntryFact[] = [];
+  private readonly safety: RaftSafety;
   private readonly appliedHashes: number[] = [];
   private readonly appliedDigests: number[] = [];
   private readonly acknowledgedStates: AcknowledgedState[];
@@ -222,6 +185,7 @@ export class Invariants {
       description: StructuredMessage,
       about: readonly number[],
     ): void => this.violate(invariant, description, about);
+    this.safety = new RaftSafety(nameOf);
     this.logs = new DurableLogs(members);
     this.elections = new ElectionInvariants(nameOf, report, this.checkCounts);
     this.local = new LocalInvariants(members, nameOf, report, this.checkCounts);
@@ -250,110 +214,33 @@ export class Invariants {
     if (count <= violationsKept) (expected ? this.expected : this.violations).push(violation);
   }
 
+  /** Counts a check of `safety`, and records its violation if it has found one. */
+  private record(invariant: InvariantName, breach: Breach | null): void {
+    this.checkCounts[invariant]++;
+    if (breach !== null) this.violate(invariant, breach.description, breach.members);
+  }
+
   /** Called when a member becomes leader. `termAt` reads its log. */
   onLeader(member: number, term: number, termAt: LogReader): void {
-    this.checkCounts.electionSafety++;
-    const other = this.leaderOfTerm.get(term);
-    if (other !== undefined && other !== member) {
-      this.violate(
-        'electionSafety',
-        msg('raft/two-leaders', '{first} and {second} were both leader in term {term}', {
-          first: this.nameOf(other),
-          second: this.nameOf(member),
-          term,
-        }),
-        [other, member],
-      );
-    }
-    this.leaderOfTerm.set(term, member);
+    this.record('electionSafety', this.safety.addLeader(member, term));
     this.checkCommitted(member, term, termAt, [
       this.committedIndex,
       this.committedTerm,
       this.committedDuringTerm,
     ]);
-    this.mustHold('ackedWrites', msg('raft/acknowledged', 'acknowledged to a client'), member, term, termAt, [
-      this.ackedIndex,
-      this.ackedTerm,
-      this.ackedDuringTerm,
-    ]);
+    const acked = [this.ackedIndex, this.ackedTerm, this.ackedDuringTerm] as const;
+    const status = msg('raft/acknowledged', 'acknowledged to a client');
+    this.record('ackedWrites', this.safety.checkLeaderHas(member, term, termAt, acked, status));
   }
 
-  /**
-   * Checks that a leader's log has the entry with this index and term, which was committed in `duringTerm`.
-   */
-  checkCommitted(
-    leader: number,
-    leaderTerm: number,
-    termAt: LogReader,
-    entry: readonly [index: number, term: number, duringTerm: number],
-  ): void {
-    this.mustHold(
-      'leaderCompleteness',
-      msg('raft/committed', 'committed'),
-      leader,
-      leaderTerm,
-      termAt,
-      entry,
-    );
+  /** Checks that a leader's log has a committed entry. */
+  checkCommitted(leader: number, leaderTerm: number, termAt: LogReader, entry: SettledEntry): void {
+    this.record('leaderCompleteness', this.safety.checkLeaderHas(leader, leaderTerm, termAt, entry));
   }
 
-  private mustHold(
-    invariant: InvariantName,
-    what: StructuredMessage,
-    leader: number,
-    leaderTerm: number,
-    termAt: LogReader,
-    [index, term, duringTerm]: readonly [number, number, number],
-  ): void {
-    this.checkCounts[invariant]++;
-    // Leader completeness covers only entries committed in earlier terms. A candidate can win an old term
-    // after a newer term has already committed entries, and need not have those.
-    if (index === 0 || duringTerm >= leaderTerm) return;
-    const found = termAt(index);
-    if (found === term || found === inSnapshot) return;
-    const holds =
-      found < 0
-        ? msg('raft/entry-absent', 'does not have it')
-        : msg('raft/entry-of-other-term', 'has an entry of term {term} there', { term: found });
-    this.violate(
-      invariant,
-      msg(
-        'raft/leader-lacks-entry',
-        '{member} is the leader of term {leaderTerm}, but its log {found}: entry {index} of term {term} was {status} in term {duringTerm}',
-        { member: this.nameOf(leader), leaderTerm, found: holds, index, term, status: what, duringTerm },
-      ),
-      [leader],
-    );
-  }
-
-  /**
-   * Checks the Log Matching property for an entry that a member appends or reads at startup. `previousTerm`
-   * is the term of the preceding entry, and `hash` is a hash of the entry's content.
-   */
+  /** Checks log matching for an entry that a member appends or reads at startup. See `RaftSafety.addEntry`. */
   matchLogs(member: number, index: number, term: number, previousTerm: number, hash: number): void {
-    this.checkCounts.logMatching++;
-    const rival = this.entriesByIndex[index];
-    let known = rival;
-    while (known !== undefined && known.term !== term) known = known.rival;
-    if (known === undefined) {
-      this.entriesByIndex[index] = { term, rival, previousTerm, hash, firstSeenOn: member };
-    } else if (known.previousTerm !== previousTerm || known.hash !== hash) {
-      const what =
-        known.hash !== hash
-          ? msg('raft/different-data', 'different data')
-          : msg('raft/different-prefix', 'different entries before them');
-      this.violate(
-        'logMatching',
-        msg('raft/logs-differ', '{first} and {second} hold entry {index} of term {term} with {difference}', {
-          first: this.nameOf(known.firstSeenOn),
-          second: this.nameOf(member),
-          index,
-          term,
-          difference: what,
-        }),
-        [known.firstSeenOn, member],
-      );
-    }
+    this.record('logMatching', this.safety.addEntry(member, index, term, previousTerm, hash));
   }
 
   /** Called when a member appends an entry. `previousTerm` is the term of the preceding entry. */

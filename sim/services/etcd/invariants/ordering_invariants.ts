@@ -26,6 +26,7 @@ import type { Lease } from '../../../../core/store/lease/lease.ts';
 import { decodeKey, parseRevisionKey, revisionKey } from '../../../../core/store/mvcc/revision.ts';
 import type { Voters } from './quorum_invariants.ts';
 import { msg, type PendingMessage, type StructuredMessage } from '../../../base/message.ts';
+import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
 import type { Property } from '../../../trace/violation.ts';
 
 export const orderingGuarantees = {
@@ -34,11 +35,7 @@ export const orderingGuarantees = {
     guarantee:
       'Only voters campaign, and only after applying every membership change that they know to be committed (etcd: pending configuration changes).',
   },
-  upToDateVotes: {
-    id: 'raft/election-restriction',
-    guarantee:
-      'No member grants a vote or pre-vote to a candidate whose log is behind its own (Raft paper 5.4.1).',
-  },
+  upToDateVotes: consensusGuarantees.upToDateVotes,
   singleChanges: {
     id: 'raft/single-membership-change',
     guarantee:

@@ -15,19 +15,12 @@
 import { assertDefined } from '../../../../core/base/assert.ts';
 import { compareNumbers, compareStrings } from '../../../../core/base/bytes.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
 import type { Property } from '../../../trace/violation.ts';
 
 export const quorumGuarantees = {
-  quorumDurable: {
-    id: 'raft/commit-quorum',
-    guarantee:
-      'An entry is durable on a quorum before a leader commits it or a client receives an acknowledgement (Raft thesis 10.2.1).',
-  },
-  electedByVoters: {
-    id: 'raft/election-quorum',
-    guarantee:
-      'Every leader was elected by a quorum of the voters. Learners do not count (Raft paper 5.2, thesis 4.2).',
-  },
+  quorumDurable: consensusGuarantees.quorumDurable,
+  electedByVoters: consensusGuarantees.electedByVoters,
   oneMembership: {
     id: 'raft/membership-agreement',
     guarantee:

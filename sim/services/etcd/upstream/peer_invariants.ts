@@ -9,8 +9,8 @@
  */
 import { crc32c } from '../../../../core/base/crc32c.ts';
 import { type AppMessage, type Message, MessageType } from '../../../../core/raft/message.ts';
-import { msg } from '../../../base/message.ts';
-import { inSnapshot, type Invariants } from '../invariants/invariants.ts';
+import { describeTwoVotes, inSnapshot } from '../../../checkers/consensus/raft_safety.ts';
+import type { Invariants } from '../invariants/invariants.ts';
 
 /** A committed entry's term, and the term of the leader that announced the commit. */
 interface Commit {
@@ -56,12 +56,7 @@ export class PeerInvariants {
     this.votes.set(`${term}/${id}`, candidate);
     invariants.checkCounts.durableState++;
     if (first === candidate) return;
-    const description = msg('raft/two-votes', '{member} voted for both {first} and {second} in term {term}', {
-      member: nameOf(member),
-      first: nameOf(first),
-      second: nameOf(candidate),
-      term,
-    });
+    const description = describeTwoVotes(nameOf(member), nameOf(first), nameOf(candidate), term);
     invariants.violate('durableState', description, [member]);
   }
 

@@ -44,7 +44,7 @@ import { diskAfterCrash } from '../../../../world/disk/image.ts';
 import type { RandomStream } from '../../../../world/random.ts';
 import type { TokenHolder } from '../../invariants/backend_invariants.ts';
 import { type RecoveredState, unreadableIn } from '../../invariants/ordering_invariants.ts';
-import { inSnapshot } from '../../invariants/invariants.ts';
+import { inSnapshot } from '../../../../checkers/consensus/raft_safety.ts';
 import type { JournalWriter } from '../../state/journal.ts';
 import type { World } from '../../state/world.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';

@@ -63,7 +63,7 @@ import {
 import type { TokenHolder } from '../../invariants/backend_invariants.ts';
 import { ArmedFailpoints } from '../../state/failpoints.ts';
 import { JournalWriter } from '../../state/journal.ts';
-import { inSnapshot } from '../../invariants/invariants.ts';
+import { inSnapshot } from '../../../../checkers/consensus/raft_safety.ts';
 import { memberSettingsOf } from '../../state/knobs.ts';
 import { MemberViewer } from './member_view.ts';
 import { Observation, type SyncsDone } from './observation.ts';
