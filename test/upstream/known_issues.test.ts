@@ -117,7 +117,7 @@ describe('a known issue', () => {
   it('excuses a slow response only while a second voter joins', () => {
     const { classify } = filterOf('3.7.5');
     const slow = createViolation('etcd/prompt-responses', msg('sample', 'slow'), 20e9);
-    expect([classify(slow, [13e9])[0], classify(slow, [1e9])[0]]).toEqual(['etcd-18385', undefined]);
+    expect([classify(slow, [9e9])[0], classify(slow, [1e9])[0]]).toEqual(['etcd-18385', undefined]);
   });
 
   it("does not excuse a violation in a program's own history", () => {

@@ -229,9 +229,10 @@ export const knownIssues: readonly KnownIssue[] = [
     id: 'etcd-18385',
     title: 'A second voter takes 7 s to join',
     releases: everywhere,
+    // The first member steps down meanwhile. So an election of up to 4 s follows, and then the last request.
     matches: ({ id, atNs }, { secondVoterStartsNs }) =>
       id === 'etcd/prompt-responses' &&
-      secondVoterStartsNs.some((startNs) => Math.abs(atNs - startNs) < 10 * nsPerSecond),
+      secondVoterStartsNs.some((startNs) => Math.abs(atNs - startNs) < 13 * nsPerSecond),
   },
   {
     id: 'etcd-needless-cancel',
