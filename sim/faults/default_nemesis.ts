@@ -1,6 +1,7 @@
 /**
  * The nemesis of a scenario that has no script. This module lists its faults. nemesis_rounds.ts decides when
- * they start and end, and trigger_picker.ts picks the I/O boundaries at which they land.
+ * they start and end, and trigger_picker.ts picks the I/O boundaries at which they land. role_faults.ts
+ * adds attacks on the leaders and voters of replicated services.
  *
  * It injects only faults that a correct system survives: no disk loses or corrupts what was synced.
  */
@@ -21,6 +22,7 @@ import {
 } from './trigger_picker.ts';
 import { type DisruptionRules, NemesisRounds, isApplication } from './nemesis_rounds.ts';
 import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
+import { RoleFaults } from './role_faults.ts';
 
 const faultFamilies = [
   'crash',
@@ -139,7 +141,9 @@ export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis)
       (faults.includes('network') || faults.includes('partition')) &&
       options.machines === undefined &&
       options.exempt === undefined;
-    if (allowed.length > 0) yield* new NemesisRounds(nemesis, allowed, targetsFor, mayDelayClients).run();
+    const roles = new RoleFaults(nemesis, faults, generic);
+    if (allowed.length > 0)
+      yield* new NemesisRounds(nemesis, allowed, targetsFor, mayDelayClients, roles).run();
   };
 }
 

@@ -117,6 +117,8 @@ export interface NemesisHost extends Pick<
   readonly serviceBoundaryKinds: readonly string[];
   /** Returns the machines with this host name. */
   resolve(name: string): readonly number[];
+  /** Returns a nemesis whose `members` are this group's, with the random stream of this label. */
+  createNemesis(groupName: string, streamLabel: string): Nemesis;
   hasReached(goal: string): boolean;
   isExempt(machine: number): boolean;
   /** Whether the endpoint runs processes. etcd's own clients do not. */
@@ -360,7 +362,15 @@ export class Nemesis implements VerbHost {
    */
   get internals(): Pick<
     NemesisHost,
-    'tcp' | 'timeouts' | 'pairs' | 'record' | 'areClientsActive' | 'eventCount' | 'faultsEndNs'
+    | 'tcp'
+    | 'timeouts'
+    | 'pairs'
+    | 'record'
+    | 'areClientsActive'
+    | 'eventCount'
+    | 'faultsEndNs'
+    | 'groups'
+    | 'createNemesis'
   > {
     return this.host;
   }

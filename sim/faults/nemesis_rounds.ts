@@ -13,6 +13,8 @@
  * Two things take precedence over the random choice. A pair of site and fault that is dealt to this seed is
  * tried as soon as its site comes up between two interruptions (pair_coverage.ts). And every third seed has
  * one outage that is as long as the programs' timeouts (long_outage.ts).
+ *
+ * If a service has a leader, some seeds replace most interruptions with attacks on its roles (role_faults.ts).
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Boundary } from '../world/boundaries.ts';
@@ -22,6 +24,7 @@ import { type Affinity, attractionOf, TriggerPicker, pickWeighted } from './trig
 import type { Nemesis } from './nemesis.ts';
 import { LongOutages } from './long_outage.ts';
 import { drawLongOutageMs, drawOrdinaryOutageMs, ordinaryOutageMsMax } from './outage_length.ts';
+import type { RoleFaults } from './role_faults.ts';
 import type { Pair } from './pair_coverage.ts';
 
 /** A fault that the default nemesis can start and later heal. */
@@ -109,6 +112,8 @@ type Focus = 'mixed' | 'no restarts' | 'one interruption';
 
 const quietStartMs = 500;
 const recoveryMs = 2000;
+/** An attack on roles may take this long, and must not delay a long outage. */
+const attackMs = 5000;
 /** The shortest wait for a due pair after a fault, because the recovery has sites of its own. */
 const recoveryGapMs = 300;
 /** The most dealt pairs that a run goes for, so that a program with many sites gets random faults too. */
@@ -137,6 +142,7 @@ export class NemesisRounds<Rules extends DisruptionRules> {
   private readonly focus: Focus;
   private dealtPairsLeft = dealtPairsMax;
   private readonly longOutages: LongOutages;
+  private readonly roles: RoleFaults;
 
   /**
    * `targetsFor` returns the machines that a fault can target at the time of the call.
@@ -147,7 +153,9 @@ export class NemesisRounds<Rules extends DisruptionRules> {
     faults: readonly Rules[],
     targetsFor: (rules: Rules) => readonly number[],
     mayDelayClients: boolean,
+    roles: RoleFaults,
   ) {
+    this.roles = roles;
     this.nemesis = nemesis;
     this.random = nemesis.random;
     this.triggers = new TriggerPicker(nemesis, (machine, kind) => [
@@ -276,7 +284,8 @@ export class NemesisRounds<Rules extends DisruptionRules> {
 
   /** Injects one interruption, and perhaps more while the system reacts to it and recovers from it. */
   private *interrupt(interruptions: readonly Rules[]): Script {
-    const { random } = this;
+    const { random, nemesis, longOutages } = this;
+    if (nemesis.nowNs + attackMs * nsPerMs < longOutages.dueNs && (yield* this.roles.attack())) return;
     const powerLoss = interruptions.find((each) => each.losesUnsynced);
     if (powerLoss !== undefined && random.chance(1, 3) && (yield* this.exposeMissingSync(powerLoss))) return;
     const rules = this.pick(interruptions);

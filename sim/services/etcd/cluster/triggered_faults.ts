@@ -12,8 +12,16 @@
  */
 import { nsPerMs } from '../../../../core/limits.ts';
 import { snapDirectory } from '../../../../core/server/boot.ts';
+import {
+  crashModes,
+  isolate,
+  pauseLeader,
+  powerLosses,
+  reconnect,
+  restartSoon,
+} from '../../../faults/member_faults.ts';
 import { usualDisk } from '../../../faults/nemesis.ts';
-import { type CrashMode, defaultDiskLatency } from '../../../world/disk/faults.ts';
+import { defaultDiskLatency } from '../../../world/disk/faults.ts';
 import type { Script } from '../../../world/script.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
 import type { EtcdNemesisMethods } from './nemesis.ts';
@@ -205,26 +213,6 @@ function* armFailpoints(nemesis: EtcdNemesis): Script {
     nemesis.failpoint(member, nemesis.random.pick(nemesis.failpointSites()), nemesis.random.below(40));
 }
 
-const crashModes: readonly CrashMode[] = ['drop', 'drop', 'tear', 'keep', 'random'];
-
-function* restartSoon(nemesis: EtcdNemesis, member: number): Script {
-  yield* nemesis.sleepBetween(1, 500);
-  if (nemesis.members.includes(member)) nemesis.restart(member);
-}
-
-/**
- * Crashes and restarts the member. With probability 1/2, does so again during or soon after its recovery, and
- * so on.
- */
-function* powerLosses(nemesis: EtcdNemesis, member: number): Script {
-  do {
-    if (!nemesis.isUp(member)) return;
-    nemesis.crash(member, nemesis.random.pick(crashModes));
-    yield* restartSoon(nemesis, member);
-    yield* nemesis.sleepBetween(20, 60);
-  } while (nemesis.random.chance(1, 2));
-}
-
 /**
  * Stalls a follower's disk so that it cannot apply a committed membership change, then isolates it until its
  * election timeout fires.
@@ -240,17 +228,6 @@ function* stallBeforeConfChange(nemesis: EtcdNemesis, member: number): Script {
   yield* nemesis.sleepBetween(2100, 3000);
   reconnect(nemesis, follower);
   nemesis.releaseDisk(follower);
-}
-
-/** Partitions the member from the other members only. Clients and other services still reach it. */
-function isolate(nemesis: EtcdNemesis, member: number): void {
-  nemesis.partition([member], nemesis.peers(member));
-}
-
-function reconnect(nemesis: EtcdNemesis, member: number): void {
-  const others = nemesis.peers(member);
-  nemesis.release([member], others);
-  nemesis.release(others, [member]);
 }
 
 /**
@@ -270,21 +247,6 @@ function* lagThenCrashAll(nemesis: EtcdNemesis, member: number): Script {
     if (all.includes(each)) nemesis.restart(each);
     yield* nemesis.sleepBetween(0, all.indexOf(each) === all.length - 2 ? 3000 : 20);
   }
-}
-
-/**
- * Pauses and isolates the leader until another member is elected. The old leader then resumes while still
- * isolated, so that clients reach it before it learns that it was deposed.
- */
-function* pauseLeader(nemesis: EtcdNemesis, member: number): Script {
-  if (!nemesis.isUp(member) || nemesis.isPaused(member)) return;
-  nemesis.pause(member);
-  isolate(nemesis, member);
-  yield* nemesis.until(() => ![0, member].includes(nemesis.leader()), 4000);
-  yield* nemesis.sleepBetween(0, 4000);
-  nemesis.resume(member);
-  yield* nemesis.sleepBetween(100, 2000);
-  reconnect(nemesis, member);
 }
 
 /**

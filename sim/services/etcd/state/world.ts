@@ -37,13 +37,12 @@ export interface WorldOptions {
 }
 
 /**
- * The kinds of boundary that a member reports. Its turns cannot be interrupted, so faults land after them.
+ * The kinds of boundary that a member reports besides `vote` and `lead`. Its turns cannot be interrupted, so
+ * faults land after them.
  */
 export const memberBoundaryKinds = [
-  'vote',
   /** The member granted a vote in a term that it had already entered, so only its vote changed. */
   'lateVote',
-  'lead',
   /** The member has started and has read its state from disk. */
   'start',
   /** A sync of the member's log has begun. */
@@ -72,7 +71,7 @@ export const memberBoundaryKinds = [
 ] as const;
 
 /** An event on a member that can start a triggered fault. */
-export type Trigger = (typeof memberBoundaryKinds)[number];
+export type Trigger = (typeof memberBoundaryKinds)[number] | 'vote' | 'lead';
 
 /**
  * The probability that a run uses wire mode, in which every Raft message is encoded to bytes and decoded
