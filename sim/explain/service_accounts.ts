@@ -2,6 +2,7 @@
 import type { ServiceAccount, ServiceStep } from '../run/scenario/service.ts';
 import type { Violation } from '../trace/violation.ts';
 import { type Action, type Capture, momentOf } from './action.ts';
+import { consensusAccounts } from './consensus.ts';
 import { tracedMessages } from './messages.ts';
 import type { RunActions } from './run_actions.ts';
 
@@ -17,10 +18,11 @@ export interface ServiceAccounts extends Pick<ServiceAccount, 'firings' | 'figur
 
 /** Asks each service to explain the violation. */
 export function serviceAccountsOf({ capture, all }: RunActions, violation: Violation): ServiceAccounts {
-  const accounts = capture.services.flatMap(({ name, instance }) => {
+  const ofServices = capture.services.flatMap(({ name, instance }) => {
     const account = instance.explain?.(violation) ?? null;
     return account === null ? [] : [{ name, ...account }];
   });
+  const accounts = [...ofServices, ...consensusAccounts(capture.world, violation)];
   const steps = accounts.flatMap((account) => account.steps);
   const operations = new Set<number | undefined>(accounts.flatMap((account) => account.operations));
   const sends = steps.filter(({ isMessage }) => isMessage);
