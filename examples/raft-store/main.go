@@ -9,6 +9,7 @@ import (
 	"flag"
 	"io"
 	"log"
+	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -85,7 +86,18 @@ func startRaft(store *store) *raft.Raft {
 	if !must(raft.HasExistingState(db, db, snapshots)) {
 		check(raft.BootstrapCluster(config, db, db, snapshots, transport, cluster))
 	}
-	return must(raft.NewRaft(config, store, db, db, snapshots, transport))
+	node := must(raft.NewRaft(config, store, db, db, snapshots, transport))
+	node.RegisterObserver(raft.NewObserver(nil, false, logState))
+	return node
+}
+
+// logState logs each change of role. From these lines, detcd learns which member to attack, and checks that
+// no term has two leaders.
+func logState(observation *raft.Observation) bool {
+	if state, ok := observation.Data.(raft.RaftState); ok && state != raft.Shutdown {
+		slog.Info("consensus-state", "role", state, "term", observation.Raft.CurrentTerm())
+	}
+	return false
 }
 
 // store is the replicated state machine. An entry, like a snapshot, is a JSON object of keys and values.

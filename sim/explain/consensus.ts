@@ -200,34 +200,27 @@ function logGrid(
     if (at <= snapshotIndex) return cell('S');
     return term === undefined ? cell('') : { ...cell(at <= commitIndex ? term : `(${term})`), shade: term };
   };
-  const logMoments = indexes.length === 0 ? [] : moments;
-  const timeOf = (atNs: number): StructuredMessage =>
-    msg('consensus-figure/at', 'log at {atNs}', { atNs: Math.round(atNs / 1e6) * 1e6 });
+  const entryHeads = indexes.map((at) => ({ ...cell(at), ...(at === index && { isMarked: true }) }));
+  const stateHeads = [
+    { text: msg('consensus-figure/term', 'term') },
+    { text: msg('consensus-figure/vote', 'vote') },
+  ];
   return {
     kind: 'table',
     title: msg(
       'consensus-figure/logs',
       'The last published state, with the term of each entry. Parentheses mean not committed, and S means in a snapshot',
     ),
-    groups: [
-      ...logMoments.map(({ atNs }) => ({
-        title: timeOf(atNs),
-        columns: indexes.map((at) => ({ ...cell(at), ...(at === index && { isMarked: true }) })),
-      })),
-      {
-        columns: [msg('consensus-figure/term', 'term'), msg('consensus-figure/vote', 'vote')].map((text) => ({
-          text,
-        })),
-      },
-    ],
+    groups: moments.map(({ atNs, states }) => ({
+      title: msg('consensus-figure/at', 'at {atNs}', { atNs: Math.round(atNs / 1e6) * 1e6 }),
+      columns: states === final ? [...entryHeads, ...stateHeads] : entryHeads,
+    })),
     rows: members.map((member, row) => {
       const { term, vote } = final[row] as MemberState;
       return {
         label: verbatim(world.nameOf(member)),
         cells: [
-          ...logMoments.flatMap(({ states }) =>
-            indexes.map((at) => entryCell(states[row] as MemberState, at)),
-          ),
+          ...moments.flatMap(({ states }) => indexes.map((at) => entryCell(states[row] as MemberState, at))),
           cell(term),
           cell(vote === 0 ? '' : world.nameOf(vote)),
         ],
