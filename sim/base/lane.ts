@@ -16,6 +16,8 @@ export interface Lane {
    */
   readonly group?: string;
   readonly service?: string;
+  /** Set for a machine whose group has published a `term` in its status. */
+  readonly hasTerms?: true;
   /** In a run with several services, the group that a client's workload targets. */
   readonly target?: string;
 }

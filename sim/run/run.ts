@@ -666,7 +666,9 @@ export class Run {
       ...(this.injector.descriptions.size > 0 && {
         faultDescriptions: Object.fromEntries(this.injector.descriptions),
       }),
-      lanes: world.lanes,
+      lanes: world.lanes.map((lane) =>
+        world.consensus.has(lane.group ?? '') ? { ...lane, hasTerms: true } : lane,
+      ),
       ...(this.awaitsReadiness && { bootMs: this.bootMs, listeners: listenersOf(world) }),
       verdict,
       summary: this.summarize(),

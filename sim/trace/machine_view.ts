@@ -65,6 +65,8 @@ export interface CopyView {
 export interface VoteCount {
   /** The votes for the candidate, including its own. */
   readonly granted: number;
+  /** The votes that have been cast for it, including those that have not arrived (default: `granted`). */
+  readonly cast?: number | undefined;
   /** The votes against it (default 0). */
   readonly rejected?: number | undefined;
   /** Whether these are pre-votes (default false). */
@@ -77,8 +79,8 @@ export interface LogView {
   readonly entries: readonly LogEntryView[];
   /** The index of the last committed entry. */
   readonly commitIndex: number;
-  /** The index of the last entry that is synced to disk (default: all are). */
-  readonly durableIndex?: number | undefined;
+  /** The index of the last entry that is synced to disk (default: all are), or null if that is unknown. */
+  readonly durableIndex?: number | null | undefined;
   /** The index up to which a snapshot has replaced the log (default 0). */
   readonly compactedIndex?: number | undefined;
 }

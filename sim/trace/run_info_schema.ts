@@ -225,6 +225,7 @@ const runInfo = z.object({
       name,
       group: name.optional(),
       service: name.optional(),
+      hasTerms: z.literal(true).optional(),
       target: name.optional(),
     }),
   ),

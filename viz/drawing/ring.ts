@@ -201,6 +201,7 @@ function subjectsOf(machines: readonly MachineState[], { isSmall }: RingCanvas):
       ({ quota }) => quota && (quota.alarm !== undefined || quota.sizeBytes > quota.limitBytes / 10),
     ),
     watches: has(({ watches }) => watches?.length),
+    snapshots: machines.some(({ lane, view }) => lane.hasTerms === true && Boolean(view.log?.compactedIndex)),
   };
   return (Object.keys(found) as Subject[]).filter((subject) => found[subject]);
 }

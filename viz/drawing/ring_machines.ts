@@ -124,7 +124,10 @@ function drawTimer(
   arc(remainingMs(model, machine.lane.id, timer, atNs), vote);
 }
 
-/** Draws one pip for each voter: filled if it voted for the machine, and red if it voted against. */
+/**
+ * Draws one pip for each voter: filled if the machine has its vote, pale if that vote has only been cast, and
+ * red if it voted against.
+ */
 function drawVotes(
   { canvas, machines, plain, radius, places }: RingFrame,
   machine: MachineState,
@@ -133,9 +136,13 @@ function drawVotes(
   const { votes, voters = machines.length } = machine.view;
   if (votes === undefined || machine.isAway || plain === 'copies') return;
   const { palette } = canvas;
-  const { granted, rejected = 0, isPreVote = false } = votes;
+  const { granted, cast = granted, rejected = 0, isPreVote = false } = votes;
   const { vote } = colorsOf(palette);
-  const count = isPreVote ? t`${granted} pre-votes` : t`${granted} votes`;
+  const count = isPreVote
+    ? t`${granted} pre-votes`
+    : cast > granted
+      ? t`${cast} votes cast`
+      : t`${granted} votes`;
   const [size, pitch, pips] = [
     Math.max(11, canvas.font - 2),
     canvas.isSmall ? 9 : 12,
@@ -156,8 +163,9 @@ function drawVotes(
   canvas.chip({ text: '', fill: palette.background, stroke: vote }, box, size);
   for (let at = 0; at < pips; at++) {
     const isAgainst = at >= pips - rejected;
-    const fill = at < granted ? vote : isAgainst ? palette.faultText : 'none';
-    const stroke = fill === 'none' ? palette.faint : fill;
+    const color = at < cast ? vote : isAgainst ? palette.faultText : 'none';
+    const fill = at >= granted && at < cast ? tint(palette, vote, 0.4) : color;
+    const stroke = color === 'none' ? palette.faint : color;
     canvas.add('pips', { cx: box.x + 5 + pitch * (at + 0.5), cy: y, r: pitch * 0.33, fill, stroke });
   }
   canvas.write(text, { x: box.x + 9 + pips * pitch, y }, { size, weight: 600, anchor: 'start' });

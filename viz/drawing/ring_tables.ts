@@ -147,15 +147,19 @@ function entryColor(palette: Palette, term: number): string {
   return [palette.good, palette.faint, data, watch, client, vote][term % 6] as string;
 }
 
+const compactedColor = (palette: Palette): string => tint(palette, palette.groups[2] as string, 0.4);
+
 /**
  * An entry is dashed while it is only in memory, outlined once it is on disk, and filled once it is
- * committed.
+ * committed. If a log does not say what is on disk, its entries are outlined until they are committed.
  */
 function logTable(instant: Instant, hasCommands: boolean): Table {
   const { canvas, machines, plain } = instant;
   const { palette, isSmall, font } = canvas;
   const logs = machines.flatMap(({ view }) => view.log ?? []);
   const size = Math.max(11, font - 1);
+  // The first term of a user's protocol is 1, and not 2 as in etcd.
+  const termShift = Number(machines.some(({ lane }) => lane.hasTerms));
   const overflow = plain === null ? 2.4 * size : 0;
   const gridOf = ({ width }: Box): { indexes: number[]; slots: number; pitch: number } => {
     const wanted = !hasCommands ? 3 * size : plain !== null ? 6 * size : isSmall ? 76 : 104;
@@ -168,7 +172,7 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     ...(!isDurable && { 'stroke-dasharray': '3 3' }),
   });
   const drawEntry = ({ index, term, command, isInternal }: LogEntryView, log: LogView, cell: Box): void => {
-    const color = plain === null ? entryColor(palette, term) : colorsOf(palette).data;
+    const color = plain === null ? entryColor(palette, term + termShift) : colorsOf(palette).data;
     const isCommitted = index <= log.commitIndex;
     // Beginners only learn whether an entry is committed.
     const isDurable = plain === null ? index <= (log.durableIndex ?? Infinity) : isCommitted;
@@ -181,12 +185,17 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
         ? 5 + canvas.write(String(term), { x: cell.x + 4, y }, { size, fill, weight: 700, anchor: 'start' })
         : 0;
     const [text, widthMax] = [translated(command), cell.width - termWidth - 4];
-    const tight = textWidth(text, size, 600) > widthMax - 4 ? text.replace(' = ', '=') : text;
+    const tight = textWidth(text, size, 600) > widthMax - 4 ? text.replace(/ (\+?=) /, '$1') : text;
     canvas.write(
       tight,
       { x: cell.x + (cell.width + termWidth) / 2, y },
       { size, fill, weight: isInternal === true ? 400 : 600, widthMax },
     );
+  };
+  const drawCompacted = (cell: Box): void => {
+    canvas.add('logs', { ...cell, rx: 5, fill: compactedColor(palette) });
+    const point = { x: cell.x + cell.width / 2, y: middleOf(cell) };
+    if (hasCommands) canvas.write(t`snapshot`, point, { size, fill: palette.ink, widthMax: cell.width - 4 });
   };
   const drawLog = (log: LogView, box: Box): void => {
     const { indexes, slots, pitch } = gridOf(box);
@@ -198,6 +207,7 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
       const cell = { ...box, x: box.x + pitch * at, width: pitch - 4 };
       const entry = log.entries.find(({ index }) => index === indexes[at]);
       if (entry !== undefined) drawEntry(entry, log, cell);
+      else if (plain === null && (indexes[at] as number) <= (log.compactedIndex ?? 0)) drawCompacted(cell);
       else canvas.add('logs', { ...cell, rx: 5, fill: tint(palette, palette.faint) });
     }
     const more = plain === null ? last - (indexes.at(-1) ?? last) : 0;
@@ -210,8 +220,12 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
   return {
     title: isSmall ? t`log` : hasCommands ? t`log: term and command` : t`log: each entry’s term`,
     key: [
-      { text: t`in memory`, looks: looksOf(sample, false, false) },
-      { text: t`on disk`, looks: looksOf(sample, false, true) },
+      ...(logs.some(({ durableIndex }) => durableIndex === null)
+        ? [{ text: t`appended`, looks: looksOf(sample, false, true) }]
+        : [
+            { text: t`in memory`, looks: looksOf(sample, false, false) },
+            { text: t`on disk`, looks: looksOf(sample, false, true) },
+          ]),
       { text: t`committed`, looks: looksOf(sample, true, true) },
     ],
     rows,
@@ -265,7 +279,7 @@ const spanText = (first: number, last: number): string => `${formatCount(first)}
 function snapshotTable(instant: Instant): Table {
   const { canvas, machines } = instant;
   const { palette } = canvas;
-  const [kept, replaced] = [colorsOf(palette).data, tint(palette, palette.groups[2] as string, 0.4)];
+  const [kept, replaced] = [colorsOf(palette).data, compactedColor(palette)];
   const end = Math.max(
     1,
     ...machines.map(({ view }) => (view.log === undefined ? 0 : lastIndexOf(view.log))),

@@ -95,7 +95,8 @@ export function describeRole({ role }: Pick<RoleSpan, 'role'>): string {
  */
 export function describeTerm(model: RunModel, lane: number, term: number): string {
   if (isOfEtcd(model, lane)) return t`term ${term}`;
-  return term === 0 ? '' : t`epoch ${term}`;
+  if (term === 0) return '';
+  return model.info.lanes[lane]?.hasTerms === true ? t`term ${term}` : t`epoch ${term}`;
 }
 
 /** Describes a running machine's state, such as "follower of n1 in term 3". */
@@ -285,7 +286,8 @@ export function argumentRows(model: RunModel, event: number): (readonly [string,
     if (isOwnSend && !['to', 'type', 'bytes'].includes(name)) return [];
     if (name === 'revision' && trace.kinds[event] === Kind.return && trace.arg(event, position) === 0)
       return [];
-    if (name === 'term' && !isOfEtcd(model, trace.lanes[event] as number))
+    const lane = trace.lanes[event] as number;
+    if (name === 'term' && !isOfEtcd(model, lane) && model.info.lanes[lane]?.hasTerms !== true)
       return trace.arg(event, position) === 0
         ? []
         : [[t`epoch`, String(trace.arg(event, position))] as const];

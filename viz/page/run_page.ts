@@ -179,7 +179,10 @@ function lazyStage(
     stage ??= import('../panels/stage.ts').then((module) => new module.Stage(session, theme, host));
     stage.then(use, () => (stage = null));
   };
-  if (requested.has('stage') || requested.has('embed')) withStage((made) => made.toggle());
+  // A live run of a user's consensus protocol opens on the stage, unless the URL is about the lanes.
+  const isProtocol =
+    session.live && !requested.has('lanes') && session.model.machines.some(({ hasTerms }) => hasTerms);
+  if (isProtocol || requested.has('stage') || requested.has('embed')) withStage((made) => made.toggle());
   return withStage;
 }
 

@@ -224,7 +224,7 @@ function memberSection(session: Session, event: number, go: (event: number) => v
   const rows: [string, string][] = [[hasRole ? t`role` : t`state`, state]];
   if (hasRole) {
     if (isEtcdMember(machine) || role.term > 0)
-      rows.push([isEtcdMember(machine) ? t`term` : t`epoch`, String(role.term)]);
+      rows.push([isEtcdMember(machine) || machine.hasTerms === true ? t`term` : t`epoch`, String(role.term)]);
     rows.push([t`leader`, role.leader === 0 ? t`unknown` : laneName(model, role.leader)]);
   }
   if (isEtcdMember(machine))

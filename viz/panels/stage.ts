@@ -46,17 +46,22 @@ const messageMs = 350;
 const calmOperationsMax = 6;
 /** How far a live run is simulated ahead of playback, so that message arrival times are known. */
 const leadNs = 30_000_000;
+/** A live run that is no longer than this has only had its head start (live/live_start.ts). */
+const beginningNs = 2_000_000_000;
+
+const prefersStill = (): boolean => matchMedia('(prefers-reduced-motion: reduce)').matches;
 
 /**
  * Returns the playback position after `elapsedMs` of wall time. Playback is slower during votes and faults,
  * and during other messages if client traffic is light. One call never jumps over such an event.
  */
 export function advancePlayback(
-  { messages, flags, operations }: RunModel,
+  model: RunModel,
   atNs: number,
   elapsedMs: number,
   plain: BeginnerLevel | null = null,
 ): number {
+  const { messages, flags, operations } = model;
   const { startNs } = operations.columns;
   const isCalm = lowerBound(startNs, atNs + 1e9) - lowerBound(startNs, atNs - 1e9) <= 2 * calmOperationsMax;
   let targetNs = atNs + usualRate * elapsedMs;
@@ -70,11 +75,31 @@ export function advancePlayback(
   for (const row of messagesTouching(messages, atNs, targetNs, 2000)) {
     const [group, sentNs] = [messages.groups[row], messages.sentNs[row] as number];
     if (!isShown(group, plain)) continue;
-    if (group === Group.vote || (isCalm && group !== Group.heartbeat && messages.ownTypes?.length === 0))
-      slowFor(sentNs, visibleEndNs(messages, row) - sentNs, group === Group.vote ? voteMs : messageMs);
+    const isVote = group === Group.vote || isOwnVote(model, row);
+    if (isVote || (isCalm && group !== Group.heartbeat && messages.ownTypes?.length === 0))
+      slowFor(sentNs, visibleEndNs(messages, row) - sentNs, isVote ? voteMs : messageMs);
   }
   for (const flag of flags) slowFor(flag.atNs, messages.typicalFlightNs, voteMs);
   return targetNs;
+}
+
+/**
+ * Whether a message of a user's consensus protocol belongs to an election. Its type means nothing to the
+ * viewer, so the roles decide: a candidate sends it, or receives it from a follower.
+ */
+function isOwnVote({ messages, info, lives }: RunModel, row: number): boolean {
+  const [from, to, sentNs] = [messages.from[row], messages.to[row], messages.sentNs[row]] as [
+    number,
+    number,
+    number,
+  ];
+  if (info.lanes[from]?.hasTerms !== true || info.lanes[to]?.hasTerms !== true) return false;
+  const roleOf = (lane: number): number | undefined => {
+    const span = lives.get(lane)?.roles.findLast(({ startNs }) => startNs <= sentNs);
+    return span !== undefined && sentNs <= span.endNs ? span.role : undefined;
+  };
+  const sender = roleOf(from);
+  return sender === Role.candidate || (sender === Role.follower && roleOf(to) === Role.candidate);
 }
 
 /**
@@ -367,8 +392,9 @@ export class Stage {
       const hasNewFault = session.model.info.faultSchedule.length > faults;
       faults = session.model.info.faultSchedule.length;
       if (!this.element.isConnected) return;
-      // A fault lands at the end of a live run. Show its effect even if playback is paused.
+      // A fault lands at the end of a live run. Show its effect even if playback is paused, or far behind.
       if (hasNewFault && !this.isPlaying) this.restAt(this.endNs);
+      else if (hasNewFault) this.atNs = Math.max(this.atNs, this.endNs - 3 * leadNs);
       if (change === 'selection') this.follow();
       if (change === 'table' && !this.isInLesson && !this.params.has('embed')) this.leaveForTable();
     });
@@ -412,7 +438,8 @@ export class Stage {
     host.lanes.after(element);
     host.live?.pause();
     this.replay();
-    this.atNs = host.live === null ? session.window.startNs : session.model.durationNs;
+    this.atNs =
+      host.live === null || this.showsFirstElection ? session.window.startNs : session.model.durationNs;
     // An embedded viewer must not steal the focus from its host page.
     if (this.params.has('embed')) element.closest('.run')?.classList.add('embedded');
     else if (host.lanes.closest('.in-lesson') === null) element.focus();
@@ -420,6 +447,12 @@ export class Stage {
     this.params.delete('t');
     if (linkedNs >= 0) this.restAt(linkedNs);
     else this.follow();
+  }
+
+  /** Whether a live run of a user's consensus protocol has just begun, so that it plays from its start. */
+  private get showsFirstElection(): boolean {
+    const { machines, durationNs } = this.session.model;
+    return machines.some(({ hasTerms }) => hasTerms) && durationNs <= beginningNs && !prefersStill();
   }
 
   /** Records the machines' views of a run that was opened without them, if the viewer can replay it. */
@@ -514,8 +547,7 @@ export class Stage {
    */
   private follow(): void {
     const [{ model, selected }, { window }] = [this.looking, this.session];
-    const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
-    if (isStill || (selected >= 0 && !this.isInLesson))
+    if (prefersStill() || (selected >= 0 && !this.isInLesson))
       return this.restAt(model.trace.timesNs[selected] ?? this.atNs);
     if (this.atNs < window.startNs || this.atNs > this.endNs) this.atNs = window.startNs;
     if (this.isInLesson && this.plain === null)

@@ -1,12 +1,14 @@
 /**
  * Records how each machine's `MachineView` changes during a run, for the viewer's stage. After every event it
- * inspects the machines that the event touched. Like `Recorder`, it is passive: the run keeps its digest.
+ * inspects the machines that the event touched. A machine's own view is merged over the one that follows from
+ * its published consensus state. Like `Recorder`, it is passive: the run keeps its digest.
  */
 import * as z from 'zod';
 import { nsPerMs } from '../../../core/limits.ts';
 import { checkInput } from '../../base/input.ts';
 import { Kind } from '../../trace/kinds.ts';
 import { type MachineView, viewedMachinesMax, type ViewSample } from '../../trace/machine_view.ts';
+import { ConsensusViews } from './consensus_views.ts';
 import { copyData } from './datagrams.ts';
 import { VirtualMachine } from './machine.ts';
 import type { World } from '../world/world.ts';
@@ -15,6 +17,8 @@ import type { World } from '../world/world.ts';
 export class ViewRecorder {
   private readonly world: World;
   private readonly latest = new Map<number, ViewSample>();
+  /** By group. */
+  private readonly derived = new Map<string, ConsensusViews>();
   private samples: ViewSample[] = [];
   private events = 0;
 
@@ -31,9 +35,15 @@ export class ViewRecorder {
   }
 
   private onEvent(): void {
-    const { scheduler, trace, sizes } = this.world;
+    const { scheduler, trace, sizes, consensus } = this.world;
     // A fault or a client's script can change a machine that is not the event's target.
     const touched = new Set([scheduler.target]);
+    for (const [group, { checker }] of consensus) {
+      const views = this.derived.get(group) ?? new ConsensusViews(this.world, checker);
+      this.derived.set(group, views);
+      views.update(this.events);
+      for (const candidate of views.candidates) touched.add(candidate);
+    }
     for (; this.events < trace.length; this.events++) {
       touched.add(trace.lanes[this.events] as number);
       // A client's watch may have opened a stream to any machine.
@@ -47,7 +57,9 @@ export class ViewRecorder {
     const machine = this.world.endpoints[lane];
     if (!(machine instanceof VirtualMachine)) return;
     // A machine that is down keeps its last view.
-    const view = machine.inspect?.() ?? null;
+    const own = machine.inspect?.() ?? null;
+    const derived = machine.isUp ? this.derived.get(this.world.lanes[lane]?.group ?? '') : undefined;
+    const view = derived === undefined ? own : { ...derived.viewOf(lane), ...definedFields(own) };
     if (view === null) return;
     const [atNs, clockMs] = [this.world.scheduler.nowNs, machine.clock.nowNs() / nsPerMs];
     const before = this.latest.get(lane);
@@ -57,6 +69,10 @@ export class ViewRecorder {
     this.latest.set(lane, sample);
     this.samples.push(sample);
   }
+}
+
+function definedFields(view: MachineView | null): MachineView {
+  return Object.fromEntries(Object.entries(view ?? {}).filter(([, value]) => value !== undefined));
 }
 
 function isEqual(a: unknown, b: unknown): boolean {
@@ -78,14 +94,19 @@ const viewSchema = z
     role: text,
     data: z.strictObject({ version: number, values: z.record(text, text) }),
     timer,
-    votes: z.strictObject({ granted: count, rejected: count.optional(), isPreVote: flag.optional() }),
+    votes: z.strictObject({
+      granted: count,
+      cast: count.optional(),
+      rejected: count.optional(),
+      isPreVote: flag.optional(),
+    }),
     voters: count,
     log: z.strictObject({
       entries: z.array(
         z.strictObject({ index: z.int(), term: z.int().min(0), command: text, isInternal: flag.optional() }),
       ),
       commitIndex: z.int(),
-      durableIndex: z.int().optional(),
+      durableIndex: z.int().nullish(),
       compactedIndex: z.int().optional(),
     }),
     leases: z.array(z.strictObject({ name: text, keys: z.array(text), timer })),

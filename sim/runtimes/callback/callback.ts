@@ -44,9 +44,10 @@ export interface Program {
    */
   onRequest?(request: unknown, respond: (response: unknown) => void, client: number): void;
   /**
-   * Returns what the viewer's stage draws of this machine, such as its data, timer and log. Only the viewer
-   * calls it, after each of the machine's events. It must not change anything. If it returns anything but a
-   * `MachineView`, the viewer stops with a UsageError.
+   * Returns what the viewer's stage draws of this machine, such as its data and timer. Its fields replace
+   * the votes and the log that follow from `Machine.show`. Only the viewer calls it, after each of the
+   * machine's events. It must not change anything. If it returns anything but a `MachineView`, the viewer
+   * stops with a UsageError.
    */
   inspect?(): MachineView;
 }
