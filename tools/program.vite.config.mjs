@@ -18,6 +18,7 @@ const program = {
   main: at('cli/main.ts'),
   pool_thread: at('sim/api/pool_thread.ts'),
   watchdog_thread: at('sim/watchdog/watchdog_thread.ts'),
+  view_thread: at('cli/view/load_thread.ts'),
   chunk_loader: at('sim/api/chunk_loader.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),
   hash_thread: at('core/serve/security/hash_thread.ts'),

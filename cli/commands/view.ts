@@ -1,9 +1,8 @@
 /**
  * `detcd view`: serves the built viewer and the docs, by default on localhost. Besides those, it serves only
  * the file that the command line names, if any. That is either a trace, or a user's scenario, which is
- * bundled so that the viewer's web worker can simulate it.
+ * bundled so that the viewer's web worker can simulate it, and bundled again whenever it is saved.
  */
-import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -11,7 +10,7 @@ import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { type AddressInfo, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { basename, resolve } from 'node:path';
+import { basename } from 'node:path';
 import { requireAllowedHost } from '../shared/allowed_hosts.ts';
 import { type CliCommand, print } from '../shared/command.ts';
 import { integer } from '../shared/flags.ts';
@@ -20,8 +19,7 @@ import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { traceAt } from '../../sim/files/run_files.ts';
 import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.ts';
-import { bundle } from '../../sim/runtimes/node/bundler.ts';
-import { loader } from '../shared/run_selection.ts';
+import { WatchedScenario } from '../view/watched_scenario.ts';
 
 /** Defines `detcd view`. */
 export function defineView(command: CliCommand): void {
@@ -29,7 +27,10 @@ export function defineView(command: CliCommand): void {
     .explain(
       'Serves the viewer on localhost and opens it in your browser. It has lessons, a live cluster to inject faults into, and all built-in scenarios.',
     )
-    .argument('[FILE]', "a trace, a run's folder, or a scenario to run live, such as ./my-store.ts")
+    .argument(
+      '[FILE]',
+      "a trace, a run's folder, or a scenario to run live and reload on save, such as ./my-store.ts",
+    )
     .option('--port <N>', 'the port to listen on (default: any free one)', integer(0, 65_535))
     .option(
       '--host [ADDRESS]',
@@ -123,26 +124,19 @@ function traceContent(path: string): ViewerContent {
 }
 
 async function liveContent(path: string): Promise<ViewerContent> {
-  const scenario = loader.load(path);
-  if (withoutCombinations(scenario.machines).some(({ kind }) => ['node', 'postgres', 'redis'].includes(kind)))
-    throw new UsageError(
-      `${path}: node(), postgres() and redis() services can't run in a browser. Use \`detcd run ${path}\`, which writes a report.`,
-    );
-  const bundled = bundle({ file: resolve(path), target: 'browser' });
-  if ('error' in bundled)
-    throw new UsageError(
-      `${path} can't run in a browser. Use \`detcd run ${path}\`, which writes a report.\n${bundled.error}`,
-    );
-  const load = `(require, module, exports) => {\n${bundled.code}\n}`;
+  const watched = await WatchedScenario.open(path);
   return {
-    hash: `#live=on&scenario=${scenario.name}`,
+    hash: `#live=on&scenario=${watched.current.name}`,
     async bodyOf(requestPath) {
-      if (requestPath === '/with_own.js')
-        return `globalThis.ownModule = { name: '${scenario.name}', load: ${load} };`;
+      if (requestPath === '/with_own.js') return watched.current.script;
+      if (requestPath === '/file_status.json') return watched.status;
       const file = await readViewerFile(requestPath);
-      return file !== null && /\/run_worker.*\.js$/.test(requestPath)
-        ? `import '/with_own.js';${file.toString()}`
-        : file;
+      if (file === null) return null;
+      if (requestPath === '/index.html') {
+        const meta = `<meta name="detcd-file" content="${encodeURIComponent(watched.status)}" />`;
+        return file.toString().replace('</head>', () => `${meta}</head>`);
+      }
+      return /\/run_worker.*\.js$/.test(requestPath) ? `import '/with_own.js';${file.toString()}` : file;
     },
   };
 }

@@ -152,7 +152,9 @@ export function withLoadErrors<Result>(path: string, evaluate: () => Result): Re
       : /'detcd'/.test(String(error))
         ? ' Install detcd in that project (see docs/how-to/install.md).'
         : '';
-    throw new UsageError(`${path}: can't load it: ${failureReason(error)}.${help}`);
+    throw Object.assign(new UsageError(`${path}: can't load it: ${failureReason(error)}.${help}`), {
+      cause: error,
+    });
   }
 }
 

@@ -62,6 +62,12 @@ type LiveChange = 'model' | 'state';
 /** The virtual time by which `LiveRun.until` advances between checks of its condition. */
 const waitStepNs = 10_000_000;
 
+/** Faults or requests that the user has injected together. */
+export interface Injection {
+  readonly atNs: number;
+  readonly actions: readonly FaultAction[];
+}
+
 export class LiveRun {
   model: RunModel;
   nowNs: number;
@@ -70,6 +76,8 @@ export class LiveRun {
   running = false;
   /** Whether the user has tried to inject a fault or a client request. */
   isChanged = false;
+  /** The user's injections, in time order. */
+  injections: readonly Injection[] = [];
   speed = usualSpeed;
   /** The error message if the last request to the worker failed, otherwise ''. */
   errorMessage = '';
@@ -81,6 +89,7 @@ export class LiveRun {
   private redrawnMs = 0;
   private pauseMs = 0;
   private stale = false;
+  private requests = 0;
   private readonly listeners: ((change: LiveChange) => void)[] = [];
 
   private constructor(simulator: Simulator, first: LiveState) {
@@ -93,9 +102,19 @@ export class LiveRun {
     this.model = this.derive();
   }
 
-  /** Starts a live run and advances it to `toNs`. Throws an Error with a user-facing message. */
-  static async open(spec: RunSpec, fork: ForkPoint | null, toNs: number): Promise<LiveRun> {
+  /**
+   * Starts a live run and advances it to `toNs`. Aborting `stop` closes it, even in an endless loop. Throws
+   * an Error with a user-facing message.
+   */
+  static async open(
+    spec: RunSpec,
+    fork: ForkPoint | null,
+    toNs: number,
+    stop?: AbortSignal,
+  ): Promise<LiveRun> {
+    stop?.throwIfAborted();
     const simulator = new Simulator();
+    stop?.addEventListener('abort', () => simulator.close());
     try {
       const request = { type: 'live', spec, toNs, ...(fork === null ? {} : { fork }) } as const;
       return new LiveRun(simulator, await simulator.state(request));
@@ -103,6 +122,11 @@ export class LiveRun {
       simulator.close();
       throw error;
     }
+  }
+
+  /** Whether the worker is advancing the run. */
+  get isSimulating(): boolean {
+    return this.requests > 0;
   }
 
   onChange(listener: (change: LiveChange) => void): void {
@@ -174,9 +198,31 @@ export class LiveRun {
   async act(actions: readonly FaultAction[]): Promise<number> {
     this.isChanged = true;
     const state = await this.send({ type: 'act', actions });
+    if (state !== null && state.done > 0)
+      this.injections = [...this.injections, { atNs: state.nowNs, actions }];
     this.redraw();
     this.emit('state');
     return state?.done ?? 0;
+  }
+
+  /**
+   * Makes an earlier run's injections at their times, and then advances to at least `toNs`. Returns how many
+   * of them applied. The others stay in `injections`, because a later version of the code may get that far.
+   */
+  async repeat(injections: readonly Injection[], toNs: number): Promise<number> {
+    [this.injections, this.isChanged] = [injections, true];
+    let applied = 0;
+    /* oxlint-disable no-await-in-loop -- a failure ends the replay */
+    for (const { atNs, actions } of injections) {
+      if ((await this.send({ type: 'advance', toNs: atNs - 1 })) === null) break;
+      const state = await this.send({ type: 'act', actions });
+      if (state === null) break;
+      if (state.done > 0) applied++;
+    }
+    /* oxlint-enable no-await-in-loop */
+    if (this.errorMessage === '') await this.send({ type: 'advance', toNs });
+    this.redraw();
+    return applied;
   }
 
   /** Advances to the end of the workload. */
@@ -196,6 +242,7 @@ export class LiveRun {
   }
 
   private async send(request: Parameters<Simulator['state']>[0]): Promise<LiveState | null> {
+    this.requests++;
     try {
       const state = await this.simulator.state(request);
       this.take(state);
@@ -205,6 +252,8 @@ export class LiveRun {
       this.running = false;
       this.emit('state');
       return null;
+    } finally {
+      this.requests--;
     }
   }
 

@@ -217,7 +217,8 @@ export class RunControls {
         await openMemberDialog(live.model, 0, live.nowNs);
       });
     };
-    return [liveBar(live, { ...actions, inside }), callResultList(live, this.view.go)];
+    const bar = liveBar(live, { ...actions, inside });
+    return shapeOf(live.model.info.lanes).hasEtcdClients ? [bar, callResultList(live, this.view.go)] : [bar];
   }
 
   /** Opens the menu for whatever is under the pointer. */
@@ -525,6 +526,7 @@ function liveBar(live: LiveRun, actions: LiveBarActions): HTMLElement {
     actions.inside,
   );
   inside.hidden = !live.model.info.lanes.some(isEtcdMember);
+  request.hidden = !shapeOf(live.model.info.lanes).hasEtcdClients;
   request.classList.add('live-request');
   finish.classList.add('live-finish');
   const render = (): void => {
@@ -562,7 +564,14 @@ function toggle(live: LiveRun): void {
 function describeLiveState({ errorMessage, over, model }: LiveRun): string {
   if (errorMessage !== '') return errorMessage;
   const [broken] = model.info.verdict.violations;
-  if (broken !== undefined) return t`${broken.id} violated: ${translatedMessage(broken)}`;
+  if (broken !== undefined) {
+    const { id, location, details } = broken;
+    const place = location === undefined ? '' : ` (${location.file}:${location.line})`;
+    const rules = details.filter(({ messageId }) => messageId?.startsWith('raft-rule/'));
+    return [t`${id} violated: ${translatedMessage(broken)}` + place, ...rules.map(translatedMessage)].join(
+      '\n',
+    );
+  }
   return over ? t`time is up: finish the run to check it` : '';
 }
 

@@ -71,12 +71,14 @@ export class Workspace {
   mismatch: string | null = null;
   /** Whether the run came from a local file, so that the URL does not identify it. */
   isDropped = false;
+  /** The URL parameters of the live run from which the displayed run descends, or null. */
+  liveParams: URLSearchParams | null = null;
+  /** The number of injections that the last `start` took over, and how many of them applied. */
+  repeated = { count: 0, applied: 0 };
   private readonly host: WorkspaceHost;
-  /**
-   * The number of calls to `leave`. `start` reads it before and after its asynchronous work, to detect that
-   * the user navigated away in between.
-   */
-  private left = 0;
+  /** Cancels the `start` that is in progress, if any. */
+  private starting: AbortController | null = null;
+  private lastLive: Pick<LiveRun, 'injections'> | null = null;
   private entries: readonly CatalogueEntry[] | null = null;
 
   constructor(host: WorkspaceHost) {
@@ -95,13 +97,15 @@ export class Workspace {
   /** Starts over with a newly loaded run, discarding earlier forks. */
   adopt(run: LoadedRun, address: URL): void {
     this.leave();
+    [this.lastLive, this.liveParams] = [null, null];
     this.branches = new Branches(t`the run`, run);
     this.mismatch = linkMismatch(address, run.model.info);
   }
 
   /** Closes the live run and discards all runs. */
   leave(): void {
-    this.left++;
+    this.starting?.abort();
+    this.starting = null;
     this.isDropped = false;
     this.underway?.live.close();
     this.underway = null;
@@ -109,18 +113,50 @@ export class Workspace {
     this.mismatch = null;
   }
 
-  /** Starts a new live run. Throws an Error with a user-facing message. */
-  async start({ spec, toNs, toLeader }: LiveStart): Promise<RunModel> {
+  /**
+   * Starts the live run that `params` request. With `isReload`, it repeats the user's injections into the
+   * previous one. Throws an Error with a user-facing message.
+   */
+  async start(
+    { spec, toNs, toLeader }: LiveStart,
+    params: URLSearchParams,
+    isReload: boolean,
+  ): Promise<RunModel> {
+    const injections = isReload ? (this.lastLive?.injections ?? []) : [];
     this.leave();
-    const { left } = this;
-    const live = await openLive(spec, null, toNs);
-    // Wait for a leader only if the run has etcd members. Other systems may never have one.
-    if (toLeader && live.model.members.length > 0)
-      await live.until((model) => leaderOf(model) !== null, electionNsMax);
-    // The user may have navigated away in the meantime.
-    if (left !== this.left) live.close();
-    this.underway = { live, name: t`the live run`, atNs: 0, parent: -1 };
-    return live.model;
+    const stop = (this.starting = new AbortController());
+    // The injections must outlast a version of the code that fails to start.
+    [this.lastLive, this.liveParams] = [{ injections }, params];
+    this.repeated = { count: injections.length, applied: 0 };
+    try {
+      const live = await openLive(spec, null, injections.length > 0 ? 0 : toNs, stop.signal);
+      const applied = injections.length > 0 ? await live.repeat(injections, toNs) : 0;
+      // Wait for a leader only if the run has etcd members. Other systems may never have one.
+      if (toLeader && injections.length === 0 && live.model.members.length > 0)
+        await live.until((model) => leaderOf(model) !== null, electionNsMax);
+      // The user may have navigated away in the meantime.
+      stop.signal.throwIfAborted();
+      [this.lastLive, this.repeated] = [live, { count: injections.length, applied }];
+      this.underway = { live, name: t`the live run`, atNs: 0, parent: -1 };
+      return live.model;
+    } finally {
+      if (this.starting === stop) this.starting = null;
+    }
+  }
+
+  /** Whether `start` is waiting for the worker. */
+  get isStarting(): boolean {
+    return this.starting !== null;
+  }
+
+  /** Makes the next reload start without the user's injections. */
+  forgetInjections(): void {
+    this.lastLive = null;
+  }
+
+  /** Call it when the user's scenario has changed. */
+  forgetCatalogue(): void {
+    this.entries = null;
   }
 
   /**

@@ -33,6 +33,9 @@ export async function startApp(root: HTMLElement): Promise<void> {
   );
   const app = new App(root, theme);
   app.fromAddress();
+  // `detcd view FILE` adds this element.
+  const file = document.querySelector<HTMLMetaElement>('meta[name="detcd-file"]');
+  if (file !== null) void app.followFile(decodeURIComponent(file.content));
   addEventListener('hashchange', () => app.followAddress());
   addEventListener('language', (event) => {
     const { detail: tag } = event as CustomEvent<string>;
@@ -165,14 +168,21 @@ class App {
     else this.fromAddress();
   }
 
-  fromAddress(): void {
+  /** Reloads the run whenever the user's scenario file is saved. */
+  async followFile(status: string): Promise<void> {
+    const { Reloader } = await import('./reloader.ts');
+    await new Reloader(status, this.workspace, () => this.fromAddress(true)).poll();
+  }
+
+  fromAddress(isReload = false): void {
     const address = new URL(location.href);
     const source = sourceOf(address, document);
     const live = liveStart(address);
     if (this.sections.open(address)) return;
     if (live !== null) {
       this.whileLoading(live.spec.scenario, async () => {
-        const [model] = await Promise.all([this.workspace.start(live), fetchControls()]);
+        const started = this.workspace.start(live, linkParams(address), isReload);
+        const [model] = await Promise.all([started, fetchControls()]);
         return model;
       });
       return;

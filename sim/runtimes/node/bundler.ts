@@ -21,7 +21,7 @@ export interface BundleRequest {
    *
    * - `node`: an ES module whose default export evaluates a scenario's file (bundler_scenario.ts).
    * - `test`: the same for a test file, with substitutes for its test runner's modules.
-   * - `browser`: CommonJS without a source map. The viewer's worker supplies `detcd` and `detcd/*`.
+   * - `browser`: CommonJS. The viewer's worker supplies `detcd` and `detcd/*`.
    */
   readonly target: 'node' | 'test' | 'browser';
 }

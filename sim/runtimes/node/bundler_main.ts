@@ -45,7 +45,7 @@ async function startEsbuild(): Promise<typeof Esbuild> {
 
 function targetOptions({ file, target }: BundleRequest): Esbuild.BuildOptions {
   if (target === 'browser')
-    return { entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'], sourcemap: false };
+    return { entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'] };
   return scenarioOptions(file, target === 'test');
 }
 
