@@ -293,7 +293,9 @@ export class VirtualDisk implements Disk {
     const { latency } = this;
     const { syncMinNs, syncMeanNs } = isUnder(sync.path, latency.under ?? '') ? latency : defaultDiskLatency;
     const bytes = rangesBytes(sync.ranges);
-    const moveNs = bytes === 0 ? 0 : Math.ceil((bytes * nsPerSecond) / this.faults.bytesPerSecond);
+    const { bytesPerSecond } = this.faults;
+    const movedBytes = bytesPerSecond === Infinity ? 0 : (sync.file?.transferBytes(sync.ranges) ?? 0);
+    const moveNs = movedBytes === 0 ? 0 : Math.ceil((movedBytes * nsPerSecond) / bytesPerSecond);
     const aloneNs = this.host.nowNs() + syncMinNs + this.random.exponential(syncMeanNs) + moveNs;
     const before = this.syncs.findLast(({ target }) => target === sync.target);
     sync.doneNs = Math.max(aloneNs, before?.doneNs ?? 0);

@@ -16,6 +16,7 @@ import type { BytesOnDemand, DiskErrorCode, Random } from '../../../core/ports.t
 const noMappings: readonly FileMapping[] = [];
 /** A file that is extended beyond this size gets a hole, which a sync does not have to write. */
 const denseBytesMax = 2 ** 30;
+const holeBytesMin = 2 ** 18;
 const nothing = new Uint8Array(0);
 const capacityMin = 1024;
 
@@ -220,6 +221,16 @@ export class VirtualFile {
   readDurable(): Uint8Array {
     this.unsettle();
     return this.platter.read(0, this.platterSize);
+  }
+
+  /**
+   * Returns how many bytes of these ranges a sync has to transfer. The zeros after the last data are usually
+   * the hole of a preallocation, and only a large one is worth the search.
+   */
+  transferBytes(ranges: Ranges): number {
+    if (rangesBytes(ranges) < holeBytesMin) return rangesBytes(ranges);
+    const end = this.stored.findLastIndex((byte) => byte !== 0) + 1;
+    return rangesBytes(ranges.map((offset) => Math.min(offset, end)));
   }
 
   hasUnsynced(): boolean {

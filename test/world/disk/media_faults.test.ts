@@ -184,6 +184,17 @@ describe('bandwidth', () => {
     bench.disk.sync('a', 3);
     expect(bench.host.scheduled.at(-1)?.atNs).toBe(start + 10 + 2_000_000);
   });
+
+  it('does not count the hole of a preallocated file', () => {
+    const bench = synced();
+    bench.disk.latency = { syncMinNs: 10, syncMeanNs: 0 };
+    bench.disk.faults.bytesPerSecond = 1_000_000;
+    const start = bench.host.now;
+    bench.write('a', 0, 'A'.repeat(2000));
+    bench.disk.truncate('a', 64_000_000);
+    bench.disk.sync('a', 3);
+    expect(bench.host.scheduled.at(-1)?.atNs).toBeLessThan(start + 10_000_000);
+  });
 });
 
 describe('a stall', () => {
