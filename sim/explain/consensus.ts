@@ -1,5 +1,5 @@
 /**
- * Explains a run whose machines publish their consensus state. Any violation gets a grid of the members' logs.
+ * Explains a run whose machines publish their consensus state. Any violation gets a grid of their logs.
  * A violation of a consensus check also gets the history of the entry, or of the election, that it is about.
  */
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
@@ -169,7 +169,7 @@ function stateAfter(changes: readonly Change[], member: number): MemberState {
   return state;
 }
 
-/** Shows the logs around `index`, or their ends. If that entry was committed earlier, it shows that time too. */
+/** Shows the logs around `index`, or their ends. It also shows them at that entry's commit. */
 function logGrid(
   world: World,
   { checker }: GroupConsensus,

@@ -14,7 +14,7 @@
  * tried as soon as its site comes up between two interruptions (pair_coverage.ts). And every third seed has
  * one outage that is as long as the programs' timeouts (long_outage.ts).
  *
- * If a service has a leader, some seeds replace most interruptions with attacks on its roles (role_faults.ts).
+ * If a service has roles, some seeds replace most interruptions with attacks on those (role_faults.ts).
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Boundary } from '../world/boundaries.ts';

@@ -68,7 +68,7 @@ class Moves {
     for (const member of added) hidden.add(member);
   }
 
-  /** Returns a smallest majority with the members `including` and, if there are enough, without `excluded`. */
+  /** Returns a smallest majority that has the members `including`, and lacks `excluded`. */
   quorum(including: readonly number[], excluded = 0): number[] {
     const { nemesis } = this;
     const others = nemesis.some(nemesis.majority, nemesis.peers(...including, excluded));

@@ -26,7 +26,7 @@ function requestOf(given: Partial<Scenario>, intervalMs = (_isRestarted: boolean
       tick();
       return {};
     },
-    { count: 1 },
+    { count: 1, eventsPerSecondMax: 1e9 },
   );
   const scenario = completeScenario({ machines: { app }, durationMs: 5000, nemesis, ...given }, 'a.ts');
   return { scenario, seed: '1' };
@@ -101,7 +101,7 @@ describe('an event storm', () => {
       after(2050, storm);
       return {};
     },
-    { count: 1 },
+    { count: 1, eventsPerSecondMax: 1e9 },
   );
   const stormy = requestOf({ machines: { app }, check: ({ logs }) => logs('restarted').length === 0 });
 

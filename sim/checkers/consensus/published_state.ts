@@ -303,7 +303,7 @@ export class ConsensusChecker {
         'electedByVoters',
         msg(
           'raft/elected-without-majority',
-          '{leader} became the leader of term {term}, in which only {voters} of {count} members voted for it',
+          '{leader} became the leader of term {term}, in which only {voters} voted for it: that is no majority of {count}',
           { ...fields, voters: this.namesOf(voters) },
         ),
         rules.oneVote,

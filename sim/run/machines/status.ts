@@ -16,7 +16,6 @@ import type { BoundaryKind } from '../../world/boundaries.ts';
 import { GroupConsensus } from '../world/consensus.ts';
 import type { World } from '../world/world.ts';
 import { ProgramError } from './datagrams.ts';
-import type { ProcessHost } from './process.ts';
 
 /**
  * A process's state in its cluster. The fields from `term` on turn on the consensus checks, each as far as
@@ -44,6 +43,15 @@ export interface NodeStatus {
   readonly snapshotIndex?: number;
   /** The index of the last entry that it knows to be committed. It needs a `log`. */
   readonly commitIndex?: number;
+}
+
+/** The process that publishes a status. */
+interface Publisher {
+  readonly world: World;
+  readonly machine: { readonly number: number; readonly cause: number };
+  readonly name: string;
+  readonly status: NodeStatus;
+  onEnd(callback: () => void): void;
 }
 
 const numberFields = ['term', 'firstIndex', 'snapshotIndex', 'commitIndex'] as const;
@@ -95,10 +103,10 @@ function groupOf({ lanes }: World, machine: number): number[] {
 }
 
 /** The processes whose end the checks will learn of. */
-const followed = new WeakSet<ProcessHost>();
+const followed = new WeakSet<Publisher>();
 
 /** Checks a process's new status, and reports its boundaries. `before` is null for the first one. */
-export function onStatus(host: ProcessHost, before: NodeStatus | null): void {
+export function onStatus(host: Publisher, before: NodeStatus | null): void {
   const { world, machine, status } = host;
   const { number: member } = machine;
   const { group = '' } = world.lanes[member] ?? {};
@@ -142,7 +150,7 @@ function parsePairs(text: string): Record<string, unknown> {
  * Returns the status that a logged line publishes, or null. A line needs only the fields that have changed.
  * Throws UsageError for an invalid one, because the program cannot catch an error of its logger's reader.
  */
-export function statusInLog(host: ProcessHost, text: string, json: string | undefined): NodeStatus | null {
+export function statusInLog(host: Publisher, text: string, json: string | undefined): NodeStatus | null {
   if (!text.includes(topic)) return null;
   const entry = parseLogLine(text, json, () => []);
   const fields = { ...parsePairs(text), ...entry.fields };

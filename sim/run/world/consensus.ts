@@ -5,9 +5,22 @@ import {
   type PublishedState,
   type StateChange,
 } from '../../checkers/consensus/published_state.ts';
-import type { Violation } from '../../trace/violation.ts';
+import type { StructuredMessage } from '../../base/message.ts';
+import type { Trace } from '../../trace/trace.ts';
+import type { Property, Violation, ViolationContext } from '../../trace/violation.ts';
 import type { Moment } from './snapshot.ts';
-import type { World } from './world.ts';
+
+/** The parts of the world that the checks use. */
+interface ReportingWorld {
+  readonly trace: Trace;
+  readonly recorder: object | null;
+  readonly violations: readonly Violation[];
+  nameOf(endpoint: number): string;
+  declare(property: Property): void;
+  report(property: Property, message: StructuredMessage, context: ViolationContext): void;
+  knownFailuresOf(violation: Violation): readonly object[];
+  endFaultsEarly(): void;
+}
 
 /** The checks of one group. */
 export class GroupConsensus {
@@ -20,7 +33,7 @@ export class GroupConsensus {
   private current = { member: 0, cause: -1 };
 
   constructor(
-    world: World,
+    world: ReportingWorld,
     members: readonly number[],
     hasFixedQuorum: boolean,
     rejectEntry: (entry: unknown) => never,

@@ -2,8 +2,8 @@
  * A crash-safe log of records, for callback programs whose subject is not storage. It uses only `Files`.
  *
  * The file has one line for each record: a checksum and the JSON. A power loss can tear the lines that were
- * not synced, so reading stops at the first invalid one. Each checksum continues the previous one, which keeps
- * a stale line from becoming valid again.
+ * not synced, so reading stops at the first invalid one. Each checksum continues the previous one, which
+ * keeps a stale line from becoming valid again.
  *
  * The first write after a boot replaces the whole file. That removes a torn end, and also makes the records
  * durable that a killed process had left in the page cache.
@@ -14,7 +14,7 @@ import { describeValue } from '../../base/input.ts';
 import { ProgramError } from '../../run/machines/datagrams.ts';
 import type { Machine } from './callback.ts';
 
-/** A sequence of records on a machine's disk. After a crash it has all synced changes, and perhaps later ones. */
+/** A sequence of records on a machine's disk. A crash keeps all synced changes, and perhaps later ones. */
 export interface RecordLog<Item> {
   /** The records that were on the disk when the log was opened, oldest first. */
   readonly recovered: readonly Item[];

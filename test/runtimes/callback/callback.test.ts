@@ -100,7 +100,7 @@ describe('a callback program', () => {
 
   itLong('cannot loop without time passing', () => {
     const loop = (machine: Machine): unknown => machine.after(0, () => loop(machine));
-    expect(errorOf(loop)).toContain('virtual time cannot advance');
+    expect(errorOf(loop)).toContain('keeps starting more than 10000 timers a second');
   });
 
   it('cannot send to an unknown member or itself, or send a function', () => {

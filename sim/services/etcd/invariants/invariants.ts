@@ -238,7 +238,7 @@ export class Invariants {
     this.record('leaderCompleteness', this.safety.checkLeaderHas(leader, leaderTerm, termAt, entry));
   }
 
-  /** Checks log matching for an entry that a member appends or reads at startup. See `RaftSafety.addEntry`. */
+  /** Checks log matching for an entry that a member appends or reads. See `RaftSafety.addEntry`. */
   matchLogs(member: number, index: number, term: number, previousTerm: number, hash: number): void {
     this.record('logMatching', this.safety.addEntry(member, index, term, previousTerm, hash));
   }
