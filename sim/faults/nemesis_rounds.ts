@@ -181,6 +181,10 @@ export class NemesisRounds<Rules extends DisruptionRules> {
     // A workload often connects before its first operation, and does not expect that to fail.
     yield* this.gap(quietStartMs, () => nemesis.internals.areClientsActive);
     for (;;) {
+      while (this.hasTimeToAttack && this.roles.isExclusive) {
+        yield* this.roles.attack();
+        yield* this.roles.settle();
+      }
       yield* this.gap(random.between(50, this.style.gapMs));
       if (this.longOutages.isDue) yield* this.longOutage();
       const { interruptions, conditions } = this.enabled();
@@ -200,6 +204,11 @@ export class NemesisRounds<Rules extends DisruptionRules> {
       yield* triggers.sleep(1);
       for (const heal of heals) heal();
     }
+  }
+
+  private get hasTimeToAttack(): boolean {
+    const { nemesis, longOutages } = this;
+    return nemesis.nowNs + attackMs * nsPerMs < longOutages.dueNs || !longOutages.wouldMatter;
   }
 
   /** Waits until `ms` have passed without a due pair, and tries the pairs that come up meanwhile. */
@@ -284,8 +293,8 @@ export class NemesisRounds<Rules extends DisruptionRules> {
 
   /** Injects one interruption, and perhaps more while the system reacts to it and recovers from it. */
   private *interrupt(interruptions: readonly Rules[]): Script {
-    const { random, nemesis, longOutages } = this;
-    if (nemesis.nowNs + attackMs * nsPerMs < longOutages.dueNs && (yield* this.roles.attack())) return;
+    const { random } = this;
+    if (this.hasTimeToAttack && (yield* this.roles.attack())) return;
     const powerLoss = interruptions.find((each) => each.losesUnsynced);
     if (powerLoss !== undefined && random.chance(1, 3) && (yield* this.exposeMissingSync(powerLoss))) return;
     const rules = this.pick(interruptions);

@@ -11,10 +11,11 @@
  *
  * The draws come from streams of their own. A seed without attacks is the same as if there were no roles.
  */
+import type { Boundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
 import { pauseLeader, powerLosses } from './member_faults.ts';
-import type { Nemesis } from './nemesis.ts';
+import type { GroupView, Nemesis } from './nemesis.ts';
 import { pickWeighted } from './trigger_picker.ts';
 
 /** Longer than an election takes with the usual timeouts of one or two seconds. */
@@ -28,8 +29,8 @@ class Moves {
   /** Its `members` are the group's. */
   readonly nemesis: Nemesis;
   readonly random: RandomStream;
-  /** A link whose messages are held across the moves, or null. */
-  private held: { readonly from: number; readonly to: number } | null = null;
+  /** The links whose messages are held across the moves, or null. */
+  private held: { readonly from: readonly number[]; readonly to: number } | null = null;
   /** The members that only other members can reach. */
   private readonly hidden = new Set<number>();
 
@@ -46,26 +47,30 @@ class Moves {
   /** Connects these members with each other, and partitions every other member from all members. */
   connectOnly(connected: readonly number[]): void {
     const { nemesis, held } = this;
-    const without = (member: number): number[] => connected.filter((each) => each !== member);
     const rest = nemesis.peers(...connected);
-    if (rest.length > 0) nemesis.partitionOneWay(rest, nemesis.members);
-    if (rest.length > 0 && connected.length > 0) nemesis.partitionOneWay(connected, rest);
-    if (connected.length < 2) return;
-    if (held === null || !connected.includes(held.from)) return nemesis.release(connected, connected);
-    nemesis.release(without(held.from), connected);
-    nemesis.release([held.from], without(held.to));
+    for (const member of rest) nemesis.partitionOneWay([member], nemesis.peers(member));
+    if (connected.length === 0) return;
+    if (rest.length > 0) nemesis.partitionOneWay(connected, rest);
+    const holding = connected.filter((each) => held?.from.includes(each));
+    const free = connected.filter((each) => !holding.includes(each));
+    if (free.length > 0) nemesis.release(free, connected);
+    const receivers = connected.filter((each) => each !== held?.to);
+    if (holding.length > 0 && receivers.length > 1) nemesis.release(holding, receivers);
   }
 
   /** Keeps the clients' requests from these members, and lets them reach all others. */
-  hideOnly(...members: readonly number[]): void {
+  *hideOnly(...members: readonly number[]): Script {
     const { nemesis, hidden, outsiders } = this;
-    if (outsiders.length === 0) return;
     const shown = [...hidden].filter((member) => !members.includes(member));
     const added = members.filter((member) => !hidden.has(member));
+    if (outsiders.length === 0 || shown.length + added.length === 0) return;
+    // Reports would show partitions that start at the same time as one.
+    yield* nemesis.sleep(0.01);
     if (shown.length > 0) nemesis.release(outsiders, shown);
     if (added.length > 0) nemesis.partitionOneWay(outsiders, added);
     for (const member of shown) hidden.delete(member);
     for (const member of added) hidden.add(member);
+    yield* nemesis.sleep(0.01);
   }
 
   /** Returns a smallest majority that has the members `including`, and lacks `excluded`. */
@@ -83,40 +88,57 @@ class Moves {
     return boundary.machine;
   }
 
-  /** Lets a leader take requests that it cannot replicate, while the others cannot elect another one. */
-  *strand(leader: number, ms: number): Script {
-    this.hideOnly();
-    if (ms > 0) {
-      this.connectOnly([]);
-      yield* this.nemesis.sleep(ms);
-    }
-    if (ms > 0 && this.random.chance(3, 4)) this.hideOnly(leader);
+  /**
+   * Lets a leader take this many requests, and no more. It cannot replicate them, and meanwhile the others
+   * cannot elect another leader.
+   */
+  *strand(leader: number, requests: number): Script {
+    const { outsiders } = this;
+    this.connectOnly([]);
+    yield* this.hideOnly();
+    const timeoutMs = outsiders.length === 0 ? 100 : 600 + 400 * requests;
+    yield* this.afterMessages(leader, 'receive', requests, outsiders, timeoutMs);
+    // A fault at the boundary would precede the request.
+    yield* this.nemesis.sleep(1);
+    yield* this.hideOnly(leader);
   }
 
-  /** Waits until a member has passed `count` boundaries of a kind. It gives up if they are not a burst. */
-  *afterBoundaries(
+  /** Waits until a machine has exchanged `count` messages with `peers`. By default they must be a burst. */
+  *afterMessages(
     machine: number,
     kind: 'send' | 'receive',
     count: number,
     peers: readonly number[],
+    timeoutMs = 100,
   ): Script {
     const names = peers.map((peer) => this.nemesis.lane(peer).name);
     let left = count;
-    if (count > 0)
-      yield* this.nemesis.untilBoundary(
-        { machine, kind, where: ({ target }) => names.includes(target) && --left === 0 },
-        100,
-      );
+    const where = ({ target }: Boundary): boolean => names.includes(target) && --left === 0;
+    if (count > 0) yield* this.nemesis.untilBoundary({ machine, kind, where }, timeoutMs);
   }
 
-  /** Holds the messages on one link, whichever members are connected, until `releaseHeld`. */
-  hold(from: number, to: number): void {
-    this.held = { from, to };
-    this.nemesis.hold([from], [to]);
+  /**
+   * Lets each follower send the leader `count` messages, and holds the later ones until `releaseHeld`,
+   * whichever members are connected.
+   */
+  *holdAfter(count: number, followers: readonly number[], leader: number): Script {
+    const { nemesis } = this;
+    const left = new Map(followers.map((follower) => [follower, count]));
+    const { name } = nemesis.lane(leader);
+    while (count > 0 && left.size > 0) {
+      const where = ({ machine, target }: Boundary): boolean =>
+        target === name && left.set(machine, (left.get(machine) ?? 0) - 1).get(machine) === 0;
+      const sent = yield* nemesis.untilBoundary({ kind: 'send', machine: [...left.keys()], where }, 100);
+      if (sent === null) break;
+      left.delete(sent.machine);
+      nemesis.hold([sent.machine], [leader]);
+    }
+    if (left.size > 0) nemesis.hold([...left.keys()], [leader]);
+    this.held = { from: followers, to: leader };
   }
 
   releaseHeld(): void {
-    if (this.held !== null) this.nemesis.release([this.held.from], [this.held.to]);
+    if (this.held !== null) this.nemesis.release(this.held.from, [this.held.to]);
     this.held = null;
   }
 
@@ -141,45 +163,93 @@ function* huntLeaders(moves: Moves, first: number): Script {
   const { random } = moves;
   let [previous, leader] = [0, first];
   for (let left = random.between(2, 8); left > 0; left--) {
-    yield* moves.strand(leader, random.pick([0, 0, 150, 400, 1000]));
+    const requests = random.pick([0, 0, 1, 1, 3]);
+    yield* requests === 0 ? moves.hideOnly() : moves.strand(leader, requests);
     const voters = moves.quorum(previous !== 0 && random.chance(3, 4) ? [previous] : [], leader);
     [previous, leader] = [leader, yield* moves.elect(voters)];
-    yield* moves.afterBoundaries(leader, 'receive', random.pick([0, 0, 0, 2, 3, 5, 8]), voters);
+    yield* moves.afterMessages(leader, 'receive', random.pick([0, 0, 0, 2, 3, 5, 8]), voters);
   }
-  yield* moves.strand(leader, 400);
+  yield* moves.strand(leader, 2);
 }
 
 /**
- * Holds a follower's response to a leader until the same member leads in a later term. Meanwhile another
- * leader replaces the entries that the response is about.
+ * Holds the responses to a leader until the same member leads in a later term. Meanwhile a rival replaces the
+ * entries that they are about:
+ *
+ *     leader      leads, stranded            leads, replicates               overwritten  leads, stranded
+ *     rival                        leads, stranded              leads
+ *     followers                                 acknowledge . . . . . . . held . . . . . . . . . . . . -->
  */
-function* holdResponse(moves: Moves, first: number): Script {
+function* holdResponses(moves: Moves, first: number): Script {
   const { nemesis, random } = moves;
-  const strandMs = random.between(800, 2000);
-  yield* moves.strand(first, strandMs);
+  const requests = random.between(3, 5);
+  yield* moves.strand(first, requests);
   const voters = moves.quorum([], first);
   const rival = yield* moves.elect(voters);
-  yield* moves.strand(rival, random.between(100, 400));
-  const followers = voters.filter((each) => each !== rival);
-  const leader = yield* moves.elect([first, ...followers]);
-  const follower = random.pick([first, ...followers].filter((each) => each !== leader));
-  // The first responses to a new leader are often rejections, after which it sends the entries.
-  yield* moves.afterBoundaries(follower, 'send', random.pick([0, 1, 1, 1, 2]), [leader]);
-  moves.hold(follower, leader);
+  yield* moves.strand(rival, 1);
+  const others = [first, ...voters.filter((each) => each !== rival)];
+  const leader = yield* moves.elect(others);
+  const followers = others.filter((each) => each !== leader);
+  // The first response to a new leader is often a rejection, after which it sends the entries.
+  yield* moves.holdAfter(random.pick([0, 1, 1, 1, 1, 2]), followers, leader);
   yield* nemesis.sleepBetween(10, 30);
-  const second = yield* moves.elect(moves.quorum([rival, follower], leader));
-  moves.hideOnly(...nemesis.members);
-  const converging = nemesis.peers(follower);
-  moves.connectOnly(converging);
-  yield* nemesis.sleep(150);
-  // The member that hears nothing times out first. The others follow their leader until it does.
+  const second = yield* moves.elect([rival, ...followers]);
+  const rest = nemesis.peers(...followers);
+  moves.connectOnly(rest);
+  yield* moves.hideOnly(...nemesis.members);
+  yield* nemesis.sleep(250);
+  // The member that hears nothing from the leader is the first to time out.
   nemesis.partitionOneWay([second], [leader]);
   yield* nemesis.untilBoundary({ kind: 'term', machine: leader }, electionMsMax);
-  if ((yield* moves.elect(converging)) !== leader) return;
-  yield* moves.strand(leader, strandMs + random.between(0, 500));
+  if ((yield* moves.elect(rest)) !== leader) return;
+  yield* moves.strand(leader, requests);
   moves.releaseHeld();
   yield* nemesis.sleep(20);
   yield* deposeLeader(moves, leader);
+}
+
+/**
+ * Lets some members fall behind until another one renames a file, which is how a snapshot is usually saved.
+ * They then hold an election with that member. Returns its winner, and those members.
+ */
+function* electWithLaggards(moves: Moves, first: number): Script<[leader: number, laggards: number[]]> {
+  const { nemesis } = moves;
+  const quorum = moves.quorum([first]);
+  const laggards = nemesis.peers(...quorum);
+  moves.connectOnly(quorum);
+  yield* nemesis.sleep(300);
+  const renamed = yield* nemesis.untilBoundary({ kind: 'rename', machine: quorum }, 2000);
+  const voter = renamed?.machine ?? moves.random.pick(quorum);
+  moves.connectOnly([]);
+  yield* moves.hideOnly(voter);
+  const leader = yield* moves.elect([voter, ...laggards]);
+  yield* moves.hideOnly();
+  return [leader, laggards.filter((each) => each !== leader)];
+}
+
+/** Goes on to delay some of the messages with which the laggards catch up, until they have moved on. */
+function* delayCatchUp(moves: Moves, first: number): Script {
+  const { nemesis, random } = moves;
+  const [leader, laggards] = yield* electWithLaggards(moves, first);
+  yield* moves.afterMessages(leader, 'receive', random.pick([0, 1, 1, 1, 2]), laggards);
+  const delayMinMs = random.between(1000, 3000);
+  // A message that may be reordered does not hold up those behind it.
+  nemesis.link([leader], laggards, { delayMinMs, reorderPer10k: 10_000 });
+  yield* nemesis.sleepBetween(10, 50);
+  nemesis.link([leader], laggards, {});
+  yield* nemesis.sleep(delayMinMs + 100);
+}
+
+/** Crashes a deposed leader soon after its successor has replaced the entries that only it had. */
+function* crashDeposed(moves: Moves, leader: number): Script {
+  const { nemesis, random } = moves;
+  yield* moves.strand(leader, random.between(3, 6));
+  yield* moves.strand(yield* moves.elect(nemesis.peers(leader)), 1);
+  yield* moves.hideOnly(...nemesis.members);
+  moves.connectOnly(nemesis.members);
+  yield* nemesis.untilBoundary({ kind: 'write', machine: leader }, 1000);
+  yield* nemesis.sleepBetween(1, random.pick([10, 1000, 1000]));
+  yield* powerLosses(nemesis, leader);
 }
 
 /** Holds the votes for a candidate until it campaigns in a later term, and the others have moved on. */
@@ -231,7 +301,7 @@ function* crashVoter(moves: Moves, leader: number): Script {
     electionMsMax,
   );
   if (boundary === null) throw new NoLeader();
-  yield* moves.afterBoundaries(boundary.machine, 'send', moves.random.pick([0, 1, 1]), voters);
+  yield* moves.afterMessages(boundary.machine, 'send', moves.random.pick([0, 1, 1]), voters);
   yield* nemesis.sleep(1);
   yield* powerLosses(nemesis, boundary.machine);
 }
@@ -251,6 +321,15 @@ function* crashReplica(moves: Moves, leader: number): Script {
   yield* nemesis.sleepBetween(100, 500);
 }
 
+/** Crashes a deposed leader before it rejoins, so that it has its own entries but no commit index. */
+function* crashStranded(moves: Moves, leader: number): Script {
+  const { nemesis, random } = moves;
+  yield* moves.strand(leader, random.between(1, 3));
+  yield* deposeLeader(moves, leader);
+  yield* powerLosses(nemesis, leader);
+  yield* nemesis.sleepBetween(100, 1500);
+}
+
 interface Attack {
   /** The fault families that it needs besides `partition`. */
   readonly families: readonly string[];
@@ -262,11 +341,14 @@ interface Attack {
 const attacks: readonly Attack[] = [
   { families: [], weight: 4, run: huntLeaders },
   { families: [], weight: 1, run: deposeLeader },
-  { families: ['network'], weight: 3, run: holdResponse },
+  { families: ['network'], weight: 4, run: delayCatchUp },
+  { families: ['network'], weight: 4, run: holdResponses },
   { families: ['network'], weight: 1, run: holdVotes },
   { families: ['network'], weight: 1, run: reverseAppends },
   { families: ['crash'], weight: 2, run: crashVoter },
   { families: ['crash'], weight: 2, run: crashReplica },
+  { families: ['crash'], weight: 2, run: crashDeposed },
+  { families: ['crash'], weight: 2, run: crashStranded },
   { families: ['pause'], weight: 1, run: ({ nemesis }, leader) => pauseLeader(nemesis, leader) },
 ];
 
@@ -293,11 +375,17 @@ export class RoleFaults {
     );
   }
 
-  /** Runs one attack, if this seed has any and a group has a leader. Returns whether it did. */
-  *attack(): Script<boolean> {
-    const { nemesis, random, targets } = this;
-    const groups = [...nemesis.internals.groups].filter(
+  /** Whether this seed has nothing but attacks now, so that many fit in and no other fault upsets one. */
+  get isExclusive(): boolean {
+    return this.lot < 2 && this.groups().some(([, { members }]) => members.length === this.targets.length);
+  }
+
+  /** Returns the groups to attack now. */
+  private groups(): [string, GroupView][] {
+    const { nemesis, targets, allowed } = this;
+    return [...nemesis.internals.groups].filter(
       ([name, group]) =>
+        allowed.length > 0 &&
         group.members.length > 2 &&
         // A service that runs alongside other programs is seldom the code under test.
         this.lot < (group.members.length === targets.length ? 4 : 1) &&
@@ -305,7 +393,19 @@ export class RoleFaults {
         this.electing.get(name) !== false &&
         group.leader() !== 0,
     );
-    if (groups.length === 0 || random.chance(1, 5)) return false;
+  }
+
+  /** Gives the members a moment to converge after an attack, and to elect a leader if they have none. */
+  *settle(): Script {
+    yield* this.nemesis.sleep(this.random.between(50, 400));
+    yield* this.nemesis.until(() => this.isExclusive, 2000);
+  }
+
+  /** Runs one attack, if this seed has any and a group has a leader. Returns whether it did. */
+  *attack(): Script<boolean> {
+    const { nemesis, random } = this;
+    const groups = this.groups();
+    if (groups.length === 0 || (!this.isExclusive && random.chance(1, 4))) return false;
     const attack = pickWeighted(random, this.allowed, ({ weight }) => weight);
     if (attack === undefined) return false;
     const [name, group] = random.pick(groups);

@@ -77,6 +77,7 @@ function ofMessage(messageId: string): StructuredMessage | undefined {
     case 'raft/committed-entry-lost':
       return msg('headline/committed-entry-lost', 'A committed entry was lost in a restart.');
     case 'raft/committed-entry-removed':
+    case 'raft/own-commit-removed':
       return msg('headline/committed-entry-removed', 'A member removed a committed entry from its log.');
     case 'raft/term-decreased':
       return msg('headline/term-decreased', 'A member went back to an earlier term.');

@@ -123,6 +123,10 @@ const rules = {
     'raft-rule/own-term',
     'Raft paper 5.4.2 and figure 8: a leader counts replicas only for an entry of its own term.',
   ),
+  oldSnapshot: msg(
+    'raft-rule/old-snapshot',
+    'Raft paper 7: a follower ignores a snapshot that is behind its own state.',
+  ),
   snapshot: msg('raft-rule/snapshot', 'Raft paper 7: a snapshot covers only committed entries.'),
 };
 
@@ -360,6 +364,7 @@ export class ConsensusChecker {
   private updateLog(replica: Replica, state: PublishedState, isSameLeader: boolean): void {
     const { member, term, log, hasLog } = replica;
     const { lastIndex, snapshotIndex: before } = log;
+    const committedTerm = this.knownTermAt(replica, replica.commitIndex) ?? inSnapshot;
     const { snapshotIndex = hasLog ? before : 0, firstIndex = snapshotIndex + 1 } = state;
     log.snapshotIndex = snapshotIndex;
     if (snapshotIndex !== before)
@@ -393,6 +398,15 @@ export class ConsensusChecker {
           },
         ),
         rules.truncation,
+      );
+    if (removed > 0 && index <= replica.commitIndex && !log.has(replica.commitIndex, committedTerm))
+      this.host.report(
+        'stateMachineSafety',
+        msg('raft/own-commit-removed', '{member} removed entry {index}, which it had committed', {
+          member: this.host.nameOf(member),
+          index: replica.commitIndex,
+        }),
+        snapshotIndex < before ? rules.oldSnapshot : rules.truncation,
       );
     if (!hasLog || removed > 0) this.checkCopies(replica, hasLog ? 'truncation' : 'restart');
   }

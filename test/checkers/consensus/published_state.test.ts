@@ -253,6 +253,13 @@ describe('a snapshot', () => {
     expect(found()).toEqual(['stateMachineSafety raft/uncommitted-snapshot']);
   });
 
+  it('does not take a member back', () => {
+    const { set, found } = committed();
+    set(3, { snapshotIndex: 2, commitIndex: 2 });
+    set(3, { snapshotIndex: 1, commitIndex: 1 });
+    expect(found()).toEqual(['stateMachineSafety raft/own-commit-removed']);
+  });
+
   it('does not hide the entries that a leader commits in the same step', () => {
     const { set, found } = committed();
     set(1, { log: [1, 1, 1] });
