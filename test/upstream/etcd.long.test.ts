@@ -279,6 +279,35 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect([violatedIn(info), info.summary.firedFailpoints?.length]).toEqual([[], 1]);
   });
 
+  it('lets a lease expire whose first leader wrote no checkpoint', () => {
+    const settings = { leaseCheckpoints: true, leaseCheckpointMs: 1000 };
+    const scenario: EtcdScenario = {
+      name: 'early-transfer',
+      description: 'The leader changes right after a grant, and then more often than the TTL.',
+      machines: { etcd: etcd({ version: '3.6', triggeredFaults: false, ...settings }) },
+      clients: 1,
+      durationMs: 24_000,
+      recoveryMs: 0,
+      *workload(client) {
+        const granted = yield* client.etcd.leaseGrant(8);
+        if (granted.status !== 'ok') return;
+        yield* client.etcd.put(bytes('key'), bytes('held'), { lease: granted.response.ID });
+        yield* client.sleep(21_000);
+        const got = yield* client.get('key');
+        if (got.status === 'ok' && got.value === null) client.log('expired');
+      },
+      *nemesis(nemesis) {
+        for (let waitMs = 300; ; waitMs = 6000) {
+          yield* nemesis.sleep(waitMs);
+          yield* nemesis.admin('moveLeader', nemesis.followers()[0] ?? 0, nemesis.leader());
+        }
+      },
+      check: ({ logs }) => logs('expired').length === 1,
+    };
+    const { info } = runScenario({ scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' });
+    expect(violatedIn(info)).toEqual([]);
+  });
+
   it('gets failpoints from the default nemesis, in the families that it has', () => {
     const effectsWith = (nemesis: NemesisOptions): Set<string> => {
       const given = { machines: { etcd: etcd({ members: 1, version: '3.6' }) }, nemesis, durationMs: 12_000 };

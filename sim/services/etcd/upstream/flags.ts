@@ -42,6 +42,13 @@ const flags: Readonly<Record<string, Flag>> = {
   persistLeaseCheckpoints: { name: 'enable-lease-checkpoint-persist', gate: 'LeaseCheckpointPersist' },
 };
 
+/**
+ * A new leader extends each lease by the election timeout of 1 s. If a whole TTL is still left at its first
+ * checkpoint, rounded up to seconds, upstream skips that one and all later ones. With its own interval of
+ * five minutes, that cannot happen.
+ */
+const checkpointMsMin = 2000;
+
 /** The knobs of the workload's clients, which apply to any etcd. */
 const clientKnobs: ReadonlySet<string> = new Set(['clientTimeoutMs', 'clientWatchWindow']);
 
@@ -71,10 +78,14 @@ export function configure(
   settings: MemberSettings,
   knobs: Knobs,
 ): { readonly args: readonly string[]; readonly env: Readonly<Record<string, string>> } {
+  const { leaseCheckpointMs } = settings;
   const { autoCompaction = { mode: 'off' }, ...plain } = {
     ...knobs,
     ...memberSettingsOf(knobs),
     ...settings,
+    ...(leaseCheckpointMs !== undefined && {
+      leaseCheckpointMs: Math.max(leaseCheckpointMs, checkpointMsMin),
+    }),
   };
   const args: string[] = [];
   const gates: string[] = [];
