@@ -116,6 +116,11 @@ const groups: Readonly<Record<string, readonly CommandEntry[]>> = {
   ],
   'Learn from known bugs and other systems': [
     {
+      name: 'lab',
+      summary: 'write your own Raft in five stages, and test or grade it',
+      load: async () => (await import('./commands/lab.ts')).defineLab,
+    },
+    {
       name: 'bugs',
       summary: 'list, reproduce and search for known etcd bugs',
       load: async () => (await import('./commands/bugs.ts')).defineBugs,

@@ -57,6 +57,11 @@ const benchmarks = {
     targets: ['program', 'report'],
     entry: 'tools/bugs/regressions.mjs',
   },
+  lab: {
+    purpose: "seeds until the lab's stages find each mutant of the reference solution",
+    targets: ['modules', 'quick-program'],
+    entry: 'dist/test/lab/bench.js',
+  },
   hunt: {
     purpose: "runs until a random search finds each of etcd's known bugs; updates the record",
     targets: ['modules', 'program'],

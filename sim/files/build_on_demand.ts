@@ -12,6 +12,7 @@ import { UsageError } from '../base/usage_error.ts';
 const outputs = {
   report: 'dist/viz/standalone.html',
   viewer: 'dist/viz/index.html',
+  types: 'dist/types',
   fleet: 'fleet/dist/command.js',
 };
 

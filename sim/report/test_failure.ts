@@ -27,6 +27,8 @@ export interface FailureOptions {
   readonly directory: string;
   /** The command that reproduces the failure. */
   readonly reproduce: string;
+  /** The means of shrinking it further, as the subject of a sentence (default: the option of `simTest`). */
+  readonly shrinkFurther?: string;
   readonly shrinking: ShrinkOptions;
   readonly explaining: ExplainOptions;
 }
@@ -73,7 +75,7 @@ export function explainFailure(request: RunRequest, file: RunFile, options: Fail
 function shrinkFailure(
   request: RunRequest,
   original: RunFile,
-  { directory, reproduce, shrinking, explaining }: FailureOptions,
+  { directory, reproduce, shrinking, explaining, shrinkFurther = 'More `shrinkAttempts`' }: FailureOptions,
 ): { file: RunFile; lines: string[] } {
   try {
     const shrunk = shrink(request, {
@@ -89,7 +91,7 @@ function shrinkFailure(
     const lines = describeShrinking(file.info, shrunk);
     if (!shrunk.exhausted)
       lines.push(
-        `Shrinking stopped after ${plural(shrunk.tried, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`,
+        `Shrinking stopped after ${plural(shrunk.tried, 'attempt')}. ${shrinkFurther} may shrink it further.`,
       );
     return { file, lines };
   } catch (error) {

@@ -191,6 +191,7 @@ export class Run {
         parameters: request,
         nemesisOptions: typeof scenario.nemesis === 'function' ? null : (scenario.nemesis ?? {}),
         reload: () => reload?.().machines[group.name],
+        history: () => this.history,
         spawn: (runtime, options) =>
           group.machines.map((number) => {
             const known = world.endpoints[number];
@@ -457,6 +458,7 @@ export class Run {
           msg('service/not-ready', '{service} never became ready', { service: this.awaited }),
         );
       world.healedNs = this.nowNs;
+      for (const { instance } of services) instance.afterHealing?.();
       // Nothing can recover, and a process that keeps restarting costs real time.
       const { hasFailed } = this.readyCheck;
       const awaitLiveness = watchLiveness(

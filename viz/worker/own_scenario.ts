@@ -4,6 +4,7 @@
  * detcd, because its services share classes and state with the runner.
  */
 import * as workloads from '../../scenarios/api.ts';
+import * as lab from '../../scenarios/lab/api.ts';
 import * as checkers from '../../sim/api/checkers.ts';
 import * as extend from '../../sim/api/extend.ts';
 import * as library from '../../sim/api/browser.ts';
@@ -24,6 +25,7 @@ const entryPoints: Readonly<Record<string, unknown>> = {
   'detcd/extend': extend,
   'detcd/scenario': workloads,
   'detcd/checkers': checkers,
+  'detcd/lab': lab,
 };
 
 /** Returns the user's scenario, or an empty list if there is none. `detcd view` has already validated it. */

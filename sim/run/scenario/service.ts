@@ -5,6 +5,7 @@
  */
 import * as z from 'zod';
 import { syncFunction } from '../../base/input.ts';
+import type { Operation } from '../../checkers/history/operation.ts';
 import type { NemesisOptions } from '../../faults/default_nemesis.ts';
 import type { AnyFaultType } from '../../faults/fault.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
@@ -140,6 +141,11 @@ export interface ServiceContext extends MachineGroup {
    * @internal
    */
   readonly reload?: () => AnyService | undefined;
+  /**
+   * Returns the operations of the workload's clients so far.
+   * @internal
+   */
+  readonly history: () => readonly Operation<unknown, unknown>[];
   /** Puts a process on each machine of the group. Call it again, with a `process` name, to add another. */
   readonly spawn: <Running extends Process>(
     runtime: Runtime<Running>,
@@ -253,6 +259,11 @@ export interface ServiceInstance<
   beforeHealing?(workloadContinues: boolean): void;
   /** Recovery phase: replaces the default, which restores, resumes and restarts each of its machines. */
   heal?(): void;
+  /**
+   * Recovery phase: runs once the faults are healed, while the workload goes on. It may call `world.run`.
+   * @internal
+   */
+  afterHealing?(): void;
   /** Final reads, once everything has settled. It may call `world.run`. */
   finalReads?(): void;
   /**
@@ -317,6 +328,7 @@ export const instanceSchema: z.ZodType = z
     startFaults: syncFunction,
     beforeHealing: syncFunction,
     heal: syncFunction,
+    afterHealing: syncFunction,
     finalReads: syncFunction,
     checkHistory: syncFunction,
     report: syncFunction,

@@ -10,6 +10,7 @@ import { execPath, versions } from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { getTsconfig } from 'get-tsconfig';
 import { packageRoot } from '../../../core/host/package_root.ts';
+import { withoutWatchdog } from '../../run/machines/process.ts';
 import { cachedOnDisk, contentHash } from './disk_cache.ts';
 
 /** The entry module to bundle, and the environment in which the result will run. */
@@ -47,7 +48,7 @@ export function bundle(request: BundleRequest): BundleResult {
   return cachedOnDisk(
     [request, getTsconfig(request.file), version, versions.node, readFileSync(main, 'utf8')],
     () => {
-      const result = runBundler(request);
+      const result = withoutWatchdog(() => runBundler(request));
       return { result, hash: hashOfInputs(result) };
     },
     ({ result, hash }) => 'code' in result && !result.isStale && hash === hashOfInputs(result),

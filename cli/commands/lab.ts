@@ -1,0 +1,199 @@
+/** `detcd lab`: creates, tests and grades the Raft lab (docs/how-to/lab.md). Its stages are in scenarios/lab. */
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { Option } from 'commander';
+import { shellQuote } from '../../core/host/printing.ts';
+import {
+  guideOf,
+  scenarioFileOf,
+  type StageName,
+  stageNames,
+  stageNumber,
+} from '../../scenarios/lab/stages.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import { buildIfMissing } from '../../sim/files/build_on_demand.ts';
+import { claimDirectory } from '../../sim/files/run_files.ts';
+import type { FailedSeed } from '../../sim/pool/local_runner.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { formatElapsed, locatedMessage, plural, styleFor } from '../../sim/report/format.ts';
+import { explainFailure } from '../../sim/report/test_failure.ts';
+import { formatVerdict } from '../../sim/report/verdict.ts';
+import type { RunFile } from '../../sim/trace/codec.ts';
+import { createLab, solutionFile } from '../lab/folder.ts';
+import { childCommand, gradeSubmission, reportStage } from '../lab/grading.ts';
+import { searchStage, type SeedRange, type StageResult } from '../lab/search.ts';
+import { type CliCommand, print } from '../shared/command.ts';
+import { integer, parseDurationMs } from '../shared/flags.ts';
+import { StepProgress } from '../shared/step_progress.ts';
+
+/** Few enough for a verdict within seconds. `detcd shrink` goes further. */
+const shrinkAttempts = 40;
+
+const stageList = stageNames.map((name) => `${stageNumber(name)} ${name}`).join(', ');
+
+function seedOptions(): Option[] {
+  return [
+    new Option('--seeds <N>', 'seeds for each stage').argParser(integer(1)).default(50),
+    new Option('--from <N>', 'the first seed').argParser(integer(0, 1e15)).default(1),
+  ];
+}
+
+/** Defines `detcd lab`. */
+export function defineLab(command: CliCommand): void {
+  command
+    .explain(`A lab in which you write your own Raft (docs/how-to/lab.md). Its stages are ${stageList}.`)
+    .withSubcommands()
+    .exitCodes('0 every stage passed, 1 a stage did not, 2 usage error');
+  command
+    .command('init')
+    .description('create a folder with a skeleton, the stages and their guides')
+    .argument('[DIR]', 'the new folder', 'raft-lab')
+    .runs(init);
+  command
+    .command('test')
+    .description('run the stages of the lab in this folder, and explain the first failing seed')
+    .argument('[STAGE]', "a stage's number or name (default: all, in order)", parseStage)
+    .addOptions(seedOptions())
+    .runs(test);
+  command
+    .command('grade')
+    .description(
+      "print one line of JSON for each submission, with the result of each stage. It runs the students' code without a sandbox",
+    )
+    .argument('<DIR...>', `the folders that have a ${solutionFile}`)
+    .option('--stage <STAGES>', 'only these comma-separated stages (default: all)', (text) =>
+      text.split(',').map(parseStage),
+    )
+    .addOptions(seedOptions())
+    .option(
+      '--time <T>',
+      'the wall time limit of a stage (default: 6s for each seed, at least 1m)',
+      parseDurationMs,
+    )
+    .runs(grade);
+  command
+    .command(childCommand, { hidden: true })
+    .argument('<STAGE>', '', parseStage)
+    .addOptions(seedOptions())
+    .runs(reportStage);
+}
+
+function parseStage(text: string): StageName {
+  const stage = stageNames.find((name) =>
+    [name, String(stageNumber(name)), `${stageNumber(name)}-${name}`].includes(text),
+  );
+  if (stage === undefined) throw new UsageError(`there is no stage "${text}". The stages are ${stageList}.`);
+  return stage;
+}
+
+function init(path: string): number {
+  createLab(path);
+  // A clone builds its declarations on demand, and the student's editor needs them.
+  buildIfMissing('types');
+  print(`Created the lab in ${path}. Read its README.md, and then write your Raft in ${solutionFile}:
+
+  cd ${shellQuote(path)}
+  npm test        # fails until you have followed ${guideOf('elections')}
+  npm run view    # serves the lessons that the guides link to`);
+  return exitCodes.passed;
+}
+
+const titleOf = (stage: StageName): string => `stage ${stageNumber(stage)} (${stage})`;
+
+async function test(only: StageName | undefined, range: SeedRange): Promise<number> {
+  const stages = only === undefined ? stageNames : [only];
+  const missing = stages.map(scenarioFileOf).find((path) => !existsSync(path));
+  if (missing !== undefined)
+    throw new UsageError(
+      `${missing}: no such file. Run this command in the folder of a lab, which \`detcd lab init\` creates.`,
+    );
+  for (const stage of stages) {
+    const code = await testStage(stage, range); // oxlint-disable-line no-await-in-loop
+    if (code !== exitCodes.passed) return code;
+  }
+  const next = only === undefined ? undefined : stageNames[stageNumber(only)];
+  if (next !== undefined) print(`Next: ${guideOf(next)}`);
+  return exitCodes.passed;
+}
+
+async function testStage(stage: StageName, range: SeedRange): Promise<number> {
+  const progress = new StepProgress(titleOf(stage));
+  const { result, failure } = await searchStage(scenarioFileOf(stage), range, {
+    onSeed: (seed) => progress.show(`seed ${seed - range.from + 1} of ${range.seeds}`),
+    onAbort(aborted) {
+      printFailure(stage, aborted, [describeProblem(aborted)]);
+      process.exit(exitCodes.failed);
+    },
+  });
+  progress.clear();
+  if (result.status === 'passed') {
+    const summary = `${titleOf(stage)}: ${plural(result.seeds, 'seed')} in ${formatElapsed(progress.elapsedMs)}`;
+    print(formatVerdict('passed', summary, styleFor(process.stdout)));
+    return exitCodes.passed;
+  }
+  if (result.id === 'lab/load') throw new UsageError(result.message ?? '');
+  const lines =
+    failure?.problem === null ? explain(stage, result, failure, progress) : [describeProblem(result)];
+  printFailure(stage, result, lines);
+  return exitCodes.failed;
+}
+
+function describeProblem({ id, message = '', location }: StageResult): string {
+  return `${id}: ${locatedMessage({ message, ...(location && { location }) })}`;
+}
+
+function commandFor(verb: 'run' | 'shrink', stage: StageName, { seed, members }: StageResult): string {
+  return `npx detcd ${verb} ./${scenarioFileOf(stage)} --seed ${seed} --members ${members}`;
+}
+
+function explain(
+  stage: StageName,
+  result: StageResult,
+  { request, file }: FailedSeed & { readonly file: RunFile },
+  progress: StepProgress,
+): string[] {
+  const name = [request.scenario.name, request.seed];
+  try {
+    return explainFailure(request, file, {
+      directory: claimDirectory(join('runs', name.join('-')), [name, resolve(scenarioFileOf(stage))]),
+      reproduce: commandFor('run', stage, result),
+      shrinkFurther: `\`${commandFor('shrink', stage, result)}\``,
+      shrinking: {
+        attempts: shrinkAttempts,
+        onRun: ({ tried }) => progress.show(`shrinking, attempt ${tried} of at most ${shrinkAttempts}`),
+      },
+      explaining: { onReplay: (number) => progress.show(`explaining, replay ${number}`) },
+    });
+  } finally {
+    progress.clear();
+  }
+}
+
+function printFailure(stage: StageName, result: StageResult, lines: readonly string[]): void {
+  const { seed, members } = result;
+  const where = seed === undefined ? '' : `, seed ${seed} with ${members} members`;
+  print(`\n${formatVerdict('failed', titleOf(stage) + where, styleFor(process.stdout))}`);
+  for (const line of lines) print(line === '' ? '' : `  ${line}`);
+  if (seed !== undefined) print(`  reproduce: ${commandFor('run', stage, result)}`);
+  print(`  guide: ${guideOf(stage)}`);
+}
+
+async function grade(
+  submissions: readonly string[],
+  {
+    stage: stages = stageNames,
+    from,
+    seeds,
+    time,
+  }: SeedRange & { stage?: readonly StageName[]; time?: number },
+): Promise<number> {
+  // Node's timers cannot wait for more than 24 days.
+  const timeMs = time ?? Math.min(Math.max(60_000, 6000 * seeds), 2 ** 31 - 1);
+  let code: number = exitCodes.passed;
+  for (const submission of submissions) {
+    const result = await gradeSubmission(submission, { stages, from, seeds, timeMs }); // oxlint-disable-line no-await-in-loop
+    print(JSON.stringify(result));
+    if (!result.passed) code = exitCodes.failed;
+  }
+  return code;
+}

@@ -1,0 +1,27 @@
+/** The stages of the Raft lab. Each one asks for everything that the earlier ones do. */
+
+/** The names of the lab's stages, in order. */
+export const stageNames = ['elections', 'replication', 'persistence', 'clients', 'snapshots'] as const;
+
+/** The name of a stage of the lab. */
+export type StageName = (typeof stageNames)[number];
+
+/** Returns the number of a stage, from 1. */
+export function stageNumber(stage: StageName): number {
+  return stageNames.indexOf(stage) + 1;
+}
+
+/** Whether `stage` asks for the subject of `earlier` too. */
+export function includesStage(stage: StageName, earlier: StageName): boolean {
+  return stageNumber(stage) >= stageNumber(earlier);
+}
+
+/** Returns the path of a stage's guide within a lab's folder. */
+export function guideOf(stage: StageName): string {
+  return `guides/${stageNumber(stage)}-${stage}.md`;
+}
+
+/** Returns the path of a stage's scenario within a lab's folder. */
+export function scenarioFileOf(stage: StageName): string {
+  return `stages/${stageNumber(stage)}-${stage}.ts`;
+}
