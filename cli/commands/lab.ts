@@ -15,7 +15,7 @@ import { buildIfMissing } from '../../sim/files/build_on_demand.ts';
 import { claimDirectory } from '../../sim/files/run_files.ts';
 import type { FailedSeed } from '../../sim/pool/local_runner.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { formatElapsed, locatedMessage, plural, styleFor } from '../../sim/report/format.ts';
+import { formatElapsed, plural, styleFor } from '../../sim/report/format.ts';
 import { explainFailure } from '../../sim/report/test_failure.ts';
 import { formatVerdict } from '../../sim/report/verdict.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
@@ -121,7 +121,7 @@ async function testStage(stage: StageName, range: SeedRange): Promise<number> {
   const { result, failure } = await searchStage(scenarioFileOf(stage), range, {
     onSeed: (seed) => progress.show(`seed ${seed - range.from + 1} of ${range.seeds}`),
     onAbort(aborted) {
-      printFailure(stage, aborted, [describeProblem(aborted)]);
+      printFailure(stage, aborted, describeProblem(aborted));
       process.exit(exitCodes.failed);
     },
   });
@@ -131,15 +131,16 @@ async function testStage(stage: StageName, range: SeedRange): Promise<number> {
     print(formatVerdict('passed', summary, styleFor(process.stdout)));
     return exitCodes.passed;
   }
-  if (result.id === 'lab/load') throw new UsageError(result.message ?? '');
   const lines =
-    failure?.problem === null ? explain(stage, result, failure, progress) : [describeProblem(result)];
+    failure?.problem === null ? explain(stage, result, failure, progress) : describeProblem(result);
   printFailure(stage, result, lines);
   return exitCodes.failed;
 }
 
-function describeProblem({ id, message = '', location }: StageResult): string {
-  return `${id}: ${locatedMessage({ message, ...(location && { location }) })}`;
+function describeProblem({ id, message = '', location }: StageResult): string[] {
+  return `${id}${location === undefined ? '' : ` (${location.file}:${location.line})`}: ${message}`.split(
+    '\n',
+  );
 }
 
 function commandFor(verb: 'run' | 'shrink', stage: StageName, { seed, members }: StageResult): string {
@@ -153,14 +154,16 @@ function explain(
   progress: StepProgress,
 ): string[] {
   const name = [request.scenario.name, request.seed];
+  // Every run with a storm is slow.
+  const attempts = result.id === 'process/no-storm' ? shrinkAttempts / 10 : shrinkAttempts;
   try {
     return explainFailure(request, file, {
       directory: claimDirectory(join('runs', name.join('-')), [name, resolve(scenarioFileOf(stage))]),
       reproduce: commandFor('run', stage, result),
       shrinkFurther: `\`${commandFor('shrink', stage, result)}\``,
       shrinking: {
-        attempts: shrinkAttempts,
-        onRun: ({ tried }) => progress.show(`shrinking, attempt ${tried} of at most ${shrinkAttempts}`),
+        attempts,
+        onRun: ({ tried }) => progress.show(`shrinking, attempt ${tried} of at most ${attempts}`),
       },
       explaining: { onReplay: (number) => progress.show(`explaining, replay ${number}`) },
     });
@@ -175,7 +178,7 @@ function printFailure(stage: StageName, result: StageResult, lines: readonly str
   print(`\n${formatVerdict('failed', titleOf(stage) + where, styleFor(process.stdout))}`);
   for (const line of lines) print(line === '' ? '' : `  ${line}`);
   if (seed !== undefined) print(`  reproduce: ${commandFor('run', stage, result)}`);
-  print(`  guide: ${guideOf(stage)}`);
+  print(`  this stage's guide: ${guideOf(stage)}`);
 }
 
 async function grade(

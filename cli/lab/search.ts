@@ -1,12 +1,13 @@
 /** Runs the seeds of one stage of the lab in this process, until one does not pass. */
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedScenario } from '../../sim/load/loader.ts';
+import { LoadError } from '../../sim/load/scenario_bundle.ts';
 import { type FailedSeed, LocalRunner } from '../../sim/pool/local_runner.ts';
 import { inconclusiveReasons } from '../../sim/run/verdict/vacuity.ts';
 import { locate } from '../../sim/run/world/location.ts';
 import { useProjectPaths } from '../../sim/runtimes/node/project_paths.ts';
 import { activitiesOf, type SwarmResult } from '../../sim/search/swarm.ts';
-import type { SourceLine, Violation } from '../../sim/trace/violation.ts';
+import type { SourceLine } from '../../sim/trace/violation.ts';
 import { foundLoop, watchForLoops } from '../../sim/watchdog/watchdog.ts';
 import { watched } from '../../sim/world/open_call.ts';
 import { loader } from '../shared/run_selection.ts';
@@ -98,7 +99,9 @@ export async function searchStage(
     return { result: { status: 'failed', seeds, id: reason.id, message: reason.message } };
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    return { result: resultAt('error', range, undefined, { id: 'lab/load', message: error.message }) };
+    const location = error instanceof LoadError ? error.location : undefined;
+    const problem = { id: 'lab/load', message: error.message, ...(location && { location }) };
+    return { result: resultAt('error', range, undefined, problem) };
   } finally {
     process.off('exit', onExit);
   }
@@ -136,7 +139,7 @@ function describeFailure({ seed, file, problem }: FailedSeed, range: SeedRange):
     return resultAt('error', range, Number(seed), { id, message: problem.join('\n') });
   }
   const { violations, checks } = file.info.verdict;
-  const violation: Violation | undefined = violations[0];
+  const [violation] = violations;
   if (violation !== undefined) return resultAt('failed', range, Number(seed), violation);
   const { id = 'lab/undecided', detail } = checks.find(({ status }) => status === 'unknown') ?? {};
   return resultAt('error', range, Number(seed), {

@@ -3,7 +3,7 @@ import { describeValue, UsageError } from '../../sim/base/input.ts';
 import type { FaultFamily } from '../../sim/faults/default_nemesis.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
-import { finalRequests, putWorkload, retryWorkload, storeModel } from './clients.ts';
+import { finalRequests, putWorkload, retryWorkload } from './clients.ts';
 import { labCluster } from './cluster.ts';
 import { includesStage, type StageName, stageNames, stageNumber } from './stages.ts';
 
@@ -50,6 +50,5 @@ export function labStage(stage: StageName, program: (machine: Machine) => Progra
       workload: hasRetries ? retryWorkload : putWorkload,
       finalReads: finalRequests(hasRetries),
     }),
-    ...(hasRetries && { model: storeModel }),
   };
 }

@@ -1,14 +1,4 @@
-/**
- * The clients of the lab's key-value store, and its sequential specification.
- *
- * Every attempt is an operation of the history, so a retried write occurs there several times. The model
- * therefore keeps each client's last write, as a correct server does:
- *
- *     c1  append(a, "c1.7 ") |--- timeout      append(a, "c1.7 ") |---| = "c1.7 "     takes effect once
- *     c2                          get(a) |---| = "c1.7 "
- */
-import { msg } from '../../sim/base/message.ts';
-import { dataText, impossible, type Model } from '../../sim/checkers/linearizability/model.ts';
+/** The clients of the lab's key-value store. Each attempt of a request is an operation of the history. */
 import type { Client } from '../../sim/run/workload/clients.ts';
 import type { Script } from '../../sim/world/script.ts';
 
@@ -121,28 +111,3 @@ export function finalRequests(hasReads: boolean): (client: Client) => Script {
 export function describeCommand({ op, key, value }: Command): string {
   return op === 'get' ? `get(${key})` : `${op}(${key}, ${JSON.stringify(value)})`;
 }
-
-interface KeyState {
-  readonly value: string;
-  /** By client: its last write to this key, and the response. */
-  readonly lastWrites: Readonly<Record<string, { readonly sequence: number; readonly response: string }>>;
-}
-
-/** The specification of one key. */
-export const storeModel: Model<KeyState, Command, unknown> = {
-  initial: { value: '', lastWrites: {} },
-  part: ({ key }) => key,
-  writes: ({ op }) => op !== 'get',
-  step(state, { op, value, client, sequence }, output) {
-    if (op === 'get') return output === state.value ? state : impossible;
-    const last = state.lastWrites[client];
-    if (last !== undefined && sequence <= last.sequence)
-      return sequence === last.sequence && output === last.response ? state : impossible;
-    const response = op === 'put' ? value : state.value + value;
-    if (output !== undefined && output !== response) return impossible;
-    return { value: response, lastWrites: { ...state.lastWrites, [client]: { sequence, response } } };
-  },
-  describe: (input, output) =>
-    describeCommand(input) + (output === undefined ? '' : ` = ${dataText(output)}`),
-  describeState: ({ value }) => msg('lab/value-is', 'the value is {value}', { value: JSON.stringify(value) }),
-};

@@ -1,6 +1,5 @@
 /** The service of a lab's stage: a solution's `callback` machines, with the stage's own checks. */
 import { nsPerMs } from '../../core/limits.ts';
-import { linearizabilityGuarantee } from '../../sim/checkers/linearizability/check.ts';
 import type { CheckReport } from '../../sim/run/scenario/service.ts';
 import {
   callback,
@@ -9,22 +8,23 @@ import {
   type NodeState,
   type Program,
 } from '../../sim/runtimes/callback/callback.ts';
-import type { Violation } from '../../sim/trace/violation.ts';
+import type { Property, Violation } from '../../sim/trace/violation.ts';
 import { CompactionCheck } from './compaction.ts';
-import { helpFor, labProperties, linearizabilityRule } from './properties.ts';
+import { checkLinearizability, findRepetition } from './linearizability.ts';
+import { helpFor, labProperties } from './properties.ts';
 import { RecoveryChecks } from './recovery.ts';
-import { type Attempt, CommittedRequests, findRepeatedWrite } from './responses.ts';
+import { type Attempt, CommittedRequests } from './responses.ts';
 import { includesStage, type StageName } from './stages.ts';
 
 /** The time in which the last snapshots reach the disks. */
 const settleMs = 1000;
+const noReport: CheckReport = { checks: [], violations: [] };
 
 /** Returns the machines that run `program` in a stage. */
 export function labCluster(stage: StageName, program: (machine: Machine) => Program): CallbackService {
   const service = callback(program, { count: 3, countMin: 3, namePrefix: 'n', eventsPerSecondMax: 1000 });
   const { responses, exactlyOnce } = labProperties;
-  // A retry may be refused although an earlier attempt is committed, and a read need not be in the log.
-  const ofHistory = includesStage(stage, 'clients') ? exactlyOnce : stage === 'elections' ? null : responses;
+  const hasRetries = includesStage(stage, 'clients');
   return {
     ...service,
     create(context) {
@@ -32,7 +32,8 @@ export function labCluster(stage: StageName, program: (machine: Machine) => Prog
       const instance = service.create(context);
       const readMembers = (): readonly NodeState[] => instance.state ?? [];
       const recovery = new RecoveryChecks(context, stage, readMembers);
-      const committed = ofHistory === responses ? new CommittedRequests() : null;
+      // A retry may be refused although an earlier attempt is committed, and a read need not be in the log.
+      const committed = includesStage(stage, 'replication') && !hasRetries ? new CommittedRequests() : null;
       const compaction = includesStage(stage, 'snapshots') ? new CompactionCheck(context) : null;
       let hasRecovered = false;
       for (const property of Object.values(labProperties))
@@ -52,16 +53,14 @@ export function labCluster(stage: StageName, program: (machine: Machine) => Prog
           world.run(world.scheduler.nowNs + settleMs * nsPerMs);
           compaction.finish(readMembers());
         },
-        checkHistory(): CheckReport {
-          // The log is final only once the cluster has recovered.
-          if (ofHistory === null || (committed !== null && !hasRecovered))
-            return { checks: [], violations: [] };
+        checkHistory() {
           const history = context.history() as readonly Attempt[];
-          const found = committed === null ? findRepeatedWrite(history) : committed.check(history);
-          const { id, guarantee } = ofHistory;
-          return found === undefined
-            ? { checks: [{ id, guarantee, status: 'passed' }], violations: [] }
-            : { checks: [{ id, guarantee, status: 'violated' }], violations: [found] };
+          if (hasRetries)
+            return reportOf(exactlyOnce, findRepetition(history), checkLinearizability(history));
+          // The log is final only once the cluster has recovered.
+          return committed !== null && hasRecovered
+            ? reportOf(responses, committed.check(history))
+            : noReport;
         },
         identify: withHelp,
       };
@@ -69,14 +68,18 @@ export function labCluster(stage: StageName, program: (machine: Machine) => Prog
   };
 }
 
-/** Adds the paper's rule to the violations of detcd's generic checks. The consensus checks have their own. */
+/** Returns the result of a property, followed by that of `others`. */
+function reportOf({ id, guarantee }: Property, found: Violation | undefined, others = noReport): CheckReport {
+  return {
+    ...others,
+    checks: [{ id, guarantee, status: found === undefined ? 'passed' : 'violated' }, ...others.checks],
+    violations: [...(found === undefined ? [] : [found]), ...others.violations],
+  };
+}
+
+/** Adds the paper's rule to the violations of the workload's generic checks. */
 function withHelp(violation: Violation): Violation {
-  const { progress } = labProperties;
-  const help =
-    violation.id === linearizabilityGuarantee.id
-      ? helpFor(linearizabilityRule, 'clients')
-      : ['workload/progress', 'workload/final-reads'].includes(violation.id)
-        ? helpFor(progress.rule, progress.stage)
-        : null;
-  return help === null ? violation : { ...violation, details: [...violation.details, ...help] };
+  if (!['workload/progress', 'workload/final-reads'].includes(violation.id)) return violation;
+  const { rule, stage } = labProperties.progress;
+  return { ...violation, details: [...violation.details, ...helpFor(rule, stage)] };
 }

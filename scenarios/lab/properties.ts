@@ -99,7 +99,7 @@ export const labProperties = {
 /** The rule for a history that is not linearizable. */
 export const linearizabilityRule = msg(
   'lab-rule/reads',
-  'Raft paper 8: a leader may have been replaced without knowing it, so a read has to go through the log, or wait until a majority has confirmed the leader. A retry gets the response of its first execution.',
+  "Raft paper 8: a leader may have been replaced without knowing it, so a read has to go through the log, or wait until a majority has confirmed the leader. Each write takes effect once, and the response is the key's value after it.",
 );
 
 /** Returns the last lines of a violation. */

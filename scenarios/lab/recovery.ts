@@ -56,7 +56,7 @@ export class RecoveryChecks {
 
   /** Runs the steps before the final requests. */
   afterHealing(): void {
-    const { injector, members } = this.context;
+    const { world, injector, members } = this.context;
     if (!this.isDue || !this.checkPublished() || !this.awaitStableLeader()) return;
     if (!this.awaitResponse() || !this.awaitCatchUp()) return;
     const leader = this.leader()?.number;
@@ -67,6 +67,11 @@ export class RecoveryChecks {
     const majority = members.filter((each) => !minority.includes(each));
     injector.applyUnrecorded({ kind: 'partition', from: minority, to: majority });
     injector.applyUnrecorded({ kind: 'partition', from: majority, to: minority });
+    for (const member of minority)
+      world.addServiceEvent(
+        member,
+        msg('lab/partitioned', "is cut off from the majority by the stage's last check"),
+      );
     if (this.awaitLeader() && this.awaitResponse()) this.awaitLag();
     this.partitioned = [];
     injector.restore();

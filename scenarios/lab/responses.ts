@@ -1,4 +1,4 @@
-/** Compares the responses that the lab's clients got with the committed log, and with each other. */
+/** Compares the responses that the lab's clients got with the committed log. */
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Replica } from '../../sim/checkers/consensus/published_state.ts';
 import type { Operation } from '../../sim/checkers/history/operation.ts';
@@ -9,12 +9,14 @@ import { helpFor, labProperties, type LabProperty } from './properties.ts';
 /** One attempt of a client. */
 export type Attempt = Operation<Command, unknown>;
 
-function idOf(command: unknown): string | undefined {
+/** Returns the id of a request, or undefined for any other command. */
+export function idOf(command: unknown): string | undefined {
   const { client, sequence } = Object(command) as Partial<Command>;
   return client === undefined || sequence === undefined ? undefined : `${client}.${sequence}`;
 }
 
-function violationOf(property: LabProperty, message: StructuredMessage, attempt: Attempt): Violation {
+/** Returns a violation that an attempt shows. */
+export function violationOf(property: LabProperty, message: StructuredMessage, attempt: Attempt): Violation {
   return createViolation(property.id, message, attempt.returnNs ?? attempt.callNs, {
     details: helpFor(property.rule, property.stage),
     operations: [attempt.id],
@@ -72,26 +74,4 @@ export class CommittedRequests {
     }
     return undefined;
   }
-}
-
-/** Returns the first response in which the value of one write occurs twice. */
-export function findRepeatedWrite(history: readonly Attempt[]): Violation | undefined {
-  for (const attempt of history) {
-    const { input, outcome } = attempt;
-    if (outcome.status !== 'ok' || typeof outcome.output !== 'string') continue;
-    const write = outcome.output.match(/\S+ /g)?.find((each, at, all) => all.indexOf(each) < at);
-    if (write === undefined) continue;
-    const message = msg(
-      'lab/applied-twice',
-      'the write of {write} took effect twice: {request} of {client} returned {response}',
-      {
-        write: JSON.stringify(write),
-        request: describeCommand(input),
-        client: attempt.client ?? input.client,
-        response: JSON.stringify(outcome.output),
-      },
-    );
-    return violationOf(labProperties.exactlyOnce, message, attempt);
-  }
-  return undefined;
 }

@@ -427,10 +427,15 @@ export function tracedMessages(capture: Capture, sends: readonly ServiceStep[]):
 
 /** Shortens the output of `dataText`: `{"key": "x", "type": "put"}` becomes `put {key: "x"}`. */
 function compact(text: string): string {
-  const tag = /(?<=^\{(?:[^{[]*, )?)"(?:type|kind|op|f)": "([\w-]+)"(?:, )?/.exec(text);
-  const rest = (tag === null ? text : text.replace(tag[0], '')).replace(/, \}$/, '}');
+  const isOutermost = ({ index }: { readonly index: number }): boolean => {
+    const before = text.slice(0, index).replaceAll(/"(?:\\.|[^"\\])*"/g, '');
+    return text.startsWith('{') && before.split(/[{[]/).length === before.split(/[}\]]/).length + 1;
+  };
+  const tag = [...text.matchAll(/(?<=^\{|, )"(?:type|kind|op|f)": "([\w-]+)"(?:, )?/g)].find(isOutermost);
+  const others = tag === undefined ? text : text.slice(0, tag.index) + text.slice(tag.index + tag[0].length);
+  const rest = others.replace(/, \}$/, '}');
   const plain = rest.replaceAll(/"([A-Za-z_]\w*)": /g, '$1: ');
-  return tag === null ? plain : `${tag[1]} ${plain === '{}' ? '' : plain}`;
+  return tag === undefined ? plain : `${tag[1]} ${plain === '{}' ? '' : plain}`;
 }
 
 // --- Client operations

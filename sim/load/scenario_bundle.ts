@@ -18,6 +18,19 @@ import { UsageError } from '../base/input.ts';
 import { bundle } from '../runtimes/node/bundler.ts';
 import { contentHash } from '../runtimes/node/disk_cache.ts';
 import { ignoringErrors, isRunning } from '../files/leftovers.ts';
+import { nameProjectFile } from '../runtimes/node/project_paths.ts';
+import type { SourceLocation } from '../trace/violation.ts';
+
+/** A user's file could not be compiled or evaluated. */
+export class LoadError extends UsageError {
+  /** The line that caused it, if that is known. */
+  readonly location: SourceLocation | undefined;
+
+  constructor(message: string, location: SourceLocation | undefined) {
+    super(message);
+    this.location = location;
+  }
+}
 
 const abandonedMs = 24 * 3_600_000;
 let folder: string | undefined;
@@ -28,8 +41,10 @@ let folder: string | undefined;
  */
 export function writeBundle(path: string, absolute: string, target: 'node' | 'test' = 'node'): string {
   const result = bundle({ file: absolute, target });
-  if ('error' in result) throw new UsageError(`${path}: can't compile it:\n${result.error}`);
-  return writeBundleFile(result.code);
+  if ('code' in result) return writeBundleFile(result.code);
+  const { error, place } = result;
+  const location = place && { ...nameProjectFile(place.path), line: place.line };
+  throw new LoadError(`${path}: can't compile it:\n${error}`, location);
 }
 
 /** Writes a module into the directory of the bundles, and returns its path. */

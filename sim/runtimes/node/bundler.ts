@@ -36,7 +36,7 @@ export type BundleResult =
       /** Whether one of them was saved during the build, so that the code may be out of date. */
       readonly isStale: boolean;
     }
-  | { readonly error: string };
+  | { readonly error: string; readonly place?: { readonly path: string; readonly line: number } };
 
 const main = fileURLToPath(new URL('dist/program/bundler.js', packageRoot));
 

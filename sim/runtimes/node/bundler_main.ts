@@ -49,13 +49,17 @@ function targetOptions({ file, target }: BundleRequest): Esbuild.BuildOptions {
   return scenarioOptions(file, target === 'test');
 }
 
-function formatError({ text, location }: Esbuild.Message): string {
-  if (location === null) return text;
-  const { file, line, column, lineText } = location;
+/** esbuild names files relative to `folder`, but the user reads them in the working directory. */
+function describeError({ text, location }: Esbuild.Message, folder: string): BundleResult {
+  if (location === null) return { error: text };
+  const { line, column, lineText } = location;
+  const place = { path: path.resolve(folder, location.file), line };
+  const nearby = path.relative('.', place.path);
+  const file = nearby.startsWith('..') ? location.file : nearby;
   // The bundler adds generated code at the start of a module's first line, which makes column numbers on that
   // line wrong. Omit the column and the source text there.
-  if (lineText.includes('__detcd.')) return `${file}:${line}: ${text}`;
-  return `${file}:${line}:${column + 1}: ${text}\n${lineText.slice(0, 200)}`;
+  if (lineText.includes('__detcd.')) return { error: `${file}:${line}: ${text}`, place };
+  return { error: `${file}:${line}:${column + 1}: ${text}\n${lineText.slice(0, 200)}`, place };
 }
 
 async function build(request: BundleRequest): Promise<BundleResult> {
@@ -87,7 +91,7 @@ async function build(request: BundleRequest): Promise<BundleResult> {
   } catch (error) {
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
     if (first === undefined) throw error;
-    return { error: formatError(first) };
+    return describeError(first, folder);
   }
 }
 
