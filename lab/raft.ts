@@ -1,5 +1,5 @@
 // Your Raft. Start with guides/1-elections.md. The names follow figure 2 of the Raft paper.
-import { type Machine, type Program, refused } from 'detcd';
+import { type Machine, type Program, refused, type Timer } from 'detcd';
 import type { Command } from 'detcd/lab';
 
 interface Entry {
@@ -64,6 +64,7 @@ export function raft(machine: Machine): Program {
   let commitIndex = 0;
   /** It stays 0 until stage 5. */
   let snapshotIndex = 0;
+  let electionTimer: Timer | undefined;
 
   // TODO (stage 3): read the term, the vote and the log from the disk.
   // TODO (stage 5): read the snapshot too.

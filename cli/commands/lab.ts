@@ -1,4 +1,4 @@
-/** `detcd lab`: creates, tests and grades the Raft lab (docs/how-to/lab.md). Its stages are in scenarios/lab. */
+/** `detcd lab`: creates, tests and grades the Raft lab (docs/how-to/lab.md). */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Option } from 'commander';

@@ -58,6 +58,8 @@ interface Report {
 /** The hidden subcommand of `detcd lab` that calls `reportStage`. */
 export const childCommand = 'grade-stage';
 const reportDescriptor = 3;
+/** Node's own TypeScript lacks enums, and a grade must not depend on the version of Node. */
+const nodeArgs = Reflect.get(process.features, 'typescript') ? ['--no-experimental-strip-types'] : [];
 /** The names at the top of a submission that are not a part of its solution. */
 const harnessNames = new Set(['stages', 'runs', 'package.json', 'tsconfig.json']);
 
@@ -105,7 +107,7 @@ async function runChild(folder: string, stage: StageName, options: GradingOption
   const bin = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
   const child = spawn(
     process.execPath,
-    [bin, 'lab', childCommand, stage, `--from=${from}`, `--seeds=${seeds}`],
+    [...nodeArgs, bin, 'lab', childCommand, stage, `--from=${from}`, `--seeds=${seeds}`],
     {
       cwd: folder,
       stdio: ['ignore', 'ignore', 'ignore', 'pipe'],

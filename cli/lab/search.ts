@@ -1,7 +1,8 @@
 /** Runs the seeds of one stage of the lab in this process, until one does not pass. */
+import { resolve } from 'node:path';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedScenario } from '../../sim/load/loader.ts';
-import { LoadError } from '../../sim/load/scenario_bundle.ts';
+import { CompileError, writeBundle } from '../../sim/load/scenario_bundle.ts';
 import { type FailedSeed, LocalRunner } from '../../sim/pool/local_runner.ts';
 import { inconclusiveReasons } from '../../sim/run/verdict/vacuity.ts';
 import { locate } from '../../sim/run/world/location.ts';
@@ -99,7 +100,8 @@ export async function searchStage(
     return { result: { status: 'failed', seeds, id: reason.id, message: reason.message } };
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    const location = error instanceof LoadError ? error.location : undefined;
+    const { location } =
+      error instanceof CompileError ? error : locate((error.cause as Error | undefined)?.stack);
     const problem = { id: 'lab/load', message: error.message, ...(location && { location }) };
     return { result: resultAt('error', range, undefined, problem) };
   } finally {
@@ -111,6 +113,8 @@ export async function searchStage(
 function load(path: string): LoadedScenario {
   useProjectPaths();
   watchForLoops(path);
+  // The bundler comes first, because Node's own error for invalid syntax has no line.
+  writeBundle(path, resolve(path));
   return watched('module', () => loader.load(path));
 }
 

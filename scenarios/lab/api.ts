@@ -1,4 +1,4 @@
-/** The entry point `detcd/lab`: the stages of the Raft lab (docs/how-to/lab.md). It also loads in a browser. */
+/** `detcd/lab`: the stages of the Raft lab (docs/how-to/lab.md). It also loads in a browser. */
 import { describeValue, UsageError } from '../../sim/base/input.ts';
 import type { FaultFamily } from '../../sim/faults/default_nemesis.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';

@@ -40,7 +40,7 @@ function lastIndexOf({ log = [], snapshotIndex = 0, firstIndex = snapshotIndex +
   return Math.max(snapshotIndex, firstIndex + log.length - 1);
 }
 
-/** The checks of one run. A step returns false if it has reported a violation, or if the run already has one. */
+/** The checks of one run. A step returns false once the run has a violation. */
 export class RecoveryChecks {
   private readonly context: ServiceContext;
   private readonly stage: StageName;
@@ -184,7 +184,7 @@ export class RecoveryChecks {
     );
   }
 
-  /** Timers and messages from the fault phase may still cause an election, so the first leader need not stay. */
+  /** The fault phase may still cause an election, so the first leader need not stay. */
   private awaitStableLeader(): boolean {
     const { scheduler } = this.context.world;
     const endNs = scheduler.nowNs + electionMs * nsPerMs;

@@ -425,16 +425,22 @@ export function tracedMessages(capture: Capture, sends: readonly ServiceStep[]):
   });
 }
 
+/** Finds the field that names the kind of an object in the output of `dataText`, but not in a nested one. */
+function findTag(text: string): RegExpExecArray | undefined {
+  if (!text.startsWith('{')) return undefined;
+  let depth = 0;
+  for (const token of text.matchAll(/"(?:type|kind|op|f)": "([\w-]+)"(?:, )?|"(?:\\.|[^"\\])*"|[{}[\]]/g)) {
+    if (token[1] !== undefined && depth === 1) return token;
+    if (token[0].length === 1) depth += '{['.includes(token[0]) ? 1 : -1;
+  }
+  return undefined;
+}
+
 /** Shortens the output of `dataText`: `{"key": "x", "type": "put"}` becomes `put {key: "x"}`. */
 function compact(text: string): string {
-  const isOutermost = ({ index }: { readonly index: number }): boolean => {
-    const before = text.slice(0, index).replaceAll(/"(?:\\.|[^"\\])*"/g, '');
-    return text.startsWith('{') && before.split(/[{[]/).length === before.split(/[}\]]/).length + 1;
-  };
-  const tag = [...text.matchAll(/(?<=^\{|, )"(?:type|kind|op|f)": "([\w-]+)"(?:, )?/g)].find(isOutermost);
-  const others = tag === undefined ? text : text.slice(0, tag.index) + text.slice(tag.index + tag[0].length);
-  const rest = others.replace(/, \}$/, '}');
-  const plain = rest.replaceAll(/"([A-Za-z_]\w*)": /g, '$1: ');
+  const tag = findTag(text);
+  const rest = tag === undefined ? text : text.slice(0, tag.index) + text.slice(tag.index + tag[0].length);
+  const plain = rest.replace(/, \}$/, '}').replaceAll(/"([A-Za-z_]\w*)": /g, '$1: ');
   return tag === undefined ? plain : `${tag[1]} ${plain === '{}' ? '' : plain}`;
 }
 

@@ -21,8 +21,8 @@ import { ignoringErrors, isRunning } from '../files/leftovers.ts';
 import { nameProjectFile } from '../runtimes/node/project_paths.ts';
 import type { SourceLocation } from '../trace/violation.ts';
 
-/** A user's file could not be compiled or evaluated. */
-export class LoadError extends UsageError {
+/** A user's file could not be compiled. */
+export class CompileError extends UsageError {
   /** The line that caused it, if that is known. */
   readonly location: SourceLocation | undefined;
 
@@ -44,7 +44,7 @@ export function writeBundle(path: string, absolute: string, target: 'node' | 'te
   if ('code' in result) return writeBundleFile(result.code);
   const { error, place } = result;
   const location = place && { ...nameProjectFile(place.path), line: place.line };
-  throw new LoadError(`${path}: can't compile it:\n${error}`, location);
+  throw new CompileError(`${path}: can't compile it:\n${error}`, location);
 }
 
 /** Writes a module into the directory of the bundles, and returns its path. */

@@ -47,6 +47,17 @@ const staleRead = {
   faultSchedule: [{ atNs: 100e6, kind: 'partition' as const, from: [1], to: [2] }],
 };
 
+it('starts the label of a message with its type, also after a nested object that has one', () => {
+  const program = (machine: Machine) => {
+    if (machine.number === 1)
+      machine.after(100, () => machine.send(2, { entries: [{ op: 'put' }], type: 'append' }));
+    return { onMessage: () => expect.unreachable() };
+  };
+  const scenario = completeScenario({ machines: { n: callback(program, { count: 2 }) } }, 'append.ts');
+  const { steps } = explain({ scenario, faultSchedule: [] }, { replays: 0 }).explanation;
+  expect(steps.map(({ label }) => label.message)).toContain('append {entries: [{op: "put"}]}');
+});
+
 it('states the settings of each fault that was injected at the same time', () => {
   const drifts = [100, -200].map((ppm, at) => ({
     atNs: 50e6,

@@ -103,7 +103,7 @@ describe('detcd lab grade', () => {
 
   it('prints one line for each submission, and goes on after a missing one', () => {
     write('split', {
-      'raft.ts': `export { raft } from './src/member.ts'; console.log('{'); setInterval(() => {}, 1000);`,
+      'raft.ts': `export { raft } from './src/member.ts'; console.log('{');`,
       'src/member.ts': edited([['PerSnapshot = 30', 'PerSnapshot = Infinity']]),
     });
     const { code, grades } = grade('missing', 'split', '--stage', '1,snapshots', '--from', '4');

@@ -89,7 +89,7 @@ const shortcuts: readonly (readonly [title: string, StageName, messageId: string
     'lab/lagging',
     [
       "send(peer, { type: 'InstallSnapshot', term, snapshot });",
-      "send(peer, { type: 'AppendEntries', term, prevLogIndex: Infinity });",
+      "send(peer, { type: 'AppendEntries', term, prevLogIndex: Infinity, prevLogTerm: 0 });",
     ],
   ],
 ];

@@ -8,6 +8,7 @@ import { equipped, sh, write } from './installed.ts';
 const entryPoints = {
   detcd: 'scenario run replay shrink simTest etcd redis node callback defaultNemesis unique',
   'detcd/extend': 'defineFault',
+  'detcd/lab': 'labStage',
   'detcd/vitest': 'simTest',
   'detcd/checkers': 'checkRecording checkStream checkAgainstModel checkIsolation calls streamedCalls',
   'detcd/scenario': 'findScenario registers etcdTraffic kubernetesTraffic multiKeyTxns v2Traffic',

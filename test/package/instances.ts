@@ -103,6 +103,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run bench -- work --update REASON': 'rewrites the committed record',
   'npm run bench -- work --calibrate': 'takes minutes',
   'npm run bench -- cluster': 'takes over a minute, and test/bench/cluster.oracle.test.ts runs a short one',
+  'npm run bench -- lab': 'takes minutes, and test/lab/solutions.long.test.ts runs its cases',
   'npm run bench -- regressions': 'it takes twenty CPU minutes',
   'npm run bench -- verdict': 'takes hours, and test/bench/verdict.test.ts tests how it measures',
   'npm run bench -- verdict --against REF': 'takes hours, like `npm run bench -- verdict`',

@@ -20,7 +20,9 @@ it('a new lab compiles and fails, and passes with the reference solution', async
   const typecheck = join(equipped(), 'node_modules/.bin/tsc');
   expect(await sh(typecheck, folder)).toEqual({ code: 0, output: '' });
   expect(await sh('npm test', folder)).toEqual({ code: 1, output: expect.stringContaining('lab/election') });
+  // Installing the compiler must keep the link to detcd.
+  expect((await sh('npm install --no-audit --no-fund', folder)).code).toBe(0);
   write(folder, { 'raft.ts': referenceSource });
-  expect(await sh(typecheck, folder)).toEqual({ code: 0, output: '' });
+  expect(await sh('npm run --silent typecheck', folder)).toEqual({ code: 0, output: '' });
   expect((await sh('npm test -- 5 --seeds 2', folder)).code).toBe(0);
 });
