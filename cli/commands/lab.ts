@@ -93,8 +93,8 @@ function init(path: string): number {
   print(`Created the lab in ${path}. Read its README.md, and then write your Raft in ${solutionFile}:
 
   cd ${shellQuote(path)}
-  npm test        # fails until you have followed ${guideOf('elections')}
-  npm run view    # serves the lessons that the guides link to`);
+  npm test           # fails until you have followed ${guideOf('elections')}
+  npm run lessons    # serves the lessons that the guides link to`);
   return exitCodes.passed;
 }
 

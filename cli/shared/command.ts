@@ -74,7 +74,10 @@ export class CliCommand extends Command {
   /** Lets subcommands take this command's flags, and appends their help to its own. */
   withSubcommands(): this {
     return this.enablePositionalOptions(false).addHelpText('after', () =>
-      this.commands.map((each) => `\n${each.helpInformation().trimEnd()}`).join('\n'),
+      this.commands
+        .filter((each) => this.createHelp().visibleCommands(this).includes(each))
+        .map((each) => `\n${each.helpInformation().trimEnd()}`)
+        .join('\n'),
     );
   }
 

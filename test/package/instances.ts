@@ -29,6 +29,8 @@ npx detcd fleet submit ./billing.ts --forever`,
   'docs/reference/init.md': `
 mkdir shop && echo {} > shop/package.json && echo "require('http').createServer((_, it) => it.end()).listen(80)" > shop/server.js
 npx detcd init shop`,
+  'docs/how-to/lab.md': `
+cd raft-lab && npx detcd lab test elections  # fails`,
   'docs/reference/recipes.md': `
 npx detcd run recipe-lock --seed 1`,
   'docs/reference/scenarios.md': `
