@@ -137,6 +137,14 @@ describe('a known issue', () => {
     expect([issueAfter(30e9), issueAfter(5e9)]).toEqual(['etcd-lost-snapshot', undefined]);
   });
 
+  it('excuses a late expiry only soon after a failed revocation', () => {
+    const { filter, classify } = filterOf('3.7.5');
+    filter.onLog(1, { msg: 'failed to revoke lease' }, 10e9);
+    const issueAt = (atNs: number) =>
+      classify(createViolation('lease/holder-sees-expiry', msg('sample', 'late'), atNs))[0];
+    expect([9e9, 18e9, 25e9].map(issueAt)).toEqual([undefined, 'etcd-slow-revoke', undefined]);
+  });
+
   it('is recognized by its own panic only', () => {
     const { classify } = filterOf('3.7.5');
     const texts = ['failed to open snapshot backend: failed to find database snapshot file', 'another'];

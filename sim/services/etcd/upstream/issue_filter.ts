@@ -50,6 +50,7 @@ export class IssueFilter {
   private readonly duringDefragmentation = new Set<'crash' | 'snapshot'>();
   /** `toNs` is Infinity until the response. */
   private readonly snapshotWaits: { machine: number; peer: unknown; fromNs: number; toNs: number }[] = [];
+  private readonly failedRevokesNs: number[] = [];
 
   /** `enabled` has the ids that `--bug` names. */
   constructor(
@@ -109,7 +110,8 @@ export class IssueFilter {
 
   /** Called with each line that a member logs. */
   onLog(machine: number, { msg: message, 'remote-peer-id': peer }: LogFields, nowNs: number): void {
-    if (message === 'sending database snapshot')
+    if (message === 'failed to revoke lease') this.failedRevokesNs.push(nowNs);
+    else if (message === 'sending database snapshot')
       this.snapshotWaits.push({ machine, peer, fromNs: nowNs, toNs: Infinity });
     else if (/^(?:sent|failed to send) database snapshot$/.test(message))
       for (const wait of this.snapshotWaits)
@@ -157,12 +159,13 @@ export class IssueFilter {
   /** Returns the violation, with the known issue that it matches as its `cause`. */
   identify(
     violation: Violation,
-    evidence: Omit<RunEvidence, 'duringDefragmentation' | 'snapshotWaits'>,
+    evidence: Omit<RunEvidence, 'duringDefragmentation' | 'snapshotWaits' | 'failedRevokesNs'>,
   ): Violation {
     const run = {
       ...evidence,
       duringDefragmentation: this.duringDefragmentation,
       snapshotWaits: this.snapshotWaits,
+      failedRevokesNs: this.failedRevokesNs,
     };
     const issue = this.present.find(
       (each) => this.occurred.has(each.trigger) && each.matches(violation, run),

@@ -49,6 +49,8 @@ export interface RunEvidence {
   readonly secondVoterStartsNs: readonly number[];
   /** The periods in which some member waited for the response to a snapshot. */
   readonly snapshotWaits: readonly { readonly fromNs: number; readonly toNs: number }[];
+  /** The times at which a leader failed to revoke an expired lease. */
+  readonly failedRevokesNs: readonly number[];
   /** The events that some member's defragmentation overlapped with. */
   readonly duringDefragmentation: ReadonlySet<'crash' | 'snapshot'>;
 }
@@ -266,6 +268,15 @@ export const knownIssues: readonly KnownIssue[] = [
         ({ fromNs, toNs }) =>
           Math.min(toNs, atNs) - fromNs > 10 * nsPerSecond && atNs - toNs < 30 * nsPerSecond,
       ),
+  },
+  {
+    id: 'etcd-slow-revoke',
+    title: 'A failed revocation of an expired lease is retried only after 7 s',
+    releases: everywhere,
+    // A failpoint may delay the retry's apply by a few more seconds.
+    matches: ({ id, atNs }, { failedRevokesNs }) =>
+      id === 'lease/holder-sees-expiry' &&
+      failedRevokesNs.some((failedNs) => failedNs < atNs && atNs - failedNs < 11 * nsPerSecond),
   },
   {
     id: 'etcd-zero-compaction',

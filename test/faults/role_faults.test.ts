@@ -1,0 +1,84 @@
+/** The default nemesis' attacks on roles. The lab's mutants (test/lab) show that they find bugs. */
+import { describe, expect, it } from 'vitest';
+import { callback, type Machine, type Scenario } from '../../sim/api/browser.ts';
+import { completeScenario } from '../../sim/load/complete_scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { runs } from '../runs.ts';
+
+/** Raft's election, without a log or a disk. It publishes only a role and an epoch. */
+function elector({ number, members, random, after, send, show }: Machine) {
+  const peers = members.filter((each) => each !== number);
+  let [epoch, vote, votes] = [0, 0, new Set<number>()];
+  let timer = after(random.between(400, 800), campaign);
+  const isLeader = (): boolean => 2 * votes.size > members.length;
+  function broadcast(type: string, waitMs: number, then: () => void): void {
+    for (const peer of peers) send(peer, { type, epoch });
+    timer.cancel();
+    timer = after(waitMs, then);
+  }
+  const beat = (): void => broadcast('beat', 200, beat);
+  function campaign(): void {
+    [epoch, vote, votes] = [epoch + 1, number, new Set([number])];
+    broadcast('request', random.between(400, 800), campaign);
+  }
+  show(() => ({ role: isLeader() ? 'leader' : 'follower', epoch }));
+  return {
+    onMessage(message: { type: string; epoch: number }, from: number) {
+      if (message.epoch < epoch) return;
+      if (message.epoch > epoch) [epoch, vote, votes] = [message.epoch, 0, new Set()];
+      if (message.type === 'vote') return void (!isLeader() && votes.add(from) && isLeader() && beat());
+      if (message.type === 'request' && (vote ||= from) !== from) return;
+      if (message.type === 'request') send(from, { type: 'vote', epoch });
+      timer.cancel();
+      timer = after(random.between(400, 800), campaign);
+    },
+  };
+}
+
+const seeds = Array.from({ length: runs(9, 60) }, (_, at) => String(at + 1));
+const scenarioOf = (more: Scenario) =>
+  completeScenario(
+    { machines: { raft: callback(elector) }, durationMs: 10_000, recoveryMs: 0, ...more },
+    'a.ts',
+  );
+const runAll = (more: Scenario = {}): RunInfo[] =>
+  seeds.map((seed) => runScenario({ scenario: scenarioOf(more), seed }).info);
+const faultsOf = (infos: readonly RunInfo[]) => infos.flatMap(({ faultSchedule }) => faultSchedule);
+const isAttack = ({ kind }: { readonly kind: string }): boolean => kind === 'release';
+
+describe('the default nemesis', () => {
+  it('isolates new leaders at once, in some seeds only, and its faults replay', () => {
+    const infos = runAll();
+    const attacked = infos.filter(({ faultSchedule }) => faultSchedule.some(isAttack));
+    const isolations = faultsOf(attacked).filter(
+      (each) =>
+        each.kind === 'partition' && each.trigger?.kind === 'lead' && each.from[0] === each.trigger.machine,
+    );
+    expect([isolations.length > 2, attacked.length < infos.length]).toEqual([true, true]);
+    for (const { seed, faultSchedule, digest } of attacked)
+      expect(runScenario({ scenario: scenarioOf({}), seed, faultSchedule }).info.digest).toBe(digest);
+  });
+
+  it('uses only the families that it is given', () => {
+    const kindsWith = (...faults: ('partition' | 'crash')[]) =>
+      [...new Set(faultsOf(runAll({ nemesis: { faults } })).map(({ kind }) => kind))]
+        .filter((each) => each !== 'extendFaults')
+        .sort();
+    expect([kindsWith('partition'), kindsWith('crash')]).toEqual([
+      ['heal', 'partition', 'release'],
+      ['crash', 'restart'],
+    ]);
+  });
+
+  it('leaves a group alone that has an exempt member', () => {
+    expect(faultsOf(runAll({ nemesis: { exempt: ['raft-3'] } })).some(isAttack)).toBe(false);
+  });
+
+  it('gives up on a group without elections', () => {
+    const fixed = callback(({ number, show }) => (show({ role: number === 1 ? 'leader' : 'follower' }), {}));
+    const infos = runAll({ machines: { fixed }, durationMs: 40_000 });
+    const lateAttacks = faultsOf(infos).filter((each) => isAttack(each) && each.atNs > 35e9);
+    expect([faultsOf(infos).some(isAttack), lateAttacks]).toEqual([true, []]);
+  });
+});
