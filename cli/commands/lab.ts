@@ -153,7 +153,8 @@ function explain(
   { request, file }: FailedSeed & { readonly file: RunFile },
   progress: StepProgress,
 ): string[] {
-  const name = [request.scenario.name, request.seed];
+  // The command that reproduces the seed writes a report of its own.
+  const name = [request.scenario.name, request.seed, 'shrunk'];
   // Every run with a storm is slow.
   const attempts = result.id === 'process/no-storm' ? shrinkAttempts / 10 : shrinkAttempts;
   try {

@@ -91,10 +91,17 @@ function copySolution(submission: string, folder: string): StageProblem | null {
       const name = basename(path);
       if (name.startsWith('.') || name === 'node_modules' || harnessNames.has(relative(source, path)))
         return false;
-      const entry = lstatSync(path);
-      return entry.isDirectory() || (entry.isFile() && /\.(?:[cm]?[jt]s|json)$/.test(name));
+      // A link to a directory could form a cycle.
+      if (lstatSync(path).isDirectory()) return true;
+      return (
+        /\.(?:[cm]?[jt]s|json)$/.test(name) && statSync(path, { throwIfNoEntry: false })?.isFile() === true
+      );
     };
-    cpSync(source, folder, { recursive: true, filter: (path) => path === source || isSource(path) });
+    cpSync(source, folder, {
+      recursive: true,
+      dereference: true,
+      filter: (path) => path === source || isSource(path),
+    });
   } catch (error) {
     return { id: 'lab/load', message: `${solutionFile}: can't read it: ${failureReason(error)}` };
   }

@@ -150,7 +150,7 @@ export class RecoveryChecks {
           this.connected().some(({ status }) => status[field] === undefined),
       );
     // A member that has just been restarted needs a moment.
-    if (this.waitFor(() => findMissing().length === 0, stableMs)) return this.isDue;
+    if (this.waitFor(() => findMissing().length === 0, stableMs)) return this.checkFirstEntry();
     const missing = findMissing();
     return this.fail(
       labProperties.publishedState,
@@ -158,6 +158,21 @@ export class RecoveryChecks {
         fields: missing.map(([, field]) => `\`${field}\``),
       }),
       missing[0]?.[0],
+    );
+  }
+
+  /** No leader has the term 0, so such an entry is a placeholder, which shifts all indexes. */
+  private checkFirstEntry(): boolean {
+    const isShifted = ({ status }: NodeState): boolean =>
+      status.log?.[0]?.term === 0 && status.firstIndex === undefined;
+    if (!includesStage(this.stage, 'replication') || !this.connected().some(isShifted)) return this.isDue;
+    return this.fail(
+      labProperties.publishedState,
+      msg(
+        'lab/placeholder',
+        'the published log starts with an entry of term 0, but `log[0]` counts as index 1: if it is a placeholder, add `firstIndex: 0` to the status',
+      ),
+      'replication',
     );
   }
 

@@ -2,6 +2,7 @@
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Replica } from '../../sim/checkers/consensus/published_state.ts';
 import type { Operation } from '../../sim/checkers/history/operation.ts';
+import { dataText } from '../../sim/checkers/linearizability/model.ts';
 import { createViolation, type Violation } from '../../sim/trace/violation.ts';
 import { type Command, describeCommand } from './clients.ts';
 import { helpFor, labProperties, type LabProperty } from './properties.ts';
@@ -50,8 +51,21 @@ export class CommittedRequests {
       const { input, outcome } = attempt;
       const index = this.indexes.get(idOf(input) ?? '');
       const isLost = outcome.status === 'ok' && index === undefined && !this.hasGap;
-      if (!isLost && (outcome.status !== 'fail' || index === undefined)) continue;
       const fields = { client: attempt.client ?? input.client, request: describeCommand(input) };
+      if (outcome.status === 'ok' && outcome.output !== input.value)
+        return violationOf(
+          responses,
+          msg(
+            'lab/wrong-response',
+            "{request} of {client} returned {response}, but the response is the key's new value",
+            {
+              ...fields,
+              response: dataText(outcome.output),
+            },
+          ),
+          attempt,
+        );
+      if (!isLost && (outcome.status !== 'fail' || index === undefined)) continue;
       const message =
         index !== undefined
           ? msg(

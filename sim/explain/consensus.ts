@@ -34,7 +34,14 @@ export function consensusAccounts(world: World, violation: Violation): (ServiceA
         : isAboutVotes
           ? followElection(changes, leaderTerm)
           : followEntry(changes, entry);
-    const flaw = own === undefined ? undefined : changes.findLast(({ member }) => member === own.member);
+    // A wrong vote shows only when its candidate wins.
+    const isFlaw = (change: Change): boolean =>
+      violation.id === 'raft/election-restriction'
+        ? change.kind === 'vote' &&
+          change.term === leaderTerm &&
+          world.nameOf(change.member) === violation.fields['member']
+        : change.member === own?.member;
+    const flaw = own === undefined ? undefined : changes.findLast(isFlaw);
     const steps = [...new Set([...(flaw === undefined ? [] : [flaw]), ...chosen])]
       .slice(0, stepsMax)
       .map((change): ServiceStep => ({
@@ -153,6 +160,9 @@ interface MemberState {
   readonly terms: number[];
 }
 
+const lastIndexOf = ({ terms, snapshotIndex }: MemberState): number =>
+  Math.max(terms.length - 1, snapshotIndex);
+
 function stateAfter(changes: readonly Change[], member: number): MemberState {
   const state: MemberState = { term: 0, vote: 0, commitIndex: 0, snapshotIndex: 0, terms: [0] };
   for (const change of changes) {
@@ -185,10 +195,8 @@ function logGrid(
     { atNs: endNs, changes },
   ].map((each) => ({ atNs: each.atNs, states: members.map((member) => stateAfter(each.changes, member)) }));
   const { states: final = [] } = moments.at(-1) ?? {};
-  const lastIndex = Math.max(
-    ...final.map(({ terms, snapshotIndex }) => Math.max(terms.length - 1, snapshotIndex)),
-  );
-  const width = moments.length > 1 ? 5 : 9;
+  const lastIndex = Math.max(...final.map(lastIndexOf));
+  const width = moments.length > 1 ? 3 : 7;
   const first = Math.max(1, index === null ? lastIndex - width + 1 : index - (width - 1) / 2);
   const indexes = Array.from(
     { length: index === null ? Math.min(width, lastIndex) : width },
@@ -202,6 +210,7 @@ function logGrid(
   };
   const entryHeads = indexes.map((at) => ({ ...cell(at), ...(at === index && { isMarked: true }) }));
   const stateHeads = [
+    { text: msg('consensus-figure/last', 'last') },
     { text: msg('consensus-figure/term', 'term') },
     { text: msg('consensus-figure/vote', 'vote') },
   ];
@@ -209,18 +218,20 @@ function logGrid(
     kind: 'table',
     title: msg(
       'consensus-figure/logs',
-      'The last published state, with the term of each entry. Parentheses mean not committed, and S means in a snapshot',
+      "The term of each entry, and each member's last index, term and vote. Parentheses mean not committed, and S means in a snapshot",
     ),
     groups: moments.map(({ atNs, states }) => ({
       title: msg('consensus-figure/at', 'at {atNs}', { atNs: Math.round(atNs / 1e6) * 1e6 }),
       columns: states === final ? [...entryHeads, ...stateHeads] : entryHeads,
     })),
     rows: members.map((member, row) => {
-      const { term, vote } = final[row] as MemberState;
+      const state = final[row] as MemberState;
+      const { term, vote } = state;
       return {
         label: verbatim(world.nameOf(member)),
         cells: [
           ...moments.flatMap(({ states }) => indexes.map((at) => entryCell(states[row] as MemberState, at))),
+          cell(lastIndexOf(state)),
           cell(term),
           cell(vote === 0 ? '' : world.nameOf(vote)),
         ],

@@ -124,7 +124,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     seed: info.seed,
     violation,
     guarantee: info.verdict.checks.find(({ id }) => id === violation.id)?.guarantee ?? '',
-    faults: faultGroups.map(({ kind, label, atNs, endNs, event }) => ({
+    faults: faultGroups.map(({ kind, label, atNs, endNs: lastNs, wholeUntilNs: endNs = lastNs, event }) => ({
       kind,
       label,
       atNs,

@@ -17,6 +17,8 @@ import { describeTrigger } from '../faults/trigger.ts';
 
 /** The faults of one kind that were injected at the same time, with their repairs. */
 export interface FaultGroup extends ExplainedFault {
+  /** When its first link was healed, if that was before `endNs`. An explanation shows it only until then. */
+  readonly wholeUntilNs: number | undefined;
   /** The machines and clients that it names. Empty if it affects the whole network. */
   readonly lanes: readonly number[];
   /** Whether it acts on links, and not on machines. */
@@ -65,9 +67,16 @@ export function faultGroupsOf(
     const smallest = group
       .flatMap((each) => each.sides)
       .reduce((a, b) => (b.length < a.length ? b : a), lanes);
+    const firstEnd = injections.find((later) => group.some((start) => endsLink(later, start, registry)));
+    const wholeUntilNs = firstEnd !== undefined && firstEnd.atNs < endNs ? firstEnd.atNs : undefined;
+    const fault = labelOf(file, registry, group);
     return {
       kind: action.kind,
-      label: labelOf(file, registry, group),
+      label:
+        wholeUntilNs === undefined
+          ? fault
+          : msg('explain/healed-in-part', '{fault} (some links for longer)', { fault }),
+      wholeUntilNs,
       atNs,
       ...(endNs < Infinity && { endNs }),
       event,
@@ -128,6 +137,16 @@ function endsFault(later: Injection, start: Injection, registry: FaultRegistry):
   const isSameKind = later.isRepair && later.action.kind === start.action.kind;
   if (!isSameKind && registry.find(later.action)?.ends?.includes(start.action.kind) !== true) return false;
   return later.sides.every((side, at) => (start.sides[at] ?? []).every((lane) => side.includes(lane)));
+}
+
+/** Whether `later` heals at least one link of a fault on links. */
+function endsLink(later: Injection, start: Injection, registry: FaultRegistry): boolean {
+  if (later.event <= start.event || start.sides.length !== 2) return false;
+  if (registry.find(later.action)?.ends?.includes(start.action.kind) !== true) return false;
+  const [from = [], to = []] = start.sides.map((side, at) =>
+    side.filter((lane) => later.sides[at]?.includes(lane) ?? true),
+  );
+  return from.some((sender) => to.some((receiver) => receiver !== sender));
 }
 
 function labelOf({ info }: RunFile, registry: FaultRegistry, group: readonly Injection[]): StructuredMessage {

@@ -377,6 +377,17 @@ function datagramText(data: unknown): string {
   return `UDP ${text !== '' && isText(text) && !text.includes('\ufffd') ? text : `(${bytes.length} bytes)`}`;
 }
 
+/** Formats an object with its nested fields last, because the end of a long label is cut off. */
+function flatFirst(data: unknown): string | undefined {
+  if (typeof data !== 'object' || data === null || Object.getPrototypeOf(data) !== Object.prototype)
+    return undefined;
+  if (Reflect.get(data, 'type') === 'udp') return undefined;
+  const rank = ([, value]: readonly [string, unknown]): number =>
+    Number(typeof value === 'object' && value !== null);
+  const fields = Object.entries(data).sort((a, b) => rank(a) - rank(b));
+  return `{${fields.map(([name, value]) => `${dataText(name)}: ${dataText(value)}`).join(', ')}}`;
+}
+
 function datagrams({ trace, recorder }: Capture, obstacles: Obstacles): MessageAction[] {
   const ends = groupBy(
     (['deliver', 'duplicate', 'drop'] as const).flatMap((kind) => eventsOfKind(trace, kind)),
@@ -388,7 +399,7 @@ function datagrams({ trace, recorder }: Capture, obstacles: Obstacles): MessageA
     const deliveries = all.filter((event) => trace.kinds[event] !== Kind.drop).sort((a, b) => a - b);
     const arrival = deliveries[0] === undefined ? undefined : momentOf(trace, deliveries[0]);
     const drop = arrival === undefined ? all[0] : undefined;
-    const label = compact(text);
+    const label = compact(text).length > requestLabelMax ? compact(flatFirst(data) ?? text) : compact(text);
     return {
       kind: 'message',
       ...sent,

@@ -118,7 +118,7 @@ export function layOut(
 ): PlacedStep[] {
   const { columns } = layout;
   const faults = faultGroups.map((faultGroup): PlacedStep => {
-    const { atNs, endNs, label, event, targets } = faultGroup;
+    const { atNs, wholeUntilNs: endNs = faultGroup.endNs, label, event, targets } = faultGroup;
     const affected = [...new Set(targets.map((lane) => columns.of(lane)))].filter((column) => column >= 0);
     const step = { atNs, label, events: [event], fault: all.indexOf(faultGroup), columns: affected };
     const firing = layout.firings.find(({ fault }) => fault === event);

@@ -29,6 +29,8 @@ class Moves {
   /** Its `members` are the group's. */
   readonly nemesis: Nemesis;
   readonly random: RandomStream;
+  /** Whether an attack has led to an election. */
+  hasElected = false;
   /** The links whose messages are held across the moves, or null. */
   private held: { readonly from: readonly number[]; readonly to: number } | null = null;
   /** The members that only other members can reach. */
@@ -85,6 +87,7 @@ class Moves {
     this.connectOnly(voters);
     const boundary = yield* this.nemesis.untilBoundary({ kind: 'lead', machine: voters }, electionMsMax);
     if (boundary === null) throw new NoLeader();
+    this.hasElected = true;
     return boundary.machine;
   }
 
@@ -195,6 +198,8 @@ function* holdResponses(moves: Moves, first: number): Script {
   yield* nemesis.sleepBetween(10, 30);
   const second = yield* moves.elect([rival, ...followers]);
   const rest = nemesis.peers(...followers);
+  // In a group of even size, the held followers are half of the members.
+  if (rest.length < nemesis.majority) return;
   moves.connectOnly(rest);
   yield* moves.hideOnly(...nemesis.members);
   yield* nemesis.sleep(250);
@@ -222,7 +227,7 @@ function* electWithLaggards(moves: Moves, first: number): Script<[leader: number
   const voter = renamed?.machine ?? moves.random.pick(quorum);
   moves.connectOnly([]);
   yield* moves.hideOnly(voter);
-  const leader = yield* moves.elect([voter, ...laggards]);
+  const leader = yield* moves.elect(moves.quorum([voter, ...laggards]));
   yield* moves.hideOnly();
   return [leader, laggards.filter((each) => each !== leader)];
 }
@@ -317,7 +322,7 @@ function* crashReplica(moves: Moves, leader: number): Script {
   nemesis.crash(victim, 'drop');
   yield* nemesis.sleepBetween(5, 20);
   nemesis.restart(victim);
-  yield* moves.elect([victim, ...nemesis.peers(...quorum)]);
+  yield* moves.elect(moves.quorum([victim, ...nemesis.peers(...quorum)]));
   yield* nemesis.sleepBetween(100, 500);
 }
 
@@ -361,8 +366,8 @@ export class RoleFaults {
   /** From 0 to 5. A group is attacked in the seeds with a low number. */
   private readonly lot: number;
   private readonly moves = new Map<string, Moves>();
-  /** The groups that have elected a leader during an attack, and those that failed to at their first try. */
-  private readonly electing = new Map<string, boolean>();
+  /** The groups that have failed to elect a leader at their first try. */
+  private readonly withoutFailover = new Set<string>();
 
   /** `families` are the allowed fault families, and `targets` the machines that they may hit. */
   constructor(nemesis: Nemesis, families: readonly string[], targets: readonly number[]) {
@@ -390,7 +395,7 @@ export class RoleFaults {
         // A service that runs alongside other programs is seldom the code under test.
         this.lot < (group.members.length === targets.length ? 4 : 1) &&
         group.members.every((member) => targets.includes(member)) &&
-        this.electing.get(name) !== false &&
+        !this.withoutFailover.has(name) &&
         group.leader() !== 0,
     );
   }
@@ -411,14 +416,12 @@ export class RoleFaults {
     const [name, group] = random.pick(groups);
     const moves = this.moves.get(name) ?? new Moves(nemesis.internals.createNemesis(name, `roles/${name}`));
     this.moves.set(name, moves);
-    const leader = group.leader();
     try {
-      yield* attack.run(moves, leader);
-      if (group.leader() !== leader) this.electing.set(name, true);
+      yield* attack.run(moves, group.leader());
     } catch (error) {
       if (!(error instanceof NoLeader)) throw error;
       // Without automatic failover, as in Postgres, more attacks would only wait.
-      if (!this.electing.has(name)) this.electing.set(name, false);
+      if (!moves.hasElected) this.withoutFailover.add(name);
     }
     // Leave the last boundary, so that it does not become the trigger of the repair.
     yield* nemesis.sleep(1);

@@ -22,6 +22,11 @@ export function headlineOf(
   return ofStaleRead(violation, all) ?? ofMessage(violation.messageId) ?? ofProperty(violation.id);
 }
 
+/** Whether a detail of a violation is the rule of the Raft paper that prevents it. */
+export function isRule({ messageId }: StructuredMessage): boolean {
+  return /^(?:raft|lab)-rule\//.test(messageId);
+}
+
 /** A history cannot tell a lost write from a lagging replica, but the service's own invariant can. */
 function ofStaleRead(
   { messageId, fields: { key }, atNs = 0 }: ViolationKind,
@@ -69,6 +74,7 @@ function ofMessage(messageId: string): StructuredMessage | undefined {
     case 'raft/two-votes':
       return msg('headline/two-votes', 'A member voted twice in the same term.');
     case 'raft/vote-lost':
+    case 'raft/term-lost':
       return msg('headline/vote-lost', 'A member forgot its vote or its term in a restart.');
     case 'raft/entry-lost':
       return msg('headline/entry-lost', 'A member lost an entry that it had acknowledged.');

@@ -71,6 +71,15 @@ it('states the settings of each fault that was injected at the same time', () =>
   );
 });
 
+it('ends a partition when its first link is healed', () => {
+  const faultSchedule = [
+    { atNs: 100e6, kind: 'partition' as const, from: [1], to: [2, 3] },
+    { atNs: 900e6, kind: 'release' as const, from: [1], to: [3] },
+  ];
+  const { faults } = explain({ ...staleRead, members: 3, faultSchedule }, { replays: 0 }).explanation;
+  expect(faults).toMatchObject([{ endNs: 900e6, label: { messageId: 'explain/healed-in-part' } }]);
+});
+
 it('shows a long outage among many later faults if no replay has found the cause', () => {
   const scenario = completeScenario(
     { machines: { store: callback(register, { count: 2 }) }, durationMs: 30_000, check: () => false },

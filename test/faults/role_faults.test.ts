@@ -71,6 +71,17 @@ describe('the default nemesis', () => {
     ]);
   });
 
+  it('does not wait in vain for half of an even group to elect a leader', () => {
+    const infos = runAll({
+      machines: { raft: callback(elector, { count: 4 }) },
+      nemesis: { faults: ['partition', 'network', 'crash'] },
+    });
+    const sizes = faultsOf(infos).flatMap((each) =>
+      each.kind === 'release' && each.from.join() === each.to.join() ? each.from.length : [],
+    );
+    expect([sizes.includes(3), sizes.includes(2)]).toEqual([true, false]);
+  });
+
   it('leaves a group alone that has an exempt member', () => {
     expect(faultsOf(runAll({ nemesis: { exempt: ['raft-3'] } })).some(isAttack)).toBe(false);
   });

@@ -70,6 +70,18 @@ const shortcuts: readonly (readonly [title: string, StageName, messageId: string
     ['waiting.set(lastIndex(), { term, respond });', "if (command.key === 'a') respond(refused); $&"],
   ],
   [
+    'responds with anything',
+    'replication',
+    'lab/wrong-response',
+    ['? response : refused', "? 'ok' : refused"],
+  ],
+  [
+    'publishes a placeholder',
+    'replication',
+    'lab/placeholder',
+    ['log, commitIndex, snapshotIndex: snapshot.index', 'log: [{ term: 0 }], commitIndex: 0'],
+  ],
+  [
     'has no sessions',
     'clients',
     'lab/applied-twice',

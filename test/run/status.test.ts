@@ -77,6 +77,7 @@ describe("a callback program's status", () => {
     [{ votedFor: 1 }, 'a status has no field `votedFor`'],
     [{ vote: 4 }, '`vote` to be from 1 to 3'],
     [{ log: [{ term: 1 }, undefined] }, 'each entry of a status'],
+    [{ log: [{ Term: 1 }] }, 'in the field `term`, got {"Term": 1}'],
     [{ log: {} }, '`log` in a status to be an array'],
   ])('fails the process if it has %j', (change, text) => {
     const { violations } = run([[100, 1, change as Partial<NodeStatus>]]).verdict;
@@ -108,7 +109,7 @@ describe('the explanation of a consensus violation', () => {
         'commits up to entry 1, in term 1',
         'removes its entries from 1 on',
       ],
-      rows: ['1|||||1|||||1|n1', '(1)||||||||||1|n1', '||||||||||0|'],
+      rows: ['1|||1|||1|1|n1', '(1)||||||0|1|n1', '||||||0|0|'],
     });
   });
 
@@ -128,7 +129,7 @@ describe('the explanation of a consensus violation', () => {
   });
 
   it('has the grid for any other violation, too', () => {
-    expect(explained(committed, { check: () => false }).rows).toEqual(['1|1|n1', '(1)|1|n1', '|0|']);
+    expect(explained(committed, { check: () => false }).rows).toEqual(['1|1|1|n1', '(1)|1|1|n1', '|0|0|']);
   });
 });
 
@@ -177,7 +178,20 @@ describe('a status in a log line', () => {
     expect(violations).toMatchObject([{ id: 'raft/commit-quorum', fields: { index: 151 } }]);
   });
 
+  it('keeps its snapshot, steps down in a new term, and is not confused by its commands', () => {
+    const log = [{ term: 1, command: 'set role=admin term=7' }];
+    const lines = (...all: object[]) => all.map((fields) => ['consensus-state', fields]);
+    const { violations, info } = logging({
+      1: lines({ term: 1, snapshotIndex: 1 }, { log }, { role: 'leader' }, { term: 2 }),
+      2: lines({ term: 1, log: [{ term: 1 }, ...log] }, { term: 2, role: 'leader' }),
+    });
+    expect([violations, info.summary.elections]).toEqual([[], 2]);
+  });
+
   it('is a usage error if it is invalid', () => {
+    expect(() => logging({ 1: [['consensus-state', { term: 1, log: [{ Term: 1 }] }]] })).toThrow(
+      /field `term`/,
+    );
     expect(() => logging({ 1: [['consensus-state', { term: 1, vote: 'db' }]] })).toThrow(
       /app-1 logged an invalid consensus-state line: expected `vote` to be a number from 1 to 3 or a name/,
     );

@@ -4,7 +4,7 @@
  */
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
-import { headlineOf } from '../../sim/trace/headline.ts';
+import { headlineOf, isRule } from '../../sim/trace/headline.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { h } from '../drawing/dom.ts';
@@ -43,6 +43,9 @@ export function reportHeadline(
         : h('p', { class: 'report-reproduce' }, t`reproduce:`, ' ', h('code', {}, reproduce)),
       furtherViolations(verdict.violations),
     ),
+    ...violation.details
+      .filter(isRule)
+      .map((rule) => h('p', { class: 'report-rule' }, translatedMessage(rule))),
     diagnosisSection(explanation),
   );
 }

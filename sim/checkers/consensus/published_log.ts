@@ -9,6 +9,12 @@ export interface LogEntry {
   readonly command?: unknown;
 }
 
+/** Whether a program has published a valid entry. */
+export function isEntry(entry: unknown): entry is LogEntry {
+  const { term } = Object(entry) as Partial<LogEntry>;
+  return Number.isSafeInteger(term) && (term as number) >= 0;
+}
+
 /** The end of a log, by which Raft compares two logs. */
 export interface LogEnd {
   readonly index: number;
@@ -55,7 +61,8 @@ export class PublishedLog {
     if (terms.length !== end) terms.length = hashes.length = commands.length = end;
     for (let index = Math.max(firstIndex, this.snapshotIndex + 1); index < end; index++) {
       const entry = entries[index - firstIndex];
-      if (entry !== undefined && entry?.term === terms[index] && entry.command === commands[index]) continue;
+      const known = terms[index];
+      if (known !== undefined && entry?.term === known && entry.command === commands[index]) continue;
       const hash = hashOf(entry as LogEntry);
       const { term, command } = entry as LogEntry;
       if (term !== terms[index] || hash !== hashes[index]) changed = Math.min(changed, index);

@@ -16,7 +16,7 @@
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { dataText } from '../linearizability/model.ts';
 import type { ConsensusProperty } from './guarantees.ts';
-import { isBehind, type LogEnd, type LogEntry, PublishedLog } from './published_log.ts';
+import { isBehind, isEntry, type LogEnd, type LogEntry, PublishedLog } from './published_log.ts';
 import { type Breach, describeTwoVotes, inSnapshot, RaftSafety, type SettledEntry } from './raft_safety.ts';
 
 /** A member's state. An absent field is unchanged, or unknown. Members are machine numbers. */
@@ -129,6 +129,15 @@ const rules = {
   ),
   snapshot: msg('raft-rule/snapshot', 'Raft paper 7: a snapshot covers only committed entries.'),
 };
+
+/** A command that a member has read back from JSON lacks its undefined fields, but is the same command. */
+function withoutUndefined(data: unknown): unknown {
+  if (Array.isArray(data)) return data.map(withoutUndefined);
+  if (typeof data !== 'object' || data === null || Object.getPrototypeOf(data) !== Object.prototype)
+    return data;
+  const fields = Object.entries(data).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(fields.map(([name, value]) => [name, withoutUndefined(value)]));
+}
 
 /** Checks the members of one group. */
 export class ConsensusChecker {
@@ -316,10 +325,13 @@ export class ConsensusChecker {
 
   private checkRestriction(leader: Replica): void {
     const { member, term } = leader;
-    const own = this.endOf(leader);
+    // It may have appended an entry in the step of its election.
+    let index = leader.log.lastIndex;
+    while (leader.log.termAt(index) === term && index > 0) index--;
+    const own = this.endOf(leader, index);
     this.host.declare('upToDateVotes');
     for (const { voter, end } of this.ballotsFor(member, term)) {
-      if (own === null || end === null || !isBehind(own, end)) continue;
+      if (own === null || end === null || end.term >= term || !isBehind(own, end)) continue;
       this.host.report(
         'upToDateVotes',
         msg(
@@ -347,17 +359,15 @@ export class ConsensusChecker {
     return term === inSnapshot ? this.committed[index]?.term : term;
   }
 
-  private endOf(replica: Replica): LogEnd | null {
-    const index = replica.log.lastIndex;
+  private endOf(replica: Replica, index = replica.log.lastIndex): LogEnd | null {
     const term = this.knownTermAt(replica, index);
     return term === undefined ? null : { index, term };
   }
 
   private readonly hashOf = (entry: LogEntry): number => {
-    if (!Number.isSafeInteger((entry as LogEntry | null | undefined)?.term) || entry.term < 0)
-      this.host.rejectEntry(entry);
+    if (!isEntry(entry)) this.host.rejectEntry(entry);
     const { hashes } = this;
-    const text = dataText(entry.command);
+    const text = dataText(withoutUndefined(entry.command));
     return hashes.get(text) ?? hashes.set(text, hashes.size).size - 1;
   };
 
@@ -409,6 +419,26 @@ export class ConsensusChecker {
         snapshotIndex < before ? rules.oldSnapshot : rules.truncation,
       );
     if (!hasLog || removed > 0) this.checkCopies(replica, hasLog ? 'truncation' : 'restart');
+    if (!hasLog) this.checkRecoveredTerm(replica);
+  }
+
+  /** A member that goes back before the term of its entries would let an older leader replace them. */
+  private checkRecoveredTerm(replica: Replica): void {
+    const [index, term] = this.lastCommitted;
+    if (!this.hasFixedQuorum || replica.term >= term || !replica.log.has(index, term)) return;
+    const keepers = this.replicas.filter(
+      (each) => !each.hasLog || (each.log.has(index, term) && each.term >= term),
+    );
+    if (this.isMajority(keepers.length)) return;
+    this.host.report(
+      'durableState',
+      msg(
+        'raft/term-lost',
+        '{member} restarted in term {recoveredTerm}, although the majority of the committed entry {index} of term {term} depends on it',
+        { member: this.host.nameOf(replica.member), recoveredTerm: replica.term, index, term },
+      ),
+      rules.persistence,
+    );
   }
 
   private matchLogs(replica: Replica, from: number): void {
@@ -507,7 +537,8 @@ export class ConsensusChecker {
    */
   private checkRivals(committer: Replica): void {
     const [index, term] = this.lastCommitted;
-    if (!this.hasFixedQuorum) return;
+    // A protocol without votes, such as Viewstamped Replication, chooses its leader's log in another way.
+    if (!this.hasFixedQuorum || !committer.hasVote) return;
     for (const rival of this.replicas) {
       const end = rival.log.has(index, term) ? null : this.endOf(rival);
       // A log of an earlier term is behind that of every member that has the entry.

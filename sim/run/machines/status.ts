@@ -9,7 +9,8 @@
  * checks of the machine's group (sim/checkers/consensus).
  */
 import { describeValue, UsageError } from '../../base/input.ts';
-import type { LogEntry } from '../../checkers/consensus/published_log.ts';
+import { isEntry, type LogEntry } from '../../checkers/consensus/published_log.ts';
+import { dataText } from '../../checkers/linearizability/model.ts';
 import { roleNames } from '../../trace/kinds.ts';
 import { parseLogLine } from '../../trace/log_formats.ts';
 import type { BoundaryKind } from '../../world/boundaries.ts';
@@ -24,7 +25,7 @@ import { ProgramError } from './datagrams.ts';
  */
 export interface NodeStatus {
   /** `leader` is the node that serves writes. */
-  readonly role: 'follower' | 'candidate' | 'leader' | 'learner';
+  readonly role: 'follower' | 'preCandidate' | 'candidate' | 'leader' | 'learner';
   /** A number that grows with each change of leader, and that no check reads (default: `term`). */
   readonly epoch?: number;
   /** The node that it follows, or 0. */
@@ -76,8 +77,8 @@ function findProblem(status: NodeStatus): string | null {
     if (!fieldNames.has(name)) return `a status has no field \`${name}\`: use ${[...fieldNames].join(', ')}`;
   for (const field of numberFields) {
     const value = status[field];
-    if (value !== undefined && !(Number.isSafeInteger(value) && value >= 0))
-      return expected(field, 'a whole number from 0 on');
+    if (value !== undefined && !(Number.isInteger(value) && value >= 0 && value < 2 ** 31))
+      return expected(field, 'a whole number from 0 on, and below 2^31');
   }
   if (status.log !== undefined && !Array.isArray(status.log)) return expected('log', 'an array');
   const orphan = status.term === undefined && consensusFields.find((field) => status[field] !== undefined);
@@ -90,10 +91,11 @@ export function checkStatus(status: NodeStatus): void {
   if (problem !== null) throw new ProgramError(problem);
 }
 
+const describeBadEntry = (entry: unknown): string =>
+  `expected each entry of a status's \`log\` to have a whole number in the field \`term\`, got ${dataText(entry).slice(0, 80)}`;
+
 function rejectEntry(entry: unknown): never {
-  throw new ProgramError(
-    `expected each entry of a status's \`log\` to have a whole number as its \`term\`, got ${describeValue(entry)}`,
-  );
+  throw new ProgramError(describeBadEntry(entry));
 }
 
 /** Returns the machines of a machine's group. */
@@ -147,18 +149,22 @@ function parsePairs(text: string): Record<string, unknown> {
 }
 
 /**
- * Returns the status that a logged line publishes, or null. A line needs only the fields that have changed.
+ * Returns the status that a logged line publishes, or null. A line needs only the fields that have changed,
+ * and a new term makes the process a follower without a vote, unless the line says otherwise.
  * Throws UsageError for an invalid one, because the program cannot catch an error of its logger's reader.
  */
 export function statusInLog(host: Publisher, text: string, json: string | undefined): NodeStatus | null {
   if (!text.includes(topic)) return null;
   const entry = parseLogLine(text, json, () => []);
-  const fields = { ...parsePairs(text), ...entry.fields };
+  // The values in an object may look like pairs.
+  const fields = Object.keys(entry.fields).length > 0 ? entry.fields : parsePairs(text);
   if (fields['msg'] !== topic && !entry.headings.some((each) => each.split(/[\s:]/, 1)[0] === topic))
     return null;
   const { world, machine, status: before } = host;
   const reject = (problem: string): never => {
-    throw new UsageError(`${host.name} logged an invalid ${topic} line: ${problem}. The line is: ${text}`);
+    throw new UsageError(
+      `${host.name} logged an invalid ${topic} line: ${problem}. The line is: ${text.slice(0, 200)}`,
+    );
   };
   const members = groupOf(world, machine.number);
   const machineOf = (field: string, value: unknown): number => {
@@ -182,15 +188,18 @@ export function statusInLog(host: Publisher, text: string, json: string | undefi
     return fieldNames.has(name) && name !== 'description' ? [[name, value]] : [];
   });
   if (given.length === 0) reject(`it has none of the fields ${[...fieldNames].join(', ')}`);
-  const { role, term, leader, vote } = before;
-  const isSameTerm = (fields['term'] ?? term) === term;
-  const status = {
-    role,
+  const { role, term, leader, vote, snapshotIndex } = before;
+  const isNewTerm = term !== undefined && (fields['term'] ?? term) !== term;
+  const status: NodeStatus = {
+    role: isNewTerm && role !== 'learner' ? 'follower' : role,
     ...(term !== undefined && { term }),
-    ...(leader !== undefined && { leader: isSameTerm ? leader : 0 }),
-    ...(vote !== undefined && { vote: isSameTerm ? vote : 0 }),
+    ...(leader !== undefined && { leader: isNewTerm ? 0 : leader }),
+    ...(vote !== undefined && { vote: isNewTerm ? 0 : vote }),
+    ...(snapshotIndex !== undefined && { snapshotIndex }),
     ...Object.fromEntries(given),
   };
   const problem = findProblem(status);
-  return problem === null ? status : reject(problem);
+  if (problem !== null) reject(problem);
+  for (const each of status.log ?? []) if (!isEntry(each)) reject(describeBadEntry(each));
+  return status;
 }

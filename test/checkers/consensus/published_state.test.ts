@@ -138,6 +138,14 @@ describe('elections', () => {
   });
 });
 
+it("checks a leader's votes against its log without the entry that it appends at once", () => {
+  const { set, found } = cluster();
+  set(1, { role: 'candidate', term: 2, vote: 1 });
+  set(2, { term: 2, vote: 1, log: [1] });
+  set(1, { role: 'leader', log: [2] });
+  expect(found()).toEqual(['upToDateVotes raft/vote-for-shorter-log']);
+});
+
 /** A cluster in which n1 has committed the entries 1 and 2 of term 1, which only n3 lacks. */
 function committed() {
   const all = cluster();
@@ -164,7 +172,7 @@ describe('logs', () => {
         log: commands.map((command) => ({ term: 1, command })),
       });
     publish(1, { a: 1, b: 2 }, 'x');
-    publish(2, { b: 2, a: 1 }, 'x');
+    publish(2, { b: 2, a: 1, c: undefined }, 'x');
     expect(found()).toEqual([]);
     publish(2, { a: 1, b: 3 }, 'x');
     expect(found()).toEqual(['logMatching raft/logs-differ']);
@@ -210,6 +218,23 @@ describe('a committed entry', () => {
     expect(found()).toEqual([]);
     restart(1, { log: [1] });
     expect(found()).toEqual(['durableState raft/committed-entry-lost']);
+  });
+
+  it('keeps its term on that majority', () => {
+    const { set, elect, restart, found } = cluster();
+    elect(1, 1, 2);
+    for (const member of [1, 3]) set(member, { term: 1, log: [1] });
+    set(1, { commitIndex: 1 });
+    restart(3, { term: 0 });
+    expect(found()).toEqual(['durableState raft/term-lost']);
+  });
+
+  it('may be of an earlier term in a protocol without votes', () => {
+    const { set, found } = cluster(3, true, { log: [], commitIndex: 0 });
+    set(3, { term: 2, log: [2] });
+    set(2, { term: 3, log: [1] });
+    set(1, { role: 'leader', term: 3, log: [1], commitIndex: 1 });
+    expect(found()).toEqual([]);
   });
 
   it('is in the log of every later leader', () => {
