@@ -10,6 +10,8 @@ export interface Mutant {
   readonly description: string;
   /** The earliest stage that should find it. */
   readonly stage: StageName;
+  /** The later stage that finds it, if `stage` is known to miss it. */
+  readonly foundIn?: StageName;
   readonly edits: readonly Edit[];
 }
 
@@ -64,6 +66,8 @@ export const mutants: readonly Mutant[] = [
     id: 'commit-past-new-entries',
     description: 'A follower limits its commit index to its last entry instead of the last new one.',
     stage: 'replication',
+    // It needs a follower that is ten entries behind on commits, which hardly happens without a restart.
+    foundIn: 'persistence',
     edits: [['Math.min(leaderCommit, lastNewIndex)', 'Math.min(leaderCommit, lastIndex())']],
   },
   {
