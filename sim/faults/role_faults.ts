@@ -128,7 +128,8 @@ class Moves {
     const { nemesis } = this;
     const left = new Map(followers.map((follower) => [follower, count]));
     const { name } = nemesis.lane(leader);
-    while (count > 0 && left.size > 0) {
+    const isCounting = (): boolean => count > 0 && left.size > 0;
+    while (isCounting()) {
       const where = ({ machine, target }: Boundary): boolean =>
         target === name && left.set(machine, (left.get(machine) ?? 0) - 1).get(machine) === 0;
       const sent = yield* nemesis.untilBoundary({ kind: 'send', machine: [...left.keys()], where }, 100);

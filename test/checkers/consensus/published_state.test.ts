@@ -27,12 +27,12 @@ function cluster(size = 3, hasFixedQuorum = true, initial: Fields = { vote: 0, l
     declared,
     set,
     found: () => [...found],
-    elect(leader: number, term: number, ...voters: number[]): void {
+    elect: (leader: number, term: number, ...voters: number[]): void => {
       set(leader, { role: 'candidate', term, vote: leader });
       for (const voter of voters) set(voter, { role: 'follower', term, vote: leader });
       set(leader, { role: 'leader' });
     },
-    restart(member: number, recovered: Fields = {}): void {
+    restart: (member: number, recovered: Fields = {}): void => {
       checker.onEnd(member);
       set(member, { role: 'follower', commitIndex: 0, ...recovered });
     },

@@ -31,7 +31,7 @@ it('reports an invariant that throws as a violation, with its line', () => {
     expect.objectContaining({
       id: 'always/quiet',
       message: 'boom',
-      location: { file: 'my-store.ts', line: expect.any(Number) },
+      location: { file: 'my-store.ts', line: expect.any(Number), function: 'quiet' },
     }),
   );
 });
