@@ -29,6 +29,7 @@ it('npm run bench -- --help lists every benchmark, without building', () => {
     'bugs',
     'regressions',
     'hunt',
+    'lab',
     'mutants',
     'work',
     'verdict',
