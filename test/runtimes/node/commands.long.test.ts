@@ -30,7 +30,7 @@ it('the documented test fails, is shrunk and writes a report', () => {
     ...limits,
   });
   expect(stderr).toMatch(
-    /occurred twice[^]*shrunk to \d+ of \d+ faults?[^]*charged \{ invoice[^]*report: file:[^]*reproduce: DETCD_SEED=\d/,
+    /occurred twice[^]*before and after shrinking[^]*charged \{ invoice[^]*report: file:[^]*reproduce: DETCD_SEED=\d/,
   );
 });
 
