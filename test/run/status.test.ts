@@ -188,6 +188,10 @@ describe('a status in a log line', () => {
     expect([violations, info.summary.elections]).toEqual([[], 2]);
   });
 
+  it.each(['preCandidate', 'PreCandidate', 'PRECANDIDATE'])('can have the role %s', (role) => {
+    expect(logging({ 1: [['consensus-state', { role, term: 1 }]] }).violations).toEqual([]);
+  });
+
   it('is a usage error if it is invalid', () => {
     expect(() => logging({ 1: [['consensus-state', { term: 1, log: [{ Term: 1 }] }]] })).toThrow(
       /field `term`/,

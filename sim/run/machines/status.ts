@@ -182,7 +182,8 @@ export function statusInLog(host: Publisher, text: string, json: string | undefi
   };
   const given = Object.entries(fields).flatMap(([name, value]): [string, unknown][] => {
     if (name === 'vote' || name === 'leader') return [[name, machineOf(name, value)]];
-    if (name === 'role' && typeof value === 'string') return [[name, value.toLowerCase()]];
+    if (name === 'role' && typeof value === 'string')
+      return [[name, roleNames.find((role) => role.toLowerCase() === value.toLowerCase()) ?? value]];
     // Go's JSON has null for an empty slice.
     if (name === 'log') return [[name, value ?? []]];
     return fieldNames.has(name) && name !== 'description' ? [[name, value]] : [];

@@ -101,6 +101,9 @@ describe('a callback program', () => {
   itLong('cannot loop without time passing', () => {
     const loop = (machine: Machine): unknown => machine.after(0, () => loop(machine));
     expect(errorOf(loop)).toContain('keeps starting more than 10000 timers a second');
+    const program = (machine: Machine): Program => (loop(machine), responder);
+    const machines = { store: callback(program, { eventsPerSecondMax: 1e9 }) };
+    expect(messages(run(tiny(program, { machines }))).join()).toContain('virtual time cannot advance');
   });
 
   it('cannot send to an unknown member or itself, or send a function', () => {
