@@ -20,7 +20,8 @@ import { type Action, type Capture, lanesOf } from './action.ts';
 import { align, counterparts, describeDifference, type Difference, firstDifference } from './compare.ts';
 import { completeDiagnosis, diagnose } from './diagnose.ts';
 import { withDistinctLabels } from './distinguish.ts';
-import { type FaultGroup, faultGroupsOf, withFaultGroupMoved, withoutFaultGroup } from './faults.ts';
+import { faultGroupsOf, withFaultGroupMoved, withoutFaultGroup } from './faults.ts';
+import type { FaultGroup } from '../trace/fault_groups.ts';
 import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
 import { select, type Selection } from './select.ts';
@@ -61,7 +62,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const capture = budget.recordFailing();
   if (capture?.info.digest !== info.digest) return file;
   const run = new RunActions(capture);
-  const faultGroups = faultGroupsOf(file, faultsOf(request.scenario), request.scenario);
+  const faultGroups = faultGroupsOf(file, faultsOf(request.scenario));
   const { given, flawed, owners, firings, figures } = serviceAccountsOf(run, violation);
   const expanded = new Set(owners);
   const diagnosis = given.length === 0 ? diagnose(run, violation) : undefined;

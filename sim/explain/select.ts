@@ -34,7 +34,7 @@ import {
   textOf,
 } from './action.ts';
 import type { DraftDiagnosis } from './diagnosis.ts';
-import type { FaultGroup } from './faults.ts';
+import type { FaultGroup } from '../trace/fault_groups.ts';
 import type { RunActions } from './run_actions.ts';
 import { isBegin, Transactions } from './transactions.ts';
 

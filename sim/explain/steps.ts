@@ -16,7 +16,7 @@ import {
   type MessageAction,
   momentOf,
 } from './action.ts';
-import type { FaultGroup } from './faults.ts';
+import type { FaultGroup } from '../trace/fault_groups.ts';
 import { rowsMax } from './select.ts';
 import { nameTransactions } from './transactions.ts';
 

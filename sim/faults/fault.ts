@@ -405,7 +405,7 @@ export function memberNames(numbers: readonly number[], nameOf: NameOf): string 
 }
 
 export function namesIn(actions: readonly { readonly member: number }[], nameOf: NameOf): string {
-  return actions.map(({ member }) => nameOf(member)).join(' ');
+  return [...new Set(actions.map(({ member }) => nameOf(member)))].join(' ');
 }
 
 /** Formats nanoseconds as milliseconds, or as seconds from 10 s up. */

@@ -82,6 +82,17 @@ function groupFlag(
   if (rest.length === 0 && names(second.from) === to && names(second.to) === from)
     return faultLabel(labelOf(from, '|', to), labelOf(first.from.length <= first.to.length ? from : to));
   const groups = [...new Set(actions.map((action) => names(action.from)))];
+  const senders = [...new Map(actions.map((action) => [names(action.from), action.from])).values()].flat();
+  if (new Set(senders).size < senders.length) {
+    // Overlapping sides are separate partitions, and not the groups of one.
+    const hasReverse = (link: LinkEndpoints, among: readonly LinkEndpoints[]): boolean =>
+      among.some((other) => names(other.from) === names(link.to) && names(other.to) === names(link.from));
+    const links = actions.filter((link, at) => !hasReverse(link, actions.slice(0, at)));
+    const parts = links.map(
+      (link) => `${names(link.from)} ${hasReverse(link, actions) ? '|' : '\u2192'} ${names(link.to)}`,
+    );
+    return faultLabel(labelOf(parts.join('; ')), labelOf(links.map((link) => names(link.from)).join('; ')));
+  }
   return faultLabel(
     labelOf(groups.join(' | ')),
     msg('fault/in-groups', '{label}in {count}', { label: labelOf(''), count: groups.length }),
@@ -427,15 +438,12 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
     ];
     return msg('fault/links', 'links: {settings}', { settings });
   },
-  flag: ([{ lossPer10k, duplicatePer10k, delayMeanNs }]) => {
+  flag: ([{ lossPer10k, duplicatePer10k, delayMinNs, delayMeanNs }]) => {
     const settings = [
       ...describeRates({ lossPer10k, duplicatePer10k }),
-      msg('fault/delay', 'delay {time}', { time: formatShortDuration(delayMeanNs) }),
+      msg('fault/delay', 'delay {time}', { time: formatShortDuration(delayMinNs + delayMeanNs) }),
     ];
-    return faultLabel(
-      msg('fault/links', 'links: {settings}', { settings }),
-      lossPer10k > 0 ? settings[0] : msg('fault/links-short', 'links'),
-    );
+    return faultLabel(msg('fault/links', 'links: {settings}', { settings }), settings[0]);
   },
   repairs: (action) => action.lossPer10k === 0 && action.duplicatePer10k === 0,
   /** Returns shrink candidates that each reset one link parameter to its default. */

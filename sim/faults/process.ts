@@ -86,9 +86,10 @@ function findProblem(
 
 /** Formats the targets of faults: `api-1 app-2/worker`. */
 function targetNames(actions: readonly ProcessAction[], nameOf: NameOf): string {
-  return actions
-    .map(({ member, process }) => (process === undefined ? nameOf(member) : `${nameOf(member)}/${process}`))
-    .join(' ');
+  const names = actions.map(({ member, process }) =>
+    process === undefined ? nameOf(member) : `${nameOf(member)}/${process}`,
+  );
+  return [...new Set(names)].join(' ');
 }
 
 /** Returns the `line` of a fault whose method takes a machine and optionally a process. */

@@ -671,6 +671,7 @@ export class Run {
       lanes: world.lanes.map((lane) =>
         world.consensus.has(lane.group ?? '') ? { ...lane, hasTerms: true } : lane,
       ),
+      ...(Object.keys(scenario.links ?? {}).length > 0 && { links: scenario.links }),
       ...(this.awaitsReadiness && { bootMs: this.bootMs, listeners: listenersOf(world) }),
       verdict,
       summary: this.summarize(),

@@ -12,14 +12,10 @@
  * start and its end.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import type { FaultRegistry } from '../faults/registry.ts';
-import type { ScheduledFault } from '../faults/schedule.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Violation } from '../trace/violation.ts';
-import { defaultDiskLatency } from '../world/disk/faults.ts';
-import { defaultLinks, type LinkParameters } from '../world/network.ts';
 
 /**
  * Whether the violation might be prevented by more time or more work. A failed `check` usually counts,
@@ -34,21 +30,6 @@ export function mayBeLackOfProgress(
   if (/^(?:eventually|workload)\//.test(id)) return true;
   // A violation after the fault phase that cites no operations may come from a report that `check` returned.
   return check !== undefined && atNs >= durationMs * nsPerMs && operations.length === 0;
-}
-
-/** Whether this entry of a fault schedule ends a fault. */
-export function isRepair(entry: ScheduledFault, faults: FaultRegistry, { links }: CompleteScenario): boolean {
-  if (entry.kind === 'links')
-    return Object.entries({ ...defaultLinks, ...links }).every(
-      ([name, value]) => entry[name as keyof LinkParameters] === value,
-    );
-  if (entry.kind === 'disk')
-    return (
-      !entry.lyingSync &&
-      entry.syncMinNs === defaultDiskLatency.syncMinNs &&
-      entry.syncMeanNs === defaultDiskLatency.syncMeanNs
-    );
-  return faults.isRepair(entry);
 }
 
 /**

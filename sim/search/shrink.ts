@@ -40,7 +40,8 @@ import {
 } from './candidates.ts';
 import { mayDependOnOutcomes } from './outcomes.ts';
 import { type Replay, Replays, type RunCase } from './replays.ts';
-import { isRepair, isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
+import { isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
+import { isRepair } from '../faults/classify.ts';
 import { shrinkInput, withSimplestInput } from './shrink_input.ts';
 import type { KeptPart } from './shrunk_steps.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';

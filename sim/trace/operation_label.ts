@@ -5,6 +5,7 @@
  *     txn ; else txn if 1 hold: get a   =>   txn do nothing; else txn if 1 compare holds: get a
  */
 export function operationLabel(description: string): string {
+  if (description.startsWith('put ')) return description.replace(/ = (?=$| with )/, ' = ""');
   if (!description.startsWith('txn ')) return description;
   return description
     .replaceAll(/(?<=\btxn (?:if \d+ hold: )?)(?=[;,]|$)/g, 'do nothing')

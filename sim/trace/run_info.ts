@@ -6,6 +6,7 @@
  */
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { AtlasMode } from '../world/disk/faults.ts';
+import type { LinkParameters } from '../world/network.ts';
 import type { Activity } from './activity.ts';
 import type { CapturedDetail } from './detail.ts';
 import type { Explanation } from './explanation.ts';
@@ -39,6 +40,8 @@ export interface RunInfo {
    */
   readonly faultDescriptions?: Readonly<Record<string, string>>;
   readonly lanes: readonly Lane[];
+  /** The scenario's `links`: the network while no fault is active. Absent if it has the defaults. */
+  readonly links?: Partial<LinkParameters>;
   /** The time from which `options.durationMs` counts. Absent unless a process has a readiness condition. */
   readonly bootMs?: number;
   /** The TCP ports that were listened on. Absent unless a process has a readiness condition. */

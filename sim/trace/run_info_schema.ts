@@ -260,6 +260,7 @@ const runInfo = z.object({
   linearizations: arrayOf(z.object({ key: text, operations: arrayOf(integer) })),
   messageTypes: z.optional(arrayOf(name)),
   fingerprint: z.optional(z.record(text, text)),
+  links: z.optional(z.record(name, count)),
   bootMs: z.optional(integer),
   listeners: z.optional(arrayOf(z.object({ machine: text, port: integer, isLocal: z.boolean() }))),
   stalledLines: z.optional(arrayOf(text)),

@@ -41,13 +41,9 @@ describePage('accessibility', (stage) => {
     const { page } = await stage.browser.open(`${stage.home}#trace=traces/small.detcd`);
     await page.waitForSelector('.run');
     const names = await focusOrder(page);
-    const places = [
-      /^Search events/,
-      /^Table of events/,
-      /^Keys and legend/,
-      /^Timeline\./,
-      /^Inspector$/,
-    ].map((wanted) => names.findIndex((name) => wanted.test(name)));
+    const places = [/^Search events/, /^Tools$/, /^Timeline\./, /^Inspector$/].map((wanted) =>
+      names.findIndex((name) => wanted.test(name)),
+    );
     expect(places.every((place) => place >= 0)).toBe(true);
     expect(places).toEqual(places.toSorted((a, b) => a - b));
     await page.close();

@@ -120,3 +120,9 @@ export function lanePixels(page: Page): Promise<number> {
 export async function drawn(page: Page): Promise<void> {
   await page.evaluate('new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))');
 }
+
+/** Selects an entry of the run page's Tools menu. */
+export async function useTool(page: Page, name: string | RegExp): Promise<void> {
+  await page.getByRole('button', { name: 'Tools' }).click();
+  await page.locator('.tool-menu').getByRole('button', { name }).click();
+}

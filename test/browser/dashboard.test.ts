@@ -16,6 +16,9 @@ describePage('the dashboard of a swarm', (stage) => {
     expect(await page.locator('.failure').count()).toBe(2);
     expect(await page.locator('.swarm-verdict').textContent()).toContain('\u2717 Failed');
     expect(await page.locator('.figures').textContent()).toContain('1 of 1');
+    expect(await page.getByRole('row', { name: /ticket 7/ }).innerText()).toMatch(
+      /lease\/expiry: ticket 7\s+1/,
+    );
     expect(await accessProblems(page)).toEqual([]);
     const seed = page.locator('.seed').first();
     expect(await seed.textContent()).toBe('leader-isolated 2');

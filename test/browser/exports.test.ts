@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core';
 import { beforeAll, expect, it } from 'vitest';
 import { decodeRunFile } from '../../sim/trace/codec.ts';
 import { JsonLinesReader } from '../../sim/trace/json_lines.ts';
-import { drawn } from './browser.ts';
+import { drawn, useTool } from './browser.ts';
 import { describePage } from './viewer_fixture.ts';
 
 describePage('saving', (stage) => {
@@ -59,7 +59,7 @@ describePage('saving', (stage) => {
   it('exports formats that read back to the same digest, and a self-contained HTML file', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/run.detcd`);
     await page.waitForSelector('.run');
-    await page.getByRole('button', { name: /^Save a picture/ }).click();
+    await useTool(page, /^Save a picture/);
     expect(decodeRunFile(gunzipSync((await saved(page, 'Trace')).bytes)).info.digest).toBe(digest);
     const lines = await saved(page, 'JSON lines');
     const reader = new JsonLinesReader();

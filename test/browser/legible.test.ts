@@ -40,7 +40,7 @@ describePage('legibility', (stage) => {
       return top >= 0 && bottom <= innerHeight;
     })()`);
 
-  it('a run lists violations first, and draws no flag without a label', async () => {
+  it('a run lists violations first, and cuts off no label', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#${broken}`);
     await page.setViewportSize({ width: 1440, height: 900 });
     await page.waitForSelector('.violation');
@@ -51,10 +51,10 @@ describePage('legibility', (stage) => {
       // oxlint-disable-next-line no-await-in-loop
       expect(await whole(page, '.verdict span:last-child'), `at ${width}`).toBe(true);
     }
-    const marks = await page.locator('.checks .status').allInnerTexts();
+    const marks = await page.locator('.checks .status').allTextContents();
     expect(marks).toEqual(marks.toSorted((a, b) => Number(b === 'failed') - Number(a === 'failed')));
     expect(marks[0]).toBe('failed');
-    expect([...(await texts(page)).keys()].filter((text) => /^(\S )?\u2026$/.test(text))).toEqual([]);
+    expect([...(await texts(page)).keys()].filter((text) => text.endsWith('\u2026'))).toEqual([]);
 
     // In a short lane, a bar's dashed outline must not cross its label.
     await page.evaluate('window.texts.clear()');

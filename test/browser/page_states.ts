@@ -33,6 +33,13 @@ export const pageStates: readonly PageState[] = [
   { name: 'start page', link: '', ready: '.start .try a' },
   { name: 'start page with an error', link: 'scenario=no-such-scenario', ready: '.error' },
   { name: 'run', link: trace, ready: '.facts' },
+  {
+    name: 'a chapter',
+    link: trace,
+    ready: '.chapter',
+    act: (page) => page.locator('.chapter').last().click(),
+  },
+  { name: 'tools', link: trace, ready: '.facts', act: (page) => page.locator('.tools').click() },
   { name: 'event of a member', link: `${trace}&sel=700`, ready: '.inspector.has-selection' },
   { name: 'violation', link: trace, ready: '.violation', keys: ['v'], waitsFor: '.inspector.has-selection' },
   {

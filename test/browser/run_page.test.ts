@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { drawn } from './browser.ts';
+import { drawn, useTool } from './browser.ts';
 import { describePage } from './viewer_fixture.ts';
 
 describePage('a run’s page', (stage) => {
@@ -28,7 +28,7 @@ describePage('a run’s page', (stage) => {
     const { page } = await stage.browser.open(`${stage.home}#${link}`);
     await page.fill('.search-input', 'node:n1 type:append');
     await page.keyboard.press('Enter');
-    await page.getByRole('button', { name: 'Copy a link to exactly this view (L)' }).click();
+    await useTool(page, 'Copy a link to this view');
     await page.waitForURL(/filter=/);
     const [address, found] = [page.url(), await page.locator('.search-count').textContent()];
     expect(found).toMatch(/^1 of \d/);

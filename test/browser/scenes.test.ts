@@ -7,7 +7,7 @@ import { type Scene, scenesOf } from './scenes.ts';
 import { describePage } from './viewer_fixture.ts';
 
 const folder = new URL('./scenes/', import.meta.url);
-const size = { width: 480, height: 280 };
+const width = 480;
 const run = { events: 20_000, seed: 7, members: 3, clients: 2 };
 
 /**
@@ -19,7 +19,7 @@ const noLetters = `
   proto.fillText = proto.strokeText = () => {};
   proto.measureText = function (text) { return { width: text.length * 0.55 * parseFloat(/([\\d.]+)px/.exec(this.font)[1]) }; };
   addEventListener('DOMContentLoaded', () => document.head.append(Object.assign(document.createElement('style'), { textContent: \`
-    .timeline { position: fixed !important; inset: 0 auto auto 0; z-index: 100; width: ${size.width}px !important; height: ${size.height}px !important; background: var(--bg); }
+    .timeline { position: fixed !important; inset: 0 auto auto 0; z-index: 100; width: ${width}px !important; height: var(--height, 280px) !important; background: var(--bg); }
     .timeline .gutter *, svg text { visibility: hidden !important; }
     .tooltip { display: none !important; }\` })));`;
 
@@ -30,16 +30,17 @@ describePage('screenshots of the lanes', (stage) => {
     stage.files.trace('big.detcd', { ...run, events: 60_000 });
   });
 
-  async function shoot({ trace, link, keys }: Scene, theme: string): Promise<Buffer> {
+  async function shoot({ trace, link, keys, height = 280 }: Scene, theme: string): Promise<Buffer> {
     const { page } = await stage.browser.open(
       `${stage.home}?theme=${theme}#trace=traces/${trace}.detcd&${link}`,
     );
     await page.waitForSelector('.facts');
+    await page.evaluate(`document.body.style.setProperty('--height', '${height}px')`);
     await drawn(page);
     // oxlint-disable-next-line no-await-in-loop
     for (const key of keys) await page.keyboard.press(key);
     await drawn(page);
-    const shot = await page.screenshot({ clip: { x: 0, y: 0, ...size }, animations: 'disabled' });
+    const shot = await page.screenshot({ clip: { x: 0, y: 0, width, height }, animations: 'disabled' });
     await page.close();
     return shot;
   }

@@ -8,11 +8,13 @@ export interface Scene {
   /** The URL parameters besides `trace`. */
   readonly link: string;
   readonly keys: readonly string[];
+  /** The timeline's height in pixels (default: 280, which leaves no space for the charts). */
+  readonly height?: number;
 }
 
 const ms = 1e6;
 
-/** Returns a scene for each of the four levels of detail and for each overlay. */
+/** Returns a scene for each of the three levels of detail and for each overlay. */
 export function scenesOf({ trace }: RunFile): readonly Scene[] {
   const from = (event: number, kind: number): number => {
     for (let at = event; at < trace.length; at++) if (trace.kinds[at] === kind) return at;
@@ -33,8 +35,9 @@ export function scenesOf({ trace }: RunFile): readonly Scene[] {
   const invoke = from(middle, Kind.invoke);
   const crash = from(0, Kind.crash);
   return [
-    { name: 'density', trace: 'big', link: '', keys: [] },
-    scene('traces', around(middle, 2000)),
+    { name: 'overview', trace: 'big', link: '', keys: [] },
+    { name: 'charts', trace: 'big', link: '', keys: [], height: 420 },
+    scene('operations', around(middle, 2000)),
     scene('arrows', around(middle, 250)),
     scene('labels', around(middle, 40)),
     scene('violation', '', ['v']),

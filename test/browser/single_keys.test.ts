@@ -1,6 +1,6 @@
 import { beforeAll, expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
-import { drawn } from './browser.ts';
+import { drawn, useTool } from './browser.ts';
 import { describePage } from './viewer_fixture.ts';
 
 describePage('single-character shortcuts', (stage) => {
@@ -24,7 +24,7 @@ describePage('single-character shortcuts', (stage) => {
     await drawn(second.page);
     expect(await second.page.locator('.event-table').isVisible()).toBe(false);
     // Buttons and non-character keys still work.
-    await second.page.getByRole('button', { name: 'Keys and legend (?)' }).click();
+    await useTool(second.page, 'Keys and legend');
     await second.page.locator('#single-keys').check();
     await second.page.keyboard.press('Escape');
     await second.page.keyboard.press('b');

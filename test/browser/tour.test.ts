@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
-import { drawn } from './browser.ts';
+import { drawn, useTool } from './browser.ts';
 import { smallPng } from './small_png.ts';
 import { describePage } from './viewer_fixture.ts';
 
@@ -28,6 +28,19 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
 
   const label = async (page: Page, member: string): Promise<string> =>
     (await page.locator('.lane-label', { hasText: member }).innerText()).replaceAll(/\s+/g, ' ');
+
+  it('describes the chapters of a passing run', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}#scenario=leader-isolated&seed=1`);
+    await page.setViewportSize({ width: 1280, height: 800 });
+    const chapter = page.locator('.chapter', { hasText: 'isolate n2' }).last();
+    await chapter.waitFor();
+    const lines = await chapter.locator('.incident').allInnerTexts();
+    expect(lines).toHaveLength(3);
+    expectQuoted(...lines);
+    await picture(page, 'tour-0');
+    expect(errors).toEqual([]);
+    await page.close();
+  });
 
   it('leads from the start page to the cause of a stale read, and matches the viewer', async () => {
     const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
@@ -88,7 +101,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     await page.keyboard.type(`op:${operation}`);
     await page.keyboard.press('Enter');
     expect(await page.locator('.search-count').first().innerText()).toMatch(/1 of 6/);
-    await page.getByRole('button', { name: 'Table of events (B)' }).click();
+    await useTool(page, 'Table of events');
     await page.getByLabel(`only search hits`).check();
     const rows = page.locator('.event-table').first();
     expect(await rows.innerText()).toContain('6 events');

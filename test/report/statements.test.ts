@@ -7,12 +7,13 @@ import { runScenario } from '../../sim/run/run.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import { callback } from '../../sim/runtimes/callback/callback.ts';
 import { etcd } from '../../sim/api/library.ts';
-import { argument, Kind } from '../../sim/trace/kinds.ts';
+import { argument, Kind, roleNames } from '../../sim/trace/kinds.ts';
 import { scenarioOf, simulated } from '../runtimes/node/project.ts';
 import {
   appliedFaults,
   argumentRows,
   callLanes,
+  chaptersOf,
   clockAt,
   describeRequestAndResult,
   describeSpan,
@@ -112,6 +113,31 @@ function checkVocabulary(model: RunModel): void {
   }
 }
 
+/** Compares the chapters with the returns, roles and faults in the trace. */
+function checkChapters(model: RunModel): void {
+  const { trace, metrics, operations } = model;
+  const incidents = chaptersOf(model).flatMap((chapter) => chapter.incidents);
+  const eventsAs = (kind: string): number[] =>
+    incidents.flatMap((each) => (each.kind === kind ? each.event : []));
+  expect(eventsAs('fault')).toEqual(
+    model.flags.flatMap(({ kind, event }) => (kind === 'fault' ? event : [])),
+  );
+  for (const event of eventsAs('election'))
+    expect(trace.arg(event, argument('role', 'role'))).toBe(roleNames.indexOf('leader'));
+  const succeeded = Array.from({ length: operations.length }, (_, row) => operations.at(row)).filter(
+    ({ status }) => status === 0,
+  );
+  expect(metrics.okNs).toHaveLength(
+    operations.length > 0 ? succeeded.length : model.info.summary.messages.delivered,
+  );
+  for (const { startNs, endNs, of } of metrics.outages) {
+    const inside = succeeded.filter((each) => each.endNs > startNs && each.endNs < endNs);
+    expect(
+      inside.filter(({ label }) => of === 'operations' || /^(?:put|swap|delete|txn)/.test(label)),
+    ).toEqual([]);
+  }
+}
+
 const gossip = callback(({ number, send, after }) => {
   const tick = (): void => {
     send((number % 3) + 1, { type: 'ping' });
@@ -137,7 +163,8 @@ describe('under random faults', () => {
       const scenario = create();
       const property = fc.property(fc.nat(1_000_000), (seed) => {
         const model = modelOf(runScenario({ scenario, seed: String(seed), durationMs: 5000 }));
-        for (const check of [checkMachines, checkOperations, checkPartitions, checkVocabulary]) check(model);
+        for (const check of [checkMachines, checkOperations, checkPartitions, checkVocabulary, checkChapters])
+          check(model);
       });
       fc.assert(property, { numRuns: 2, endOnFailure: true });
     },

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import {
   clampWindow,
   formatShortDuration,
-  fitText,
+  firstFitting,
   inkOn,
   LabelSlots,
   layOutRows,
@@ -42,13 +42,15 @@ describe('windows', () => {
 });
 
 describe('labels', () => {
-  it('never overlap and are truncated with an ellipsis', () => {
+  it('never overlap and are whole or absent', () => {
     const slots = new LabelSlots();
     expect([slots.take(0, 20), slots.take(15, 20), slots.take(30, 20)]).toEqual([true, false, true]);
-    const measure = (text: string): number => text.length * 10;
-    expect(fitText('crash n3', 100, measure)).toBe('crash n3');
-    expect(fitText('crash n3 now', 80, measure)).toBe('crash n\u2026');
-    expect(fitText('crash', 30, measure)).toBe('');
+    const pen = { measureText: (text: string) => ({ width: text.length * 10 }) } as Parameters<
+      typeof firstFitting
+    >[0];
+    const fitting = (width: number): string =>
+      firstFitting(pen, '10px x', width, ['crash n3 now', 'crash n3']);
+    expect([120, 119, 79].map(fitting)).toEqual(['crash n3 now', 'crash n3', '']);
   });
 
   it('of an axis have the decimals that its step needs', () => {

@@ -104,7 +104,7 @@ describe('rare events', () => {
       ['diskFault', []],
       ['snapshot', [snapshot]],
       ['drop', [drop]],
-      ['vote', []],
+
       ['peer', []],
       ['watched', []],
     ]);

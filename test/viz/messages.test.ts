@@ -2,14 +2,12 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { dropReasons } from '../../sim/trace/kinds.ts';
 import {
-  detailFor,
   Group,
   messageChip,
   describeMessageRow,
   messagesTouching,
   messageTable,
   Outcome,
-  trafficByLane,
   typeOf,
   visibleEndNs,
 } from './page_model.ts';
@@ -103,17 +101,6 @@ describe('messages', () => {
     );
   });
 
-  it('counts what each lane sent and received, by group, in time order', () => {
-    const builder = new TraceBuilder();
-    builder.message(1, 9, 1, 2, 3);
-    builder.message(10, 12, 1, 2, 3);
-    builder.message(13, 14, 2, 1, 9);
-    const traffic = trafficByLane(messageTable(builder.trace, endNs), builder.trace.timesNs);
-    expect([...(traffic[1]?.sent[Group.append]?.timesNs ?? [])]).toEqual([1 * ms, 10 * ms]);
-    expect([...(traffic[2]?.received[Group.append]?.timesNs ?? [])]).toEqual([9 * ms, 12 * ms]);
-    expect(traffic[1]?.received[Group.heartbeat]?.refs.length).toBe(1);
-  });
-
   it('distinguishes requests from responses and groups types by purpose', () => {
     const words = (type: number): readonly unknown[] => [typeOf(type).group, typeOf(type).response];
     expect(words(5)).toEqual([Group.vote, false]);
@@ -122,17 +109,5 @@ describe('messages', () => {
     expect(words(16)).toEqual([Group.read, true]);
     expect([typeOf(17).preVote, typeOf(5).preVote]).toEqual([true, false]);
     expect(typeOf(99).name).toBe('type 99');
-  });
-
-  it('lowers the level of detail as the message count grows', () => {
-    expect([0, 150, 151, 400, 401, 4000, 4001].map(detailFor)).toEqual([
-      'labels',
-      'labels',
-      'arrows',
-      'arrows',
-      'traces',
-      'traces',
-      'density',
-    ]);
   });
 });

@@ -29,6 +29,8 @@ export * from '../../viz/panels/search.ts';
 export * from '../../viz/panels/event_table.ts';
 export * from '../../viz/panels/compare.ts';
 export * from '../../viz/model/flags.ts';
+export * from '../../viz/model/chapters.ts';
+export * from '../../viz/panels/run_summary.ts';
 export { formatLogLine } from '../../viz/model/logs.ts';
 
 /** Builds the model of an in-memory run. */

@@ -64,7 +64,7 @@ describe('time index', () => {
         const index = indexOf(all);
         const counts = new Uint32Array(columns);
         const endNs = 30_000_000_001;
-        addCounts(index, 0, endNs, counts);
+        addCounts(index.timesNs, 0, endNs, counts);
         expect(counts.reduce((sum, count) => sum + count, 0)).toBe(countBetween(index, 0, endNs));
       }),
     );

@@ -4,7 +4,7 @@
  */
 import { type SyncSpan, syncSpan } from '../model/disk.ts';
 import { lowerBound } from '../model/trace.ts';
-import { diskBelowNsPerPixel, type Frame, xOf } from './frame.ts';
+import { type Frame, showsSyncs, xOf } from './frame.ts';
 import { cross } from './pen.ts';
 import { diskY, type Row } from './rows.ts';
 import { alpha } from './theme.ts';
@@ -14,7 +14,7 @@ import { alpha } from './theme.ts';
  * when it completes. An fsync that failed or never completed ends in a cross.
  */
 export function drawDisk(frame: Frame): void {
-  if (frame.nsPerPixel > diskBelowNsPerPixel) return;
+  if (!showsSyncs(frame)) return;
   for (const row of frame.rows.list) {
     const syncs = frame.model.syncs.get(row.lane.id);
     if (syncs === undefined) continue;
@@ -29,6 +29,7 @@ export function drawDisk(frame: Frame): void {
 
 function drawSync(frame: Frame, row: Row, span: SyncSpan): void {
   const { context, palette } = frame;
+  frame.drawn.add('fsync');
   const y = diskY(row);
   const x = xOf(frame, span.writeNs);
   const start = xOf(frame, span.startNs);
@@ -63,7 +64,7 @@ function drawSync(frame: Frame, row: Row, span: SyncSpan): void {
 /** Returns the sync drawn within 5 pixels of `x`, if any. */
 export function syncNear(frame: Frame, row: Row, x: number): SyncSpan | undefined {
   const syncs = frame.model.syncs.get(row.lane.id);
-  if (syncs === undefined || frame.nsPerPixel > diskBelowNsPerPixel) return undefined;
+  if (syncs === undefined || !showsSyncs(frame)) return undefined;
   const atNs = frame.window.startNs + x * frame.nsPerPixel;
   const reachNs = 5 * frame.nsPerPixel;
   const { doneNs, writeNs, longestNs } = syncs;

@@ -3,6 +3,9 @@
  * Layers read nothing else, so the same frame produces the same pixels on screen and in an exported image.
  */
 import { holdsMessage, isInside, type ShownCone } from '../model/cone.ts';
+import { messagesTouching } from '../model/messages.ts';
+import { lowerBound } from '../model/trace.ts';
+import type { LegendKey } from './legend_keys.ts';
 import type { OperationPath } from '../model/operation_path.ts';
 import type { RunModel } from '../model/run_model.ts';
 import type { Pen } from './pen.ts';
@@ -23,9 +26,7 @@ export interface Frame {
   readonly scrollY: number;
   readonly pixelRatio: number;
   readonly detail: Detail;
-  /**
-   * The messages to draw individually, as row indexes into the message table. Empty if too many are in view.
-   */
+  /** The messages to draw, as rows of the message table. Empty unless `detail` is `messages`. */
   readonly messages: readonly number[];
   /** The x positions of the axis ticks. */
   readonly grid: readonly number[];
@@ -44,6 +45,8 @@ export interface Frame {
    * it. All other events are dimmed. If null, nothing is dimmed.
    */
   readonly cone: ShownCone | null;
+  /** The only output besides the pixels: each layer adds the kinds of mark that it drew, for the legend. */
+  readonly drawn: Set<LegendKey>;
 }
 
 const fontFamily = 'Inter, "SF Pro Text", "Segoe UI", Roboto, "Helvetica Neue", Arial, sans-serif';
@@ -121,27 +124,47 @@ export function zoomWindow(
 }
 
 /**
- * The level of detail at which messages are drawn, from a histogram (`density`) to labelled arrows
- * (`labels`). `detailFor` picks the level by comparing the number of messages in view with the thresholds
- * below.
+ * The level of detail. Each level adds to the one before it:
+ *
+ *     overview      faults, leadership and outages
+ *     operations    each operation, the members' terms, log lines and lost messages
+ *     messages      each message and fsync
+ *
+ * The selected operation or message is drawn at every level.
  */
-type Detail = 'density' | 'traces' | 'arrows' | 'labels';
+export type Detail = 'overview' | 'operations' | 'messages';
 
-export const densityAbove = 4000;
-export const tracesAbove = 400;
-const arrowsAbove = 150;
+/** The most operations and messages that can be told apart. */
+const operationsMax = 800;
+export const messagesMax = 400;
+/** So few are legible at any zoom. */
+const sparseCount = 40;
+/** In a longer window, a message is a vertical line that shows no more than its operation does. */
+const messageWindowNsMax = 2e9;
+/** A longer window shows operations only if the user has zoomed in. */
+const operationWindowNsMax = 8e9;
 
-export function detailFor(messagesInView: number): Detail {
-  if (messagesInView > densityAbove) return 'density';
-  if (messagesInView > tracesAbove) return 'traces';
-  return messagesInView > arrowsAbove ? 'arrows' : 'labels';
+/** Returns the level of detail for a window, and the rows of the messages to draw in it. */
+export function detailFor(
+  model: RunModel,
+  { startNs, endNs }: TimeWindow,
+): Pick<Frame, 'detail' | 'messages'> {
+  const lengthNs = endNs - startNs;
+  const begunNs = model.operations.columns.startNs;
+  const operations = lowerBound(begunNs, endNs) - lowerBound(begunNs, startNs);
+  const isNear = lengthNs <= Math.max(operationWindowNsMax, model.durationNs / 3);
+  if (operations > (isNear ? operationsMax : sparseCount)) return { detail: 'overview', messages: [] };
+  const limit = lengthNs <= messageWindowNsMax ? messagesMax : sparseCount;
+  const messages = messagesTouching(model.messages, startNs, endNs, limit + 1);
+  return messages.length > limit ? { detail: 'operations', messages: [] } : { detail: 'messages', messages };
 }
 
-/**
- * Disk activity is drawn only when a pixel covers at most this many nanoseconds. Zoomed out further, an fsync
- * would be too narrow to see.
- */
-export const diskBelowNsPerPixel = 400_000;
+/** Zoomed out further than this, an fsync would be too narrow to see. */
+const syncNsPerPixelMax = 400_000;
+
+export function showsSyncs({ detail, nsPerPixel }: Frame): boolean {
+  return detail === 'messages' && nsPerPixel <= syncNsPerPixelMax;
+}
 
 const veil = 0.74;
 /** The opacity of events outside the selected event's causal cone. They are dimmed but stay visible. */

@@ -4,11 +4,13 @@
  */
 import { type RareSort, rareSorts } from '../model/rare.ts';
 import { visitColumns } from '../model/trace.ts';
+import { drawCharts } from './charts.ts';
 import { drawDisk } from './disk.ts';
 import { drawCuts, drawFlags } from './faults.ts';
-import { drawCone, type Frame } from './frame.ts';
+import { type Detail, drawCone, type Frame } from './frame.ts';
+import type { LegendKey } from './legend_keys.ts';
 import { drawBands } from './members.ts';
-import { drawArrows, drawDensity, drawSelectedMessage, drawTraces } from './messages.ts';
+import { drawArrows, drawSelectedMessage } from './messages.ts';
 import { drawLogs, drawOperationPath, drawOperations } from './operations.ts';
 import { addCross, type Pen, roundedRect } from './pen.ts';
 import type { Row } from './rows.ts';
@@ -22,8 +24,7 @@ const layers: readonly ((frame: Frame) => void)[] = [
   drawBackground,
   drawGrid,
   drawCuts,
-  drawDensity,
-  drawTraces,
+  drawCharts,
   drawBands,
   drawRareMarks,
   drawDisk,
@@ -97,42 +98,47 @@ function drawBackground(frame: Frame): void {
   for (const row of rows.list) context.fillRect(0, row.y + row.height - 1, width, 1);
 }
 
-/**
- * For each category of rare event, the type of lane on which it is marked. `single` says whether the mark is
- * also drawn when messages appear as individual arrows. It is false where an arrow already shows the event.
- */
-const marksOf: Readonly<
-  Partial<Record<RareSort, { readonly lane: 'member' | 'client'; readonly single: boolean }>>
-> = {
-  drop: { lane: 'member', single: false },
-  vote: { lane: 'member', single: false },
-  snapshot: { lane: 'member', single: true },
-  diskFault: { lane: 'member', single: true },
-  peer: { lane: 'member', single: true },
-  watched: { lane: 'client', single: true },
+interface RareMark {
+  readonly lane: 'member' | 'client';
+  readonly key: LegendKey;
+  /** The levels of detail that draw it. A lost message has a mark only where it has no arrow. */
+  readonly levels: readonly Detail[];
+}
+
+const marksOf: Readonly<Partial<Record<RareSort, RareMark>>> = {
+  drop: { lane: 'member', key: 'dropped', levels: ['operations'] },
+  snapshot: { lane: 'member', key: 'snapshotMark', levels: ['operations', 'messages'] },
+  diskFault: { lane: 'member', key: 'diskFault', levels: ['operations', 'messages'] },
+  peer: { lane: 'member', key: 'peer', levels: ['messages'] },
+  watched: { lane: 'client', key: 'watched', levels: ['operations', 'messages'] },
 };
+
+/** Returns the rare events that the frame marks. */
+export function markedSorts({ detail }: Frame): RareSort[] {
+  return rareSorts.filter((sort) => marksOf[sort]?.levels.includes(detail));
+}
 
 /**
  * Marks rare events that would otherwise be invisible, because they have no arrow or arrows are not drawn.
  */
 function drawRareMarks(frame: Frame): void {
-  const single = frame.detail !== 'density' && frame.detail !== 'traces';
+  const sorts = markedSorts(frame);
   const columns = Math.max(1, Math.ceil(frame.width / 4));
   const { startNs } = frame.window;
   const endNs = startNs + columns * 4 * frame.nsPerPixel;
   for (const row of frame.rows.list) {
     const rare = frame.model.rare.get(row.lane.id);
     if (rare === undefined) continue;
-    for (const sort of rareSorts) {
-      const mark = marksOf[sort];
-      if (mark === undefined || (mark.lane === 'member') !== isMachine(row.lane) || (single && !mark.single))
-        continue;
+    for (const sort of sorts) {
+      const mark = marksOf[sort] as RareMark;
+      if ((mark.lane === 'member') !== isMachine(row.lane)) continue;
       // Use one canvas path for all marks of a category, because the cost of drawing is per stroke, not per
       // point.
       frame.context.beginPath();
-      visitColumns(rare[sort], startNs, endNs, columns, (column) =>
-        addMark(frame, row, sort, column * 4 + 2),
-      );
+      visitColumns(rare[sort], startNs, endNs, columns, (column) => {
+        frame.drawn.add(mark.key);
+        addMark(frame, row, sort, column * 4 + 2);
+      });
       paintMarks(frame, sort);
     }
   }
@@ -141,7 +147,6 @@ function drawRareMarks(frame: Frame): void {
 function addMark({ context }: Frame, row: Row, sort: RareSort, x: number): void {
   const bottom = row.y + row.height - 6;
   if (sort === 'drop') addCross(context, x, bottom, 2);
-  else if (sort === 'vote') addTriangle(context, x, row.y + 5, 3);
   else if (sort === 'snapshot') addTriangle(context, x, row.y + 5, 4.5);
   else if (sort === 'diskFault') addTriangle(context, x, bottom, 4);
   else {
@@ -159,7 +164,7 @@ function paintMarks({ context, palette }: Frame, sort: RareSort): void {
     context.stroke();
     return;
   }
-  const groups = { vote: 1, snapshot: 2, watched: 3 } as const;
+  const groups = { snapshot: 2, watched: 3 } as const;
   const group = groups[sort as keyof typeof groups] as number | undefined;
   context.fillStyle = group === undefined ? palette.fault : (palette.groups[group] as string);
   context.fill();

@@ -1,12 +1,13 @@
 /**
- * Draws each member as a band, with gaps where it is down or paused. Thickness shows the role and colour
- * shows the term. The data comes from model/members.ts.
+ * Draws each member as a band, with gaps where it is down or paused. Thickness shows the role. Unless the
+ * frame is an overview, colour shows the term. The data comes from model/members.ts.
  */
 import { firstSpanEndingAfter, type GapSpan, Role, type RoleSpan } from '../model/members.ts';
 import { describeGap, describeTerm } from '../model/describe_event.ts';
 import { t } from '../model/text.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';
-import { cross, fitText, hatch, LabelSlots, roundedRect, textWidth } from './pen.ts';
+import type { LegendKey } from './legend_keys.ts';
+import { cross, firstFitting, hatch, LabelSlots, roundedRect, textWidth } from './pen.ts';
 import { bandHeight, type Row } from './rows.ts';
 import { alpha, inkOn, termColor } from './theme.ts';
 
@@ -16,7 +17,9 @@ export function drawBands(frame: Frame): void {
     if (life === undefined) continue;
     const first = firstSpanEndingAfter(life.roles, frame.window.startNs);
     let lastPixel = -Infinity;
-    for (let i = first; i < life.roles.length; i++) {
+    // In an overview, a client's band would hide the outcomes of its operations.
+    const spans = frame.detail === 'overview' && row.lane.kind === 'client' ? 0 : life.roles.length;
+    for (let i = first; i < spans; i++) {
       const span = life.roles[i] as RoleSpan;
       if (span.startNs > frame.window.endNs) break;
       // Skip a role span that ends in the same pixel as the previous span. Leader spans are always drawn.
@@ -30,11 +33,25 @@ export function drawBands(frame: Frame): void {
   }
 }
 
+const legendKeys: Readonly<Record<number, LegendKey>> = {
+  [Role.none]: 'running',
+  [Role.leader]: 'leader',
+  [Role.candidate]: 'candidate',
+  [Role.preCandidate]: 'candidate',
+};
+
+function colorOf({ palette, detail }: Frame, { role, term }: RoleSpan): string {
+  if (role === Role.none) return palette.faint;
+  if (detail !== 'overview') return termColor(palette, term);
+  return role === Role.leader ? palette.leader : role === Role.follower ? palette.faint : palette.muted;
+}
+
 function drawSpan(frame: Frame, row: Row, span: RoleSpan): void {
   const seen = stretch(frame, span.startNs, span.endNs);
   if (seen === null) return;
   const { context, palette } = frame;
-  const color = span.role === Role.none ? palette.faint : termColor(palette, span.term);
+  const color = colorOf(frame, span);
+  frame.drawn.add(legendKeys[span.role] ?? 'follower');
   const height = bandHeight(span.role);
   const y = row.center - height / 2;
   const width = Math.max(1, seen.width);
@@ -55,6 +72,7 @@ function drawSpan(frame: Frame, row: Row, span: RoleSpan): void {
     context.fillStyle = alpha(color, palette.name === 'light' ? 0.36 : 0.62);
     context.fillRect(seen.x, y, width, height);
   }
+  if (frame.detail === 'overview') return;
   // Draw an edge at each change of role or term, because two terms can have similar colours.
   context.fillStyle = color;
   context.fillRect(seen.x, y, 1.5, height);
@@ -67,6 +85,7 @@ function drawGap(frame: Frame, row: Row, gap: GapSpan): void {
   const height = Math.min(26, row.height - 2);
   const y = row.center - height / 2;
   const width = Math.max(2, seen.width);
+  frame.drawn.add(gap.isClean ? 'stopped' : gap.kind);
   if (gap.isClean) {
     context.fillStyle = palette.muted;
     context.fillRect(seen.x, row.center - 7, 2.5, 14);
@@ -87,8 +106,8 @@ function drawGap(frame: Frame, row: Row, gap: GapSpan): void {
   context.fillRect(seen.x, y, width, height);
   drawGapLabel(frame, row, seen, t`down`, palette.faultText);
   context.strokeStyle = palette.fault;
-  context.lineWidth = 2.5;
-  cross(context, Math.max(seen.x, 8), row.center, 6);
+  context.lineWidth = 2;
+  cross(context, Math.max(seen.x, 6), row.center, 4.5);
 }
 
 function drawGapLabel(
@@ -126,6 +145,7 @@ function drawTermLabels(frame: Frame, row: Row, roles: readonly RoleSpan[], firs
     const changed = span.term !== term;
     term = span.term;
     if (span.role === Role.leader) drawLeaderLabel(frame, row, span);
+    if (frame.detail === 'overview') continue;
     if ((!changed && i > first) || span.term === 0 || span.role === Role.leader) continue;
     const x = Math.max(2, xOf(frame, span.startNs) + 3);
     const text = String(span.term);
@@ -147,18 +167,16 @@ function drawTermLabels(frame: Frame, row: Row, roles: readonly RoleSpan[], firs
 function drawLeaderLabel(frame: Frame, row: Row, span: RoleSpan): void {
   const seen = stretch(frame, span.startNs, span.endNs);
   if (seen === null) return;
-  const { context, palette } = frame;
+  const { context } = frame;
   const start = Math.max(0, seen.x) + 8;
   const room = Math.min(frame.width, seen.x + seen.width) - start - 6;
   const labelFont = font(11, 700);
   const term = describeTerm(frame.model, row.lane.id, span.term);
   const long = term === '' ? t`leader` : `${t`leader`} \u00b7 ${term}`;
-  const short = term === '' ? '' : String(span.term);
-  const measure = (text: string): number => textWidth(context, labelFont, text);
-  const text = measure(long) <= room ? long : measure(short) <= room ? short : '';
-  if (fitText(text, room, measure) === '' && text === '') return;
+  const text = firstFitting(context, labelFont, room, [long, term || long, term && String(span.term)]);
+  if (text === '') return;
   context.font = labelFont;
-  context.fillStyle = inkOn(termColor(palette, span.term));
+  context.fillStyle = inkOn(colorOf(frame, span));
   context.textAlign = 'left';
   context.textBaseline = 'middle';
   context.fillText(text, start, row.center + 0.5);

@@ -1,29 +1,10 @@
-/**
- * Draws messages. The level of detail depends on how many are in view (see `detailFor` in frame.ts):
- *
- *     up to 150     labels     one arrow each, labelled where there is space
- *     up to 400     arrows     one arrow each
- *     up to 4000    traces     lines accumulated in a pixel buffer, stronger where they overlap
- *     above         density    histograms of what each member sent and received, by group
- *
- * The data comes from model/messages.ts.
- */
-import { spanAt } from '../model/members.ts';
-import {
-  Group,
-  groupNames,
-  type LaneTraffic,
-  messageChip,
-  Outcome,
-  rowsTouching,
-  typeOf,
-  visibleEndNs,
-} from '../model/messages.ts';
-import { addCounts } from '../model/trace.ts';
+/** Draws messages as arrows. The data comes from model/messages.ts. */
+import { Role, spanAt } from '../model/members.ts';
+import { Group, groupNames, messageChip, Outcome, typeOf, visibleEndNs } from '../model/messages.ts';
 import { font, type Frame, messageAlpha, xOf } from './frame.ts';
 import { cross, LabelSlots, type Pen, textWidth } from './pen.ts';
 import { bandHeight, operationBarHeight, type Row } from './rows.ts';
-import { groupColor, type Palette, type Rgb, rgbOf } from './theme.ts';
+import { groupColor } from './theme.ts';
 import { isMachine } from '../model/lanes.ts';
 
 interface ArrowLine {
@@ -34,6 +15,8 @@ interface ArrowLine {
 }
 
 const gap = 3;
+/** With more arrows than this in view, labels would hide them. */
+const labelledMax = 150;
 
 /** Returns a message's line in screen coordinates, or null if either of its lanes is hidden. */
 export function arrowLine(frame: Frame, row: number): ArrowLine | null {
@@ -71,7 +54,7 @@ export function drawArrows(frame: Frame): void {
     const line = arrowLine(frame, row);
     if (line === null) continue;
     drawArrow(frame, row, line, 1);
-    if (frame.detail === 'labels' && messageAlpha(frame, row) === 1) chips.push({ row, line });
+    if (frame.messages.length <= labelledMax && messageAlpha(frame, row) === 1) chips.push({ row, line });
   }
   context.setLineDash([]);
   drawChips(frame, chips);
@@ -86,6 +69,12 @@ export function drawArrow(frame: Frame, row: number, line: ArrowLine, emphasis: 
   const dropped = messages.outcomes[row] === Outcome.dropped;
   const color = groupColor(palette, group);
   const thin = group === Group.heartbeat;
+  const isRaft = model.members.length > 0;
+  frame.drawn.add(isRaft || group === Group.client ? (groupNames[group] ?? 'message') : 'message');
+  if (dropped) frame.drawn.add('lost');
+  else if (type.response) frame.drawn.add('response');
+  if (type.preVote) frame.drawn.add('preVote');
+  else if (messages.copies[row] === 1) frame.drawn.add('copy');
   context.strokeStyle = color;
   context.fillStyle = color;
   context.globalAlpha = (thin && emphasis === 1 ? 0.75 : 1) * messageAlpha(frame, row);
@@ -125,6 +114,15 @@ function drawHead(context: Pen, line: ArrowLine, open: boolean, size: number, in
   context.stroke();
 }
 
+/** Whether a row may have a label at `x` that a message's label would cover: an operation's or a leader's. */
+function hasLabels({ model, window, nsPerPixel }: Frame, { lane }: Row, x: number): boolean {
+  const span = spanAt(model.lives.get(lane.id)?.roles ?? [], window.startNs + x * nsPerPixel);
+  return (
+    !isMachine(lane) ||
+    (span?.role === Role.leader && x - Math.max(0, (span.startNs - window.startNs) / nsPerPixel) < 130)
+  );
+}
+
 /** Draws short labels next to the arrows, skipping those that would overlap. */
 function drawChips(frame: Frame, chips: readonly { readonly row: number; readonly line: ArrowLine }[]): void {
   const { context, palette, model } = frame;
@@ -139,6 +137,7 @@ function drawChips(frame: Frame, chips: readonly { readonly row: number; readonl
     const y = line.y0 + (line.y1 - line.y0) * 0.35;
     const flat = Math.abs(line.x1 - line.x0);
     if ((flat < 24 && frame.messages.length > 60) || x < 4 || x + width > frame.width) continue;
+    if (frame.rows.list.some((each) => Math.abs(y - each.center) < 15 && hasLabels(frame, each, x))) continue;
     const bucket = Math.round(y / 14);
     const slots = [bucket - 1, bucket, bucket + 1].map((at) => {
       const known = lines.get(at) ?? new LabelSlots();
@@ -169,208 +168,4 @@ export function drawSelectedMessage(frame: Frame): void {
   frame.context.lineTo(line.x1, line.y1);
   frame.context.stroke();
   drawArrow(frame, row, line, 2.2);
-}
-
-/** Draws thousands of messages by accumulating their lines in a `PixelLayer`. */
-export function drawTraces(frame: Frame): void {
-  if (frame.detail !== 'traces') return;
-  const image = emptyImage(frame);
-  const layer = new PixelLayer(image.width, image.height);
-  const { messages } = frame.model;
-  const [first, end] = rowsTouching(messages, frame.window.startNs, frame.window.endNs);
-  for (let row = first; row < end; row++) {
-    if (visibleEndNs(messages, row) < frame.window.startNs) continue;
-    const line = arrowLine(frame, row);
-    if (line === null) continue;
-    const group = messages.groups[row] as number;
-    layer.line(line.x0, line.y0 - frame.scrollY, line.x1, line.y1 - frame.scrollY, group);
-  }
-  layer.tone(new Uint32Array(image.data.buffer), frame.palette);
-  putImage(frame, image);
-}
-
-/**
- * The weight that a message's line adds to each pixel that it crosses, indexed by message group. A pixel
- * becomes fully opaque when its total weight reaches `opaqueAmount`.
- */
-const amounts = groupNames.map((name) => (name === 'heartbeat' ? 7 : 20));
-const opaqueAmount = 60;
-const opacities = Uint8Array.from({ length: opaqueAmount + 1 }, (_, total) =>
-  Math.round((255 * Math.log1p(total / 20)) / Math.log1p(opaqueAmount / 20)),
-);
-
-/**
- * Accumulates lines into pixels. A pixel gets the weighted mean colour of the lines that touch it, and an
- * opacity that grows with the logarithm of their total weight.
- *
- * When thousands of lines are in view, they are steep. So each line is stored as the rows where it enters and
- * leaves each column, and each image row is derived from the row above. The cost is proportional to the
- * columns crossed, not to the pixels covered.
- *
- *     row 0   . # .     enters column 1
- *     row 1   . # .
- *     row 2   . . #     leaves column 1, enters column 2
- */
-export class PixelLayer {
-  private readonly width: number;
-  /**
-   * For each pixel row, the places where a line enters or leaves a column. Each is encoded as `16 * column +
-   * 2 * group`, plus 1 if the line leaves the column.
-   */
-  private readonly edges: number[][];
-
-  constructor(width: number, height: number) {
-    this.width = width;
-    this.edges = Array.from({ length: height }, () => []);
-  }
-
-  /** Adds a line of the given message group. Requires `x0 <= x1`. */
-  line(x0: number, y0: number, x1: number, y1: number, group: number): void {
-    const { edges } = this;
-    const slope = (y1 - y0) / (x1 - x0);
-    const last = Math.min(this.width - 1, Math.floor(x1));
-    for (let x = Math.max(0, Math.floor(x0)); x <= last; x++) {
-      const from = x > x0 ? y0 + (x - x0) * slope : y0;
-      const to = x + 1 < x1 ? y0 + (x + 1 - x0) * slope : y1;
-      const top = Math.floor(Math.min(from, to));
-      const end = Math.max(top + 1, Math.floor(Math.max(from, to)));
-      if (end <= 0) continue;
-      edges[Math.max(0, top)]?.push(16 * x + 2 * group);
-      edges[end]?.push(16 * x + 2 * group + 1);
-    }
-  }
-
-  /** Renders the accumulated lines into `pixels`, as RGBA values in the format that `packed` returns. */
-  tone(pixels: Uint32Array, palette: Palette): void {
-    const { width } = this;
-    const colors = groupNames.map((_, group) => rgbOf(groupColor(palette, group)));
-    const sums = () => new Int32Array(width);
-    const [totals, reds, greens, blues] = [sums(), sums(), sums(), sums()];
-    const row = new Uint32Array(width);
-    this.edges.forEach((edges, y) => {
-      for (const edge of edges) {
-        const x = edge >> 4;
-        const group = (edge >> 1) & 7;
-        const amount = (amounts[group] as number) * (1 - 2 * (edge & 1));
-        const color = colors[group] as Rgb;
-        const total = (totals[x] = (totals[x] as number) + amount);
-        const red = (reds[x] = (reds[x] as number) + amount * color[0]);
-        const green = (greens[x] = (greens[x] as number) + amount * color[1]);
-        const blue = (blues[x] = (blues[x] as number) + amount * color[2]);
-        const opacity = opacities[Math.min(total, opaqueAmount)] as number;
-        row[x] = total === 0 ? 0 : packed(red / total, green / total, blue / total, opacity);
-      }
-      pixels.set(row, y * width);
-    });
-  }
-}
-
-const columnWidth = 2;
-/**
- * The order in which message groups are stacked in a histogram bar, from the member's band outwards. Frequent
- * groups come last, so that rare ones stay next to the band.
- */
-const stackOrder = [1, 2, 3, 4, 0, 5] as const;
-
-/**
- * Draws traffic histograms: sent messages above a member's band and received ones below. Bars are stacked by
- * group, on a logarithmic scale that all lanes share.
- */
-export function drawDensity(frame: Frame): void {
-  if (frame.detail !== 'density') return;
-  const stacks = frame.rows.list
-    .filter((row) => isMachine(row.lane))
-    .flatMap((row) => {
-      const traffic = frame.model.traffic[row.lane.id];
-      return [stackOf(frame, row, -1, traffic?.sent), stackOf(frame, row, 1, traffic?.received)];
-    });
-  const most = Math.max(1, ...stacks.map(({ sums }) => Math.max(...(sums.at(-1) ?? []))));
-  const image = emptyImage(frame);
-  for (const stack of stacks) drawStack(frame, image, stack, most);
-  putImage(frame, image);
-}
-
-interface Stack {
-  readonly row: Row;
-  readonly direction: 1 | -1;
-  /** Cumulative message counts, indexed by position in `stackOrder` and then by column. */
-  readonly sums: readonly Uint32Array[];
-}
-
-function stackOf(frame: Frame, row: Row, direction: 1 | -1, indexes: LaneTraffic['sent'] = []): Stack {
-  const { startNs } = frame.window;
-  const counts = new Uint32Array(Math.max(1, Math.ceil(frame.width / columnWidth)));
-  const endNs = startNs + counts.length * columnWidth * frame.nsPerPixel;
-  const sums = stackOrder.map((group) => {
-    const index = indexes[group];
-    if (index !== undefined) addCounts(index, startNs, endNs, counts);
-    return counts.slice();
-  });
-  return { row, direction, sums };
-}
-
-/**
- * Draws one stacked histogram. It writes pixels directly, because a fully zoomed-out frame has too many bars
- * to draw as canvas paths.
- */
-function drawStack(frame: Frame, image: ImageData, { row, direction, sums }: Stack, most: number): void {
-  const base = Math.round(row.center - frame.scrollY) + direction * 13;
-  const scale = Math.max(6, row.height / 2 - 16) / Math.log1p(most);
-  const pixels = new Uint32Array(image.data.buffer);
-  const { width, height } = image;
-  const totals = sums.at(-1) as Uint32Array;
-  // Compute the range of distances from the histogram's baseline, in pixels, that lie inside the image. This
-  // avoids a bounds check per pixel.
-  const [first, last] = direction < 0 ? [base + 1 - height, base + 1] : [-base, height - base];
-  const reached = new Int32Array(totals.length);
-  const shares = new Float64Array(totals).map((total) => (Math.log1p(total) * scale) / total);
-  stackOrder.forEach((group, place) => {
-    const color = rgbOf(groupColor(frame.palette, group));
-    const opacity = group === Group.heartbeat ? 128 : 199;
-    // Each histogram bar is two pixels wide. The second pixel is paler, to separate adjacent bars.
-    const [strong, pale] = [packed(...color, opacity), packed(...color, opacity * 0.6)];
-    const [own, before] = [sums[place] as Uint32Array, sums[place - 1] ?? new Uint32Array(totals.length)];
-    for (let column = 0, x = 0; column < own.length; column++, x += columnWidth) {
-      if (own[column] === before[column]) continue;
-      const from = Math.max(first, reached[column] as number);
-      const to = Math.max(1, ((own[column] as number) * (shares[column] as number) + 0.5) | 0);
-      reached[column] = to;
-      for (let step = from, end = Math.min(to, last); step < end; step++) {
-        const at = (base + direction * step) * width + x;
-        pixels[at] = strong;
-        if (x + 1 < width) pixels[at + 1] = pale;
-      }
-    }
-  });
-}
-
-/** Packs RGBA channels (0 to 255) into one number. Assumes a little-endian CPU. */
-function packed(red: number, green: number, blue: number, opacity: number): number {
-  return (opacity << 24) | (blue << 16) | (green << 8) | red;
-}
-
-let canvas: HTMLCanvasElement | null = null;
-let image: ImageData | null = null;
-
-/** Returns a cleared, reused image of the viewport's size in CSS pixels. */
-function emptyImage(frame: Frame): ImageData {
-  const width = Math.ceil(frame.width);
-  const height = Math.ceil(frame.height);
-  if (image === null || image.width !== width || image.height !== height)
-    image = new ImageData(width, height);
-  else image.data.fill(0);
-  return image;
-}
-
-/** Composites the image over what has been drawn so far. */
-function putImage(frame: Frame, picture: ImageData): void {
-  canvas ??= document.createElement('canvas');
-  if (canvas.width !== picture.width || canvas.height !== picture.height) {
-    canvas.width = picture.width;
-    canvas.height = picture.height;
-  }
-  const pen = canvas.getContext('2d');
-  if (pen === null) return;
-  pen.putImageData(picture, 0, 0);
-  frame.context.drawImage(canvas, 0, frame.scrollY);
 }

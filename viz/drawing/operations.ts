@@ -2,6 +2,7 @@
  * Draws the client lanes: operations as bars, the selected operation's path through the cluster, and a tick
  * mark for each line that the workload logged. The data comes from model/operations.ts and model/logs.ts.
  */
+import { hasEtcdClients } from '../model/lanes.ts';
 import { Group } from '../model/messages.ts';
 import { formatLogLine } from '../model/logs.ts';
 import type { PathStep } from '../model/operation_path.ts';
@@ -9,14 +10,19 @@ import { firstEndingAfter, isWrite, type Operation, Status } from '../model/oper
 import { type TimeIndex, visitColumns } from '../model/trace.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';
 import { arrowLine, drawArrow } from './messages.ts';
-import { cross, fitText, roundedRect, textWidth } from './pen.ts';
+import { cross, firstFitting, roundedRect, Stretches, textWidth } from './pen.ts';
+import type { LegendKey } from './legend_keys.ts';
 import { operationBarHeight, type Row } from './rows.ts';
 import { alpha, groupColor, inkOn } from './theme.ts';
 
 /** Draws each operation as a bar from its invocation to its return. */
 export function drawOperations(frame: Frame): void {
   for (const row of frame.rows.list) {
-    if (row.lane.kind !== 'client') continue;
+    if (row.lane.kind !== 'client' || row.chart !== undefined) continue;
+    if (frame.detail === 'overview') {
+      drawOutcomes(frame, row);
+      continue;
+    }
     const table = frame.model.operations;
     const { startNs, endNs, statuses } = table.columns;
     const rows = row.track?.rows ?? table.rowsOf(row.lane.id);
@@ -59,11 +65,44 @@ export function drawOperations(frame: Frame): void {
   }
 }
 
+/**
+ * Draws a client's operations as one thin band, which is red where they did not succeed. Only an illegal or
+ * selected operation gets a bar.
+ */
+function drawOutcomes(frame: Frame, row: Row): void {
+  const { context, palette, window } = frame;
+  const table = frame.model.operations;
+  const { startNs, endNs, statuses, ids, returnEvents } = table.columns;
+  const rows = row.track?.rows ?? table.rowsOf(row.lane.id);
+  const stretches = { succeeded: new Stretches(), unsuccessful: new Stretches() };
+  const important: Operation[] = [];
+  for (let i = firstEndingAfter(rows, endNs, window.startNs); i < rows.length; i++) {
+    const at = rows[i] as number;
+    if ((startNs[at] as number) > window.endNs) break;
+    if (table.isIllegal(at) || ids[at] === frame.operation) important.push(table.at(at));
+    if ((returnEvents[at] as number) < 0) continue;
+    const own = statuses[at] === Status.ok ? stretches.succeeded : stretches.unsuccessful;
+    own.add(xOf(frame, startNs[at] as number), xOf(frame, endNs[at] as number));
+  }
+  for (const key of ['succeeded', 'unsuccessful'] as const) {
+    context.fillStyle = key === 'succeeded' ? alpha(palette.good, 0.45) : alpha(palette.fault, 0.8);
+    for (const { x, width } of stretches[key].list) context.fillRect(x, row.center - 2, width, 4);
+    if (stretches[key].list.length > 0) frame.drawn.add(key);
+  }
+  for (const operation of important) drawOperation(frame, row, operation, Infinity);
+}
+
 function drawRun(frame: Frame, row: Row, start: number, end: number): void {
   if (end <= start) return;
+  frame.drawn.add(writeKey(frame));
   const height = operationBarHeight(row);
   frame.context.fillStyle = alpha(groupColor(frame.palette, Group.client), 0.8);
   frame.context.fillRect(start, row.center - height / 2, end - start, height);
+}
+
+/** Only requests to etcd and registers are known to be reads or writes. */
+function writeKey({ model }: Frame): LegendKey {
+  return hasEtcdClients(model.info.lanes) || model.info.linearizations.length > 0 ? 'write' : 'call';
 }
 
 function drawOperation(frame: Frame, row: Row, operation: Operation, nextNs: number): void {
@@ -74,6 +113,12 @@ function drawOperation(frame: Frame, row: Row, operation: Operation, nextNs: num
   const y = row.center - height / 2;
   const width = Math.max(1.2, seen.width - 0.5);
   const color = groupColor(palette, Group.client);
+  const kind = isWrite(operation) ? writeKey(frame) : 'get';
+  frame.drawn.add(
+    operation.illegal === null
+      ? (([kind, 'failed', 'unknown'] as const)[operation.status] ?? 'unknown')
+      : 'illegal',
+  );
   if (operation.illegal !== null) drawIllegal(frame, seen.x, y, width, height);
   else if (operation.status === Status.unknown) {
     const tail = Math.min(openEndPixels, xOf(frame, nextNs) - seen.x - width - 3);
@@ -172,7 +217,12 @@ function drawOperationLabel(frame: Frame, operation: Operation, row: Row, barX: 
     operation.status === Status.ok && operation.result !== 'done'
       ? `${operation.label} ${operation.result}`
       : operation.label;
-  const text = fitText(whole, room, measure);
+  // A call's first word is its verb, and its second is usually its key or path.
+  const [verb = '', object] = operation.label.split(/:? /);
+  const shorter = /^\w+$/.test(verb)
+    ? [...(operation.key !== '' && object === operation.key ? [`${verb} ${object}`] : []), verb]
+    : [];
+  const text = firstFitting(context, labelFont, room, [whole, operation.label, ...shorter]);
   if (text === '') return;
   if (operation.status === Status.unknown && operationBarHeight(row) < 18) {
     // Clear the background, or the dashed outline would cross the label.
@@ -217,6 +267,7 @@ function drawLinearizationPoint(frame: Frame, operation: Operation, y: number, h
   const length = (operation.endNs - operation.startNs) / frame.nsPerPixel;
   if (length < 5 && !sameKey) return;
   const x = xOf(frame, operation.placeNs);
+  if (x >= 0 && x <= frame.width) frame.drawn.add('linearizationPoint');
   context.strokeStyle = palette.background;
   context.lineWidth = 3.5;
   context.beginPath();
@@ -309,11 +360,13 @@ export function drawLogs(frame: Frame): void {
   const { context, model, palette, rows, width, window } = frame;
   for (const row of rows.list) {
     const lines = model.logs.get(row.lane.id);
-    if (lines === undefined) continue;
+    // Without operations, the logs are the only sign of what the programs did.
+    if (lines === undefined || (frame.detail === 'overview' && model.operations.length > 0)) continue;
     context.fillStyle = alpha(groupColor(palette, Group.client), 0.45);
     const height = Math.min(8, row.height / 2);
     const columns = Math.max(1, Math.ceil(width / noteColumnWidth));
     visitColumns(lines, window.startNs, window.endNs, columns, (column) => {
+      frame.drawn.add('log');
       context.fillRect(column * noteColumnWidth, noteY(row) - height / 2, 1, height);
     });
     if (row.lane.kind === 'machine') drawConsole(frame, row, lines);
@@ -321,8 +374,8 @@ export function drawLogs(frame: Frame): void {
 }
 
 /**
- * Draws a machine's log lines as text on its lane. Each is truncated where the next one begins or where the
- * process stops.
+ * Draws a machine's log lines as text on its lane. A line is left out unless it ends before the next one
+ * begins and before the process stops.
  */
 function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void {
   const { context, model, palette, width, window } = frame;
@@ -340,13 +393,8 @@ function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void
     const endNs = Math.min(nextNs, gaps.find(({ startNs }) => startNs >= ns)?.startNs ?? Infinity);
     const x = xOf(frame, ns) + 4;
     const [line = ''] = formatLogLine(model.trace.text(refs[at] as number, 1)).split('\n');
-    context.fillText(
-      fitText(line, Math.min(width, xOf(frame, endNs)) - x - 4, (text) =>
-        textWidth(context, labelFont, text),
-      ),
-      x,
-      noteY(row) + 0.5,
-    );
+    const text = firstFitting(context, labelFont, Math.min(width, xOf(frame, endNs)) - x - 4, [line]);
+    if (text !== '') context.fillText(text, x, noteY(row) + 0.5);
   }
 }
 

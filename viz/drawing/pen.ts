@@ -139,15 +139,20 @@ export class LabelSlots {
   }
 }
 
-/** Truncates a string with an ellipsis to fit `width`. Returns '' if fewer than four characters fit. */
-export function fitText(text: string, width: number, measure: (text: string) => number): string {
-  if (measure(text) <= width) return text;
-  let low = 0;
-  let high = text.length;
-  while (low < high) {
-    const middle = (low + high + 1) >> 1;
-    if (measure(`${text.slice(0, middle)}\u2026`) <= width) low = middle;
-    else high = middle - 1;
+/** Merges x ranges, added from left to right, that touch or nearly touch. Each is at least a pixel wide. */
+export class Stretches {
+  readonly list: { readonly x: number; width: number }[] = [];
+
+  add(start: number, end: number): void {
+    const x = Math.floor(start);
+    const right = Math.max(x + 1, Math.ceil(end));
+    const last = this.list.at(-1);
+    if (last !== undefined && x <= last.x + last.width + 2) last.width = Math.max(last.width, right - last.x);
+    else this.list.push({ x, width: right - x });
   }
-  return low < 4 ? '' : `${text.slice(0, low).trimEnd()}\u2026`;
+}
+
+/** Returns the first of the labels that fits `width` whole, or ''. May change `pen.font`. */
+export function firstFitting(pen: Pen, fontName: string, width: number, labels: readonly string[]): string {
+  return labels.find((label) => textWidth(pen, fontName, label) <= width) ?? '';
 }

@@ -10,14 +10,15 @@ import {
 } from '../model/describe_event.ts';
 import type { Flag } from '../model/flags.ts';
 import { spanAt } from '../model/members.ts';
-import { messagesTouching } from '../model/messages.ts';
 import { firstEndingAfter, type Operation } from '../model/operations.ts';
-import { rareSorts } from '../model/rare.ts';
 import { translated, translatedMessage } from '../model/text.ts';
 import { lowerBound, type TimeIndex } from '../model/trace.ts';
+import { describeCharts } from './charts.ts';
+import { flagAt } from './faults.ts';
+import { markedSorts } from './layers.ts';
 import { syncNear } from './disk.ts';
 import { h } from './dom.ts';
-import { densityAbove, type Frame, windowNsMin, xOf } from './frame.ts';
+import { type Frame, windowNsMin } from './frame.ts';
 import { arrowLine } from './messages.ts';
 import { diskY, operationBarHeight, type Row } from './rows.ts';
 import { serviceEventNear } from './service_events.ts';
@@ -42,7 +43,7 @@ export function attachPointer(timeline: Timeline, session: Session, tooltip: Too
     if (frame !== null) session.pointAt(frame.window.startNs + x * frame.nsPerPixel);
     const picked = timeline.frame === null ? null : pick(timeline.frame, x, y);
     session.hoverOperation(picked?.kind === 'operation' ? picked.operation.id : -1);
-    overlay.style.cursor = picked === null ? '' : 'pointer';
+    overlay.style.cursor = picked === null || picked.event < 0 ? '' : 'pointer';
     if (picked === null) tooltip.hide();
     else
       tooltip.show(
@@ -73,6 +74,7 @@ function local(overlay: Element, event: MouseEvent): { readonly x: number; reado
 function describeHit(session: Session, picked: HitTarget): string {
   const { model } = session;
   if (picked.kind === 'operation') return describeOperationById(model, picked.operation.id);
+  if (picked.kind === 'chart') return picked.text;
   if (picked.kind === 'service') return translatedMessage(picked.label);
   if (picked.kind === 'flag')
     return translatedMessage(picked.flag.description) || translated(picked.flag.label);
@@ -153,6 +155,7 @@ export type HitTarget =
   | { readonly kind: 'operation'; readonly event: number; readonly operation: Operation }
   | { readonly kind: 'flag'; readonly event: number; readonly flag: Flag }
   | ({ readonly kind: 'service' } & ServiceEvent)
+  | { readonly kind: 'chart'; readonly event: -1; readonly atNs: number; readonly text: string }
   | { readonly kind: 'event'; readonly event: number }
   | { readonly kind: 'span'; readonly event: number; readonly lane: number; readonly atNs: number };
 
@@ -168,7 +171,11 @@ export function pick(frame: Frame, x: number, y: number): HitTarget | null {
     (candidate) => laneY >= candidate.y && laneY < candidate.y + candidate.height,
   );
   const atNs = frame.window.startNs + x * frame.nsPerPixel;
-  if (row?.lane.kind === 'world') return pickFlag(frame, x);
+  if (row?.chart !== undefined) return { kind: 'chart', event: -1, atNs, text: describeCharts(frame, atNs) };
+  if (row?.lane.kind === 'world') {
+    const flag = flagAt(frame, x, laneY - row.y);
+    return flag === undefined ? null : { kind: 'flag', event: flag.event, flag };
+  }
   const operation = row?.lane.kind === 'client' ? pickOperation(frame, row, x, laneY) : null;
   if (operation !== null) return operation;
   if (row !== undefined && isMachine(row.lane)) {
@@ -180,25 +187,9 @@ export function pick(frame: Frame, x: number, y: number): HitTarget | null {
   const message = pickMessage(frame, x, laneY);
   if (message !== null) return message;
   if (row === undefined) return null;
-  const note = pickNear(frame, frame.model.logs.get(row.lane.id), x);
+  const note = frame.drawn.has('log') ? pickNear(frame, frame.model.logs.get(row.lane.id), x) : null;
   if (note !== null || row.lane.kind === 'client') return note;
   return pickRare(frame, row, x, laneY) ?? pickSpan(frame, row, atNs, laneY);
-}
-
-function pickFlag(frame: Frame, x: number): HitTarget | null {
-  const { flags } = frame.model;
-  let best: Flag | null = null;
-  let bestDistance = 60;
-  for (const flag of flags) {
-    const distance = x - Math.max(0, xOf(frame, flag.atNs));
-    // A flag's label is to the right of its pole, so prefer that side.
-    const measured = distance < 0 ? -distance * 6 : distance;
-    if (measured < bestDistance) {
-      best = flag;
-      bestDistance = measured;
-    }
-  }
-  return best === null ? null : { kind: 'flag', event: best.event, flag: best };
 }
 
 function pickOperation(frame: Frame, row: Row, x: number, laneY: number): HitTarget | null {
@@ -221,13 +212,9 @@ function pickOperation(frame: Frame, row: Row, x: number, laneY: number): HitTar
 
 function pickMessage(frame: Frame, x: number, laneY: number): HitTarget | null {
   const { messages } = frame.model;
-  // The density view draws no individual messages.
-  if (frame.detail === 'density') return null;
-  const reachNs = 40 * frame.nsPerPixel;
-  const atNs = frame.window.startNs + x * frame.nsPerPixel;
   let best = -1;
   let bestDistance = reachPixels;
-  for (const row of messagesTouching(messages, atNs - reachNs, atNs + reachNs, densityAbove)) {
+  for (const row of [...frame.messages, ...(frame.path?.messages ?? [])]) {
     const line = arrowLine(frame, row);
     if (line === null) continue;
     const distance = distanceTo(line, x, laneY);
@@ -262,7 +249,7 @@ function pickRare(frame: Frame, row: Row, x: number, laneY: number): HitTarget |
   if (edge > 12) return null;
   const rare = frame.model.rare.get(row.lane.id);
   if (rare === undefined) return null;
-  for (const sort of rareSorts) {
+  for (const sort of markedSorts(frame)) {
     const found = pickNear(frame, rare[sort], x);
     if (found !== null) return found;
   }

@@ -1,7 +1,7 @@
 /**
- * The timeline's vertical layout. The fault lane is at the top, followed by the machines. Below them are
- * lanes for clients, keys or watches, as the user chooses. The last three functions return positions within a
- * lane, which several drawing layers need.
+ * The timeline's vertical layout. The fault lane is at the top, followed by the charts and the
+ * machines. Below them are lanes for clients, keys or watches, as the user chooses. The last three functions
+ * return positions within a lane, which several drawing layers need.
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import { Role } from '../model/members.ts';
@@ -25,6 +25,8 @@ export interface Row {
   readonly track?: LowerLane['track'];
   /** If set, the row shows these watches. */
   readonly watches?: LowerLane['watches'];
+  /** If set, the row is this chart. */
+  readonly chart?: ChartName;
 }
 
 export interface Rows {
@@ -34,12 +36,15 @@ export interface Rows {
 }
 
 const worldHeight = 62;
-const memberHeight = { min: 46, max: 128 };
+const chartHeight = { min: 32, max: 60 };
+/** In a lower viewport, as in a comparison, the charts would leave no space for the machines. */
+const chartsFromHeight = 340;
+const memberHeight = { min: 40, max: 128 };
 /**
  * A machine without Raft roles needs less height: only enough for its log output above its band and its disk
  * activity below.
  */
-const machineHeight = { min: 46, max: 104 };
+const machineHeight = { min: 40, max: 104 };
 const callHeight = 20;
 const clientHeight = { min: 16, max: 30 };
 const trackHeight = { min: 20, max: 30 };
@@ -51,19 +56,25 @@ const sectionGap = 10;
  * taller than `availableHeight`.
  *
  * `lower` holds the lanes below the machines (default: one per client). `calls` maps a machine's lane id to
- * the rows that show its outgoing calls, which go directly below that machine.
+ * the rows that show its outgoing calls, which go directly below that machine. `charts` go below the fault
+ * lane, if there is space.
  */
 export function layOutRows(
   lanes: readonly Lane[],
   availableHeight: number,
   lower: readonly LowerLane[] = clientLanes(lanes),
   calls: ReadonlyMap<number, readonly LowerLane[]> = new Map(),
+  charts: readonly LowerLane[] = [],
 ): Rows {
   const members = machinesInOrder(lanes);
   const clients = lower;
   const worlds = lanes.filter((lane) => lane.kind === 'world');
   const fixed = worlds.length * worldHeight + (clients.length > 0 ? sectionGap : 0);
-  const free = availableHeight - fixed - [...calls.values()].flat().length * callHeight;
+  const shared = availableHeight - fixed - [...calls.values()].flat().length * callHeight;
+  const shownCharts = availableHeight < chartsFromHeight ? [] : charts;
+  // A chart is about half as high as a machine.
+  const chartShare = clamp(shared / (2 * members.length + clients.length / 2 + charts.length), chartHeight);
+  const free = shared - shownCharts.length * chartShare;
   const clientShare = clamp((free * 0.28) / Math.max(1, clients.length), lowerHeight(lower[0]));
   const memberShare = clamp(
     (free - clients.length * clientShare) / Math.max(1, members.length),
@@ -76,6 +87,7 @@ export function layOutRows(
     y += height;
   };
   for (const lane of worlds) place({ lane }, worldHeight);
+  for (const chart of shownCharts) place(chart, chartShare);
   for (const lane of members) {
     place({ lane }, lane.kind === 'machine' ? clamp(memberShare, machineHeight) : memberShare);
     for (const track of calls.get(lane.id) ?? []) place(track, callHeight);
@@ -102,15 +114,19 @@ function clamp(value: number, bounds: { readonly min: number; readonly max: numb
 export const lowerLaneNames = ['clients', 'keys', 'watches'] as const;
 export type LowerLanes = (typeof lowerLaneNames)[number];
 
-/** A lane below the machines. Lanes that do not belong to a client have synthetic negative ids. */
+/** A lane other than a machine's or the faults'. Unless it belongs to a client, its id is negative. */
 interface LowerLane {
   readonly lane: Lane;
   readonly track?: KeyTrack;
   readonly watches?: readonly WatchTrack[];
+  readonly chart?: ChartName;
 }
+
+export type ChartName = 'throughput' | 'latency' | 'errors';
 
 const firstKeyId = -2;
 const firstWatchId = -1000;
+const firstChartId = -1900;
 const firstCallId = -2000;
 
 const keysOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
@@ -133,6 +149,19 @@ export function lowerLanes(model: RunModel, which: LowerLanes): readonly LowerLa
  */
 export function callLanes(model: RunModel): ReadonlyMap<number, readonly LowerLane[]> {
   return kept(callsOfRun, model, byMachine);
+}
+
+/** Returns the lanes of the charts. A run without operations and messages has none. */
+export function chartLanes({ metrics }: RunModel): readonly LowerLane[] {
+  const names =
+    metrics.subject === 'messages'
+      ? [t`messages`, t`latency`, t`lost`]
+      : [t`throughput`, t`latency`, t`errors`];
+  if (metrics.okNs.length + metrics.errorNs.length === 0) return [];
+  return (['throughput', 'latency', 'errors'] as const).map((chart, i) => ({
+    lane: { id: firstChartId - i, kind: 'client', name: names[i] as string },
+    chart,
+  }));
 }
 
 function kept<Lanes>(

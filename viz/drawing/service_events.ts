@@ -2,11 +2,10 @@
 import type { ServiceEvent } from '../../sim/trace/detail.ts';
 import { translatedMessage } from '../model/text.ts';
 import { font, type Frame, xOf } from './frame.ts';
-import { fitText, textWidth } from './pen.ts';
+import { firstFitting, textWidth } from './pen.ts';
 import type { Row } from './rows.ts';
 
 const radius = 4;
-const labelWidthMin = 60;
 const centerOf = (row: Row): number => row.y + 9;
 
 function eventsOn({ model, window }: Frame, row: Row): ServiceEvent[] {
@@ -16,7 +15,7 @@ function eventsOn({ model, window }: Frame, row: Row): ServiceEvent[] {
   );
 }
 
-/** Draws the visible service events. A label is cut off where the next event begins. */
+/** Draws the visible service events. One has a label if that ends before the next event. */
 export function drawServiceEvents(frame: Frame): void {
   const { context, palette } = frame;
   const labelFont = font(10.5, 600);
@@ -26,7 +25,8 @@ export function drawServiceEvents(frame: Frame): void {
     eventsOn(frame, row).forEach(({ atNs, label }, at, events) => {
       const x = xOf(frame, atNs);
       const room = xOf(frame, events[at + 1]?.atNs ?? frame.window.endNs) - x - 4 * radius;
-      const text = room < labelWidthMin ? '' : fitText(translatedMessage(label), room, measure);
+      const text = firstFitting(context, labelFont, room, [translatedMessage(label)]);
+      frame.drawn.add('serviceEvent');
       context.fillStyle = palette.background;
       if (text !== '') context.fillRect(x, y - 7, measure(text) + 3 * radius, 14);
       Object.assign(context, {

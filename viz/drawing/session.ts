@@ -15,6 +15,7 @@ export type SessionChange =
   | 'selection'
   | 'hover'
   | 'size'
+  | 'drawn'
   | 'violation'
   | 'cursor'
   | 'playhead'

@@ -19,6 +19,8 @@ export interface Palette {
   readonly good: string;
   /** The colours of Raft terms. They repeat cyclically, so the term number is also printed. */
   readonly terms: readonly string[];
+  /** The colour of a leader where terms have no colours. */
+  readonly leader: string;
   readonly disk: string;
   readonly place: string;
 }
@@ -39,6 +41,7 @@ export const palettes: Readonly<Record<ThemeName, Palette>> = {
     faultText: '#971400',
     good: '#0b6b3a',
     terms: ['#7e83f7', '#a78e69', '#00402d', '#675c82', '#7a5a00', '#44077e'],
+    leader: '#403cc1',
     disk: '#47505f',
     place: '#ffffff',
   },
@@ -55,6 +58,7 @@ export const palettes: Readonly<Record<ThemeName, Palette>> = {
     faultText: '#ff7d63',
     good: '#5fd08f',
     terms: ['#6f71e4', '#e6b9a4', '#007222', '#80556e', '#7ba100', '#b0c5ec'],
+    leader: '#7aa0ff',
     disk: '#aab6c8',
     place: '#ffffff',
   },

@@ -10,11 +10,20 @@ import type { Operation } from '../model/operations.ts';
 import { t, tickText } from '../model/text.ts';
 import { yieldToBrowser } from '../model/load_protocol.ts';
 import { h, svg } from './dom.ts';
-import { densityAbove, detailFor, type Frame, manyEvents, tracesAbove, xOf } from './frame.ts';
+import { detailFor, type Frame, manyEvents, xOf } from './frame.ts';
+import { describeScale } from './charts.ts';
 import { drawFrame, drawInSteps } from './layers.ts';
 import { arrowLine } from './messages.ts';
 import type { Pen } from './pen.ts';
-import { callLanes, layOutRows, lowerLanes, operationBarHeight, type Row, type Rows } from './rows.ts';
+import {
+  callLanes,
+  chartLanes,
+  layOutRows,
+  lowerLanes,
+  operationBarHeight,
+  type Row,
+  type Rows,
+} from './rows.ts';
 import type { Session } from './session.ts';
 import { palettes, type Theme } from './theme.ts';
 import { isEtcdMember, isMachine } from '../model/lanes.ts';
@@ -64,7 +73,9 @@ export class Timeline {
     session.onChange((change) => {
       if (change === 'lanes') this.resize();
       else if (change === 'cursor' || change === 'playhead') this.requestOverlay();
-      else if (change !== 'search' && change !== 'table') this.request();
+      // A live run gets its charts with its first message.
+      else if (change === 'model') this.layOut();
+      else if (change !== 'search' && change !== 'table' && change !== 'drawn') this.request();
     });
     // Redraw synchronously, because printing does not wait for an animation frame.
     theme.onChange(() => this.draw());
@@ -107,26 +118,25 @@ export class Timeline {
     const { stage } = this;
     this.width = Math.max(50, stage.clientWidth);
     this.height = Math.max(50, stage.clientHeight - axisHeight);
-    const { model, lowerLanes: shown } = this.session;
-    this.rows = layOutRows(model.info.lanes, this.height, lowerLanes(model, shown), callLanes(model));
     const ratio = Math.min(2, devicePixelRatio || 1);
     this.canvas.width = Math.round(this.width * ratio);
     this.canvas.height = Math.round(this.height * ratio);
     for (const { style } of [this.canvas, this.overlay])
       Object.assign(style, { width: `${this.width}px`, height: `${this.height}px` });
-    this.scrollBy(0);
+    this.layOut();
     this.session.emit('size');
   }
 
-  /**
-   * Returns the time for which the lane labels show each member's role. In order of preference, that is the
-   * cursor's time, the playhead's, the selected event's, or the end of the window.
-   */
-  private momentNs(frame: Frame): number {
-    const { selected, model, cursorNs, playheadNs } = this.session;
-    if (cursorNs >= 0) return cursorNs;
-    if (playheadNs >= 0) return playheadNs;
-    return selected < 0 ? frame.window.endNs : (model.trace.timesNs[selected] as number);
+  private layOut(): void {
+    const { model, lowerLanes: shown } = this.session;
+    this.rows = layOutRows(
+      model.info.lanes,
+      this.height,
+      lowerLanes(model, shown),
+      callLanes(model),
+      chartLanes(model),
+    );
+    this.scrollBy(0);
   }
 
   private draw(): void {
@@ -162,18 +172,18 @@ export class Timeline {
   private markPainted(): void {
     if (!this.painted) performance.mark('detcd painted');
     this.painted = true;
+    this.session.emit('drawn');
   }
 
   private drawOverlay(): void {
     if (this.frame === null) return;
-    drawGutter(this.gutter, this.frame, this.momentNs(this.frame), this.session);
+    drawGutter(this.gutter, this.frame, momentNs(this.session), this.session);
     drawOverlay(this.overlay, this.frame, this.session);
   }
 
   private makeFrame(context: Pen, grid: readonly number[]): Frame {
     const { session } = this;
     const { window, model } = session;
-    const rows = messagesTouching(model.messages, window.startNs, window.endNs, densityAbove + 1);
     return {
       context,
       model,
@@ -184,14 +194,14 @@ export class Timeline {
       height: this.height,
       scrollY: this.scrollY,
       pixelRatio: this.canvas.width / this.width,
-      detail: detailFor(rows.length),
-      messages: rows.length > tracesAbove ? [] : rows,
+      ...detailFor(model, window),
       grid,
       nsPerPixel: (window.endNs - window.startNs) / this.width,
       selected: session.selected,
       operation: session.hoveredOperation >= 0 ? session.hoveredOperation : session.selectedOperation,
       path: session.path,
       cone: session.cone,
+      drawn: new Set(),
     };
   }
 
@@ -208,6 +218,18 @@ export class Timeline {
       // Keep the labels at both ends from being clipped.
       .attr('text-anchor', (tick) => anchorAt(scale(tick), this.width));
   }
+}
+
+/**
+ * Returns the time for which the lane labels show each member's role. In order of preference, that is the
+ * cursor's time, the playhead's or the selected event's. Otherwise it is the time on the clock: the start of
+ * the window, or its end in a live run.
+ */
+export function momentNs({ selected, model, cursorNs, playheadNs, window, live }: Session): number {
+  if (cursorNs >= 0) return cursorNs;
+  if (playheadNs >= 0) return playheadNs;
+  if (selected >= 0) return model.trace.timesNs[selected] as number;
+  return live ? window.endNs : window.startNs;
 }
 
 function anchorAt(x: number, width: number): string {
@@ -346,7 +368,7 @@ function drawPlayhead(overlay: SVGSVGElement, frame: Frame, atNs: number): void 
 
 function inFlight(frame: Frame, atNs: number, x: number): Dot[] {
   const { messages } = frame.model;
-  if (messages.typicalFlightNs / frame.nsPerPixel < flightPixelsMin) return [];
+  if (frame.detail !== 'messages' || messages.typicalFlightNs / frame.nsPerPixel < flightPixelsMin) return [];
   return messagesTouching(messages, atNs, atNs, dotsMax).flatMap((row) => {
     const line = arrowLine(frame, row);
     if (line === null || x < line.x0 || x > line.x1 || line.x1 === line.x0) return [];
@@ -358,6 +380,7 @@ function inFlight(frame: Frame, atNs: number, x: number): Dot[] {
 interface Label {
   readonly element: HTMLElement;
   readonly state: HTMLElement;
+  readonly name: string;
   place: string;
   shownState: string;
 }
@@ -368,8 +391,9 @@ const labels = new WeakMap<HTMLElement, Map<number, Label>>();
 function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Session): void {
   const known = labels.get(gutter) ?? new Map<number, Label>();
   labels.set(gutter, known);
-  for (const [id, { element }] of known) {
-    if (frame.rows.byLane.has(id)) continue;
+  for (const [id, { element, name }] of known) {
+    const row = frame.rows.byLane.get(id);
+    if (row !== undefined && rowName(row) === name) continue;
     element.remove();
     known.delete(id);
   }
@@ -377,20 +401,23 @@ function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Se
     let label = known.get(row.lane.id);
     if (label === undefined) {
       const state = h('span', { class: 'lane-state' });
-      const name = row.lane.kind === 'world' ? t`faults` : row.lane.name;
+      const name = rowName(row);
       const element = h(
         'div',
-        { class: `lane-label ${row.lane.kind}`, 'data-lane': row.lane.id },
+        {
+          class: `lane-label ${row.chart === undefined ? row.lane.kind : 'chart'}`,
+          'data-lane': row.lane.id,
+        },
         h('span', { class: 'lane-name', title: name }, name),
         state,
       );
-      label = { element, state, place: '', shownState: '' };
+      label = { element, state, name, place: '', shownState: '' };
       known.set(row.lane.id, label);
       gutter.append(element);
     }
     const top = row.y - frame.scrollY;
     const hidden = top + row.height < 8 || top > frame.height - 8;
-    const state = stateText(row, atNs, session);
+    const state = stateText(frame, row, atNs, session);
     // Write to the DOM only on a change, to avoid a relayout in every frame.
     const place = `${top}/${row.height}/${hidden}`;
     if (place !== label.place) {
@@ -406,10 +433,16 @@ function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Se
   }
 }
 
+export function rowName({ lane }: Row): string {
+  return lane.kind === 'world' ? t`faults` : lane.name;
+}
+
 /**
- * Describes a machine's role and term at `atNs`, or that it is down or paused. Returns '' for other lanes.
+ * Describes a machine's role and term at `atNs`, or that it is down or paused. For a chart, it gives the
+ * scale. Returns '' for other lanes.
  */
-export function stateText(row: Row, atNs: number, session: Session): string {
+export function stateText(frame: Frame, row: Row, atNs: number, session: Session): string {
+  if (row.chart !== undefined) return describeScale(frame, row.chart);
   if (!isMachine(row.lane)) return '';
   const { lives, durationNs } = session.model;
   const life = lives.get(row.lane.id);
@@ -421,6 +454,6 @@ export function stateText(row: Row, atNs: number, session: Session): string {
   if (gap !== undefined) return describeGap(session.model, row.lane.id, gap);
   const span = spanAt(life.roles, Math.min(atNs, durationNs - 1));
   if (span === undefined) return '';
-  if (isEtcdMember(row.lane)) return `${describeRole(span)} t${span.term}`;
-  return span.term === 0 ? describeRole(span) : `${describeRole(span)} e${span.term}`;
+  if (span.term === 0) return describeRole(span);
+  return `${describeRole(span)} ${isEtcdMember(row.lane) || row.lane.hasTerms ? 't' : 'e'}${span.term}`;
 }

@@ -8,7 +8,8 @@ import { type RunInfo, TraceFormatError } from '../../sim/trace/run_info.ts';
 import { diskWork } from './disk.ts';
 import { appliedFaults, cutSpans, flagEvents } from './faults.ts';
 import { memberLives, progressByLane } from './members.ts';
-import { messageTable, trafficByLane } from './messages.ts';
+import { messageTable } from './messages.ts';
+import { metricsOf } from './metrics.ts';
 import { logsByLane } from './logs.ts';
 import { operationColumns } from './operations.ts';
 import { rareEvents } from './rare.ts';
@@ -58,8 +59,6 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
   const durationNs = Math.max(1, columns.timesNs.at(-1) ?? 0, info.summary.virtualNs);
   const messages = messageTable(trace, durationNs, info.lanes);
   yield;
-  const traffic = trafficByLane(messages, trace.timesNs);
-  yield;
   const lives = memberLives(trace, info.lanes, durationNs);
   const progress = progressByLane(trace);
   yield;
@@ -76,7 +75,7 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
     progress,
     messages,
     operations,
-    traffic,
+    metrics: metricsOf(trace, info.lanes, operations, messages),
     syncs: diskWork(trace, durationNs),
     flagged,
     logs: logsByLane(trace, info.lanes),

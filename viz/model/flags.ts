@@ -2,11 +2,15 @@
  * Builds the labelled flags of the timeline's fault lane. This runs on the main thread, so that the web
  * worker that loads traces does not have to bundle every fault type's descriptions.
  */
-import { type FaultAction } from '../../sim/faults/schedule.ts';
+import { groupFaults } from '../../sim/trace/fault_groups.ts';
+import { familyOf, isRepair } from '../../sim/faults/classify.ts';
+import { type FaultAction, isSetting } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import type { Verdict } from '../../sim/trace/run_info.ts';
+import type { RunInfo, Verdict } from '../../sim/trace/run_info.ts';
 import { flagEvents } from './faults.ts';
-import type { TraceView } from './trace.ts';
+import { isMachine } from './lanes.ts';
+import type { MemberLife } from './members.ts';
+import { eventsOf, type TraceView } from './trace.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { FaultNames } from '../../sim/faults/registry.ts';
@@ -24,10 +28,34 @@ export interface Flag {
   readonly short: string;
   /** The translatable form of `short`. */
   readonly shortDescription?: StructuredMessage;
+  /** Set for a flag of the kind `fault`. */
+  readonly fault?: FlaggedFault;
 }
 
+/** A fault as a reader counts it: with both directions of a partition, and from its start to its repair. */
+export interface FlaggedFault {
+  /** Its family, such as `partition`. For a fault that a service defines, its kind. */
+  readonly family: string;
+  /** Whether it stops a machine or partitions it. Such a fault is shown before all others. */
+  readonly isSevere: boolean;
+  /** A description in words, such as "partition n2 from n1, n3". */
+  readonly effect: StructuredMessage;
+  /** Whether it partitions one machine from all other machines, in both directions. */
+  readonly isolates: boolean;
+  /** When it ended. This equals its start if it has no duration, or if nothing repaired it. */
+  readonly endNs: number;
+  /** The lanes of its machines, or of the smaller side of its links. */
+  readonly targets: readonly number[];
+}
+
+const severeFamilies = new Set(['crash', 'kill', 'stop', 'upgrade', 'pause', 'partition']);
+
 /** Returns the flags for faults, reached goals, violations and notes, in time order. */
-export function flagsOf(trace: TraceView, run: FaultNames, events = flagEvents(trace)): readonly Flag[] {
+export function flagsOf(
+  trace: TraceView,
+  run: FaultNames & Pick<RunInfo, 'links'>,
+  events = flagEvents(trace),
+): readonly Flag[] {
   const flags: Flag[] = [];
   let pending: { readonly event: number; readonly action: FaultAction }[] = [];
   const flush = (): void => {
@@ -57,26 +85,80 @@ export function flagsOf(trace: TraceView, run: FaultNames, events = flagEvents(t
 
 function faultFlag(
   trace: TraceView,
-  run: FaultNames,
+  run: FaultNames & Pick<RunInfo, 'links'>,
   group: readonly { readonly event: number; readonly action: FaultAction }[],
 ): Flag {
   const actions = group.map(({ action }) => action);
   const { long, short } = builtInFaults.flag(actions, run);
   const event = group[0]?.event ?? 0;
+  const atNs = trace.timesNs[event] as number;
+  const broken = actions.find((each) => !isRepair(each, builtInFaults, run));
+  const isNote = actions.every((each) => builtInFaults.isRequest(each) || isSetting(each));
+  const kind = isNote ? 'note' : broken === undefined ? 'repair' : 'fault';
+  const family =
+    broken === undefined || familyOf(broken) === 'service' ? (broken?.kind ?? '') : familyOf(broken);
   return {
-    atNs: trace.timesNs[event] as number,
+    atNs,
     event,
     events: group.map((member) => member.event),
-    kind: actions.every((each) => builtInFaults.isRequest(each))
-      ? 'note'
-      : actions.every((each) => builtInFaults.isRepair(each))
-        ? 'repair'
-        : 'fault',
+    kind,
+    ...(kind === 'fault' && {
+      fault: {
+        family,
+        isSevere: severeFamilies.has(family),
+        effect: long,
+        isolates: false,
+        endNs: atNs,
+        targets: [],
+      },
+    }),
     label: long.message,
     description: long,
     short: short.message,
     shortDescription: short,
   };
+}
+
+/** Adds each fault's end and targets to its flag. */
+export function withFaultEnds(
+  flags: readonly Flag[],
+  trace: TraceView,
+  info: RunInfo,
+  lives: ReadonlyMap<number, MemberLife>,
+): readonly Flag[] {
+  const traced = [...eventsOf(trace, 'fault')].map((event) => ({
+    event,
+    atNs: trace.timesNs[event] as number,
+    action: actionOf(trace.text(event, 0)),
+  }));
+  const groups = new Map(groupFaults(traced, info, builtInFaults).map((group) => [group.event, group]));
+  const machines = info.lanes.filter(isMachine).map(({ id }) => id);
+  const latest = new Map<string, number>();
+  // Go backwards, so that a fault ends where the next one of its kind replaces it on the same lanes.
+  return flags
+    .toReversed()
+    .map((flag) => {
+      const group = groups.get(flag.events.find((event) => groups.has(event)) ?? -1);
+      if (flag.fault === undefined || group === undefined) return flag;
+      const { kind, lanes, atNs, effect, targets } = group;
+      // A process that a supervisor restarts has no repair in the trace, so its lane knows better.
+      const gapEndsNs = lanes.flatMap(
+        (lane) =>
+          lives.get(lane)?.gaps.find((gap) => gap.event > flag.event && gap.startNs === atNs)?.endNs ?? [],
+      );
+      const ownNs =
+        group.isOnLinks || gapEndsNs.length === 0 ? (group.endNs ?? atNs) : Math.max(...gapEndsNs);
+      const key = `${kind} ${lanes.join()} ${targets.join()}`;
+      const endNs = Math.min(ownNs, latest.get(key) ?? Infinity);
+      latest.set(key, atNs);
+      const isolates =
+        group.isTwoWayPartition &&
+        targets.length === 1 &&
+        machines.includes(targets[0] as number) &&
+        machines.every((machine) => lanes.includes(machine));
+      return { ...flag, fault: { ...flag.fault, effect, isolates, endNs, targets } };
+    })
+    .toReversed();
 }
 
 function annotationFlag(trace: TraceView, event: number, kind: number): Flag {

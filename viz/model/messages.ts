@@ -1,5 +1,5 @@
 /**
- * Derives the message table, traffic indexes and message descriptions. drawing/messages.ts draws them.
+ * Derives the message table and message descriptions. drawing/messages.ts draws them.
  *
  * A message's flight starts at its send event and ends at an event whose cause is that send. A duplicate
  * delivery gets its own row:
@@ -15,7 +15,7 @@ import { argument, dropReasons, Kind, customMessageTypes } from '../../sim/trace
 import type { Lane } from '../../sim/base/lane.ts';
 import { isEtcdMember } from './lanes.ts';
 import { translatable, t, translated } from './text.ts';
-import { type Effects, eventsOf, grouped, lowerBound, type TimeIndex, type TraceView } from './trace.ts';
+import { type Effects, eventsOf, lowerBound, type TraceView } from './trace.ts';
 
 /**
  * Message groups, by purpose. Each has a colour. Heartbeats are thin and grey because they are most of the
@@ -260,7 +260,7 @@ export function visibleEndNs(table: MessageTable, row: number): number {
  * Returns a row range [first, end) that includes every message overlapping the time range, and possibly
  * others.
  */
-export function rowsTouching(table: MessageTable, startNs: number, endNs: number): readonly [number, number] {
+function rowsTouching(table: MessageTable, startNs: number, endNs: number): readonly [number, number] {
   const first = lowerBound(table.latestEndNs, startNs - table.typicalFlightNs);
   return [first, Math.max(first, lowerBound(table.sentNs, endNs))];
 }
@@ -278,48 +278,6 @@ export function messagesTouching(
     if (visibleEndNs(table, row) >= startNs) rows.push(row);
   }
   return rows;
-}
-
-/**
- * The times of a lane's sent and received messages. They are used for the traffic histograms that replace
- * individual arrows when the user zooms out.
- */
-export interface LaneTraffic {
-  /** The times of the sent messages, indexed by message group (see `Group`). */
-  readonly sent: readonly TimeIndex[];
-  readonly received: readonly TimeIndex[];
-}
-
-const groups = groupNames.length;
-
-/** Buckets send and delivery events by lane, direction and group. Each bucket stays in time order. */
-export function trafficByLane(messages: MessageTable, eventTimesNs: Float64Array): readonly LaneTraffic[] {
-  const { rowOfEvent, sendEvents, endEvents, from, to, outcomes } = messages;
-  const sorts = new Int32Array(rowOfEvent.length).fill(-1);
-  let lanes = 0;
-  for (let row = 0; row < messages.length; row++) {
-    const group = messages.groups[row] as number;
-    lanes = Math.max(lanes, (from[row] as number) + 1, (to[row] as number) + 1);
-    sorts[sendEvents[row] as number] = (from[row] as number) * 2 * groups + group;
-    if (outcomes[row] === Outcome.delivered)
-      sorts[endEvents[row] as number] = ((to[row] as number) * 2 + 1) * groups + group;
-  }
-  const { starts, flat: refs } = grouped(sorts, lanes * 2 * groups);
-  const timesNs = new Float64Array(refs.length);
-  for (let at = 0; at < refs.length; at++) {
-    const event = refs[at] as number;
-    timesNs[at] = eventTimesNs[event] as number;
-    refs[at] = rowOfEvent[event] as number;
-  }
-  const indexes = (side: number): TimeIndex[] =>
-    groupNames.map((_, group) => {
-      const [first, end] = starts.subarray(side * groups + group);
-      return { timesNs: timesNs.subarray(first, end), refs: refs.subarray(first, end) };
-    });
-  return Array.from({ length: lanes }, (_, lane) => ({
-    sent: indexes(lane * 2),
-    received: indexes(lane * 2 + 1),
-  }));
 }
 
 /** The messages in flight on one directed link. */

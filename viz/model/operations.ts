@@ -73,6 +73,8 @@ export interface OperationColumns {
   readonly startNs: Float64Array;
   readonly endNs: Float64Array;
   readonly statuses: Uint8Array;
+  /** The rows of the operations that returned, in the order of their returns. */
+  readonly returnOrder: Int32Array;
   readonly places: LinearizationPoints;
   /** The operation ids in ascending order, for binary search. `rowsById` holds the row of each. */
   readonly sortedIds: Int32Array;
@@ -90,10 +92,9 @@ export function operationColumns(trace: TraceView, info: RunInfo, endOfRunNs: nu
   const sortedIds = rowsById.map((row) => ids[row] as number);
   const rowOf = (id: number): number => rowOfId(sortedIds, rowsById, id);
   const returnEvents = new Int32Array(invokeEvents.length).fill(-1);
-  for (const event of eventsOf(trace, 'return')) {
-    const row = rowOf(trace.arg(event, returnOperation));
-    if (row >= 0) returnEvents[row] = event;
-  }
+  const returns = eventsOf(trace, 'return');
+  const returned = returns.map((event) => rowOf(trace.arg(event, returnOperation)));
+  returned.forEach((row, at) => row >= 0 && (returnEvents[row] = returns[at] as number));
   const timesOf = (events: Int32Array): Float64Array =>
     new Float64Array(events).map((event) => (event < 0 ? endOfRunNs : (trace.timesNs[event] as number)));
   const columns = {
@@ -101,6 +102,7 @@ export function operationColumns(trace: TraceView, info: RunInfo, endOfRunNs: nu
     lanes: new Uint16Array(invokeEvents.map((event) => trace.lanes[event] as number)),
     invokeEvents,
     returnEvents,
+    returnOrder: returned.filter((row, at) => returnEvents[row] === returns[at]),
     startNs: timesOf(invokeEvents),
     endNs: timesOf(returnEvents),
     statuses: new Uint8Array(
@@ -197,14 +199,13 @@ export class OperationTable {
     const id = columns.ids[row] as number;
     const request = fieldsOf(text);
     const response = returnEvent < 0 ? {} : fieldsOf(trace.text(returnEvent, returnText));
-    const method = request['method'] ?? request['kind'];
     return {
       id,
       lane: columns.lanes[row] as number,
       process: trace.arg(invokeEvent, invokeProcess),
       kind,
       key: keyOf(text),
-      method: typeof method === 'string' ? method : (operationKindNames[kind] ?? 'other'),
+      method: methodOf(trace, invokeEvent),
       request,
       response,
       label: formatCall(kind, request, text),
@@ -237,8 +238,35 @@ export function firstEndingAfter(rows: Int32Array, endNs: Float64Array, atNs: nu
   return low;
 }
 
-export function isWrite(operation: Pick<Operation, 'kind'>): boolean {
-  return operation.kind !== 1;
+/** The requests to etcd that change nothing. Any other request counts as a write. */
+const readMethods = new Set([
+  'get',
+  'range',
+  'leaseKeepAlive',
+  'lease_time_to_live',
+  'lease_leases',
+  'member_list',
+  'status',
+  'hash',
+  'hash_kv',
+  'auth_status',
+  'user_get',
+  'user_list',
+  'role_get',
+  'role_list',
+]);
+
+export function isWrite({ method }: Pick<Operation, 'method'>): boolean {
+  return !readMethods.has(method);
+}
+
+/** Returns the `Operation.method` of an invoke event. */
+export function methodOf(trace: TraceView, invokeEvent: number): string {
+  const name = operationKindNames[trace.arg(invokeEvent, invokeKind)] ?? 'other';
+  if (name !== 'other') return name;
+  const request = fieldsOf(trace.text(invokeEvent, invokeText));
+  const method = request['method'] ?? request['kind'];
+  return typeof method === 'string' ? method : name;
 }
 
 /** The linearization points of all operations, indexed by row of `OperationColumns`. */
@@ -396,7 +424,9 @@ function formatResult(kind: number, status: number, response: Fields, label: str
   const reason = fields.error ?? fields.message ?? fields.value ?? fields.description;
   if (statusNames[status] !== 'ok') {
     const verb = statusNames[status] === 'fail' ? translatable('failed') : translatable('unknown');
-    return typeof reason === 'string' && reason !== '' ? `${verb}: ${reason}` : verb;
+    if (typeof reason !== 'string' || reason === '') return verb;
+    // A workload's own result may begin with its status.
+    return reason.startsWith(verb) ? reason : `${verb}: ${reason}`;
   }
   const flag = fields.swapped ?? fields.deleted ?? fields.succeeded ?? fields.value;
   switch (operationKindNames[kind]) {

@@ -14,7 +14,6 @@ export const rareSorts = [
   'diskFault',
   'snapshot',
   'drop',
-  'vote',
   'peer',
   'watched',
 ] as const;
@@ -45,7 +44,7 @@ export function rareEvents(trace: TraceView, messages: MessageTable): ReadonlyMa
   const events = merged(rareSends(messages), eventsOf(trace, ...rareKinds));
   for (let i = 0; i < events.length; i++) {
     const event = events[i] as number;
-    const sort = sortOf(trace, messages, event);
+    const sort = sortOf(trace, event);
     if (sort === null) continue;
     const atNs = trace.timesNs[event] as number;
     all[sort].add(atNs, event);
@@ -76,7 +75,7 @@ const rareKinds = [
   'requestDrop',
 ] as const;
 
-function sortOf(trace: TraceView, messages: MessageTable, event: number): RareSort | null {
+function sortOf(trace: TraceView, event: number): RareSort | null {
   switch (trace.kinds[event]) {
     case Kind.violation:
       return 'violation';
@@ -87,6 +86,7 @@ function sortOf(trace: TraceView, messages: MessageTable, event: number): RareSo
       return 'fault';
     case Kind.diskFault:
       return 'diskFault';
+    case Kind.send:
     case Kind.snapshotSaved:
     case Kind.snapshotInstalled:
       return 'snapshot';
@@ -100,8 +100,6 @@ function sortOf(trace: TraceView, messages: MessageTable, event: number): RareSo
     case Kind.drop:
     case Kind.requestDrop:
       return 'drop';
-    case Kind.send:
-      return messages.groups[messages.rowOfEvent[event] as number] === Group.vote ? 'vote' : 'snapshot';
     default:
       throw new Error(
         `event kind ${trace.kinds[event]} is not one of the infrequent kinds that the viewer indexes`,
@@ -114,11 +112,11 @@ function roleSort(role: number): RareSort | null {
   return role === Role.candidate || role === Role.preCandidate ? 'campaign' : null;
 }
 
-/** Returns the send events of vote and snapshot messages that were not dropped. */
+/** Returns the send events of snapshot messages that were not dropped. */
 function rareSends({ length, groups, outcomes, sendEvents, rowOfEvent }: MessageTable): Int32Array {
   const sends: number[] = [];
   for (let row = 0; row < length; row++) {
-    if (groups[row] !== Group.vote && groups[row] !== Group.snapshot) continue;
+    if (groups[row] !== Group.snapshot) continue;
     const send = sendEvents[row] as number;
     if (outcomes[row] !== Outcome.dropped && rowOfEvent[send] === row) sends.push(send);
   }

@@ -4,9 +4,10 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import type { LaneSyncs } from './disk.ts';
 import type { CutSpan } from './faults.ts';
-import { type Flag, flagsOf, withViolations } from './flags.ts';
+import { type Flag, flagsOf, withFaultEnds, withViolations } from './flags.ts';
 import { hasRoles, type LaneProgress, type MemberLife } from './members.ts';
-import type { LaneTraffic, MessageTable } from './messages.ts';
+import type { MessageTable } from './messages.ts';
+import type { Metrics } from './metrics.ts';
 import { type OperationColumns, OperationTable } from './operations.ts';
 import type { RareEvents } from './rare.ts';
 import { ColumnTrace, type Groups, Effects, type TimeIndex } from './trace.ts';
@@ -25,7 +26,7 @@ export interface RunColumns {
   readonly lives: ReadonlyMap<number, MemberLife>;
   readonly progress: ReadonlyMap<number, LaneProgress>;
   readonly messages: MessageTable;
-  readonly traffic: readonly LaneTraffic[];
+  readonly metrics: Metrics;
   readonly syncs: ReadonlyMap<number, LaneSyncs>;
   readonly operations: OperationColumns;
   /** The events that have a flag on the fault lane. */
@@ -79,7 +80,10 @@ export function modelOfColumns(columns: RunColumns): RunModel {
     },
     info,
     trace,
-    flags: withViolations(flagsOf(trace, info, flagged), info.verdict),
+    flags: withViolations(
+      withFaultEnds(flagsOf(trace, info, flagged), trace, info, derived.lives),
+      info.verdict,
+    ),
     machines: info.lanes.filter(isMachine),
     members: info.lanes.filter(isEtcdMember),
     clients: info.lanes.filter((lane) => lane.kind === 'client'),

@@ -253,11 +253,10 @@ export function countBetween(index: TimeIndex, startNs: number, endNs: number): 
 }
 
 /**
- * Divides [startNs, endNs) into `counts.length` equal columns and adds each column's entry count to `counts`.
- * The cost depends on the number of columns, not entries.
+ * Divides [startNs, endNs) into `counts.length` equal columns and adds the number of sorted `timesNs` in each
+ * to `counts`. The cost depends on the number of columns, not entries.
  */
-export function addCounts(index: TimeIndex, startNs: number, endNs: number, counts: Uint32Array): void {
-  const { timesNs } = index;
+export function addCounts(timesNs: Float64Array, startNs: number, endNs: number, counts: Uint32Array): void {
   const columns = counts.length;
   const widthNs = (endNs - startNs) / columns;
   let at = lowerBound(timesNs, startNs);

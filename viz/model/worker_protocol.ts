@@ -1,4 +1,5 @@
 /** The messages between the viewer and the simulator worker. All are plain data, sent with postMessage. */
+import type { KnownFailureCount } from '../../sim/trace/known_failure.ts';
 import type { ScheduledFault, FaultAction } from '../../sim/faults/schedule.ts';
 import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
@@ -411,6 +412,8 @@ export interface SwarmReport {
   readonly canary: { readonly bug: string; readonly runs: number; readonly found: number };
   readonly scenarios: readonly ScenarioRow[];
   readonly failures: readonly FailureRow[];
+  /** The known failures that applied, each with the number of runs that had it. */
+  readonly knownFailures: readonly KnownFailureCount[];
   readonly faults: Readonly<Record<string, number>>;
   /**
    * How often each enabled failpoint crashed a member. 0 means that it was enabled in some run but never

@@ -162,6 +162,7 @@ function swarmParts(report: SwarmReport): Child[] {
     figures(report),
     ...titled(t`Failures`, failures.length === 0 ? null : failureList(failures)),
     ...titled(t`Runs per minute`, report.pace.length > 1 ? paceChart(report.pace) : null),
+    ...titled(t`Known failures`, knownFailureTable(report)),
     ...titled(t`Scenarios`, scenarioTable(report.scenarios)),
     ...titled(t`Coverage goals`, goalTable(report)),
     ...titled(t`Failpoints`, failpoints(report)),
@@ -201,6 +202,14 @@ function figures({
     { class: 'figures', 'aria-label': t`The swarm in numbers` },
     ...each.map(([name, value, mark]) => h('li', {}, h('b', { class: mark }, value), h('span', {}, name))),
   );
+}
+
+function knownFailureTable({ knownFailures }: SwarmReport): HTMLElement | null {
+  const rows = knownFailures.map(({ entry, runs }) => [
+    h('td', {}, `${entry.id}: ${entry.reason}`),
+    h('td', { class: runs > 0 ? 'warn' : undefined }, count(runs)),
+  ]);
+  return rows.length === 0 ? null : table([t`known failure`, t`runs`], rows, 'prose');
 }
 
 function scenarioTable(rows: readonly ScenarioRow[]): HTMLElement {

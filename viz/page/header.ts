@@ -4,7 +4,7 @@ import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { button, h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { hasElections } from '../model/run_model.ts';
-import { formatCount, t, translated } from '../model/text.ts';
+import { t, translated } from '../model/text.ts';
 import { hasOnlyKnownFailures } from '../../sim/trace/known_failure.ts';
 
 interface HeaderActions {
@@ -29,7 +29,7 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
       'div',
       { class: 'run-name' },
       h('h1', {}, info.explanation?.test ?? info.scenario),
-      h('p', { title: translated(info.description) }, translated(info.description)),
+      h('p', {}, translated(info.description)),
     ),
     counts(session),
     verdict(session),
@@ -37,24 +37,66 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
     h(
       'div',
       { class: 'buttons' },
-      button(t`Table`, t`Table of events (B)`, actions.table),
-      button(t`Compare`, t`Compare with another trace (D)`, actions.compare),
-      button(t`Forks`, t`Runs and forks: change it, compare, save (R)`, actions.forks),
-      button(t`Link`, t`Copy a link to exactly this view (L)`, actions.copyLink),
-      button(t`Open`, t`Open another trace (O)`, actions.open),
-      button(t`Save`, t`Save a picture, the trace, a page (X)`, actions.exporting),
+      ...toolMenu(actions),
       languageSwitch(),
       button('\u25d0', t`Light or dark (T)`, actions.toggleTheme, 'plain for-all'),
-      button('?', t`Keys and legend (?)`, actions.help),
     ),
   );
+}
+
+/** Renders the button and the popover of the tools that most visits do not need. */
+function toolMenu(actions: HeaderActions): HTMLElement[] {
+  const tools = [
+    [t`Table of events`, 'B', actions.table],
+    [t`Compare with another trace`, 'D', actions.compare],
+    [t`Runs and forks`, 'R', actions.forks],
+    [t`Copy a link to this view`, 'L', actions.copyLink],
+    [t`Open another trace`, 'O', actions.open],
+    [t`Save a picture, the trace or a page`, 'X', actions.exporting],
+    [t`Keys and legend`, '?', actions.help],
+  ] as const;
+  const opener = h('button', { type: 'button', class: 'plain tools', popovertarget: 'tool-menu' }, t`Tools`);
+  const menu = h('div', {
+    id: 'tool-menu',
+    class: 'tool-menu',
+    popover: 'auto',
+    role: 'group',
+    'aria-label': t`Tools`,
+  });
+  const items = tools.map(([label, key, act], at) => {
+    const onclick = (): void => {
+      menu.hidePopover();
+      act();
+    };
+    return h(
+      'button',
+      { type: 'button', 'aria-keyshortcuts': key, autofocus: at === 0, onclick },
+      label,
+      h('kbd', { 'aria-hidden': 'true' }, key),
+    );
+  });
+  menu.append(...items);
+  menu.addEventListener('beforetoggle', () => {
+    const { bottom, right } = opener.getBoundingClientRect();
+    menu.style.top = `${bottom + 4}px`;
+    menu.style.setProperty('--opener-right', `${right}px`);
+  });
+  menu.addEventListener('keydown', (event) => {
+    const step = event.key === 'ArrowDown' ? 1 : event.key === 'ArrowUp' ? -1 : 0;
+    if (step !== 0)
+      items.at((items.indexOf(event.target as HTMLButtonElement) + step) % items.length)?.focus();
+    // The timeline's shortcuts must not take the keys that move within the menu or close it.
+    if (step !== 0 || event.key === 'Escape') event.stopPropagation();
+    else if (tools.some(([, key]) => key === event.key.toUpperCase())) menu.hidePopover();
+  });
+  return [opener, menu];
 }
 
 /** Renders the run's statistics, and updates them as a live run advances. */
 function counts(session: Session): HTMLElement {
   const list = h('ul', { class: 'counts', 'aria-label': t`The run in numbers` });
   const render = (): void => {
-    const { info, durationNs, trace, machines } = session.model;
+    const { info, durationNs, machines } = session.model;
     const isOneCluster =
       hasElections(session.model) &&
       machines.every((lane) => lane.kind === 'member' && lane.group === machines[0]?.group);
@@ -64,9 +106,6 @@ function counts(session: Session): HTMLElement {
         ? stat(t`members`, String(info.options.members))
         : stat(t`machines`, String(machines.length)),
       stat(t`virtual time`, formatShortDuration(durationNs)),
-      stat(t`events`, formatCount(trace.length)),
-      stat(t`lost`, formatCount(info.summary.messages.dropped)),
-      ...(hasElections(session.model) ? [stat(t`elections`, String(info.summary.elections))] : []),
     );
   };
   session.onChange((change) => change === 'model' && render());

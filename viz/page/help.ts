@@ -1,12 +1,11 @@
 /** The help dialog. Loaded on first use. */
 import { h } from '../drawing/dom.ts';
-import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import { commands, setSingleKeys, singleKeysOn } from './commands.ts';
-import { legend } from './legend.ts';
+import { fullLegend } from './legend.ts';
 
 /** Creates the dialog with the keyboard shortcuts, pointer controls and legend. */
-export function helpDialog(model: RunModel): {
+export function helpDialog(): {
   readonly element: HTMLDialogElement;
   readonly toggle: () => void;
 } {
@@ -27,13 +26,12 @@ export function helpDialog(model: RunModel): {
       t`Wheel: zoom. Drag, or Shift and wheel: pan. Click: select. Drag in the bottom strip to choose a time range.`,
     ),
     h('h2', {}, t`Legend`),
-    legend(model, 'all'),
     h(
       'p',
       { class: 'quiet' },
-      model.members.length > 0 ? t`A band\u2019s colour and number show the term. ` : null,
-      t`Lost messages end at a cross. Red marks faults.`,
+      t`Detail follows the zoom. Far out, the lanes show faults, leaders and outages. Closer, they show operations, and a band\u2019s colour and number show its term. Closest, they show messages and fsyncs.`,
     ),
+    fullLegend(),
   );
   dialog.addEventListener('click', (event) => {
     if (event.target === dialog) dialog.close();

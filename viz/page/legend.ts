@@ -1,163 +1,121 @@
-/** The timeline's legend. It lists only what the run's machines and clients can draw. */
-import { argument } from '../../sim/trace/kinds.ts';
+/**
+ * The timeline's legend. It lists the kinds of mark that the current frame has, and the help lists them all.
+ */
 import { h, svg } from '../drawing/dom.ts';
-import { hasEtcdClients, isEtcdMember } from '../model/lanes.ts';
-import { hasRoles, Role } from '../model/members.ts';
-import { groupNames } from '../model/messages.ts';
-import { isWrite } from '../model/operations.ts';
-import { hasElections, type RunModel } from '../model/run_model.ts';
-import { t, translated } from '../model/text.ts';
-import { eventsOf } from '../model/trace.ts';
+import type { LegendKey } from '../drawing/legend_keys.ts';
+import type { Session } from '../drawing/session.ts';
+import type { Timeline } from '../drawing/timeline.ts';
+import { t } from '../model/text.ts';
 
-interface LegendEntry {
-  readonly label: string;
-  readonly mark: readonly Element[];
-}
+type LegendEntry = readonly [label: string, ...mark: Element[]];
 
-const markWidth = 30;
-
-function entry(label: string, ...mark: readonly Element[]): LegendEntry {
-  return { label, mark };
-}
+const markWidth = 22;
 
 function rect(y: number, height: number, name: string): Element {
-  return svg('rect', { x: 1, y, width: 28, height, rx: 2, class: name });
+  return svg('rect', { x: 1, y, width: 20, height, rx: 2, class: name });
 }
 
-/**
- * Draws the legend's sample of a role's band. It uses three different colours, because on the timeline the
- * colour shows the term and not the role.
- */
-function inTerms(y: number, height: number, name: string): Element[] {
+function path(d: string, name: string): Element {
+  return svg('path', { d, class: name });
+}
+
+/** Draws a role's band. It has three colours where the timeline's colours show the term and not the role. */
+function band(y: number, height: number, name: string, plain: string | null): Element[] {
   return [0, 1, 2].map((term) =>
     svg('rect', {
-      x: 1 + 9.5 * term,
+      x: 1 + 7 * term,
       y,
-      width: 9,
+      width: 7,
       height,
-      rx: 1,
       class: name,
-      style: `--term: var(--term-${term})`,
+      style: `--term: var(--${plain ?? `term-${term}`})`,
     }),
   );
 }
 
-function arrow(name: string, open: boolean): Element[] {
+function arrow(group: string, isOpen = false): Element[] {
   return [
-    svg('path', { d: 'M2 8 H22', class: `stroke ${name}` }),
-    svg('path', { d: 'M28 8 L20 4 L20 12 Z', class: open ? `stroke open ${name}` : `fill ${name}` }),
+    path('M1 8 H15', `stroke group-${group}`),
+    path('M21 8 L14 4.5 L14 11.5 Z', `${isOpen ? 'stroke open' : 'fill'} group-${group}`),
   ];
 }
 
-const crossPath = 'M11 4 L19 12 M19 4 L11 12';
+const cross = 'M7 4 L15 12 M15 4 L7 12';
+const triangle = 'M7 4 H15 L11 12 Z';
 
-/** The timeline shows the `common` entries, and the help dialog shows `all`. */
-type LegendExtent = 'common' | 'all';
+/** Returns the entries in the order of the lanes. */
+function entries(hasTermColors: boolean): Record<LegendKey, LegendEntry> {
+  const plain = (color: string): string | null => (hasTermColors ? null : color);
+  return {
+    outage: [t`outage`, path('M2 4 V12 M2 8 H20 M20 4 V12', 'stroke fault')],
+    running: [t`running`, rect(5, 6, 'fill running')],
+    leader: [t`leader`, ...band(2, 12, 'term-solid', plain('accent'))],
+    candidate: [t`candidate`, ...band(4, 8, 'term-hatch', plain('muted'))],
+    follower: [t`follower`, ...band(6, 4, 'term-pale', plain('heartbeat'))],
+    partitioned: [t`partitioned`, rect(1, 14, 'fill partitioned')],
+    paused: [t`paused`, rect(2, 12, 'paused')],
+    down: [t`down`, rect(2, 12, 'gap'), path(cross, 'stroke fault thick')],
+    stopped: [t`stopped`, path('M11 2 V14', 'stroke thick disk')],
+    log: [t`log line`, path('M8 4 V12 M14 4 V12', 'stroke thin group-client')],
+    serviceEvent: [t`service event`, path('M11 4 L15 8 L11 12 L7 8 Z', 'fill place')],
+    snapshotMark: [t`snapshot sent or saved`, path(triangle, 'fill group-snapshot')],
+    diskFault: [t`disk fault`, path(triangle, 'fill fault')],
+    succeeded: [t`succeeded`, rect(6, 4, 'fill succeeded')],
+    unsuccessful: [t`failed or unknown`, rect(6, 4, 'fill fault')],
+    call: [t`call`, rect(3, 10, 'fill group-client')],
+    write: [t`write`, rect(3, 10, 'fill group-client')],
+    get: [t`read`, rect(3, 10, 'fill group-client pale')],
+    failed: [t`failed`, rect(3, 10, 'fill group-client pale paler')],
+    unknown: [t`unknown`, path('M21 3 H2 V13 H21', 'stroke dashed group-client')],
+    illegal: [t`illegal`, rect(3, 10, 'illegal-box')],
+    linearizationPoint: [t`linearization point`, path('M11 1 V15', 'stroke place')],
+    watched: [t`watch event`, svg('circle', { cx: 11, cy: 8, r: 2, class: 'fill group-read' })],
+    message: [t`message`, ...arrow('append')],
+    append: [t`append`, ...arrow('append')],
+    vote: [t`vote`, ...arrow('vote')],
+    preVote: [t`pre-vote`, path('M1 8 H21', 'stroke dashed group-vote')],
+    snapshot: [t`snapshot`, ...arrow('snapshot')],
+    read: [t`read index`, ...arrow('read')],
+    client: [t`client`, ...arrow('client')],
+    heartbeat: [t`heartbeat`, ...arrow('heartbeat')],
+    response: [t`response`, ...arrow('append', true)],
+    lost: [t`lost`, path('M0 8 H11', 'stroke group-append'), path(cross, 'stroke fault thick')],
+    dropped: [t`lost message`, path('M8 5 L14 11 M14 5 L8 11', 'stroke thin fault')],
+    copy: [t`second copy`, path('M1 8 H21', 'stroke dotted group-append')],
+    peer: [t`peer request`, svg('circle', { cx: 11, cy: 8, r: 2.5, class: 'stroke thin disk' })],
+    fsync: [
+      t`fsync`,
+      path('M2 4 V12 M2 8 H17', 'stroke disk'),
+      svg('circle', { cx: 17, cy: 8, r: 3.4, class: 'fill disk' }),
+    ],
+  };
+}
 
-/** Renders the legend of a run. */
-export function legend(model: RunModel, extent: LegendExtent): HTMLElement {
-  const isEtcd = model.machines.every(isEtcdMember);
-  const members = extent === 'all' ? t`members, in the colour of their term` : t`members`;
-  return h(
-    'div',
-    { class: 'legend', role: 'group', 'aria-label': t`Legend` },
-    group(isEtcd ? members : t`machines`, machineEntries(model, extent)),
-    group(t`operations`, operationEntries(model)),
-    group(t`messages`, messageEntries(model, extent)),
+function items(list: readonly LegendEntry[]): HTMLElement[] {
+  return list.map(([label, ...mark]) =>
+    h('li', {}, svg('svg', { width: markWidth, height: 16, 'aria-hidden': 'true' }, ...mark), label),
   );
 }
 
-const when = (condition: boolean, ...entries: readonly LegendEntry[]): readonly LegendEntry[] =>
-  condition ? entries : [];
-
-function machineEntries(model: RunModel, extent: LegendExtent): LegendEntry[] {
-  const lives = [...model.lives.values()];
-  const hasRaft = model.members.length > 0;
-  const hasCandidates =
-    hasRaft || lives.some(({ roles }) => roles.some(({ role }) => role === Role.candidate));
-  const hasPrograms = model.machines.some(
-    (lane) => !isEtcdMember(lane) && !hasRoles(model.lives.get(lane.id)),
-  );
-  return [
-    ...when(hasPrograms, entry(t`running`, rect(6, 4, 'fill group-heartbeat pale'))),
-    ...when(hasElections(model), entry(t`leader`, ...inTerms(2, 12, 'term-solid'))),
-    ...when(hasCandidates, entry(t`candidate`, ...inTerms(4, 8, 'term-hatch'))),
-    ...when(hasElections(model), entry(t`follower`, ...inTerms(6, 4, 'term-pale'))),
-    ...when(extent === 'all', entry(t`paused`, rect(2, 12, 'paused'))),
-    ...when(
-      model.machines.length > 0,
-      entry(t`down`, rect(2, 12, 'gap'), svg('path', { d: crossPath, class: 'stroke fault thick' })),
-    ),
-  ];
+/** Renders every entry. */
+export function fullLegend(): HTMLElement {
+  return h('ul', { class: 'legend', 'aria-label': t`Legend` }, ...items(Object.values(entries(true))));
 }
 
-function operationEntries({ clients, operations, info, trace }: RunModel): LegendEntry[] {
-  const unknown = entry(
-    t`unknown`,
-    svg('path', { d: 'M28 3 H2 V13 H28', class: 'stroke dashed group-client' }),
-  );
-  const solid = rect(3, 10, 'fill group-client');
-  if (clients.length === 0) return operations.length === 0 ? [] : [entry(t`call`, solid), unknown];
-  const hasGets = eventsOf(trace, 'invoke').some(
-    (event) => !isWrite({ kind: trace.arg(event, argument('invoke', 'operationKind')) }),
-  );
-  const hasReads = hasEtcdClients(info.lanes) || info.linearizations.length > 0 || hasGets;
-  return [
-    entry(hasReads ? t`write` : t`call`, solid),
-    ...when(hasReads, entry(t`read`, rect(3, 10, 'fill group-client pale'))),
-    unknown,
-    entry(t`illegal`, rect(3, 10, 'illegal-box')),
-    ...when(hasReads, entry(t`linearization point`, svg('path', { d: 'M15 1 V15', class: 'stroke place' }))),
-  ];
-}
-
-function messageEntries({ members, clients, trace }: RunModel, extent: LegendExtent): LegendEntry[] {
-  const hasRaft = members.length > 0;
-  const hasSyncs = hasRaft || eventsOf(trace, 'syncStart').length > 0;
-  return [
-    ...when(hasRaft, ...groupNames.map((name) => entry(translated(name), ...arrow(`group-${name}`, false)))),
-    ...when(!hasRaft, entry(t`message`, ...arrow('group-append', false))),
-    ...when(!hasRaft && clients.length > 0, entry(t`client`, ...arrow('group-client', false))),
-    ...when(hasRaft, entry(t`response`, ...arrow('group-append', true))),
-    entry(
-      t`lost`,
-      svg('path', { d: 'M2 8 H15', class: 'stroke group-append' }),
-      svg('path', { d: crossPath, class: 'stroke fault thick' }),
-    ),
-    ...when(
-      hasSyncs,
-      entry(
-        t`fsync`,
-        svg('path', { d: 'M3 4 V12 M3 8 H24', class: 'stroke disk' }),
-        svg('circle', { cx: 25, cy: 8, r: 3.4, class: 'fill disk' }),
-      ),
-    ),
-    ...when(
-      hasRaft && extent === 'all',
-      entry(t`pre-vote`, svg('path', { d: 'M2 8 H28', class: 'stroke dashed group-vote' })),
-    ),
-    ...when(
-      extent === 'all',
-      entry(t`second copy`, svg('path', { d: 'M2 8 H28', class: 'stroke dotted group-append' })),
-    ),
-  ];
-}
-
-function group(name: string, entries: readonly LegendEntry[]): HTMLElement | null {
-  if (entries.length === 0) return null;
-  const list = h(
-    'ul',
-    {},
-    ...entries.map(({ label, mark }) => {
-      const picture = svg(
-        'svg',
-        { width: markWidth, height: 16, viewBox: `0 0 ${markWidth} 16`, 'aria-hidden': 'true' },
-        ...mark,
-      );
-      const item = h('li', {}, label);
-      item.prepend(picture);
-      return item;
-    }),
-  );
-  return h('div', { class: 'legend-group' }, h('span', { class: 'legend-name' }, name), list);
+/** Renders the legend of a timeline, and updates it after each frame. */
+export function legend(session: Session, timeline: Timeline): HTMLElement {
+  const list = h('ul', { class: 'legend', 'aria-label': t`Legend` });
+  let shown = '';
+  session.onChange((change) => {
+    if (change !== 'drawn' || timeline.frame === null) return;
+    const { drawn, detail } = timeline.frame;
+    const signature = [detail, ...[...drawn].sort()].join();
+    if (signature === shown) return;
+    shown = signature;
+    const all = Object.entries(entries(detail !== 'overview'));
+    list.replaceChildren(
+      ...items(all.flatMap(([key, entry]) => (drawn.has(key as LegendKey) ? [entry] : []))),
+    );
+  });
+  return list;
 }

@@ -90,7 +90,7 @@ export function openRun(
   attachPointer(timeline, session, tooltip);
   const detach = attachKeys({ session, go, ...actions });
   const below = belowLanes(session, transport, actions.stage);
-  const lanes = [legend(model, 'common'), pair, lazyTable(session, go, announce), below, overview.element];
+  const lanes = [pair, legend(session, timeline), lazyTable(session, go, announce), below, overview.element];
   const violations = violationPanel(session, reportLink(new URL(location.href)));
   const above = [header(session, actions, search.element), violations, ...controls.top, top];
   const layers = [tooltip.element, live, dialogs];
@@ -193,11 +193,7 @@ function lazyDialogs(
   place: HTMLElement,
   announce: (message: string) => void,
 ): Record<'help' | 'exporting', () => void> {
-  const help = new LazyDialog(
-    place,
-    async () => (await import('./help.ts')).helpDialog(session.model),
-    announce,
-  );
+  const help = new LazyDialog(place, async () => (await import('./help.ts')).helpDialog(), announce);
   const exporting = new LazyDialog(
     place,
     async () => new (await import('../panels/export_dialog.ts')).ExportDialog(session, timeline),

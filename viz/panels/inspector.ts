@@ -1,12 +1,12 @@
 /**
- * The inspector. With nothing selected, it summarizes the run: checks, statistics, disk damage, goals and
- * faults. Otherwise it shows the selected event (event_panel.ts) and, on request, a member's state
- * (inside_panel.ts).
+ * The inspector. With nothing selected, it shows the run: its summary and chapters (run_summary.ts), checks,
+ * statistics, disk damage and goals. Otherwise it shows the selected event (event_panel.ts) and, on request,
+ * a member's state (inside_panel.ts).
  */
-import { Kind } from '../../sim/trace/kinds.ts';
+import { groupBy } from '../../sim/base/group_by.ts';
 import { formatKnobs, formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { DamagedMember, RunInfo } from '../../sim/trace/run_info.ts';
-import { h, replaceChildren } from '../drawing/dom.ts';
+import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { manyEvents } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import {
@@ -21,7 +21,8 @@ import {
 import { hasElections } from '../model/run_model.ts';
 import { eventPanel } from './event_panel.ts';
 import { InsidePanel } from './inside_panel.ts';
-import { facts, jump, section } from '../drawing/parts.ts';
+import { facts, section } from '../drawing/parts.ts';
+import { RunSummary } from './run_summary.ts';
 import type { CheckResult } from '../../sim/trace/violation.ts';
 
 const beginsAfterMs = 300;
@@ -35,6 +36,7 @@ export class Inspector {
   private readonly session: Session;
   private readonly go: (event: number) => void;
   private readonly inside: InsidePanel;
+  private readonly summary: RunSummary;
   private returnTo: Element | null = null;
 
   /** `name` is the accessible name, which distinguishes the two inspectors of a comparison. */
@@ -42,6 +44,7 @@ export class Inspector {
     this.session = session;
     this.go = go;
     this.inside = new InsidePanel(session);
+    this.summary = new RunSummary(session, go);
     this.element = h(
       'aside',
       { class: 'inspector', 'aria-label': name, tabindex: 0 },
@@ -112,20 +115,68 @@ export class Inspector {
   private render(): void {
     const { session } = this;
     const panel =
-      session.selected < 0 ? runPanel(session, this.go) : eventPanel(session, this.go, this.inside.update());
+      session.selected < 0
+        ? [...this.summary.render(checkList(session)), ...runPanel(session)]
+        : eventPanel(session, this.go, this.inside.update());
     replaceChildren(this.body, ...panel);
     this.body.scrollTop = 0;
     this.element.classList.toggle('has-selection', session.selected >= 0);
   }
 }
 
-/** Renders the run summary: checks, statistics, goals and faults. */
-function runPanel(session: Session, go: (event: number) => void): HTMLElement[] {
-  const { info, flags } = session.model;
-  const { summary, verdict } = info;
-  // List violated checks first.
+/** The statuses of the checks that need no attention. */
+const quietStatuses = new Set<CheckResult['status']>(['passed', 'not exercised', 'not applicable']);
+
+/** Lists the checks that did not pass, violated ones first, and folds the others into one line. */
+function checkList({ model, live }: Session): Child[] {
+  const { checks } = model.info.verdict;
+  if (checks.length === 0)
+    return [
+      h(
+        'p',
+        { class: 'quiet' },
+        live ? t`The guarantees are checked when the run is finished.` : t`No guarantees were checked.`,
+      ),
+    ];
   const broken = (check: CheckResult): number => (check.status === 'violated' ? 0 : 1);
-  const checks = verdict.checks.toSorted((a, b) => broken(a) - broken(b)).map(checkItem);
+  const notable = checks
+    .filter(({ status }) => !quietStatuses.has(status))
+    .sort((a, b) => broken(a) - broken(b));
+  const quiet = checks.filter(({ status }) => quietStatuses.has(status));
+  const passed = quiet.filter(({ status }) => status === 'passed').length;
+  const idle = quiet.length - passed;
+  const folded = (title: string, kind: string, list: readonly CheckResult[]): Child =>
+    list.length === 0
+      ? null
+      : h(
+          'details',
+          {
+            class: `check-group ${kind}`,
+            open: list.length === 1 && kind !== 'passed' && kind !== 'violated',
+          },
+          h('summary', {}, title),
+          h('ul', { class: 'checks' }, ...list.map(checkItem)),
+        );
+  return [
+    ...[...groupBy(notable, ({ status }) => status)].map(([status, list]) =>
+      folded(
+        `${statusMarks[status]} ${translated(statusLabels[status])}: ${list.map(({ id }) => id).join(', ')}`,
+        status.replace(' ', '-'),
+        list,
+      ),
+    ),
+    folded(
+      `\u2713 ${idle === 0 ? t`${passed} checks passed` : t`${passed} checks passed, ${idle} not exercised`}`,
+      'passed',
+      quiet,
+    ),
+  ];
+}
+
+/** Renders the run's statistics, disk damage and goals. */
+function runPanel(session: Session): HTMLElement[] {
+  const { info } = session.model;
+  const { summary } = info;
   const goals = info.sometimes.map(({ goal, reached }) =>
     h(
       'li',
@@ -134,18 +185,9 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
       h('span', {}, translated(goal), h('span', { class: 'quiet' }, reached ? '' : t` (not in this run)`)),
     ),
   );
-  const { trace, members } = session.model;
-  const hasEtcd = members.length > 0;
+  const hasEtcd = session.model.members.length > 0;
   const [bugs, knobs] = [info.options.bugs.join(', '), formatKnobs(info.options.knobs)];
-  const done = (event: number): boolean => trace.kinds[event] === Kind.fault;
-  const listedFlags = flags.filter(({ kind, event }) => kind !== 'note' || done(event)).slice(0, 60);
   return [
-    section(
-      t`Guarantees`,
-      checks.length > 0
-        ? h('ul', { class: 'checks' }, ...checks)
-        : h('p', {}, session.live ? t`They are checked when the run is finished.` : t`None were checked.`),
-    ),
     section(
       t`Run`,
       facts([
@@ -169,19 +211,6 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
     ),
     ...damageSections(info),
     ...(goals.length > 0 ? [section(t`Goals of the scenario`, h('ul', { class: 'goals' }, ...goals))] : []),
-    section(
-      t`Faults and events`,
-      ...listedFlags.map((flag) =>
-        jump(
-          translatedMessage(flag.description) || translated(flag.label),
-          formatVirtualTime(Math.round(flag.atNs / 1e6) * 1e6),
-          () => go(flag.event),
-        ),
-      ),
-      listedFlags.length === 0
-        ? h('p', { class: 'quiet' }, session.live ? t`Nothing yet.` : t`No faults were injected.`)
-        : null,
-    ),
   ];
 }
 

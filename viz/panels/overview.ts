@@ -3,29 +3,20 @@ import { type BrushBehavior, brushX, type D3BrushEvent, scaleLinear, select } fr
 import { h, svg } from '../drawing/dom.ts';
 import { cross } from '../drawing/pen.ts';
 import type { Session } from '../drawing/session.ts';
-import { alpha, type Palette, palettes, termColor, type Theme } from '../drawing/theme.ts';
+import { alpha, type Palette, palettes, type Theme } from '../drawing/theme.ts';
 import { Role } from '../model/members.ts';
 import type { RareSort } from '../model/rare.ts';
 import { t } from '../model/text.ts';
 import { addCounts, visitColumns } from '../model/trace.ts';
 import { yieldToBrowser } from '../model/load_protocol.ts';
 
-const overviewHeight = 74;
+const overviewHeight = 40;
 
-const marks: readonly { readonly sort: RareSort; readonly y: number }[] = [
-  { sort: 'drop', y: 47 },
-  { sort: 'snapshot', y: 47 },
-  { sort: 'campaign', y: 56 },
-  { sort: 'leader', y: 56 },
-  { sort: 'diskFault', y: 65 },
-  { sort: 'fault', y: 65 },
-  { sort: 'crash', y: 65 },
-  { sort: 'violation', y: 65 },
-];
+const marks: readonly RareSort[] = ['fault', 'crash', 'violation'];
 
 /**
- * Shows message density, leaders and rare events for the whole run. Dragging a range on it (a d3 brush) sets
- * the timeline's time window.
+ * Shows message density, leaders, faults and violations for the whole run. Dragging a range on it (a d3
+ * brush) sets the timeline's time window.
  */
 export class Overview {
   readonly element: HTMLElement;
@@ -119,27 +110,26 @@ export class Overview {
   private drawDensity(pen: CanvasRenderingContext2D, palette: Palette): void {
     const columns = Math.ceil(this.width / 2);
     const counts = new Uint32Array(columns);
-    for (const lane of this.session.model.traffic) {
-      for (const index of lane.sent) addCounts(index, 0, this.session.model.durationNs, counts);
-    }
+    const { messages, durationNs } = this.session.model;
+    addCounts(messages.sentNs, 0, durationNs, counts);
     let most = 1;
     for (const count of counts) most = Math.max(most, count);
-    pen.fillStyle = alpha(palette.groups[0] as string, 0.55);
+    pen.fillStyle = alpha(palette.faint, 0.55);
     for (let column = 0; column < columns; column++) {
-      const height = (26 * Math.log1p(counts[column] as number)) / Math.log1p(most);
-      pen.fillRect(column * 2, 30 - height, 1.5, height);
+      const height = (16 * Math.log1p(counts[column] as number)) / Math.log1p(most);
+      pen.fillRect(column * 2, 20 - height, 1.5, height);
     }
   }
 
-  /** Draws each leadership period in its term's colour. Gaps are times without a leader. */
+  /** Draws each leadership period. Gaps are times without a leader. */
   private drawLeaders(pen: CanvasRenderingContext2D, palette: Palette): void {
     const { model } = this.session;
     const scale = this.width / model.durationNs;
     for (const life of model.lives.values()) {
       for (const span of life.roles) {
         if (span.role !== Role.leader) continue;
-        pen.fillStyle = termColor(palette, span.term);
-        pen.fillRect(span.startNs * scale, 33, Math.max(1, (span.endNs - span.startNs) * scale - 1), 6);
+        pen.fillStyle = palette.leader;
+        pen.fillRect(span.startNs * scale, 22, Math.max(1, (span.endNs - span.startNs) * scale - 1), 4);
       }
     }
   }
@@ -173,9 +163,9 @@ export class Overview {
     if (rare === undefined) return;
     const step = 4;
     const columns = Math.max(1, Math.ceil(this.width / step));
-    for (const { sort, y } of marks) {
+    for (const sort of marks) {
       visitColumns(rare[sort], 0, model.durationNs, columns, (column) => {
-        drawMark(pen, palette, sort, column * step + step / 2, y);
+        drawMark(pen, palette, sort, column * step + step / 2, 33);
       });
     }
   }
@@ -188,31 +178,18 @@ function drawMark(
   x: number,
   y: number,
 ): void {
-  pen.lineWidth = 1.2;
-  if (sort === 'drop') {
-    pen.strokeStyle = alpha(palette.fault, 0.8);
-    cross(pen, x, y, 1.8);
-  } else if (sort === 'crash') {
+  if (sort === 'crash') {
     pen.strokeStyle = palette.fault;
-    pen.lineWidth = 2.2;
-    cross(pen, x, y, 3.6);
+    pen.lineWidth = 1.6;
+    cross(pen, x, y, 3);
   } else if (sort === 'violation') {
     pen.fillStyle = palette.fault;
     pen.fillRect(x - 1.5, 0, 3, overviewHeight);
     pen.beginPath();
     pen.arc(x, 6, 5, 0, 2 * Math.PI);
     pen.fill();
-  } else if (sort === 'fault' || sort === 'diskFault') {
+  } else {
     pen.fillStyle = palette.fault;
     pen.fillRect(x - 0.75, y - 3.5, 1.5, 7);
-  } else {
-    const up = sort === 'leader';
-    pen.fillStyle = sort === 'snapshot' ? (palette.groups[2] as string) : up ? palette.ink : palette.muted;
-    pen.beginPath();
-    const radius = up ? 3.6 : 2.2;
-    pen.moveTo(x - radius, y + radius);
-    pen.lineTo(x + radius, y + radius);
-    pen.lineTo(x, y - radius);
-    pen.fill();
   }
 }

@@ -8,7 +8,7 @@ import { font, type Frame } from '../drawing/frame.ts';
 import { drawFrame } from '../drawing/layers.ts';
 import type { Pen } from '../drawing/pen.ts';
 import type { Session } from '../drawing/session.ts';
-import { stateText } from '../drawing/timeline.ts';
+import { momentNs, rowName, stateText } from '../drawing/timeline.ts';
 import { t, tickText } from '../model/text.ts';
 import { isMachine } from '../model/lanes.ts';
 
@@ -63,15 +63,19 @@ function margins(session: Session, frame: Frame, title: string): string {
     write(tickText(atNs, step), gutterWidth + x, headHeight + axisHeight - 9, 11, 400, palette.muted);
   }
   pen.textAlign = 'start';
-  const { selected, model } = session;
-  const momentNs = selected < 0 ? window.endNs - 1 : (model.trace.timesNs[selected] as number);
   for (const row of rows.list) {
     const y = headHeight + axisHeight + row.center;
     const isMember = isMachine(row.lane);
-    const name = row.lane.kind === 'world' ? t`faults` : row.lane.name;
-    write(name, 12, y + 3, isMember ? 14 : 11, isMember ? 700 : 400, isMember ? palette.ink : palette.muted);
-    const state = stateText(row, momentNs, session);
-    if (state !== '') write(state, 12, y + 18, 11, 400, palette.muted);
+    const state = stateText(frame, row, momentNs(session), session);
+    write(
+      rowName(row),
+      12,
+      state === '' ? y + 3 : y - 2,
+      isMember ? 14 : 11,
+      isMember ? 700 : 400,
+      isMember ? palette.ink : palette.muted,
+    );
+    if (state !== '') write(state, 12, y + 12, 11, 400, palette.muted);
   }
   return pen.finish();
 }

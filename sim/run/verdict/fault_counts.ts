@@ -1,29 +1,9 @@
 /** Counts the faults of a run by family, for the summary of a passing test and for vacuity.ts. */
-import type { FaultFamily } from '../../faults/default_nemesis.ts';
+import { familyOf } from '../../faults/classify.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
 import { isAnnotation, isSetting, type ScheduledFault } from '../../faults/schedule.ts';
 import { defaultDiskLatency } from '../../world/disk/faults.ts';
 import type { LinkParameters } from '../../world/network.ts';
-
-/** The default nemesis's families, `disk` for the damage that only a script injects, and `upgrade`. */
-type Family = FaultFamily | 'disk' | 'upgrade';
-
-const kindsOf: Readonly<Partial<Record<Family, readonly string[]>>> = {
-  crash: ['crash'],
-  kill: ['kill'],
-  stop: ['stop'],
-  upgrade: ['upgrade'],
-  pause: ['pause'],
-  preemption: ['preempt'],
-  partition: ['partition'],
-  network: ['links', 'link', 'clog', 'hold', 'letThrough'],
-  connection: ['tcpReset', 'tcpStall', 'tcpBlackhole', 'tcpForget'],
-  segmentation: ['tcpSegmentation'],
-  dns: ['dns'],
-  slowDisk: ['disk', 'diskStall'],
-  disk: ['diskFaults', 'diskRot', 'diskSwap', 'diskWipe'],
-  clock: ['clockDrift', 'clockFreeze', 'clockStep'],
-};
 
 /**
  * Returns the number of faults in each family. Simultaneous entries of one family count once, because a
@@ -76,12 +56,4 @@ export function isFault(fault: ScheduledFault, registry: FaultRegistry, links: L
   if (fault.kind === 'links') return differsFrom(links);
   if (fault.kind === 'disk') return fault.lyingSync || differsFrom(defaultDiskLatency);
   return !isAnnotation(fault) && !registry.isRepair(fault) && !isSetting(fault);
-}
-
-/** Returns the family of a fault that is not a repair. */
-export function familyOf(fault: ScheduledFault): string {
-  if (fault.kind === 'diskFaults' && 'fullAtBytes' in fault.faults) return 'fullDisk';
-  if (fault.kind === 'diskFaults' && 'openFilesMax' in fault.faults) return 'openFiles';
-  if (fault.kind === 'diskFaults' && Object.keys(fault.faults).join() === 'readDelayNs') return 'slowDisk';
-  return Object.entries(kindsOf).find(([, kinds]) => kinds.includes(fault.kind))?.[0] ?? 'service';
 }

@@ -52,7 +52,8 @@ const failure = {
  * One passing run, two failures with the same cause, one failure in a user's scenario, and a detected canary.
  */
 export const results: readonly SwarmResult[] = [
-  result({}),
+  result({ knownFailures: [{ entry: { id: 'lease/expiry', reason: 'ticket 7' }, runs: 1 }] }),
+
   result({ seed: '2', passed: false, failures: [failure], endedMs: 70_000 }),
   result({
     seed: '3',

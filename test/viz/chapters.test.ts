@@ -1,0 +1,222 @@
+import { describe, expect, it } from 'vitest';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { defaultLinks } from '../../sim/world/network.ts';
+import {
+  chaptersOf,
+  describeResponse,
+  detailFor,
+  faultCounts,
+  inChinese,
+  modelOf,
+  Role,
+  type RunModel,
+  Status,
+} from './page_model.ts';
+import { headOf, TraceBuilder } from './trace_builder.ts';
+
+const ms = 1e6;
+type Step = readonly [atMs: number, add: (builder: TraceBuilder, atMs: number) => unknown];
+
+const fault = (atMs: number, action: object): Step & { readonly action?: object } =>
+  Object.assign(
+    [
+      atMs,
+      (builder: TraceBuilder) => builder.at(atMs, 0, 'fault', { text: JSON.stringify(action) }),
+    ] as const,
+    { action },
+  );
+const isolate = (atMs: number): Step[] => [
+  fault(atMs, { kind: 'partition', from: [1], to: [2, 3] }),
+  fault(atMs, { kind: 'partition', from: [2, 3], to: [1] }),
+];
+const leads = (atMs: number, lane: number, term: number): Step => [
+  atMs,
+  (builder) => builder.at(atMs, lane, 'role', { role: Role.leader, term }),
+];
+
+let nextId = 0;
+/** An operation of the client c1. The default is a put. */
+function call(fromMs: number, toMs: number, status: number = Status.ok, text?: string): Step[] {
+  const operation = nextId++;
+  const request = text === undefined ? { text: '{"key":"x"}' } : { operationKind: 4, text };
+  return [
+    [fromMs, (builder) => builder.at(fromMs, 4, 'invoke', { operation, ...request })],
+    [toMs, (builder) => builder.at(toMs, 4, 'return', { operation, status, text: '' })],
+  ];
+}
+
+/** A successful put every 50 ms. */
+const steady = (fromMs: number, toMs: number): Step[] =>
+  Array.from({ length: (toMs - fromMs) / 50 }, (_, at) =>
+    call(fromMs + 50 * at, fromMs + 50 * at + 5),
+  ).flat();
+
+/** Builds the model of a run of 10 s. */
+function runOf(steps: readonly Step[], change: Partial<RunInfo> = {}): RunModel {
+  const builder = new TraceBuilder();
+  const sorted = steps.toSorted((a, b) => a[0] - b[0]);
+  for (const [atMs, add] of sorted) add(builder, atMs);
+  const faultSchedule = sorted.flatMap((step) =>
+    'action' in step ? ({ atNs: step[0] * ms, ...(step.action as object) } as ScheduledFault) : [],
+  );
+  return modelOf({
+    trace: builder.trace,
+    info: { ...headOf({ faultSchedule, virtualMs: 10_000 }), ...change },
+  });
+}
+
+const lines = (model: RunModel): string[][] =>
+  chaptersOf(model).map(({ highlights }) =>
+    highlights.map(({ atNs, describe: text }) => `${atNs / ms} ${text()}`),
+  );
+
+const failover = (): RunModel =>
+  runOf([
+    leads(10, 1, 2),
+    ...steady(0, 3000),
+    ...isolate(3000),
+    ...call(3000, 4200),
+    leads(4100, 2, 3),
+    ...steady(4200, 9000),
+    fault(6000, { kind: 'heal' }),
+  ]);
+
+describe('chapters', () => {
+  it('have a fault with the outage and the election that follow it', () => {
+    expect(lines(failover())).toEqual([
+      ['10 n1 is elected in term 2'],
+      [
+        '3000 isolate n1 (the leader), for 3 s',
+        '3000 no write succeeds for 1.2 s',
+        '4100 n2 is elected in term 3',
+      ],
+    ]);
+    expect(chaptersOf(failover())[1]).toMatchObject({ startNs: 3000 * ms, endNs: 6000 * ms });
+    expect(
+      inChinese(() => lines(failover()))
+        .flat()
+        .join(),
+    ).not.toMatch(/[a-z]{3}/);
+  });
+
+  it('are few for any number of faults, and contain each fault once', () => {
+    const pauses = Array.from({ length: 400 }, (_, at) => [
+      fault(25 * at, { kind: 'pause', member: 1 }),
+      fault(25 * at + 5, { kind: 'resume', member: 1 }),
+    ]);
+    const model = runOf(pauses.flat());
+    const chapters = chaptersOf(model);
+    expect(chapters).toHaveLength(8);
+    expect(
+      chapters.flatMap(({ incidents }) => incidents).filter(({ kind }) => kind === 'fault'),
+    ).toHaveLength(400);
+    expect(chapters.every(({ highlights }) => highlights.length === 2)).toBe(true);
+    expect(faultCounts(model)).toEqual([['pause', 400]]);
+  });
+
+  it('end a kill when the process runs again, and report an exit that no fault caused', () => {
+    const model = runOf([
+      fault(1000, { kind: 'kill', member: 1 }),
+      [1000, (builder) => builder.at(1000, 1, 'crash')],
+      [1300, (builder) => builder.at(1300, 1, 'boot')],
+      [1500, (builder) => builder.at(1500, 1, 'failed', { text: 'exit 1' })],
+      fault(3480, { kind: 'restart', member: 1 }),
+      [3500, (builder) => builder.at(3500, 1, 'boot')],
+    ]);
+    expect(lines(model)).toEqual([['1000 kill n1, for 300 ms', '1500 n1 goes down for 2 s']]);
+  });
+
+  it("count a delay as a fault, and the scenario's own links as its repair", () => {
+    const links = { delayMeanNs: 40 * ms };
+    const model = runOf(
+      [
+        fault(1000, { kind: 'links', ...defaultLinks, delayMeanNs: 700 * ms }),
+        fault(2000, { kind: 'links', ...defaultLinks, ...links }),
+      ],
+      { links },
+    );
+    expect(model.flags).toMatchObject([
+      { kind: 'fault', short: 'delay 700 ms', fault: { endNs: 2000 * ms } },
+      { kind: 'repair' },
+    ]);
+    const scenario = { ...(findScenario('leader-failover') as CompleteScenario), links };
+    expect(runScenario({ scenario, seed: '1', durationMs: 100 }).info.links).toEqual(links);
+  });
+
+  it('do not take overlapping partitions for the groups of one', () => {
+    const second = [
+      fault(1000, { kind: 'partition', from: [2], to: [1, 3] }),
+      fault(1000, { kind: 'partition', from: [1, 3], to: [2] }),
+    ];
+    expect(lines(runOf([...isolate(1000), ...second]))).toEqual([['1000 partition n1 | n2 n3; n2 | n1 n3']]);
+  });
+});
+
+describe('an outage', () => {
+  const outages = (...steps: Step[]): unknown[] =>
+    runOf(steps).metrics.outages.map(({ kind, startNs, endNs }) => [kind, startNs / ms, endNs / ms]);
+
+  it('starts with the first attempt, so an idle workload has none', () => {
+    expect(outages(...steady(0, 1000), ...steady(5000, 6000))).toEqual([]);
+    expect(outages(...steady(0, 1000), ...call(3000, 4000, Status.unknown), ...steady(5000, 6000))).toEqual([
+      ['temporary', 3000, 5005],
+    ]);
+  });
+
+  it('of writes is not ended by a read, but by any other request', () => {
+    const around = (method: string): unknown[] =>
+      outages(
+        ...steady(0, 1000),
+        ...call(1000, 1900, Status.fail),
+        ...call(1900, 2000, Status.ok, `{"kind":"${method}"}`),
+        ...steady(3000, 4000),
+      );
+    expect(around('range')).toEqual([['temporary', 1000, 3005]]);
+    expect(around('txn')).toEqual([['temporary', 1000, 2000]]);
+  });
+
+  it('before the first success is the startup, unless faults prolong it', () => {
+    const late = [...call(0, 4000, Status.unknown), ...steady(4000, 5000), ...call(5000, 7000, Status.fail)];
+    expect(outages(...late)).toEqual([
+      ['startup', 0, 4005],
+      ['final', 5000, 7000],
+    ]);
+    expect(outages(...late, ...isolate(100))[0]).toEqual(['temporary', 0, 4005]);
+  });
+});
+
+describe('the summary', () => {
+  it('counts operations, outages and elections', () => {
+    const model = failover();
+    expect(describeResponse(model, chaptersOf(model)).slice(0, 2)).toEqual([
+      '157 of 157 operations succeeded.',
+      'There was one outage, of 1.2 s.',
+    ]);
+    expect(faultCounts(model)).toEqual([['partition', 1]]);
+  });
+
+  it('measures the messages of a run without operations', () => {
+    const { metrics } = runOf([[1, (builder) => builder.message(1, 4, 1, 2, 3)]]);
+    expect([metrics.subject, ...metrics.okNs, ...metrics.latencyNs]).toEqual(['messages', 1 * ms, 3 * ms]);
+  });
+});
+
+it('the detail follows the zoom', () => {
+  const pings = Array.from({ length: 2000 }, (_, at): Step => [
+    5 * at + 1,
+    (builder, atMs) => builder.message(atMs, atMs + 1, 1, 2, 3),
+  ]);
+  const model = runOf([...steady(0, 10_000), ...pings]);
+  const details = [10_000, 4000, 500].map((lengthMs) =>
+    detailFor(model, { startNs: 0, endNs: lengthMs * ms }),
+  );
+  expect(details.map(({ detail, messages }) => [detail, messages.length])).toEqual([
+    ['overview', 0],
+    ['operations', 0],
+    ['messages', 100],
+  ]);
+});

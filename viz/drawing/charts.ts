@@ -1,0 +1,176 @@
+/**
+ * Plots throughput, latency and errors below the fault lane, with the faults shaded behind them. The data
+ * comes from model/metrics.ts.
+ */
+import { tickStep } from 'd3';
+import { formatSpan } from '../model/chapters.ts';
+import { formatCount, t } from '../model/text.ts';
+import { addCounts, lowerBound } from '../model/trace.ts';
+import { font, type Frame, stretch, xOf } from './frame.ts';
+import { firstFitting, Stretches } from './pen.ts';
+import type { ChartName, Row } from './rows.ts';
+import { alpha } from './theme.ts';
+
+/**
+ * The counts of the visible intervals. They start at multiples of `lengthNs`, so panning does not change
+ * them.
+ */
+interface Bins {
+  readonly startNs: number;
+  readonly lengthNs: number;
+  readonly throughput: Uint32Array;
+  readonly errors: Uint32Array;
+}
+
+const binWidthMin = 5;
+/** Shorter intervals than those with this many successes on average would show only noise. */
+const successesPerBin = 2;
+const binsMin = 60;
+const margin = { top: 4, bottom: 1 };
+
+const binsOfFrame = new WeakMap<Frame, Bins>();
+
+function binsOf(frame: Frame): Bins {
+  const known = binsOfFrame.get(frame);
+  if (known !== undefined) return known;
+  const { window, model, nsPerPixel } = frame;
+  const { okNs, errorNs } = model.metrics;
+  const calmNs = Math.min(
+    (successesPerBin * model.durationNs) / okNs.length,
+    (window.endNs - window.startNs) / binsMin,
+  );
+  const lengthNs = tickStep(0, Math.max(binWidthMin * nsPerPixel, calmNs), 1);
+  const startNs = Math.floor(window.startNs / lengthNs) * lengthNs;
+  const count = Math.ceil((window.endNs - startNs) / lengthNs);
+  const bins = { startNs, lengthNs, throughput: new Uint32Array(count), errors: new Uint32Array(count) };
+  addCounts(okNs, startNs, startNs + count * lengthNs, bins.throughput);
+  addCounts(errorNs, startNs, startNs + count * lengthNs, bins.errors);
+  binsOfFrame.set(frame, bins);
+  return bins;
+}
+
+function formatRate(count: number, { lengthNs }: Bins): string {
+  const perSecond = (count * 1e9) / lengthNs;
+  return t`${perSecond < 10 ? Number(perSecond.toPrecision(2)) : formatCount(Math.round(perSecond))}/s`;
+}
+
+/** Describes a chart's vertical range, such as "0–120/s". */
+export function describeScale(frame: Frame, chart: ChartName): string {
+  if (chart === 'latency') {
+    const { latencyNs, latencyRangeNs } = frame.model.metrics;
+    return latencyNs.length === 0 ? '' : latencyRangeNs.map(formatSpan).join('\u2013');
+  }
+  const bins = binsOf(frame);
+  const most = Math.max(...bins[chart]);
+  if (most === 0) return t`none`;
+  // A rate would exaggerate a single operation in a short interval.
+  return most <= 2 ? t`0\u2013${most} in ${formatSpan(bins.lengthNs)}` : `0\u2013${formatRate(most, bins)}`;
+}
+
+/** Describes the interval of the charts that contains `atNs`. */
+export function describeCharts(frame: Frame, atNs: number): string {
+  const bins = binsOf(frame);
+  const { subject, okNs, latencyNs } = frame.model.metrics;
+  const at = Math.floor((atNs - bins.startNs) / bins.lengthNs);
+  const [ok, errors, length] = [bins.throughput[at] ?? 0, bins.errors[at] ?? 0, formatSpan(bins.lengthNs)];
+  const first = lowerBound(okNs, bins.startNs + at * bins.lengthNs);
+  const slowestNs = latencyNs.subarray(first, first + ok).reduce((a, b) => Math.max(a, b), 0);
+  const counts =
+    subject === 'messages'
+      ? t`Messages in ${length}: ${ok} delivered, ${errors} lost.`
+      : t`Operations in ${length}: ${ok} succeeded, ${errors} did not.`;
+  return ok === 0 ? counts : `${counts} ${t`The highest latency is ${formatSpan(slowestNs)}.`}`;
+}
+
+export function drawCharts(frame: Frame): void {
+  const rows = frame.rows.list.filter(({ chart }) => chart !== undefined);
+  const [top, bottom] = [rows[0], rows.at(-1)];
+  if (top === undefined || bottom === undefined) return;
+  drawFaultShade(frame, top.y, bottom.y + bottom.height - 1 - top.y);
+  for (const row of rows) {
+    if (row.chart === 'latency') drawLatency(frame, row);
+    else drawRate(frame, row, row.chart === 'errors' ? 'errors' : 'throughput');
+  }
+  drawOutages(frame, top);
+}
+
+function drawFaultShade(frame: Frame, y: number, height: number): void {
+  const { context, palette } = frame;
+  const active = new Stretches();
+  for (const { atNs, fault } of frame.model.flags) {
+    const seen = fault === undefined ? null : stretch(frame, atNs, fault.endNs);
+    if (seen !== null) active.add(seen.x, seen.x + seen.width);
+  }
+  context.fillStyle = alpha(palette.fault, palette.name === 'light' ? 0.07 : 0.15);
+  for (const { x, width } of active.list) context.fillRect(x, y, width, height);
+}
+
+function drawRate(frame: Frame, row: Row, chart: 'throughput' | 'errors'): void {
+  const { context, palette } = frame;
+  const bins = binsOf(frame);
+  const scale = (row.height - margin.top - margin.bottom) / Math.max(1, ...bins[chart]);
+  const base = row.y + row.height - margin.bottom;
+  context.fillStyle = chart === 'errors' ? alpha(palette.fault, 0.8) : alpha(palette.good, 0.55);
+  bins[chart].forEach((count, at) => {
+    if (count === 0) return;
+    const left = Math.round(xOf(frame, bins.startNs + at * bins.lengthNs));
+    const right = Math.round(xOf(frame, bins.startNs + (at + 1) * bins.lengthNs));
+    const height = Math.max(1, Math.round(count * scale));
+    context.fillRect(left, base - height, right - left, height);
+  });
+}
+
+const dotSize = 2;
+/** A column of dots is the bits of one integer. */
+const levelsMax = 31;
+
+/** Draws a dot for each success, on a logarithmic scale. Dots that would overlap are drawn once. */
+function drawLatency(frame: Frame, row: Row): void {
+  const { context, palette, window } = frame;
+  const { okNs, latencyNs, latencyRangeNs } = frame.model.metrics;
+  // A local response takes no time, which has no logarithm.
+  const [low = 0, high = 0] = latencyRangeNs.map((each) => Math.log(Math.max(100_000, each)));
+  const levels = Math.min(levelsMax, Math.floor((row.height - margin.top - margin.bottom) / dotSize));
+  const perLog = (levels - 1) / Math.max(1, high - low);
+  const columns = new Int32Array(Math.ceil(frame.width / dotSize) + 1);
+  const end = lowerBound(okNs, window.endNs);
+  for (let at = lowerBound(okNs, window.startNs); at < end; at++) {
+    const column = Math.floor(xOf(frame, okNs[at] as number) / dotSize);
+    const level = Math.max(0, Math.round((Math.log(latencyNs[at] as number) - low) * perLog));
+    columns[column] = (columns[column] as number) | (1 << level);
+  }
+  const base = row.y + row.height - margin.bottom - 1;
+  context.fillStyle = alpha(palette.ink, 0.6);
+  columns.forEach((bits, column) => {
+    for (let level = 0; bits >>> level !== 0; level++) {
+      const from = level;
+      while (((bits >>> level) & 1) === 1) level++;
+      if (level > from)
+        context.fillRect(column * dotSize, base - level * dotSize, dotSize, (level - from) * dotSize);
+      if (level >= levelsMax) break;
+    }
+  });
+}
+
+/** Marks each outage in the gap that it leaves in the throughput, and labels it with its length. */
+function drawOutages(frame: Frame, row: Row): void {
+  const { context, palette } = frame;
+  const labelFont = font(10.5, 600);
+  Object.assign(context, { textAlign: 'center', textBaseline: 'middle' });
+  for (const { startNs, endNs, of, kind } of frame.model.metrics.outages) {
+    const seen = kind === 'startup' ? null : stretch(frame, startNs, endNs);
+    if (seen === null) continue;
+    frame.drawn.add('outage');
+    const y = row.y + row.height - 7;
+    context.fillStyle = palette.faultText;
+    context.fillRect(seen.x, y, seen.width, 1.5);
+    for (const x of [seen.x, seen.x + seen.width - 1.5]) context.fillRect(x, y - 3, 1.5, 7.5);
+    const [left, right] = [Math.max(0, seen.x), Math.min(frame.width, seen.x + seen.width)];
+    const length = formatSpan(endNs - startNs);
+    const long =
+      of === 'writes' ? t`no write succeeds for ${length}` : t`no operation succeeds for ${length}`;
+    const text = firstFitting(context, labelFont, right - left - 2, [long, length]);
+    context.font = labelFont;
+    if (text !== '') context.fillText(text, (left + right) / 2, y - 10);
+  }
+}

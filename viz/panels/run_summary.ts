@@ -1,0 +1,204 @@
+/** The top of the inspector while nothing is selected: what happened in the run, in totals and by chapter. */
+import { groupBy } from '../../sim/base/group_by.ts';
+import type { Family } from '../../sim/faults/classify.ts';
+import { type Child, h, replaceChildren } from '../drawing/dom.ts';
+import { clampWindow, type TimeWindow } from '../drawing/frame.ts';
+import { section } from '../drawing/parts.ts';
+import type { Session } from '../drawing/session.ts';
+import { type Chapter, chaptersOf, formatSpan, type Incident } from '../model/chapters.ts';
+import type { RunModel } from '../model/run_model.ts';
+import { formatCount, plainName, t, tickText, translatable, translated } from '../model/text.ts';
+
+const familyNames: Readonly<Record<Exclude<Family, 'service'>, string>> = {
+  crash: translatable('crash'),
+  kill: translatable('kill'),
+  stop: translatable('graceful stop'),
+  upgrade: translatable('upgrade'),
+  pause: translatable('pause'),
+  preemption: translatable('preemption'),
+  partition: translatable('partition'),
+  network: translatable('slow or lossy link'),
+  connection: translatable('broken connection'),
+  segmentation: translatable('TCP segmentation'),
+  dns: translatable('DNS fault'),
+  slowDisk: translatable('slow disk'),
+  fullDisk: translatable('full disk'),
+  openFiles: translatable('open file limit'),
+  disk: translatable('disk fault'),
+  clock: translatable('clock fault'),
+};
+
+/** Returns the number of faults in each family, most frequent first. */
+export function faultCounts({ flags }: RunModel): (readonly [name: string, count: number])[] {
+  const families = flags.flatMap(({ fault }) => fault?.family ?? []);
+  const nameOf = (family: string): string =>
+    translated(
+      Object.hasOwn(familyNames, family)
+        ? familyNames[family as keyof typeof familyNames]
+        : plainName(family),
+    );
+  return [...groupBy(families, nameOf)]
+    .map(([name, { length }]) => [name, length] as const)
+    .sort((a, b) => b[1] - a[1]);
+}
+
+/** Describes how the system responded, in a few sentences. */
+export function describeResponse(
+  { info, metrics, operations }: RunModel,
+  chapters: readonly Chapter[],
+): string[] {
+  const [ok, errors] = [metrics.okNs.length, metrics.errorNs.length];
+  const all = chapters.flatMap(({ incidents }) => incidents);
+  const count = (kind: Incident['kind']): number => all.filter((each) => each.kind === kind).length;
+  const outages = metrics.outages.filter(({ kind }) => kind !== 'startup');
+  const longest = formatSpan(
+    outages.reduce((most, { startNs, endNs }) => Math.max(most, endNs - startNs), 0),
+  );
+  const sentences = [
+    operations.length > 0 && t`${formatCount(ok)} of ${formatCount(operations.length)} operations succeeded.`,
+    operations.length === 0 &&
+      ok + errors > 0 &&
+      t`${formatCount(info.summary.messages.dropped)} of ${formatCount(info.summary.messages.sent)} messages were lost.`,
+    outages.length === 1 && t`There was one outage, of ${longest}.`,
+    outages.length > 1 && t`There were ${outages.length} outages, of up to ${longest}.`,
+    outages.length === 0 && ok > 0 && operations.length > 0 && t`There was no outage.`,
+    count('election') > 0 && t`A leader was elected ${count('election')} times.`,
+    count('exit') > 0 && t`A machine went down ${count('exit')} times apart from those faults.`,
+  ];
+  return sentences.filter((sentence) => sentence !== false);
+}
+
+/** The summary of a run and its chapters. Selecting a chapter zooms to it and lists all of its incidents. */
+export class RunSummary {
+  private readonly session: Session;
+  private readonly go: (event: number) => void;
+  private readonly list = h('ol', { class: 'chapters' });
+  private chapters: readonly Chapter[] = [];
+  /** The index of the chapter that the timeline shows, or -1. */
+  private current = -1;
+
+  constructor(session: Session, go: (event: number) => void) {
+    this.session = session;
+    this.go = go;
+    session.onChange((change) => change === 'window' && this.list.isConnected && this.follow());
+  }
+
+  /** Renders the two sections. `checks` goes at the end of the first. */
+  render(checks: readonly Child[]): HTMLElement[] {
+    const { model, live } = this.session;
+    this.chapters = chaptersOf(model);
+    this.current = this.shownChapter();
+    replaceChildren(this.list, ...this.chapters.map((_, at) => this.item(at)));
+    const counts = faultCounts(model);
+    const faults = counts.reduce((sum, [, count]) => sum + count, 0);
+    const length = formatSpan(model.durationNs);
+    const summary = section(
+      t`What happened`,
+      h(
+        'p',
+        { class: 'summary-lead' },
+        faults > 0 ? t`${faults} faults in ${length}` : live ? t`No faults yet` : t`No faults in ${length}`,
+      ),
+      faults === 0
+        ? null
+        : h(
+            'ul',
+            { class: 'fault-counts' },
+            ...counts.map(([name, count]) => h('li', {}, name, ' ', h('b', {}, `\u00d7${count}`))),
+          ),
+      h('p', { class: 'summary-response' }, describeResponse(model, this.chapters).join(' ')),
+      ...checks,
+    );
+    summary.classList.add('run-summary');
+    return this.chapters.length === 0
+      ? [summary]
+      : [summary, section(t`Chapters: select one to zoom in`, this.list)];
+  }
+
+  private windowOf({ startNs, endNs }: Chapter): TimeWindow {
+    const marginNs = Math.max((endNs - startNs) / 8, Math.min(250e6, this.session.model.durationNs / 20));
+    return clampWindow(
+      { startNs: startNs - marginNs, endNs: endNs + marginNs },
+      this.session.model.durationNs,
+    );
+  }
+
+  private shownChapter(): number {
+    const { window } = this.session;
+    const isShown = ({ startNs, endNs }: TimeWindow): boolean =>
+      Math.abs(startNs - window.startNs) <= 2 && Math.abs(endNs - window.endNs) <= 2;
+    return this.chapters.findIndex((chapter) => isShown(this.windowOf(chapter)));
+  }
+
+  /**
+   * Opens the chapter that the timeline now shows. An open chapter stays open while the user zooms within it.
+   */
+  private follow(): void {
+    const { window } = this.session;
+    const open = this.chapters[this.current];
+    const around = open && this.windowOf(open);
+    const stays =
+      around !== undefined &&
+      window.startNs < around.endNs &&
+      window.endNs > around.startNs &&
+      window.endNs - window.startNs <= around.endNs - around.startNs + 2;
+    const shown = this.shownChapter();
+    this.open(shown < 0 && stays ? this.current : shown);
+  }
+
+  private open(at: number): void {
+    const before = this.current;
+    if (at === before) return;
+    this.current = at;
+    for (const each of [before, at]) {
+      const item = this.list.children[each];
+      if (item === undefined) continue;
+      const hadFocus = item.contains(document.activeElement);
+      const fresh = this.item(each);
+      item.replaceWith(fresh);
+      if (hadFocus) fresh.querySelector('button')?.focus({ preventScroll: true });
+    }
+  }
+
+  private item(at: number): HTMLElement {
+    const { session } = this;
+    const chapter = this.chapters[at] as Chapter;
+    const { incidents, highlights } = chapter;
+    const isOpen = at === this.current;
+    const stepNs = session.model.durationNs < 5e9 ? 1e7 : 1e8;
+    const line = ({ kind, atNs, describe }: Incident): Child[] => [
+      h('span', { class: 'jump-time' }, tickText(atNs, stepNs)),
+      h('span', { class: `incident ${kind}-incident` }, describe()),
+    ];
+    const more = (count: number): Child =>
+      count <= 0 ? null : h('span', { class: 'quiet chapter-more' }, t`and ${count} more`);
+    const toggle = (): void => {
+      session.show(isOpen ? { startNs: 0, endNs: session.model.durationNs } : this.windowOf(chapter));
+      this.open(isOpen ? -1 : at);
+    };
+    const head = h(
+      'button',
+      { type: 'button', class: 'chapter', 'aria-expanded': String(isOpen), onclick: toggle },
+      ...(isOpen
+        ? [h('span', { class: 'chapter-back' }, t`\u2190 Back to the whole run`)]
+        : [
+            ...highlights.flatMap(line),
+            more(incidents.filter(({ kind }) => kind !== 'note').length - highlights.length),
+          ]),
+    );
+    if (!isOpen) return h('li', {}, head);
+    const jumps = incidents
+      .slice(0, listedMax)
+      .map((incident) =>
+        h(
+          'button',
+          { type: 'button', class: 'jump', onclick: () => this.go(incident.event) },
+          ...line(incident),
+        ),
+      );
+    return h('li', { class: 'open' }, head, ...jumps, more(incidents.length - listedMax));
+  }
+}
+
+/** The most incidents that an open chapter lists. The event table has them all. */
+const listedMax = 100;
