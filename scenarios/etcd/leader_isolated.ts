@@ -7,7 +7,7 @@ const steppedDown = 'the old leader stepped down once it learned of the new term
 export const leaderIsolated: EtcdScenario = {
   name: 'leader-isolated',
   description:
-    'Again and again, the leader is partitioned from the other members, but not from its clients. The others elect a new leader, and the partition heals. Most seeds add other faults.',
+    'The leader is repeatedly partitioned from the other members, which elect a new one. Most seeds add other faults.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,

@@ -34,9 +34,9 @@ describePage('layout stability', (stage) => {
       `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
     );
     const causes = page.locator('.why .jump');
-    await causes.filter({ hasText: 'is elected leader of term 8' }).click();
+    await causes.filter({ hasText: 'is elected in term 8' }).click();
     expect((await causes.allTextContents()).join('\n')).toMatch(
-      /partition n2 .*n3: is elected leader of term 8.*n2: still leads term 7/s,
+      /partition n2 .*n3: is elected in term 8.*n2: as leader in term 7/s,
     );
     expect(await page.locator('.inspector .event-description').first().textContent()).toMatch(
       /is leader in term 8/,
@@ -45,7 +45,7 @@ describePage('layout stability', (stage) => {
     await page.keyboard.press('.');
     expect(await page.locator('.why').isVisible()).toBe(false);
     await page.getByRole('link', { name: 'Report' }).click();
-    expect(await page.locator('.sequence').innerText()).toContain('still leads term 7');
+    expect(await page.locator('.sequence').innerText()).toContain('as leader in term 7');
     expect(errors).toEqual([]);
     await page.close();
   });
