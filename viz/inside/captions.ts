@@ -2,7 +2,14 @@
  * The captions of the view inside a member. Each describes a step, and names the parts that the step
  * concerns.
  */
-import type { MemberChange, MemberStep, RequestView, WalRecordView } from '../model/member_recording.ts';
+import type {
+  EntryView,
+  MemberChange,
+  MemberStep,
+  Recovery,
+  RequestView,
+  WalRecordView,
+} from '../model/member_recording.ts';
 import { plainName, t, translated } from '../model/text.ts';
 
 /** The parts of a member. Each file appears twice: in the page cache and on disk. */
@@ -29,6 +36,14 @@ export function formatBytes(bytes: number): string {
 function caption(parts: readonly PartName[], title: string, detail: string, isMinor = false): Caption {
   return { parts, title, detail, isMinor };
 }
+
+/** Names the `count` entries that end at the index `last`: "entry 18" or "entries 18 to 20". */
+function entriesUpTo(last: number, count: number): string {
+  return count > 1 ? t`entries ${last - count + 1} to ${last}` : t`entry ${last}`;
+}
+
+const entriesIn = (entries: readonly EntryView[]): string =>
+  entriesUpTo(entries.at(-1)?.index ?? 0, (entries.at(-1)?.index ?? 0) - (entries[0]?.index ?? 0) + 1);
 
 /** Describes a step of the member with this number. */
 export function captionOf(step: MemberStep, member: number): Caption {
@@ -64,22 +79,26 @@ export function captionOf(step: MemberStep, member: number): Caption {
         t`Only the leader decides the order of the log.`,
       );
     case 'append':
+      if (change.recovery !== undefined)
+        return recoveryCaption(change.recovery, entriesUpTo(change.entry.index, change.count));
       return caption(
         ['log'],
-        t`Entry ${change.entry.index} is appended to the Raft log`,
-        t`The entry is only in memory. It has not changed any key yet.`,
-        change.entry.label === 'no-op',
+        change.count > 1
+          ? t`Entries ${change.entry.index - change.count + 1} to ${change.entry.index} are appended to the Raft log`
+          : t`Entry ${change.entry.index} is appended to the Raft log`,
+        t`A new entry is only in memory. It has not changed any key yet.`,
+        change.count === 1 && change.entry.label === 'no-op',
       );
     case 'replicate':
       return caption(
         ['log'],
-        t`Entry ${change.index} is sent to ${change.to.map(nameOf).join(', ')}`,
-        t`The followers write it to their disks while the leader writes it to its own.`,
+        t`${name} sends ${entriesUpTo(change.index, change.count)} to ${change.to.map(nameOf).join(', ')}`,
+        t`The followers write to their disks while the leader writes to its own.`,
       );
     case 'acknowledge':
       return caption(
         ['log'],
-        t`${name} acknowledges entry ${change.index} to ${nameOf(change.peer)}`,
+        t`${name} acknowledges its log up to entry ${change.index} to ${nameOf(change.peer)}`,
         t`The leader now counts on this copy, so it must survive a power loss.`,
       );
     case 'acknowledged':
@@ -92,8 +111,10 @@ export function captionOf(step: MemberStep, member: number): Caption {
     case 'commit':
       return caption(
         ['log'],
-        t`Entry ${change.index} is committed`,
-        t`A majority of the members has acknowledged it, so it can be applied.`,
+        change.count > 1
+          ? t`Entries ${change.index - change.count + 1} to ${change.index} are committed`
+          : t`Entry ${change.index} is committed`,
+        t`A committed entry is on a majority of the members, so it can be applied.`,
       );
     case 'walWrite':
     case 'walSync':
@@ -113,6 +134,12 @@ export function captionOf(step: MemberStep, member: number): Caption {
         true,
       );
     case 'store':
+      if (change.isRepeated === true)
+        return caption(
+          ['index', 'batch', 'log'],
+          t`Entry ${change.entry.index} is applied again, as revision ${change.record.revision}`,
+          t`Its change was only in the batch, which the crash destroyed. The log still has the entry.`,
+        );
       return caption(
         ['index', 'batch', 'log'],
         t`Entry ${change.entry.index} is applied as revision ${change.record.revision}`,
@@ -211,11 +238,7 @@ export function captionOf(step: MemberStep, member: number): Caption {
         t`It scans the B+tree to rebuild the key index, which is never stored.`,
       );
     case 'readWal':
-      return caption(
-        ['log', 'wal'],
-        t`The WAL restores the Raft log up to entry ${memory?.entries.at(-1)?.index ?? memory?.applied}`,
-        t`Each record has a checksum. A record that was only partly written is cut off.`,
-      );
+      return restoreCaption(memory?.entries.at(-1)?.index ?? memory?.applied, change.missing ?? []);
     case 'skip':
       return caption(
         ['log', 'db'],
@@ -223,6 +246,38 @@ export function captionOf(step: MemberStep, member: number): Caption {
         t`The consistent index says that the database already contains their changes.`,
       );
   }
+}
+
+function restoreCaption(last: number | undefined, missing: readonly EntryView[]): Caption {
+  return missing.length === 0
+    ? caption(
+        ['log', 'wal'],
+        t`The WAL restores the Raft log up to entry ${last}`,
+        t`Each record has a checksum. A record that was only partly written is cut off.`,
+      )
+    : caption(
+        ['log', 'wal'],
+        t`The WAL restores the Raft log up to entry ${last}, without ${entriesIn(missing)}`,
+        t`An entry that had not reached the disk is lost here. It returns only if the next leader has a copy.`,
+      );
+}
+
+/** Describes an append at the indexes of entries that a crash has lost. `appended` names all of its entries. */
+function recoveryCaption({ regained, replaced, leader, isNewLeader }: Recovery, appended: string): Caption {
+  const source = isNewLeader ? t`the new leader, ${nameOf(leader)}` : t`the leader, ${nameOf(leader)}`;
+  if (regained.length === 0)
+    return caption(
+      ['log'],
+      t`The lost entry ${replaced?.index} is replaced by another from ${source}`,
+      t`That leader had no copy of the lost entry (${translated(replaced?.label ?? '')}), which therefore never takes effect.`,
+    );
+  return caption(
+    ['log'],
+    regained.length > 1
+      ? t`The lost ${entriesIn(regained)} return from ${source}`
+      : t`The lost entry ${regained[0]?.index} returns from ${source}`,
+    t`The leader’s log has a copy of what this member lost. The member now appends ${appended}.`,
+  );
 }
 
 function responseTitle({ client, label, result }: RequestView): string {
@@ -236,8 +291,9 @@ function walCaption(
   kind: Extract<MemberChange, { records: unknown }>['kind'],
   records: readonly WalRecordView[],
 ): Caption {
-  const entry = records.findLast((record) => record.entry !== undefined)?.entry;
-  const isMinor = entry === undefined || entry.label === 'no-op';
+  const entries = records.flatMap((record) => record.entry ?? []);
+  const [first, last] = [entries[0]?.index, entries.at(-1)?.index];
+  const isMinor = entries.every(({ label }) => label === 'no-op');
   if (kind === 'walSync')
     return caption(
       ['wal', 'cachedWal'],
@@ -248,11 +304,15 @@ function walCaption(
   if (kind === 'walSynced')
     return caption(
       ['wal'],
-      entry === undefined ? t`fsync completes` : t`fsync completes: entry ${entry.index} is on disk`,
+      last === undefined
+        ? t`fsync completes`
+        : first === last
+          ? t`fsync completes: entry ${last} is on disk`
+          : t`fsync completes: entries ${first} to ${last} are on disk`,
       t`From now on, these records survive a power loss.`,
       isMinor,
     );
-  return entry === undefined
+  return last === undefined
     ? caption(
         ['cachedWal'],
         t`Raft’s state is written to the WAL`,
@@ -261,7 +321,9 @@ function walCaption(
       )
     : caption(
         ['cachedWal'],
-        t`Entry ${entry.index} is written to the WAL`,
+        first === last
+          ? t`Entry ${last} is written to the WAL`
+          : t`Entries ${first} to ${last} are written to the WAL`,
         t`write() only copies the record to the page cache. It is not on the disk yet.`,
         isMinor,
       );

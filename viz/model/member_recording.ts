@@ -48,20 +48,52 @@ export type MemberChange =
   | { readonly kind: 'request' | 'response'; readonly request: RequestView }
   | { readonly kind: 'role'; readonly role: string; readonly term: number }
   | { readonly kind: 'forward' | 'readIndex'; readonly leader: number }
-  | { readonly kind: 'append' | 'apply'; readonly entry: EntryView; readonly count: number }
-  | { readonly kind: 'replicate'; readonly index: number; readonly to: readonly number[] }
+  /** `count` is the number of entries that the change concerns, and `entry` or `index` is the last of them. */
+  | {
+      readonly kind: 'append';
+      readonly entry: EntryView;
+      readonly count: number;
+      readonly recovery?: Recovery;
+    }
+  | { readonly kind: 'apply'; readonly entry: EntryView; readonly count: number }
+  | {
+      readonly kind: 'replicate';
+      readonly index: number;
+      readonly count: number;
+      readonly to: readonly number[];
+    }
+  | { readonly kind: 'commit'; readonly index: number; readonly count: number }
   | { readonly kind: 'acknowledge' | 'acknowledged'; readonly index: number; readonly peer: number }
-  | { readonly kind: 'commit' | 'readConfirmed' | 'skip' | 'snapshot'; readonly index: number }
+  | { readonly kind: 'readConfirmed' | 'skip' | 'snapshot'; readonly index: number }
   | { readonly kind: 'walWrite' | 'walSync' | 'walSynced'; readonly records: readonly WalRecordView[] }
-  | { readonly kind: 'lyingSync' | 'openBackend' | 'readWal' | 'exit' }
+  | { readonly kind: 'lyingSync' | 'openBackend' | 'exit' }
+  /** `missing` has the entries that the log had before the crash, and that the WAL has not restored. */
+  | { readonly kind: 'readWal'; readonly missing?: readonly EntryView[] }
   /** `page` is the page of the database file that holds the record, or null if the batch holds it. */
   | { readonly kind: 'lookup'; readonly key: string; readonly revision: number; readonly page: number | null }
-  | { readonly kind: 'store'; readonly entry: EntryView; readonly record: RevisionView }
+  /** `isRepeated` tells whether the member had already applied the entry before a crash. */
+  | {
+      readonly kind: 'store';
+      readonly entry: EntryView;
+      readonly record: RevisionView;
+      readonly isRepeated?: boolean;
+    }
   | { readonly kind: 'compact'; readonly revision: number }
   | { readonly kind: 'prune'; readonly count: number }
   | { readonly kind: 'pagesWrite'; readonly pages: readonly number[] }
   | { readonly kind: 'metaWrite' | 'metaSynced' | 'defragCopy' | 'defragRename' }
   | { readonly kind: 'crash'; readonly lostEntries: number };
+
+/** The effect of an append on the entries that the member lost in a crash. */
+export interface Recovery {
+  /** The lost entries that it brings back. */
+  readonly regained: readonly EntryView[];
+  /** The first lost entry whose index it gives to another entry. */
+  readonly replaced: EntryView | undefined;
+  readonly leader: number;
+  /** Whether that is not the member that led before the crash. */
+  readonly isNewLeader: boolean;
+}
 
 export type ChangeKind = MemberChange['kind'];
 

@@ -40,12 +40,17 @@ function raftChanges(before: MemoryView, after: MemoryView): MemberChange[] {
   const { role, term, commit, readIndex, leader } = after;
   if (role !== before.role || term !== before.term) changes.push({ kind: 'role', role, term });
   const [last, lastBefore] = [after.entries.at(-1), before.entries.at(-1)];
-  if (last !== undefined && (last.index !== lastBefore?.index || last.term !== lastBefore.term))
-    changes.push({ kind: 'append', entry: last, count: Math.max(1, last.index - (lastBefore?.index ?? 0)) });
+  if (last !== undefined && (last.index !== lastBefore?.index || last.term !== lastBefore.term)) {
+    const overwritten = before.entries.find((old) =>
+      after.entries.some((entry) => entry.index === old.index && entry.term !== old.term),
+    );
+    const first = overwritten?.index ?? (lastBefore?.index ?? before.applied) + 1;
+    changes.push({ kind: 'append', entry: last, count: Math.max(1, last.index - first + 1) });
+  }
   const ahead = after.followers.find(
     ({ member, match }) => match > (before.followers.find((each) => each.member === member)?.match ?? match),
   );
-  if (commit > before.commit) changes.push({ kind: 'commit', index: commit });
+  if (commit > before.commit) changes.push({ kind: 'commit', index: commit, count: commit - before.commit });
   else if (ahead !== undefined)
     changes.push({ kind: 'acknowledged', index: ahead.match, peer: ahead.member });
   if (readIndex === -1 && before.readIndex !== -1) changes.push({ kind: 'readIndex', leader });
@@ -79,10 +84,12 @@ function sentMessages({ trace, events }: SamplePair, { commit }: MemoryView): Me
   const [proposal] = sent(MessageType.prop);
   if (proposal !== undefined) changes.push({ kind: 'forward', leader: field(proposal, 'to') });
   const appends = sent(MessageType.app).filter((event) => field(event, 'entries') > 0);
+  const index = Math.max(...appends.map((event) => field(event, 'index') + field(event, 'entries')));
   if (appends.length > 0)
     changes.push({
       kind: 'replicate',
-      index: Math.max(...appends.map((event) => field(event, 'index') + field(event, 'entries'))),
+      index,
+      count: index - Math.min(...appends.map((event) => field(event, 'index'))),
       to: [...new Set(appends.map((event) => field(event, 'to')))],
     });
   // A follower also responds to an append that only carries a new commit index. That acknowledges nothing

@@ -37,6 +37,7 @@ import type {
 } from '../model/member_recording.ts';
 import { prefixHash } from '../model/trace.ts';
 import type { RecordRequest } from '../model/worker_protocol.ts';
+import { CrashLosses } from './crash_losses.ts';
 import { changesBetween } from './member_changes.ts';
 import {
   clipped,
@@ -115,6 +116,7 @@ export class MemberRecorder implements MemberProbe {
   readonly steps: MemberStep[] = [];
   private readonly run: Run;
   private readonly process: MemberProcess;
+  private readonly losses = new CrashLosses();
   private last: MemberInternals;
   /** The length of the trace at the last sample. */
   private seenEvents = 0;
@@ -211,7 +213,7 @@ export class MemberRecorder implements MemberProbe {
 
   private add(changes: readonly MemberChange[], crashPoint: CrashPoint): void {
     const { nowNs: atNs, trace } = this.run;
-    for (const change of changes)
+    for (const change of changes.map((each) => this.losses.annotate(each, this.last.memory)))
       this.steps.push({ change, atNs, events: trace.length, state: this.last, crashPoint });
   }
 

@@ -101,6 +101,31 @@ describe('cutting the power', () => {
     expect(restarted?.consistentIndex).toBe(state.database.consistentIndex);
   });
 
+  const returns = /^The lost entry 18 returns from the new leader, n\d$/;
+  const recoveries = [
+    { kind: 'walWrite', expected: returns },
+    { kind: 'append', expected: /^The lost entry 18 is replaced by another from the new leader, n\d$/ },
+    { kind: 'replicate', expected: returns },
+    { kind: 'walSync', expected: returns },
+    { kind: 'response', expected: /^Entry 18 is applied again/ },
+  ] as const;
+
+  it.for(sample(recoveries, ({ kind }) => kind === 'walWrite'))(
+    'after $kind is followed by captions that say what became of the entry',
+    ({ kind, expected }) => {
+      const request = withPowerLoss(leader, kinds.indexOf(kind), 'drop');
+      const fork = recorded({ ...request, toNs: request.toNs - 2_000_000_000 });
+      const titles = fork.recording.steps.map((step) => captionOf(step, fork.recording.member).title);
+      expect(titles.filter((title) => /The lost|is applied again/.test(title))).toEqual([
+        expect.stringMatching(expected),
+      ]);
+      expect(titles.some((title) => title.endsWith('up to entry 17, without entry 18'))).toBe(
+        kind !== 'response',
+      );
+      if (expected === returns) expect(titles).toContain('Entries 18 to 19 are written to the WAL');
+    },
+  );
+
   it('keeps an unsynced entry if the user chooses so', () => {
     const index = kinds.indexOf('walWrite');
     expect(first(cutAt(index, 'drop'), 'crash').change).toMatchObject({ lostEntries: 1 });
