@@ -3,7 +3,7 @@
  * to see messages in flight.
  */
 import { nodeId } from '../../core/base/ids.ts';
-import { bytes, endOfKeys, prefixRange } from '../../core/client/keys.ts';
+import { bytes, prefixRange } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
@@ -358,7 +358,7 @@ const lessonWatchResume: EtcdScenario = {
     yield* nemesis.sleep(700);
     nemesis.restart(3);
     yield* nemesis.sleep(1200);
-    yield* nemesis.bounce(1, 700, 'drop');
+    nemesis.crash(1, 'drop');
   },
 };
 
@@ -367,31 +367,36 @@ const lessonWatchResume: EtcdScenario = {
 const ttlSeconds = 2;
 const lock = bytes('lock');
 
-/** Puts the key with a lease and keeps the lease alive. */
+/**
+ * Takes the lock, and renews its lease until that fails. The transaction creates the key only if it does not
+ * exist, so of several clients only one succeeds.
+ */
 function* hold(client: WorkloadClient): Script {
   const { etcd } = client;
-  for (;;) {
+  for (; ; yield* client.sleep(100)) {
     const granted = yield* etcd.leaseGrant(ttlSeconds);
-    if (granted.status === 'ok') {
-      const lease = granted.response.ID;
-      yield* etcd.put(lock, bytes('held by c1'), { lease });
-      const keeper = yield* etcd.keepAlive(lease, ttlSeconds);
-      yield* keeper.lost(60_000);
-      return;
-    }
-    yield* client.sleep(100);
+    if (granted.status !== 'ok') continue;
+    const lease = granted.response.ID;
+    const taken = yield* etcd.txn({
+      compare: [{ target: 'CREATE', result: 'EQUAL', key: lock, create_revision: 0 }],
+      success: [{ kind: 'put', put: { key: lock, value: bytes(`held by c${client.number}`), lease } }],
+      failure: [],
+    });
+    if (taken.status !== 'ok' || !taken.response.succeeded) continue;
+    const keeper = yield* etcd.keepAlive(lease, ttlSeconds);
+    yield* keeper.lost(60_000);
+    return;
   }
 }
 
-/** Waits until the key is deleted, then takes it. */
+/** Waits until the key is deleted, then takes the lock. */
 function* wait(client: WorkloadClient): Script {
-  const { etcd } = client;
-  const watch = yield* etcd.watch({ key: lock, start_revision: 1 });
+  const watch = yield* client.etcd.watch({ key: lock, start_revision: 1 });
   for (;;) {
     const response = yield* watch.next(1000);
     if (response?.kind === 'events' && response.events.some(({ type }) => type === 'DELETE')) break;
   }
-  yield* client.put('lock', 'held by c2');
+  yield* hold(client);
 }
 
 const lessonLeaseExpiry: EtcdScenario = {
@@ -480,7 +485,7 @@ function* fillAndEmpty(client: WorkloadClient): Script {
 
 function* makeRoom({ etcd }: WorkloadClient): Script {
   yield* etcd.call({ kind: 'delete_range', delete_range: prefixRange(bytes(prefix)) });
-  const now = yield* etcd.get(endOfKeys, { count_only: true });
+  const now = yield* etcd.get(bytes(`${prefix}1`));
   if (now.status === 'ok') yield* etcd.compact(now.response.header.revision, true);
   for (let member = 1; member <= members; member++) {
     yield* etcd.defragment(nodeId(member));

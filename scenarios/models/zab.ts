@@ -76,10 +76,10 @@ type LinkMessage<Change> =
   | { readonly type: 'commit'; readonly committed: number }
   | { readonly type: 'request'; readonly request: string; readonly change: Change }
   /**
-   * These implement ZooKeeper's `sync` request: `whereTo` asks for the leader's last zxid, and `upTo` returns
+   * These implement ZooKeeper's `sync` request: `catchUp` asks for the leader's last zxid, and `upTo` returns
    * it.
    */
-  | { readonly type: 'whereTo' | 'upTo'; readonly request: string; readonly last: number };
+  | { readonly type: 'catchUp' | 'upTo'; readonly request: string; readonly last: number };
 
 type Message<Change> =
   | ({ readonly type: 'vote'; readonly phase: Phase; readonly round: number } & Vote)
@@ -459,7 +459,7 @@ export class Zab<Change> {
     if (message.type === 'promise') this.onPromise(from, follower, message);
     else if (message.type === 'missing') this.propose(from, message.last);
     else if (message.type === 'request') this.order(message.request, message.change);
-    else if (message.type === 'whereTo') this.sendOnLink(from, { ...message, type: 'upTo', last: this.last });
+    else if (message.type === 'catchUp') this.sendOnLink(from, { ...message, type: 'upTo', last: this.last });
     else if (message.type === 'ack') {
       this.user.onPiggyback(message.news);
       follower.acked = Math.max(follower.acked ?? 0, message.last);
@@ -576,7 +576,7 @@ export class Zab<Change> {
   catchUp(request: string, done: () => void): void {
     this.waiting.set(request, { zxid: Infinity, done });
     if (this.phase === 'leading') this.reach(request, this.last);
-    else this.sendOnLink(this.leader, { type: 'whereTo', request, last: 0 });
+    else this.sendOnLink(this.leader, { type: 'catchUp', request, last: 0 });
   }
 
   private reach(request: string, zxid: number): void {

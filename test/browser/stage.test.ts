@@ -306,9 +306,9 @@ describePage('the stage', (stage) => {
     expect(await page.locator('.tooltip').isVisible()).toBe(false);
     await page.evaluate(`location.hash = 'lesson=figure-8&step=4'`);
     await page.getByRole('heading', { name: 'The second leader returns' }).waitFor();
-    await page.locator('.ring-news', { hasText: 'is leader in term 7' }).waitFor();
+    await page.locator('.ring-news', { hasText: 'The second leader returns' }).waitFor();
     await page.locator('.lesson-show').click();
-    await page.locator('.ring-news', { hasText: 'was committed' }).waitFor();
+    await page.locator('.ring-news', { hasText: 'entry 32 is overwritten' }).waitFor();
     await page.close();
   });
 

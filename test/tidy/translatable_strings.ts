@@ -47,7 +47,7 @@ const isMarked = ({ within: [parent] }: Literal): boolean =>
   nameOf(parent?.['tag']) === 't' || nameOf(parent?.['callee']) === 'translatable';
 
 /** Lessons are data, so the values of these fields are translatable without a `t` tag. */
-const lessonFields = /^(?:title|summary|name|waits|terms|text|prompt|choices|answer|claim|end)$/;
+const lessonFields = /^(?:title|summary|name|waits|terms|text|prompt|choices|outcome|answer|claim|end)$/;
 const isOfLesson = ({ within }: Literal): boolean =>
   lessonFields.test(nameOf(within.find(({ type }) => type !== 'ArrayExpression')?.['key']));
 

@@ -15,7 +15,7 @@ import { liveStart } from '../../viz/live/live_start.ts';
 import { specOfLink } from '../../viz/model/run_link.ts';
 import { translated } from '../../viz/model/text.ts';
 import type { RunSpec } from '../../viz/model/worker_protocol.ts';
-import { newsAt } from '../../viz/panels/stage.ts';
+import { newsAt } from '../../viz/panels/stage_news.ts';
 import { LiveSession } from '../../viz/worker/live_session.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from './languages.ts';

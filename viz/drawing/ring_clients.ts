@@ -2,6 +2,7 @@
  * Draws the stage's clients: a card with the latest request and its response, or with what a watch received.
  */
 import { argument } from '../../sim/trace/kinds.ts';
+import { briefRequest } from '../model/brief_request.ts';
 import { parseClientLog } from '../model/logs.ts';
 import {
   fieldsOf,
@@ -34,9 +35,11 @@ export function plainResponse(operation: Operation): string {
  * becomes "get /x". Long ids are left out.
  */
 export function shortCall(operation: Operation, plain: BeginnerLevel | null): string {
-  const { method, label } = operation;
+  const { method, label, request } = operation;
   if (plain !== null) return translated(plainCall(operation));
-  if (method !== 'other' || !/^[[{]/.test(label)) return label.replaceAll(/ \d{9,}/g, '');
+  const brief = method === 'other' ? undefined : briefRequest(request);
+  if (brief !== undefined) return brief;
+  if (method !== 'other' || !/^[[{"]/.test(label)) return label.replaceAll(/ \d{9,}/g, '');
   const { op, path, ...others } = fieldsOf(label);
   return stringsIn([op, path, others]).join(' ').trim() || label;
 }
@@ -50,15 +53,18 @@ function stringsIn(value: unknown): string[] {
 /** Describes a response briefly. */
 export function shortResponse(operation: Operation, plain: BeginnerLevel | null): string {
   const { status, result, response } = operation;
-  if (plain !== null || isSuccessfulGet(operation)) return translated(plainResponse(operation));
+  if (plain !== null) return translated(plainResponse(operation));
+  if (isSuccessfulGet(operation)) return response['value'] === null ? t`not found` : plainResponse(operation);
+  if (response['succeeded'] === false) return t`condition failed`;
   if (status !== Status.ok && (!result.includes(': ') || result.includes('no response')))
     return t`no response`;
   // etcd rejects requests in these words until its first leader has set the cluster's version.
   if (result.endsWith('not capable')) return t`not ready`;
+  if (result.endsWith('raft proposal dropped')) return t`request dropped`;
   // An error of etcd's ends with its cause: "etcdserver: mvcc: database space exceeded".
   if (status !== Status.ok) return translated(result.split(': ').at(-1) ?? '');
   if (result === 'null') return t`not found`;
-  if (!/^[[{]/.test(result)) return translated(result.replaceAll(/ \d{9,}/g, ''));
+  if (!/^[[{"]/.test(result)) return translated(result.replaceAll(/ \d{9,}/g, ''));
   const { value = response['result'] } = fieldsOf(result);
   if (value === null) return t`not found`;
   return typeof value === 'object' || value === undefined

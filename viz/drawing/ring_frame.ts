@@ -51,6 +51,8 @@ export interface StageFocus {
   readonly subjects: readonly Subject[];
   /** The keys whose values to draw. Default: the first ones. */
   readonly keys?: readonly string[];
+  /** The index of a log entry whose column is marked and kept in sight. Default: none. */
+  readonly markedEntry?: number;
   /** Whether to leave out the clients and their messages (default false). */
   readonly hidesClients?: boolean;
 }

@@ -4,6 +4,7 @@
  * A message is an arrow that grows from its sender to its receiver, and is labelled with what it carries. A
  * response has a hollow head. A dropped message ends in a cross, at the wall if there is one.
  */
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { LogEntryView } from '../../sim/trace/machine_view.ts';
@@ -18,7 +19,7 @@ import {
 } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import type { Blockage } from '../model/sides.ts';
-import { t, translated } from '../model/text.ts';
+import { plainName, t, translated } from '../model/text.ts';
 import { boxAround, type Point, tint } from './ring_canvas.ts';
 import { latestOperation, shortCall, shortResponse } from './ring_clients.ts';
 import { type BeginnerLevel, colorsOf, detailedMax, type RingFrame } from './ring_frame.ts';
@@ -349,7 +350,12 @@ function labelOf({ model, plain, machines, focus }: RingFrame, row: number): str
     return messages.endNs[row] === operation.endNs ? shortResponse(operation, plain) : '';
   }
   const { name, label, group } = typeOf(type, messages.ownTypes);
-  if (isOwn(type)) return label;
+  if (isOwn(type)) {
+    // A protocol that is built on Raft may use Raft's names for its messages.
+    const raftType = (messageTypeNames as readonly string[]).indexOf(name);
+    if (raftType >= 0) return translated(typeOf(raftType).label);
+    return /^[a-z]+(?:[A-Z][a-z]+)+$/.test(name) ? plainName(name) : label;
+  }
   const entries = name === 'MsgApp' ? entriesOf(model, row, plain !== null) : '';
   if (entries !== '' || plain === 'glance') return entries;
   if (group === Group.vote) return messageChip(trace, messages, row, { hasTerm: false });

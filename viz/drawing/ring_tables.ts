@@ -98,6 +98,8 @@ export function drawTable(canvas: RingCanvas, table: Table, { x, y, width }: Box
 
 const middleOf = ({ y, height }: Box): number => y + height / 2;
 
+const countFrom = (first: number, length: number): number[] => Array.from({ length }, (_, at) => first + at);
+
 /** Returns a row for each machine that has, or may later have, this part of a view. */
 function machineRows<Part>(
   { machines }: Instant,
@@ -138,7 +140,7 @@ function indexesInSight(logs: readonly LogView[], slots: number, hidesInternal: 
   ];
   const newest = last - slots + 1;
   const first = commit < newest && last - commit <= waitingMax ? commit - (slots > 5 ? 1 : 0) : newest;
-  return Array.from({ length: slots }, (_, at) => Math.max(1, first) + at);
+  return countFrom(Math.max(1, first), slots);
 }
 
 /** The colour of a term's entries. Term 2 is a cluster's first, so it gets the usual colour of data. */
@@ -154,7 +156,8 @@ const compactedColor = (palette: Palette): string => tint(palette, palette.group
  * committed. If a log does not say what is on disk, its entries are outlined until they are committed.
  */
 function logTable(instant: Instant, hasCommands: boolean): Table {
-  const { canvas, machines, plain } = instant;
+  const { canvas, machines, plain, focus } = instant;
+  const { markedEntry } = focus;
   const { palette, isSmall, font } = canvas;
   const logs = machines.flatMap(({ view }) => view.log ?? []);
   const size = Math.max(11, font - 1);
@@ -164,7 +167,11 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
   const gridOf = ({ width }: Box): { indexes: number[]; slots: number; pitch: number } => {
     const wanted = !hasCommands ? 3 * size : plain !== null ? 6 * size : isSmall ? 76 : 104;
     const slots = Math.max(1, Math.min(16, Math.floor((width - overflow) / wanted)));
-    return { indexes: indexesInSight(logs, slots, plain !== null), slots, pitch: (width - overflow) / slots };
+    const indexes =
+      markedEntry === undefined
+        ? indexesInSight(logs, slots, plain !== null)
+        : countFrom(Math.max(1, markedEntry - Math.floor(slots / 5)), slots);
+    return { indexes, slots, pitch: (width - overflow) / slots };
   };
   const looksOf = (color: string, isCommitted: boolean, isDurable: boolean): Attributes => ({
     fill: isCommitted && isDurable ? tint(palette, color, 0.4) : palette.background,
@@ -233,7 +240,12 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
       const { indexes, pitch } = gridOf(box);
       indexes.forEach((index, at) => {
         const point = { x: box.x + pitch * (at + 0.5) - 2, y: middleOf(box) };
-        canvas.write(String(index), point, { size: 11, fill: palette.muted, widthMax: pitch - 2 });
+        const style = index === markedEntry ? { weight: 700 } : { fill: palette.muted };
+        canvas.write(String(index), point, { size: 11, widthMax: pitch - 2, ...style });
+        if (index !== markedEntry) return;
+        const height = box.height + metricsOf(canvas, { title: '', rows }).pitch * rows.length;
+        const column = { x: box.x + pitch * at - 2, y: box.y, width: pitch, height };
+        canvas.add('bars', { ...column, rx: 6, fill: 'none', stroke: palette.ink, 'stroke-width': 2.5 });
       });
     },
   };
@@ -302,35 +314,6 @@ function snapshotTable(instant: Instant): Table {
   };
 }
 
-function historyTable(instant: Instant): Table {
-  const { canvas, machines, clients, model, atNs } = instant;
-  const { palette } = canvas;
-  const { data, watch } = colorsOf(palette);
-  const end = Math.max(1, ...machines.map(({ view }) => view.history?.last ?? 0));
-  const rows = machineRows(
-    instant,
-    ({ view }) => view.history,
-    ({ first, last }, box) =>
-      drawBar(canvas, box, [[(first - 1) / end, last / end, data]], spanText(first, last), 12),
-  );
-  const watchers = clients.filter(
-    ({ id }) => watchProgress(model, id, atNs) !== null || model.rare.get(id)?.watched.refs[0] !== undefined,
-  );
-  for (const { id, name } of rows.length === 0 ? [] : watchers.slice(0, 3)) {
-    const { revision = 0 } = watchProgress(model, id, atNs) ?? {};
-    const caption = revision === 0 ? '' : t`up to ${formatCount(revision)}`;
-    rows.push({ name, draw: (box) => drawBar(canvas, box, [[0, revision / end, watch]], caption, 12) });
-  }
-  return {
-    title: t`history`,
-    key: [
-      { text: t`kept`, looks: { fill: data } },
-      { text: t`watcher’s position`, looks: { fill: watch } },
-    ],
-    rows,
-  };
-}
-
 const leasesShown = 3;
 
 /** Draws the leases as the machine that times them sees them. */
@@ -389,6 +372,80 @@ function quotaTable(instant: Instant): Table {
   ];
   if (alarm !== undefined) key.push({ text: t`alarm ${alarm}`, looks: { fill: palette.faultText } });
   return { title: canvas.isSmall ? t`file` : t`database file`, key, rows };
+}
+
+// --- The history for watches
+
+/**
+ * Returns the revisions to draw in `slots` cells, with null for a gap. They are the newest ones. If the
+ * slowest watcher is further behind, half of the cells show the revisions around its position.
+ */
+export function revisionsInSight(newest: number, slowest: number, slots: number): (number | null)[] {
+  const first = Math.max(1, newest - slots + 1);
+  if (slowest >= first || first === 1) return countFrom(first, slots);
+  const older = Math.floor(slots / 2);
+  const newer = slots - older - 1;
+  return [...countFrom(Math.max(1, slowest), older), null, ...countFrom(newest - newer + 1, newer)];
+}
+
+/** The looks of a revision's cell, and the colour of its number. */
+type RevisionLooks = readonly [looks: Attributes, ink: string];
+
+/** Draws one cell for each revision: those that each member keeps, and how far each watcher has come. */
+function historyTable(instant: Instant): Table {
+  const { canvas, machines, clients, model, atNs } = instant;
+  const { palette, font } = canvas;
+  const { data, watch } = colorsOf(palette);
+  const size = Math.max(11, font - 1);
+  const newest = Math.max(1, ...machines.map(({ view }) => view.history?.last ?? 0));
+  const watchers = clients
+    .map(({ id, name }) => ({ id, name, progress: watchProgress(model, id, atNs) }))
+    .filter(({ id, progress }) => progress !== null || model.rare.get(id)?.watched.refs[0] !== undefined)
+    .slice(0, 3);
+  const slowest = Math.min(newest, ...watchers.flatMap(({ progress }) => progress?.revision ?? []));
+  const kept: RevisionLooks = [{ fill: tint(palette, data, 0.4) }, palette.ink];
+  const discarded: RevisionLooks = [{ fill: 'none', stroke: palette.faint }, palette.muted];
+  const received: RevisionLooks = [{ fill: tint(palette, watch, 0.4) }, palette.ink];
+  const pending: RevisionLooks = [{ fill: 'none', stroke: watch, 'stroke-dasharray': '3 3' }, palette.muted];
+  const drawCells = (box: Box, looksOf: (revision: number) => RevisionLooks | undefined): void => {
+    const wanted = textWidth(String(Math.max(10, newest)), size, 600) + size;
+    const slots = Math.max(3, Math.floor(box.width / wanted));
+    const pitch = box.width / slots;
+    revisionsInSight(newest, slowest, slots).forEach((revision, at) => {
+      const cell = { ...box, x: box.x + pitch * at, width: pitch - 3 };
+      const centre = { x: cell.x + cell.width / 2, y: middleOf(cell) };
+      if (revision === null) return void canvas.write('\u2026', centre, { size, fill: palette.muted });
+      const [looks, fill] = looksOf(revision) ?? [{ fill: tint(palette, palette.faint) }];
+      canvas.add('bars', { ...cell, rx: 5, 'stroke-width': 1.5, ...looks });
+      if (fill !== undefined) canvas.write(String(revision), centre, { size, fill, weight: 600 });
+    });
+  };
+  const rows = machineRows(
+    instant,
+    ({ view }) => view.history,
+    ({ first, last }, box) =>
+      drawCells(box, (revision) => (revision > last ? undefined : revision < first ? discarded : kept)),
+  );
+  for (const { name, progress } of rows.length === 0 ? [] : watchers) {
+    const looksOf = (revision: number): RevisionLooks | undefined => {
+      if (progress === null || revision > newest) return undefined;
+      if (revision > progress.revision) return pending;
+      // A v2 watcher may have skipped the changes before its position.
+      return revision === progress.revision || !progress.isV2 ? received : undefined;
+    };
+    rows.push({ name, draw: (box) => drawCells(box, looksOf) });
+  }
+  const hasDiscarded = machines.some(({ view }) => (view.history?.first ?? 1) > 1);
+  return {
+    title: t`history`,
+    key: [
+      ...(hasDiscarded ? [{ text: t`discarded`, looks: discarded[0] }] : []),
+      { text: t`kept`, looks: kept[0] },
+      { text: t`watched`, looks: received[0] },
+      { text: t`not yet`, looks: pending[0] },
+    ],
+    rows,
+  };
 }
 
 // --- Key ranges

@@ -1,7 +1,7 @@
 /** Lessons on what clients can rely on: reads, leases and the storage quota. */
-import { type Operation, Status } from '../model/operations.ts';
+import { formatAssignment, formatValue, type Operation, Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { t, translated, translatedMessage } from '../model/text.ts';
+import { t } from '../model/text.ts';
 import {
   begins,
   between,
@@ -12,6 +12,7 @@ import {
   type EventFinder,
   itsReturn,
   type Lesson,
+  nameOf,
   nsOf,
   operationOf,
   returns,
@@ -44,6 +45,19 @@ function violationOf(run: RunModel): RunModel['info']['verdict']['violations'][n
   return run.info.verdict.violations.find(({ operations: [first] }) => first === read?.id);
 }
 
+/** Returns the stale read of that violation, and the write that had returned before the read began. */
+function contradiction(run: RunModel): Record<'read' | 'write', Operation | undefined> {
+  const named = (violationOf(run)?.operations ?? []).flatMap((id) => run.operations.byId(id) ?? []);
+  const read = named.find(isRead);
+  const missed = (other: Operation): boolean =>
+    !isRead(other) &&
+    other.endNs < (read?.startNs ?? 0) &&
+    other.request['value'] !== read?.response['value'];
+  return { read, write: named.find(missed) };
+}
+
+const valueRead = (read: Operation | undefined): string => formatValue(read?.response['value']);
+
 export const readIndex: Lesson = {
   id: 'read-index',
   title: 'Reads with and without ReadIndex',
@@ -59,7 +73,10 @@ export const readIndex: Lesson = {
       waits: 'a follower to be partitioned',
       when: injected('partition'),
       camera: { beforeMs: 15, afterMs: 8 },
-      terms: ['A read is *linearizable* if it sees every write that was acknowledged before it began.'],
+      terms: [
+        'A read is *linearizable* if it sees every write that was acknowledged before it began.',
+        'Each value of x names its writer and counts that client’s writes: c1.7 is write 7 of c1.',
+      ],
       text: 'The program has an injected bug (local-reads): a member serves reads from its local state. Three clients write x, and three read it. Now a follower is partitioned from the other members, but not from its clients.',
       question: {
         prompt: 'A client reads x from that follower. What does the read return?',
@@ -71,8 +88,9 @@ export const readIndex: Lesson = {
         right: 1,
       },
       reveal: stale,
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} reads a stale value`,
       answer: ({ run, at, shown }) =>
-        t`${operationOf(run, shown)?.label ?? ''} ${operationOf(run, shown)?.result ?? ''}, ${between(run, at, shown)} after the partition, with the usual latency. Nothing in the response shows that the value is stale.`,
+        t`${between(run, at, shown)} after the partition, ${laneNameAt(run, shown)} reads x = ${valueRead(operationOf(run, shown))} with the usual latency. Nothing in the response shows that the value is stale.`,
       assert: {
         claim: 'The read succeeded, and no order of the operations explains its result.',
         holds: ({ run, shown }) =>
@@ -90,7 +108,10 @@ export const readIndex: Lesson = {
         'A *checker* is a program that searches a run for a broken guarantee.',
         'A *revision* numbers the changes: each write gets the next number.',
       ],
-      text: ({ run }) => t`The checker reports: ${translatedMessage(violationOf(run))}.`,
+      text: ({ run }) => {
+        const { read, write } = contradiction(run);
+        return t`The checker rejects this run. ${nameOf(run, write?.lane ?? 0)} had its write of ${write && formatAssignment(write)} acknowledged. Only then did ${nameOf(run, read?.lane ?? 0)} begin the read that returned the older value ${valueRead(read)}.`;
+      },
       question: {
         prompt: 'If the read had begun before that write was acknowledged, would the old value be correct?',
         choices: [
@@ -102,15 +123,12 @@ export const readIndex: Lesson = {
       },
       reveal: (run, after) =>
         returns(({ illegal }) => illegal !== null)(run, after) < 0 ? itsReturn(run, after) : after,
+      outcome: 'The read missed an earlier write',
       answer:
         'Yes. Two concurrent operations may take effect in either order. But this write was acknowledged before the read began, so the read must see it, whichever member serves it.',
       assert: {
         claim: 'The violation names the read, and a write that returned before the read began.',
-        holds: ({ run }) => {
-          const named = (violationOf(run)?.operations ?? []).flatMap((id) => run.operations.byId(id) ?? []);
-          const read = named.find(isRead);
-          return read !== undefined && named.some((other) => !isRead(other) && other.endNs < read.startNs);
-        },
+        holds: ({ run }) => contradiction(run).write !== undefined,
       },
     },
     {
@@ -132,6 +150,7 @@ export const readIndex: Lesson = {
         right: 1,
       },
       reveal: delivered('MsgReadIndexResp'),
+      outcome: 'A majority confirms the leader',
       answer: ({ run, at, shown }) =>
         t`The leader sends a round of heartbeats: if a majority still follows it, no other leader can have committed a newer entry. That takes ${between(run, at, shown)} and adds nothing to the log. Then the member waits until it has applied that index, and responds.`,
       assert: {
@@ -157,8 +176,9 @@ export const readIndex: Lesson = {
         right: 1,
       },
       reveal: itsReturn,
-      answer: ({ run, shown }) =>
-        t`The read returns no value (${translated(operationOf(run, shown)?.result ?? '')}), because the follower can’t confirm that its state is current. The client can retry on another member. In a partition, etcd gives up availability to stay consistent. A client that accepts stale values can request a serializable read instead.`,
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} gets no value`,
+      answer: ({ run, at, shown }) =>
+        t`The read times out after ${between(run, at, shown)}, because the follower can’t confirm that its state is current. The client can retry on another member. A member that can’t reach a majority gives up availability to stay consistent. A client that accepts stale values can request a serializable read instead.`,
       assert: {
         claim: 'The read returned no value, and the run passed every check.',
         holds: ({ run, at, shown }) =>
@@ -175,9 +195,14 @@ export const readIndex: Lesson = {
 
 const succeeded = (method: string) => (operation: Operation) =>
   operation.method === method && operation.status === Status.ok;
-const isTakeover = ({ method, key, request }: Operation): boolean =>
-  method === 'put' && key === 'lock' && request['value'] === 'held by c2';
-const renewed = returns(succeeded('leaseKeepAlive'));
+const isTransaction = ({ method }: Operation): boolean => method === 'txn';
+const renewed = event(
+  'return',
+  (run, at) =>
+    laneNameAt(run, at) === 'c1' &&
+    operationOf(run, at)?.method === 'leaseKeepAlive' &&
+    operationOf(run, at)?.status === Status.ok,
+);
 const watchNotified = event('watched', (run, at) => run.trace.arg(at, 2) > 0);
 
 function lastRenewal(run: RunModel): number {
@@ -200,8 +225,9 @@ export const leaseExpiry: Lesson = {
       camera: { beforeMs: 80, afterMs: 60 },
       terms: [
         'A *lease* is a timer in the cluster, and its length is its *TTL*. Its owner *renews* it to start it over.',
+        'A *transaction* (txn) checks a condition and changes keys in one indivisible step.',
       ],
-      text: 'c1 is granted a lease of 2 s, and attaches the key “lock” to it. The key exists as long as the lease does.',
+      text: 'c1 is granted a lease of 2 s. It takes a lock with a transaction, which puts the key “lock” with that lease only if the key does not exist. The key exists as long as the lease does.',
       question: {
         prompt: 'How often does its client library renew a lease of 2 s?',
         choices: [
@@ -212,6 +238,7 @@ export const leaseExpiry: Lesson = {
         right: 1,
       },
       reveal: thereafter(renewed, renewed),
+      outcome: 'c1 keeps renewing its lease',
       answer:
         'It renews every 0.67 s, so if one renewal is lost, the next still arrives in time. An open connection does not keep a lease alive: only a renewal that reaches the leader does.',
       assert: {
@@ -240,8 +267,9 @@ export const leaseExpiry: Lesson = {
         right: 1,
       },
       reveal: watchNotified,
+      outcome: 'The lease and its key are gone',
       answer: ({ run, shown }) =>
-        t`The leader tracks the expiry. ${between(run, lastRenewal(run), shown)} after the last renewal, c2 is notified of the deletion: the revocation went through the log, so every member deleted the key at the same revision.`,
+        t`The leader tracks the expiry. ${between(run, lastRenewal(run), shown)} after the last renewal, c2 is notified of the deletion: the revocation went through the log, so every member deleted the key at the same revision. A new leader would have started the timer over, so a lease can outlast its TTL.`,
       assert: {
         claim: 'The key was deleted between 2 s and 4 s after the last renewal.',
         holds: ({ run, shown }) => {
@@ -253,35 +281,36 @@ export const leaseExpiry: Lesson = {
     {
       title: 'c2 takes over',
       waits: 'c2 to take the key',
-      when: begins(isTakeover),
+      when: begins(isTransaction),
       camera: { beforeMs: 900, afterMs: 60 },
       terms: ['A *fencing token* is a number that grows with each new holder of a lock.'],
-      text: 'c2 puts the key. c1 is still running, but receives no responses.',
+      text: 'c2 gets a lease of its own, and sends the same transaction: put the key with that lease, only if it does not exist. A plain put would let two waiting clients both take the lock. c1 is still running, but receives no responses.',
       question: {
         prompt: 'What must c1 assume about its lock?',
         choices: [
           'It holds the lock until a member tells it otherwise',
-          'It lost the lock 2 s after its last renewal',
+          'It is safe only for 2 s after its last renewal',
           'It holds the lock, because it never released it',
         ],
         right: 1,
       },
-      reveal: returns(isTakeover),
+      reveal: itsReturn,
+      outcome: 'c2 holds the lock, with a lease',
       answer:
-        'Without a response, c1 must assume that the lease has expired. The outcome of its last renewal is unknown, so if it kept working it could overlap with the next holder. Writes under a lock should include the lock’s revision as a fencing token, so that late writes can be rejected.',
+        'c1 must count the 2 s from when it sent its last acknowledged renewal, and then stop. c2 now holds the lock, so any later work of c1 would overlap with it. The revision that created the key serves as a fencing token: a store that checks it can reject late writes from c1.',
       assert: {
-        claim: 'c2 has the key, and c1’s last renewal got no response.',
+        claim: 'The transaction of c2 found no key and created it, and c1’s last renewal got no response.',
         holds: ({ run, shown }) => {
-          const put = operationOf(run, shown);
+          const transaction = operationOf(run, shown);
           const silent = returns(
             (operation) => operation.method === 'leaseKeepAlive' && operation.status === Status.unknown,
           )(run, -1);
-          return put?.status === Status.ok && silent >= 0 && silent < shown;
+          return transaction?.response['succeeded'] === true && silent >= 0 && silent < shown;
         },
       },
     },
   ],
-  end: 'A lease depends on clocks on both sides: the holder must stop working before the cluster revokes it.',
+  end: 'A lease frees the lock of a failed client, but can’t stop a client that was only slow. Only a fencing token keeps its late writes out.',
 };
 
 // --- Lesson: the storage quota alarm
@@ -317,8 +346,9 @@ export const quotaAlarm: Lesson = {
         right: 1,
       },
       reveal: refused,
+      outcome: 'The database is full',
       answer: ({ run, at, shown }) =>
-        t`After ${count(run, stored, at - 1, shown)} writes: “${translated(operationOf(run, shown)?.result ?? '')}”. etcd keeps old revisions so that watches can resume and clients can read past states. An operator or an auto-compaction policy must decide how many to keep.`,
+        t`After ${count(run, stored, at - 1, shown)} writes, a put gets the error “database space exceeded”. etcd keeps old revisions so that watches can resume and clients can read past states. An operator or an auto-compaction policy must decide how many to keep.`,
       assert: {
         claim: 'Each of the forty keys was written at least twice before the database was full.',
         holds: ({ run, at, shown }) => count(run, stored, at - 1, shown) > 2 * 40,
@@ -337,8 +367,9 @@ export const quotaAlarm: Lesson = {
         right: 0,
       },
       reveal: itsReturn,
+      outcome: 'The read succeeds',
       answer:
-        'Reads need no space, and deletes and compactions are needed to recover. The alarm blocks only requests that grow the database.',
+        'Reads need no space, and deletes and compactions are needed to recover. The alarm blocks only puts, also within transactions, and new leases.',
       assert: {
         claim: 'The read succeeded.',
         holds: ({ run, shown }) => operationOf(run, shown)?.status === Status.ok,
@@ -360,6 +391,7 @@ export const quotaAlarm: Lesson = {
         right: 1,
       },
       reveal: thereafter(defragmented, thereafter(defragmented, defragmented)),
+      outcome: 'The files are small again',
       answer:
         'A delete only adds a tombstone at a new revision. Compaction discards old revisions and leaves free pages in the file, and defragmentation then rewrites the file on each member in turn, blocking that member meanwhile.',
       assert: {
@@ -383,6 +415,7 @@ export const quotaAlarm: Lesson = {
         right: 1,
       },
       reveal: stored,
+      outcome: 'Puts succeed again',
       answer: ({ run, at, shown }) =>
         t`The alarm is part of the replicated state, and stays until an operator disarms it. ${between(run, at, shown)} later it has been disarmed, and the next put succeeds.`,
       assert: {
@@ -394,5 +427,5 @@ export const quotaAlarm: Lesson = {
       },
     },
   ],
-  end: 'To recover: delete, compact, defragment and disarm. The quota protects the cluster from running out of space, but does not clean up your data.',
+  end: 'To recover: compact, defragment each member and disarm. Deleting keys is needed only if their current values are too large. The quota protects the cluster from running out of space, but does not clean up your data.',
 };

@@ -60,6 +60,7 @@ export const election: Lesson = {
         right: 0,
       },
       reveal: sent('MsgVote'),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} asks for votes`,
       answer: ({ run, at }) =>
         t`${laneNameAt(run, at)} increments its term to ${arg(run, at, 'role', 'term')} and votes for itself. It saves both on its disk, and only then requests votes.`,
       assert: {
@@ -83,6 +84,7 @@ export const election: Lesson = {
         right: 1,
       },
       reveal: becomes('leader'),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} wins with two votes`,
       answer: ({ run, shown }) =>
         t`One more vote makes two of three, so ${laneNameAt(run, shown)} becomes leader without waiting for the third. Any two majorities share a member, and each member votes once per term, so a term has at most one leader.`,
       assert: {
@@ -110,6 +112,7 @@ export const election: Lesson = {
         right: 1,
       },
       reveal: becomes('candidate'),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} times out`,
       answer: ({ run, at, shown }) =>
         t`${between(run, at, shown)} later, ${laneNameAt(run, shown)} reaches its election timeout without a heartbeat and becomes a candidate. Until there is a new leader, no client can write.`,
       assert: {
@@ -138,6 +141,7 @@ export const election: Lesson = {
         right: 1,
       },
       reveal: onItsLane(becomes('follower', (run, at) => arg(run, at, 'role', 'leader') > 0)),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} follows the new leader`,
       answer: ({ run, shown }) =>
         t`Every member starts as a follower. The first message with a higher term, ${arg(run, shown, 'role', 'term')}, shows ${laneNameAt(run, shown)} that there is a newer leader to follow.`,
       assert: {
@@ -188,6 +192,7 @@ export const splitVote: Lesson = {
         right: 1,
       },
       reveal: thereafter(campaigns, thereafter(campaigns, campaigns)),
+      outcome: 'Three candidates in one term',
       answer:
         'A majority is counted over all members, including those that are down: three of four. Here all three remaining members become candidates at almost the same time, in the same term.',
       assert: {
@@ -216,6 +221,7 @@ export const splitVote: Lesson = {
         right: 1,
       },
       reveal: becomes('follower'),
+      outcome: 'No candidate wins this term',
       answer: ({ run, shown }) =>
         t`All vote requests are rejected. ${laneNameAt(run, shown)} can no longer win and reverts to follower, so the term ends without a leader. That costs time, but no client received a wrong result.`,
       assert: {
@@ -246,6 +252,7 @@ export const splitVote: Lesson = {
         right: 1,
       },
       reveal: becomes('leader'),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} wins the next term`,
       answer: ({ run, at, shown }) =>
         t`The other members’ timers had not expired yet. It requested votes, and became leader ${between(run, at, shown)} later. Randomness breaks ties: the wider the range of timeouts relative to the network latency, the rarer split votes are.`,
       assert: {
@@ -309,6 +316,8 @@ export const preVote: Lesson = {
         right: 1,
       },
       reveal: thereafter(isolatedCampaigns, thereafter(isolatedCampaigns, isolatedCampaigns)),
+      outcome: ({ run, shown }) =>
+        t`${laneNameAt(run, shown)} has reached term ${arg(run, shown, 'role', 'term')}`,
       answer: ({ run, at, shown }) =>
         t`It starts one election after another. It was in term ${termOf(run, isolated(run), at)}, and is now in term ${arg(run, shown, 'role', 'term')}. The other members are unaffected so far.`,
       assert: {
@@ -340,6 +349,7 @@ export const preVote: Lesson = {
         right: 1,
       },
       reveal: injected('heal'),
+      outcome: ({ run }) => t`${nameOf(run, isolated(run))} is still in the same term`,
       answer:
         'Its term is unchanged. It increments its term only if a majority would vote for it, however long it is isolated.',
       assert: {
@@ -370,6 +380,7 @@ export const preVote: Lesson = {
         right: 1,
       },
       reveal: becomes('follower', (run, at) => laneOf(run, at) !== isolated(run)),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} steps down`,
       answer: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} sees a higher term and steps down immediately, as Raft requires. A member that was unreachable has deposed a healthy leader, and the whole cluster waits for an election.`,
       assert: {
@@ -394,6 +405,7 @@ export const preVote: Lesson = {
         right: 1,
       },
       reveal: thereafter(onItsLane(becomes('follower')), returnsLater(2500)),
+      outcome: 'The leader stays in place',
       answer: ({ run, at, shown }) =>
         t`It becomes a follower on the first message, and the leader stays in place. Compare the next ${between(run, at, shown)}: with PreVote writes continue, and without it the leader steps down and writes stall.`,
       assert: {

@@ -101,6 +101,7 @@ const agree: Lesson = {
         right: 1,
       },
       reveal: copied(1, 3),
+      outcome: 'All three machines have x = 1',
       answer: 'The arrows are *messages*: they carry x to all three. Each now has its own *copy*.',
       assert: {
         claim: 'No machine had the number before. All three have it now.',
@@ -121,6 +122,7 @@ const agree: Lesson = {
         right: 0,
       },
       reveal: returnedAnd(copied(2, 2)),
+      outcome: ({ run }) => t`${nameOf(run, isolated(run))} still has x = 1`,
       answer: ({ run }) =>
         t`Two copies are now 2, and c1 receives the reply “done”. But ${nameOf(run, isolated(run))} still has 1.`,
       assert: {
@@ -191,6 +193,7 @@ const oneDies: Lesson = {
         right: 1,
       },
       reveal: returnedAnd(copied(2, 2)),
+      outcome: 'Two machines have x = 2',
       answer: 'Two of three are enough: c1 receives “done”.',
       assert: {
         claim: 'All three had 1. With one of them dead, two stored 2 and c1 received “done”.',
@@ -215,6 +218,7 @@ const oneDies: Lesson = {
         right: 1,
       },
       reveal: copied(2, 3),
+      outcome: 'All three machines have x = 2',
       answer: ({ run, at }) => t`${laneNameAt(run, at)} receives the change that it missed.`,
       assert: {
         claim: 'It came back with 1. Now all three have 2, and no client asked for anything.',
@@ -433,6 +437,7 @@ const majority: Lesson = {
         right: 1,
       },
       reveal: copied(3, 5),
+      outcome: 'All five machines have x = 3',
       answer:
         'Once a client has received “done”, its change is never lost. Five machines cannot form two groups of three, so only one side can accept changes. That prevents a *split brain*, in which two sides accept conflicting changes.',
       assert: {
@@ -490,6 +495,7 @@ const log: Lesson = {
         right: 1,
       },
       reveal: returnedAnd(copied(2, 3)),
+      outcome: 'All three logs have one order',
       answer: 'Every change goes to the leader, which adds it to its log. The followers copy that log.',
       assert: {
         claim: 'All three logs have x = 1 and then x = 2.',
@@ -509,6 +515,7 @@ const log: Lesson = {
         right: 2,
       },
       reveal: injected('restart'),
+      outcome: 'x = 3 is not committed',
       answer:
         'An entry counts only once a majority has it: then it is *committed*. This one stays dashed, x stays 2, and c1 waits.',
       assert: {
@@ -531,6 +538,7 @@ const log: Lesson = {
         right: 1,
       },
       reveal: (run, at) => Math.max(event('return')(run, at), copied(3, 2)(run, at)),
+      outcome: 'x = 3 is committed',
       answer:
         'Two of three logs now have it, so it is committed. Both machines *apply* it: they change x to 3, and c1 receives “done”.',
       assert: {

@@ -13,7 +13,7 @@ import { type MemberState, memberStateAt } from '../model/members.ts';
 import { logLane } from '../model/logs.ts';
 import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { translated } from '../model/text.ts';
+import { t, translated } from '../model/text.ts';
 import type { StageStep } from '../panels/stage.ts';
 
 /** Searches a run's trace. Returns the index of the first matching event after the event `after`, or -1. */
@@ -42,6 +42,8 @@ interface LessonRun {
   readonly scenario: string;
   readonly seed: string;
   readonly bugs?: readonly string[];
+  /** The program that the scenario imitates, such as "Redis", if it runs a protocol model. */
+  readonly modelOf?: string;
   /**
    * Default: the scenario's. Every step must end before it, because the recovery phase has faults of its own.
    */
@@ -89,6 +91,8 @@ export interface LessonStep {
   readonly question: Question;
   /** Finds the event that answers the question. Later events stay hidden. */
   readonly reveal: EventFinder;
+  /** The stage's headline once it rests at that event, in about thirty characters. Default: the title. */
+  readonly outcome?: LessonText;
   /** Explains what happened. It is shown once the learner has answered or skipped the question. */
   readonly answer: LessonText;
   /** A claim about the run that the step's text depends on, and a function that checks the claim. */
@@ -179,6 +183,17 @@ export function renderText(text: LessonText, scene: Scene): string {
   return typeof text === 'string' ? translated(text) : text(scene);
 }
 
+/** Returns the name under which a run is shown. It says so if the run is of a protocol model. */
+export function runName({ name, modelOf }: LessonRun): string {
+  return modelOf === undefined ? translated(name) : t`${translated(name)} (model)`;
+}
+
+/** Returns the notice that every view of a lesson shows if it runs a protocol model, or else ''. */
+export function modelNotice({ runs }: Lesson): string {
+  const program = runs.find(({ modelOf }) => modelOf !== undefined)?.modelOf;
+  return program === undefined ? '' : t`A simplified model of ${program}, not the real program.`;
+}
+
 /** Describes a step for the stage. `isOpen` tells whether its question is still to be answered. */
 export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOpen: boolean): StageStep {
   const { run, at, shown } = scene;
@@ -189,9 +204,13 @@ export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOp
     .match(/\bc\d+\b(?!\.\d)/g);
   return {
     title: translated(step.title),
+    outcome: isOpen || step.outcome === undefined ? undefined : renderText(step.outcome, scene),
     isOpen,
     stopsBefore: step.stopsBefore === true,
     sinceNs: nsOf(run, at) - step.camera.beforeMs * 1e6,
+    // Playback may rest 1 ns before an event (`restNs`).
+    questionNs: nsOf(run, at) - 1,
+    endNs: nsOf(run, isOpen ? at : shown) - 1,
     clients: [...new Set(named)],
     focus: step.shows ?? lesson.shows,
   };

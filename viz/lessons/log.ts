@@ -1,9 +1,10 @@
 /** Lessons on the log: how an entry is committed, and two bugs that lose an entry that seemed committed. */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
+import { raftLogAt } from '../model/disk.ts';
 import { insideView } from './inside_view.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { t, translatedMessage } from '../model/text.ts';
+import { t } from '../model/text.ts';
 import {
   arg,
   becomes,
@@ -64,6 +65,7 @@ export const replication: Lesson = {
         right: 1,
       },
       reveal: carriesEntries,
+      outcome: 'The leader sends while it syncs',
       answer: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} sends the entry immediately, because its own disk is just one of three (Raft thesis, 10.2.1). Its own fsync is still in progress.`,
       assert: {
@@ -93,6 +95,7 @@ export const replication: Lesson = {
         right: 0,
       },
       reveal: (run, at) => leaderCommits(run, at - 6),
+      outcome: 'The entry is committed',
       answer: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} counts a majority, including itself, and marks the entry as committed: every later leader will have it. Then it applies the entry.`,
       assert: {
@@ -120,8 +123,9 @@ export const replication: Lesson = {
         right: 0,
       },
       reveal: followerCommits,
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} learns of the commit`,
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} reads the commit index from an append and applies the entry. A follower always lags slightly behind its leader, so its copy can be *stale*: older than the newest write.`,
+        t`${laneNameAt(run, shown)} reads the commit index from an append and applies the entry. A follower learns of a commit later than its leader, so its copy can be *stale*: older than the newest write.`,
       assert: {
         claim: 'The follower’s commit index did not exceed the leader’s.',
         holds: ({ run, shown }) => {
@@ -143,6 +147,7 @@ export const replication: Lesson = {
         right: 1,
       },
       reveal: thereafter(begins(isPut), itsReturn),
+      outcome: 'Two of three are enough',
       answer: ({ run, shown }) =>
         t`It succeeds, because two of three are a majority. The leader keeps sending to the third member, but those messages are dropped. ${laneNameAt(run, shown)} notices nothing.`,
       assert: {
@@ -172,6 +177,7 @@ export const replication: Lesson = {
         sent('MsgAppResp', (run, at) => arg(run, at, 'send', 'reject') === 1),
         onItsLane(event('append')),
       ),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} has caught up`,
       answer: ({ run, at, shown }) =>
         t`${laneNameAt(run, shown)} rejects an append that does not follow its last entry, and reports where its log ends. The leader resends from there, and ${between(run, at, shown)} after the partition healed the follower has caught up.`,
       assert: {
@@ -307,7 +313,7 @@ export const fsyncLoss: Lesson = {
       },
       reveal: event('failed'),
       answer:
-        'It panics, correctly: this is impossible if every member keeps what it acknowledged. If a majority had lost the entries, an acknowledged write would be gone and no member would notice.',
+        'It panics, correctly: this is impossible if every member keeps what it acknowledged. If a majority had lost the entries, an acknowledged write could be gone without any member noticing.',
       assert: {
         claim: 'The member that lost entries panicked, and the run failed.',
         holds: ({ run, shown }) => laneOf(run, shown) === slow(run) && !run.info.verdict.passed,
@@ -353,8 +359,12 @@ const ownTerm = (run: RunModel, at: number): number => arg(run, at, 'role', 'ter
 /** Finds the third election, whose winner still holds an uncommitted entry from an earlier term. */
 const leadsAgain: EventFinder = thereafter(leads, thereafter(leads, leads));
 
-function violationMessage(run: RunModel): string {
-  return translatedMessage(run.info.verdict.violations.find(({ id }) => id === 'raft/leader-completeness'));
+/** The index at which the first two leaders append different entries. */
+const contested = 32;
+
+/** Returns the term of a member's entry at that index right after an event. */
+function contestedTerm(run: RunModel, lane: number, at: number): number | undefined {
+  return raftLogAt(run, lane, at, Infinity).find(({ index }) => index === contested)?.term;
 }
 
 export const figure8: Lesson = {
@@ -362,7 +372,7 @@ export const figure8: Lesson = {
   title: 'Figure 8',
   summary:
     'Why a leader counts replicas only for entries of its own term: the counterexample from the Raft paper.',
-  shows: { subjects: ['terms'], hidesClients: true },
+  shows: { subjects: ['terms'], markedEntry: contested, hidesClients: true },
   runs: [
     {
       name: 'with the bug',
@@ -379,7 +389,7 @@ export const figure8: Lesson = {
       when: injected('partition'),
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        t`Five members run on slow links. From now on, appends from n${firstLeaderAt(run, at)}, the leader of term 2, reach only one follower, so new entries are on two of five members.`,
+        t`Five members run on slow links. From now on, appends from n${firstLeaderAt(run, at)}, the leader of term 2, reach only one follower, so new entries are on two of five members. The first of them is entry 32, in the marked column.`,
       question: {
         prompt: 'Are those entries committed?',
         choices: [
@@ -390,6 +400,7 @@ export const figure8: Lesson = {
         right: 1,
       },
       reveal: injected('partition'),
+      outcome: 'Entry 32 is on only two members',
       answer:
         'No, and no client gets an acknowledgement. Now those two are partitioned from the other three, which will soon time out.',
       assert: {
@@ -407,7 +418,7 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 400, afterMs: 60 },
       text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}, elected by three members that never received those last entries of term 2. It appends its own entry at an index where the old leader has an entry of term 2.`,
+        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}, elected by three members that never received those last entries of term 2. It appends its own entry at index 32, where the old leader has an entry of term 2.`,
       question: {
         prompt: 'Is that safe?',
         choices: [
@@ -418,6 +429,7 @@ export const figure8: Lesson = {
         right: 0,
       },
       reveal: injected('heal'),
+      outcome: ({ run, at }) => t`${laneNameAt(run, at)} has a different entry 32`,
       answer: ({ run, at }) =>
         t`It is safe. But before its entry is replicated, ${laneNameAt(run, at)} is partitioned and the other members are reconnected.`,
       assert: {
@@ -437,7 +449,7 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 300, afterMs: 100 },
       text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and replicates them. Soon the first of them is on four of five members.`,
+        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and replicates them. Soon entry 32 is on four of five members.`,
       question: {
         prompt: 'A majority has an entry of term 2. Can the leader of a later term consider it committed?',
         choices: [
@@ -448,6 +460,7 @@ export const figure8: Lesson = {
         right: 1,
       },
       reveal: onItsLane(event('commit')),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} commits entry 32 too early`,
       answer: ({ run, shown }) =>
         t`This program has an injected bug (commit-earlier-term): it counts replicas for entries of any term. ${laneNameAt(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and applies it.`,
       assert: {
@@ -477,11 +490,17 @@ export const figure8: Lesson = {
         ],
         right: 1,
       },
-      reveal: event('violation'),
-      answer: ({ run }) => t`It is lost. The checker reports: ${violationMessage(run)}.`,
+      reveal: onItsLane(event('commit', (run, at) => arg(run, at, 'commit', 'index') >= contested)),
+      outcome: 'Committed entry 32 is overwritten',
+      answer: ({ run, at }) =>
+        t`${laneNameAt(run, at)} overwrites it on both of its voters: in the marked column, their 2 has become a 5. It commits and applies its own entry 32, although the leader before it has applied a different one. Raft must never allow that.`,
       assert: {
-        claim: 'The raft/leader-completeness check detected the loss.',
-        holds: ({ run }) => violationMessage(run) !== '',
+        claim:
+          'Two members replaced their entry 32, and the checker found a leader without a committed entry.',
+        holds: ({ run, at, shown }) =>
+          run.members.filter(
+            ({ id }) => contestedTerm(run, id, at) === 2 && contestedTerm(run, id, shown) === 5,
+          ).length === 2 && run.info.verdict.violations.some(({ id }) => id === 'raft/leader-completeness'),
       },
     },
     {
@@ -502,6 +521,7 @@ export const figure8: Lesson = {
         right: 1,
       },
       reveal: onItsLane(event('commit')),
+      outcome: 'Entry 32 is safely committed',
       answer: ({ run, at, shown }) =>
         t`An entry of term ${ownTerm(run, at)} on three members is final, because a member that lacks it can no longer be elected. Committing it also commits every earlier entry, up to index ${arg(run, shown, 'commit', 'index')}. That is why a new leader appends an empty entry first.`,
       assert: {

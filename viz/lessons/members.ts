@@ -75,8 +75,9 @@ export const snapshotInstall: Lesson = {
         right: 1,
       },
       reveal: leaderSaves,
+      outcome: ({ run, shown }) => t`Entries up to ${compactedUpTo(run, shown)} are discarded`,
       answer: ({ run, shown }) =>
-        t`A log that only grows eventually fills the disk. Here a member takes a snapshot after more than ${snapshotCount} new entries, and keeps the last ${kept} in its log (etcd 3.5’s defaults are 100,000 and 5,000). The next snapshot is at ${savedAt(run, shown)}: the entries up to ${compactedUpTo(run, shown)} are then discarded.`,
+        t`A log that only grows eventually fills the disk. Here a member takes a snapshot after more than ${snapshotCount} new entries, and keeps the last ${kept} in its log (etcd 3.5’s defaults are 100,000 and 5,000). The next snapshot is at ${savedAt(run, shown)}: the entries up to ${compactedUpTo(run, shown)} are then discarded. etcd need not copy its keys for this, because its database file already has them.`,
       assert: {
         claim: () => t`The snapshots are ${snapshotCount + 1} entries apart.`,
         holds: ({ run, at, shown }) => savedAt(run, shown) - savedAt(run, at) === snapshotCount + 1,
@@ -100,6 +101,7 @@ export const snapshotInstall: Lesson = {
         right: 1,
       },
       reveal: sent('MsgSnap'),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} sends a snapshot`,
       answer: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} sends a fresh snapshot: the state after entry ${arg(run, event('snapshotInstalled')(run, shown), 'snapshotInstalled', 'index')}, instead of the entries up to there. Clients continue to write meanwhile.`,
       assert: {
@@ -124,6 +126,8 @@ export const snapshotInstall: Lesson = {
         right: 1,
       },
       reveal: event('snapshotInstalled'),
+      outcome: ({ run, shown }) =>
+        t`${laneNameAt(run, shown)} jumps to entry ${arg(run, shown, 'snapshotInstalled', 'index')}`,
       answer: ({ run, at, shown }) =>
         t`${laneNameAt(run, shown)} jumps from entry ${logEnd(run, at)} to entry ${arg(run, shown, 'snapshotInstalled', 'index')} in one step, with every key as of that entry. It syncs the snapshot file first and then records it in the WAL, so a restart can recover from a crash between the two.`,
       assert: {
@@ -149,6 +153,8 @@ export const snapshotInstall: Lesson = {
         right: 1,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === isolated(run)),
+      outcome: ({ run, shown }) =>
+        t`${laneNameAt(run, shown)} continues with entry ${arg(run, shown, 'apply', 'index')}`,
       answer: ({ run, shown }) =>
         t`It gets them as appends, because the leader still has them. ${laneNameAt(run, shown)} applies entry ${arg(run, shown, 'apply', 'index')} and is a follower like any other.`,
       assert: {
@@ -196,8 +202,9 @@ export const membershipChange: Lesson = {
         right: 0,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === memberOf(run, 'addLearner')),
+      outcome: 'The quorum is still two of three',
       answer: ({ run, shown }) =>
-        t`Two: learners don’t count. A voter with an empty log would count toward the quorum immediately, so one more failure would block all commits. ${laneNameAt(run, shown)} starts and catches up without affecting clients.`,
+        t`Two: learners don’t count. A voter with an empty log would count toward the quorum immediately, so one more failure would block all commits until it had caught up. ${laneNameAt(run, shown)} starts and catches up without affecting clients.`,
       assert: {
         claim: 'The other members kept committing while it caught up.',
         holds: ({ run, at, shown }) => {
@@ -226,8 +233,9 @@ export const membershipChange: Lesson = {
         event('append', (run, at) => laneOf(run, at) === memberOf(run, 'promoteMember')),
         onItsLane(event('commit')),
       ),
+      outcome: 'The quorum becomes three of four',
       answer:
-        'The leader accepts once the learner has caught up. The change is an ordinary log entry: a member that applies it counts four voters from then on, so a majority is three. Changing one member at a time ensures that every old majority overlaps every new majority.',
+        'The leader rejects the request until the learner has 90% of its log. The change is an ordinary log entry: a member that applies it counts four voters from then on, so a majority is three. Changing one member at a time ensures that every old majority overlaps every new majority.',
       assert: {
         claim: 'The learner had nearly caught up with the leader when it was promoted.',
         holds: ({ run, at, shown }) =>
@@ -251,6 +259,7 @@ export const membershipChange: Lesson = {
         right: 1,
       },
       reveal: becomes('leader'),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} is the new leader`,
       answer: ({ run, at, shown }) =>
         t`The leader replicates the entry that removes it, and leaves the cluster once that entry is committed. ${between(run, at, shown)} after the request, ${laneNameAt(run, shown)} leads the three remaining members, although it was not in the original cluster.`,
       assert: {

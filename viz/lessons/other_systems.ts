@@ -36,7 +36,7 @@ const sameFault: Lesson = {
   shows: { subjects: ['values'], keys: ['x'] },
   runs: [
     { name: 'with etcd', scenario: 'lesson-cut-etcd', seed: '1' },
-    { name: 'with Redis', scenario: 'lesson-cut-redis', seed: '1' },
+    { name: 'with Redis', scenario: 'lesson-cut-redis', seed: '1', modelOf: 'Redis' },
   ],
   sideBySide: true,
   steps: [
@@ -57,8 +57,9 @@ const sameFault: Lesson = {
         right: 0,
       },
       reveal: noted(/^c1 stored/),
+      outcome: 'etcd does not acknowledge x',
       answer:
-        'etcd acknowledges a write only when a majority has it on disk. Neither this leader nor c1 can reach a majority, so the request from c1 times out.',
+        'etcd acknowledges a write only when a majority has it on disk. Neither this leader nor c1 can reach a majority, so the request from c1 times out. A timeout does not tell c1 whether its write will take effect.',
       assert: {
         claim: 'The write from c1 was not acknowledged.',
         holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored {"result":false}',
@@ -81,6 +82,7 @@ const sameFault: Lesson = {
         right: 2,
       },
       reveal: noted(/^c1 stored/),
+      outcome: 'Redis acknowledges x',
       answer: ({ run, at, shown }) =>
         t`c1 gets its acknowledgement after ${between(run, at, shown)}. No other machine has received x.`,
       assert: {
@@ -94,7 +96,7 @@ const sameFault: Lesson = {
       waits: 'the network to heal',
       when: injected('heal'),
       camera: { beforeMs: 9000, afterMs: 500 },
-      text: 'Meanwhile the other two have chosen a new primary. Now the partition heals, and a little later c2 reads x.',
+      text: 'Meanwhile the Sentinels on the other two machines have chosen a new primary. Now the partition heals, and a little later c2 reads x.',
       question: {
         prompt: 'Does c2 find it?',
         choices: [
@@ -105,8 +107,9 @@ const sameFault: Lesson = {
         right: 0,
       },
       reveal: noted(/^c2 found/),
+      outcome: 'The acknowledged write is lost',
       answer:
-        'The old primary becomes a replica and does a full resync from the new one. x is lost, although the write from c1 was acknowledged.',
+        'The old primary becomes a replica and does a full resync from the new one. x is lost, although the write from c1 was acknowledged. The setting min-replicas-to-write limits such losses, but does not prevent them.',
       assert: {
         claim: 'A full resync happened, and c2 did not find x.',
         holds: ({ run, at, shown }) =>
@@ -115,7 +118,7 @@ const sameFault: Lesson = {
       },
     },
   ],
-  end: 'Neither system has x. etcd never acknowledged the write, but Redis did. “npx detcd compare failover” measures this for every system.',
+  end: 'Neither system has x. etcd never acknowledged the write, but Redis did. “npx detcd compare failover” counts such losses in several systems.',
 };
 
 const zookeeper: Lesson = {
@@ -124,7 +127,7 @@ const zookeeper: Lesson = {
   summary: 'Why a fast read can be stale, and what a client can do about it.',
   shows: { subjects: ['values'] },
   runs: [
-    { name: 'with ZooKeeper', scenario: 'lesson-stale-zookeeper', seed: '1' },
+    { name: 'with ZooKeeper', scenario: 'lesson-stale-zookeeper', seed: '1', modelOf: 'ZooKeeper' },
     { name: 'with etcd', scenario: 'lesson-stale-etcd', seed: '1' },
   ],
   sideBySide: true,
@@ -144,6 +147,7 @@ const zookeeper: Lesson = {
         right: 2,
       },
       reveal: noted(/^c2 found/),
+      outcome: 'c2 does not find x',
       answer:
         'A ZooKeeper server serves reads from its local state, without contacting the leader. That is allowed: each client sees changes in order, but not always the newest.',
       assert: {
@@ -164,8 +168,9 @@ const zookeeper: Lesson = {
         right: 0,
       },
       reveal: noted(/^c2 found/),
+      outcome: 'c2 waits, and then finds x',
       answer: ({ run, at, shown }) =>
-        t`The response takes ${between(run, at, shown)}, until the leader’s messages arrive. Then the read finds x.`,
+        t`The response takes ${between(run, at, shown)}, until the leader’s messages arrive. Then the read finds x. But a sync is no guarantee: a leader that has been replaced, and does not know it yet, can still answer it.`,
       assert: {
         claim: 'c2 found x, after the network had healed.',
         holds: ({ run, at, shown }) =>
@@ -185,8 +190,9 @@ const zookeeper: Lesson = {
         right: 0,
       },
       reveal: itsReturn,
+      outcome: 'c2 waits, and then finds x',
       answer: ({ run, at, shown }) =>
-        t`Before every read, the follower asks the leader which index it must apply first. So the response takes ${between(run, at, shown)}, as in ZooKeeper with a sync.`,
+        t`Before every read, the follower asks the leader which index it must apply first. So the response takes ${between(run, at, shown)}, about as long as ZooKeeper’s sync. Unlike ZooKeeper’s, this leader first confirms with a majority that it still leads.`,
       assert: {
         claim: 'The follower sent a ReadIndex request, and c2 found x after the network had healed.',
         holds: ({ run, at, shown }) =>
@@ -197,7 +203,7 @@ const zookeeper: Lesson = {
       },
     },
   ],
-  end: 'A read can be local and fast, or guaranteed to be current. ZooKeeper defaults to the fast read, and etcd to the current one.',
+  end: 'ZooKeeper’s default read is local and fast, but can be stale. A sync makes a stale read unlikely. etcd’s default read is slower, and is guaranteed to be current.',
 };
 
 const manyGroups: Lesson = {
@@ -206,7 +212,13 @@ const manyGroups: Lesson = {
   summary: 'How a transaction across ranges is decided when its client has failed.',
   shows: { subjects: ['ranges'] },
   runs: [
-    { name: 'with many groups', scenario: 'recorded-multiraft-coordinators', seed: '1', durationMs: 4500 },
+    {
+      name: 'with many groups',
+      scenario: 'recorded-multiraft-coordinators',
+      seed: '1',
+      durationMs: 4500,
+      modelOf: 'TiKV',
+    },
     { name: 'with etcd', scenario: 'lesson-transfer-etcd', seed: '1' },
   ],
   sideBySide: true,
@@ -230,8 +242,9 @@ const manyGroups: Lesson = {
         right: 2,
       },
       reveal: thereafter(itsReturn, logged(/^leads the ranges from .*"\w"/)),
+      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} leads the new range`,
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} has won the election. From now on the two halves have separate logs, and can move to different machines. So adding machines increases write throughput.`,
+        t`${laneNameAt(run, shown)} has won the election. From now on the two halves have separate logs, and can move to different machines. So adding machines can increase write throughput.`,
       assert: {
         claim: 'A candidate requested votes in the new range.',
         holds: ({ run, at, shown }) => count(run, logged(/MsgVote of "\w"/), at, shown) > 0,
@@ -244,6 +257,7 @@ const manyGroups: Lesson = {
       camera: { beforeMs: 450, afterMs: 30 },
       terms: [
         'A *transaction*, such as a transfer, changes several keys: all or none. A *rollback* cancels it.',
+        'The request “status” asks for a transaction’s record, and “end” writes it.',
       ],
       text: ({ run, at }) =>
         t`A transfer locks two accounts, and commits by writing a commit record at the first one. ${noteAt(run, at).slice(0, 2)} has hit such a lock, and has checked ten times for the commit record. There is none.`,
@@ -257,8 +271,9 @@ const manyGroups: Lesson = {
         right: 0,
       },
       reveal: thereafter(requests(/end/), itsReturn),
+      outcome: 'The transfer is rolled back',
       answer:
-        'Whichever record comes first in that range’s log wins, the commit or the rollback. If the other client resumes and tries to commit, its commit is rejected.',
+        'Whichever record comes first in that range’s log wins, the commit or the rollback. If the other client resumes and tries to commit, its commit is rejected. TiKV waits until the lock’s TTL has expired before it rolls back.',
       assert: {
         claim: 'The transfer was rolled back, and every audit of the run found all the money.',
         holds: ({ run, shown }) =>
@@ -283,6 +298,7 @@ const manyGroups: Lesson = {
         right: 1,
       },
       reveal: noted(/^c2 found/),
+      outcome: 'c2 sees the whole transfer',
       answer:
         'The whole transfer is a single log entry. The cluster commits it without its client, so there is no lock to leave behind.',
       assert: {
@@ -295,16 +311,16 @@ const manyGroups: Lesson = {
       },
     },
   ],
-  end: 'Many Raft groups have more write throughput than one. The cost is that a transaction takes several rounds, where etcd needs one entry: see “npx detcd compare capacity”.',
+  end: 'Many Raft groups can spread their writes over more machines than one. The cost is that a transaction across ranges takes several rounds, where etcd needs one entry: see “npx detcd compare capacity”.',
 };
 
 const gossip: Lesson = {
   id: 'gossip',
   title: 'Gossip: detecting failures',
   summary: 'How machines detect a crash without a leader, as in Consul.',
-  shows: { subjects: ['suspicions'] },
+  shows: { subjects: ['suspicions'], hidesClients: true },
   runs: [
-    { name: 'with gossip', scenario: 'recorded-swim-death', seed: '1' },
+    { name: 'with gossip', scenario: 'recorded-swim-death', seed: '1', modelOf: 'Consul' },
     { name: 'with etcd', scenario: 'lesson-death-etcd', seed: '1' },
   ],
   sideBySide: true,
@@ -329,6 +345,7 @@ const gossip: Lesson = {
         right: 1,
       },
       reveal: logged(/is suspect/),
+      outcome: ({ run, at, shown }) => t`${laneNameAt(run, shown)} suspects ${laneNameAt(run, at)}`,
       answer: ({ run, at, shown }) =>
         t`One lost ping proves little. Only when other machines get no response either does ${laneNameAt(run, shown)} suspect it, ${between(run, at, shown)} after the crash, and gossip that to the rest.`,
       assert: {
@@ -342,7 +359,7 @@ const gossip: Lesson = {
       waits: 'the suspicion to spread',
       when: logged(/is suspect/),
       camera: { beforeMs: 800, afterMs: 600 },
-      text: 'A machine that is only slow would receive the suspicion and refute it. A crashed machine can’t.',
+      text: 'A machine that is only slow would receive the suspicion and refute it. A crashed machine can’t. Each further machine that suspects it shortens the wait.',
       question: {
         prompt: 'Which machine declares it dead?',
         choices: [
@@ -353,6 +370,8 @@ const gossip: Lesson = {
         right: 0,
       },
       reveal: logged(/is dead/),
+      outcome: ({ run, shown }) =>
+        t`${laneNameAt(run, shown)} declares ${laneNameAt(run, event('crash')(run, -1))} dead`,
       answer: ({ run, at, shown }) =>
         t`${laneNameAt(run, shown)} does, ${between(run, at, shown)} later. There is no vote, so this works without a majority. For the same reason, the two halves of a partitioned network each declare the other dead.`,
       assert: { claim: 'No machine was ever a leader.', holds: ({ run }) => becomes('leader')(run, -1) < 0 },
@@ -363,7 +382,7 @@ const gossip: Lesson = {
       waits: 'a machine to crash',
       when: event('crash'),
       camera: { beforeMs: 500, afterMs: 400 },
-      shows: { subjects: ['suspicions', 'quorum', 'reads'] },
+      shows: { subjects: ['suspicions', 'quorum', 'reads'], hidesClients: true },
       text: ({ run, at }) =>
         t`The second cluster is etcd. Its ${laneNameAt(run, at)} crashes at the same time.`,
       question: {
@@ -377,6 +396,7 @@ const gossip: Lesson = {
           (_, at) =>
             arg(run, at, 'send', 'to') === laneOf(run, crash) && nsOf(run, at) > nsOf(run, crash) + 6e9,
         )(run, crash),
+      outcome: ({ run, at }) => t`${laneNameAt(run, at)} is still a member`,
       answer: ({ run, at, shown }) =>
         t`${between(run, at, shown)} later the leader still sends it heartbeats. It remains a member, and counts toward the quorum size, until an operator removes it.`,
       assert: {
@@ -394,7 +414,7 @@ const gossip: Lesson = {
       },
     },
   ],
-  end: 'Gossip spreads news of a failure quickly, but machines can disagree. An etcd lease gives every client the same view, but needs a majority: “npx detcd compare” shows both.',
+  end: 'Gossip spreads news of a failure quickly, but machines can disagree. An etcd lease gives every client the same view, but needs a majority: “npx detcd compare detection” shows both.',
 };
 
 export const otherSystems: readonly Lesson[] = [sameFault, zookeeper, manyGroups, gossip];

@@ -2,11 +2,9 @@
  * Plays a lesson next to its run: shows the text and the question, sets the time window, and hides future
  * events.
  */
-import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
-import { describeTraceEvent } from '../model/describe_event.ts';
 import { logLane } from '../model/logs.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, translated } from '../model/text.ts';
@@ -18,8 +16,10 @@ import {
   type Lesson,
   type LessonStep,
   type LessonView,
+  modelNotice,
   runAddress,
   runCommand,
+  runName,
   renderText,
   type Scene,
   resolveScenes,
@@ -97,7 +97,7 @@ export class LessonPlayer {
     parts.page.classList.add('in-lesson');
     parts.side.prepend(this.panel.element);
     const second = this.models[1];
-    const names = this.lesson.runs.map(({ name }) => translated(name));
+    const names = this.lesson.runs.map(runName);
     const below =
       this.lesson.sideBySide === true && second !== undefined
         ? parts.compareWith(second, names[1] ?? '')
@@ -236,6 +236,8 @@ export class LessonPlayer {
     if (scene === undefined) return;
     this.stage(this.place.step, false);
     this.frameEvent(scene, scene.shown);
+    // The answer says what happened. A screen reader need not read the selected trace event as well.
+    this.parts?.announce('');
     const playing = this.view?.play(this.place.step, true) ?? this.parts?.playStage();
     await Promise.all([playing, this.curtain?.moveTo(timeOf(scene, scene.shown) + marginNs)]);
   }
@@ -378,10 +380,14 @@ class LessonPanel {
       ),
       button(t`Notes`, t`Speaker notes, in a separate window`, () => this.openNotes(), 'plain lesson-notes'),
       h('h2', { id: 'lesson-title' }, translated(lesson.title)),
+      modelNotice(lesson) === '' ? null : h('p', { class: 'lesson-model' }, modelNotice(lesson)),
       progress(lesson, place.step, actions.goTo),
       ...body,
     );
-    this.writeNotes = () => speakerNotes.write(notesOf(lesson, place, scene), (event) => this.onKey(event));
+    this.writeNotes = () =>
+      speakerNotes.write([...notesOf(lesson, place, scene), modelNotice(lesson)], (event) =>
+        this.onKey(event),
+      );
     this.writeNotes();
     this.element.scrollTop = 0;
     this.element.querySelector('.lesson-answer')?.scrollIntoView({ block: 'nearest' });
@@ -396,12 +402,12 @@ class LessonPanel {
   private step(step: LessonStep, scene: Scene, place: LessonPosition): Child[] {
     const { question } = step;
     const revealed = place.chosen !== null && place.isPlaying !== true;
-    const runName = this.lesson.runs.length > 1 ? this.lesson.runs[step.run ?? 0]?.name : undefined;
+    const run = this.lesson.runs.length > 1 ? this.lesson.runs[step.run ?? 0] : undefined;
     const choices = choiceOrder(step).map((at, letter) =>
       this.choice(renderText(question.choices[at] ?? '', scene), at, letter, question.right, place),
     );
     return [
-      runName === undefined ? null : h('p', { class: 'lesson-run' }, t`The run ${translated(runName)}`),
+      run === undefined ? null : h('p', { class: 'lesson-run' }, t`The run ${runName(run)}`),
       h('h3', {}, translated(step.title)),
       newTerms(step.terms ?? []),
       place.arrived
@@ -498,7 +504,7 @@ class LessonPanel {
         h(
           'a',
           { class: 'lesson-live primary', href: runAddress(run, this.ends[at] ?? 0) },
-          lesson.runs.length > 1 ? t`Continue live: the cluster ${translated(run.name)}` : t`Continue live`,
+          lesson.runs.length > 1 ? t`Continue live: the cluster ${runName(run)}` : t`Continue live`,
         ),
       ),
       h('p', { class: 'quiet' }, t`The same on the command line:`),
@@ -581,16 +587,11 @@ function newTerms(definitions: readonly string[]): Child {
 function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean): HTMLElement {
   const [right, skipped] = [chosen === step.question.right, chosen === -1];
   const head = skipped ? t`This is what happened` : right ? t`Right` : t`Not quite`;
-  const { run, shown } = scene;
-  // Shorten long keys and values in the event's description to 24 characters.
-  const happened = describeTraceEvent(run, shown).replaceAll(/(\w{24})\w+/g, '$1\u2026');
-  const when = formatVirtualTime(run.trace.timesNs[shown] as number);
   return h(
     'div',
     { class: `lesson-answer ${right || skipped ? 'right' : 'wrong'}`, role: 'status', tabindex: -1 },
     h('strong', {}, head),
     h('p', {}, ...withDefinitions(renderText(step.answer, scene))),
-    isPlain ? null : h('p', { class: 'quiet' }, `${when}: ${happened}`),
     checked(step, scene, isPlain),
   );
 }

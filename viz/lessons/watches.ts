@@ -9,8 +9,10 @@ import {
   injected,
   event,
   type EventFinder,
+  laneOf,
   type Lesson,
   nsOf,
+  stateOf,
   thereafter,
   laneNameAt,
 } from './lesson.ts';
@@ -55,6 +57,7 @@ export const watchResume: Lesson = {
         right: 1,
       },
       reveal: receives(1),
+      outcome: ({ run, shown }) => t`c2 is at revision ${revision(run, shown)}`,
       answer: ({ run, shown }) =>
         t`A single number is enough. It is now ${revision(run, shown)}, so a watch that starts at ${revision(run, shown) + 1} has no duplicates and no gaps.`,
       assert: {
@@ -79,6 +82,7 @@ export const watchResume: Lesson = {
         right: 1,
       },
       reveal: begins,
+      outcome: 'c2 reconnects right away',
       answer: ({ run, at, shown }) =>
         t`The operating system closes the connections of a process that has exited. Only ${between(run, at, shown)} after the crash, c2 has a new stream to another member, starting after its last revision.`,
       assert: {
@@ -103,12 +107,15 @@ export const watchResume: Lesson = {
         right: 0,
       },
       reveal: begins,
-      answer: ({ run, at, shown }) =>
-        t`Nothing arrives until the client library times out the connection after 2 s. ${between(run, at, shown)} after the crash, c2 has a new stream to another member.`,
+      outcome: 'c2 gives up after 2 s of silence',
+      answer:
+        'A dead machine is as silent as a key that does not change. c2 finds out by *keepalive*, a probe of the connection, and here has a new stream after 2 s. etcd’s Go client sends such probes only if you set DialKeepAliveTime, and at most every 10 s. Without that setting, its watch can stay silent for hours.',
       assert: {
-        claim: 'c2 received nothing for at least 2 s between the crash and the new stream.',
+        claim: 'c2 received nothing for at least 2 s, and its member is still down.',
         holds: ({ run, at, shown }) =>
-          count(run, receives(1), at, shown) === 0 && nsOf(run, shown) - nsOf(run, at) >= 2e9,
+          count(run, receives(1), at, shown) === 0 &&
+          nsOf(run, shown) - nsOf(run, at) >= 2e9 &&
+          stateOf(run, laneOf(run, at), shown).gap?.kind === 'down',
       },
     },
     {
@@ -127,6 +134,7 @@ export const watchResume: Lesson = {
         right: 1,
       },
       reveal: receives(2),
+      outcome: ({ run, shown }) => t`c2 catches up to revision ${revision(run, shown)}`,
       answer: ({ run, shown }) =>
         t`It gets ${arg(run, shown, 'watched', 'count')} changes in one batch, up to revision ${revision(run, shown)}. Every member keeps every revision until it is compacted, so any member can serve the watch. If those revisions had been compacted, c2 would get an error instead of silently missing them.`,
       assert: {
@@ -234,7 +242,9 @@ export const v2Watch: Lesson = {
       waits: 'a program to be busy for a long time',
       when: lastBeforeAbsence,
       camera: { beforeMs: 150, afterMs: 150 },
-      terms: ['etcd has an old API, *v2*, and a current one, *v3*. The other lessons use v3.'],
+      terms: [
+        'etcd has an old API, *v2*, and a current one, *v3*. etcd 3.6 no longer serves v2, and the other lessons use v3.',
+      ],
       text: ({ run, at }) =>
         t`${slow} runs next to a member and watches the key /d/x through etcd’s v2 API, with one request for each change. It has just received change ${noteAt(run, at).event.index}, and takes eleven seconds to process it. The other clients keep writing.`,
       question: {
@@ -247,6 +257,7 @@ export const v2Watch: Lesson = {
         right: 1,
       },
       reveal: overwritten,
+      outcome: ({ run, at }) => t`Change ${noteAt(run, at).event.index + 1} is discarded`,
       answer: ({ run, at, shown }) =>
         t`It keeps a ring buffer of 1,000 changes. ${between(run, at, shown)} later ${prompt}, which watches continuously, receives change ${noteAt(run, shown).event.index}. That change has overwritten the one that ${slow} needs next, regardless of free disk space.`,
       assert: {
@@ -269,6 +280,7 @@ export const v2Watch: Lesson = {
         right: 2,
       },
       reveal: requests(401),
+      outcome: 'c6 gets an error',
       answer: ({ run, shown }) =>
         t`Error 401: “the event in requested index is outdated and cleared”. It requested index ${noteAt(run, shown).waitIndex}, and the member is at ${noteAt(run, shown).etcdIndex.toLocaleString('en-US')}. At least the loss is reported.`,
       assert: {
@@ -284,7 +296,7 @@ export const v2Watch: Lesson = {
       waits: 'the program to start over',
       when: noted(slow, 'v2-watch-cleared'),
       camera: { beforeMs: 100, afterMs: 100 },
-      text: 'It follows etcd’s documentation: it reads the key’s current value, and resumes watching from the index in the error.',
+      text: 'It follows etcd’s documentation: it reads the key’s current value, and watches again from the member’s current index.',
       question: {
         prompt: 'Which of the missed changes will it receive?',
         choices: [
@@ -295,6 +307,7 @@ export const v2Watch: Lesson = {
         right: 0,
       },
       reveal: requests(null),
+      outcome: ({ run, at }) => t`c6 has missed ${missed(run, noteAt(run, at))} changes`,
       answer: ({ run, at, shown }) =>
         t`Its next watch begins at ${noteAt(run, shown).waitIndex.toLocaleString('en-US')}. While it was busy, /d/x changed ${missed(run, noteAt(run, at))} times, as observed by ${prompt}. ${slow} will not receive any of those changes.`,
       assert: {
@@ -320,6 +333,7 @@ export const v2Watch: Lesson = {
         right: 2,
       },
       reveal: receivesBatch,
+      outcome: 'c2 has every change',
       answer: ({ run, shown }) =>
         t`It gets ${arg(run, shown, 'watched', 'count').toLocaleString('en-US')} events, starting after the last revision that it received. A v3 watch reads from the store’s history instead of a bounded queue, and v3 keeps every revision until it is compacted.`,
       assert: {

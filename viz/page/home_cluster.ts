@@ -8,7 +8,8 @@ import { Ring } from '../drawing/ring.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
 import { LiveRun } from '../live/live_run.ts';
 import { t } from '../model/text.ts';
-import { advancePlayback, newsAt } from '../panels/stage.ts';
+import { advancePlayback } from '../panels/stage.ts';
+import { newsAt } from '../panels/stage_news.ts';
 
 type Tool = 'crash' | 'partition' | 'pause';
 

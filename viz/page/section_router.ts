@@ -4,7 +4,7 @@ import { attachChallenge, challengesPage } from './challenge_pages.ts';
 import { download, h } from '../drawing/dom.ts';
 import { memberPage } from './member_page.ts';
 import { findLesson, lessons } from '../lessons/all_lessons.ts';
-import type { Lesson } from '../lessons/lesson.ts';
+import { type Lesson, modelNotice } from '../lessons/lesson.ts';
 import { LessonPlayer, type RunParts } from '../lessons/player.ts';
 import type { Progress } from '../model/load_protocol.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -182,7 +182,7 @@ function lessonsPage(): HTMLElement {
           'span',
           { class: 'lesson-card-text' },
           h('strong', {}, translated(title)),
-          h('span', {}, translated(summary)),
+          h('span', {}, `${translated(summary)} ${modelNotice(lessons[at] as Lesson)}`),
         ),
         h('span', { class: 'quiet' }, t`${steps.length} steps`),
       ),

@@ -9,26 +9,23 @@
  * two runs may be shown side by side. The URL can set the initial time (`t`, in ns) and hide everything
  * except the stage (`embed`).
  */
-import { fieldsOf, formatAssignment } from '../model/operations.ts';
-import { Kind, roleNames } from '../../sim/trace/kinds.ts';
+import { Kind } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { button, h, svg } from '../drawing/dom.ts';
 import { Ring, type RingView } from '../drawing/ring.ts';
-import { plainCall, plainResponse } from '../drawing/ring_clients.ts';
 import type { BeginnerLevel, StageFocus } from '../drawing/ring_frame.ts';
 import { isShown } from '../drawing/ring_network.ts';
 import type { Session } from '../drawing/session.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
-import { describeTraceEvent } from '../model/describe_event.ts';
-import type { Flag } from '../model/flags.ts';
 import { Role } from '../model/members.ts';
 import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkParams } from '../model/run_source.ts';
 import { replayViews } from '../model/simulate_views.ts';
-import { translatable, reasonOf, t, translated, translatedMessage } from '../model/text.ts';
+import { reasonOf, t } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import type { ViewHistory } from '../model/view_history.ts';
+import { newsAt, type StepNews } from './stage_news.ts';
 import '../style/lesson.css';
 
 /** The normal playback rate, in virtual ns per wall-clock ms. */
@@ -102,117 +99,11 @@ function isOwnVote({ messages, info, lives }: RunModel, row: number): boolean {
   return sender === Role.candidate || (sender === Role.follower && roleOf(to) === Role.candidate);
 }
 
-/**
- * Returns the headline above the animation at `atNs`: the latest fault, candidacy or election, or in a
- * beginner lesson (`plain`) the latest notable event. In a lesson's `step`, it is the step's title until
- * something happens, and it never gives away the answer to an open question.
- */
-export function newsAt(model: RunModel, atNs: number, plain: BeginnerLevel | null, step?: StageStep): string {
-  if (plain !== null) {
-    for (let event = lowerBound(model.trace.timesNs, atNs + 1) - 1; event >= 0; event--) {
-      const news = plain === 'glance' ? everydayNews(model, event) : plainNews(model, event, plain);
-      if (news !== '') return news;
-    }
-    return t`The machines start`;
-  }
-  const flag = model.flags.findLast(
-    (each) => each.atNs <= atNs && !isBareId(each) && (step === undefined || concerns(model, step, each)),
-  );
-  // The long description of a crash says what happened to the disk, which is a lesson of its own.
-  const description =
-    step !== undefined && flag?.shortDescription?.messageId === 'fault/crash-short'
-      ? flag.shortDescription
-      : flag?.description;
-  const { campaign, leader } = model.rare.get(-1) ?? {};
-  const event = Math.max(
-    ...[campaign, leader].map((index) => index?.refs[lowerBound(index.timesNs, atNs + 1) - 1] ?? -1),
-  );
-  const latestNs = model.trace.timesNs[Math.max(event, flag?.event ?? -1)] ?? -1;
-  if (step !== undefined && latestNs < step.sinceNs) return step.title;
-  return event > (flag?.event ?? -1)
-    ? describeTraceEvent(model, event)
-    : translatedMessage(description) || translated(flag?.label ?? translatable('The machines start.'));
-}
-
-/** Whether a flag is an expected violation of a live run, which has only its id until the run is checked. */
-function isBareId({ kind, label }: Flag): boolean {
-  return kind === 'note' && /^[\w-]+\/[\w-]+$/.test(label);
-}
-
-/** Whether a flag belongs in a step's headline. A fault of a client that the step is not about does not. */
-function concerns({ trace, clients }: RunModel, step: StageStep, { kind, event }: Flag): boolean {
-  if (kind === 'violation' || kind === 'goal') return kind === 'violation' && !step.isOpen;
-  const { member } = fieldsOf(trace.text(event, 0));
-  return !clients.some(({ id, name }) => id === member && !step.clients.includes(name));
-}
-
-/** Describes an event for beginners. Returns '' for an unimportant one. */
-function plainNews(
-  { trace, info, operations, lives }: RunModel,
-  event: number,
-  plain: BeginnerLevel,
-): string {
-  const name = info.lanes[trace.lanes[event] as number]?.name ?? '';
-  switch (trace.kinds[event]) {
-    case Kind.crash:
-      return t`${name} dies`;
-    case Kind.boot:
-      return trace.arg(event, 0) > 1 ? t`${name} starts again` : '';
-    case Kind.pause:
-      return t`${name} is paused`;
-    case Kind.resume:
-      return t`${name} resumes`;
-    case Kind.fault: {
-      const { kind } = fieldsOf(trace.text(event, 0));
-      if (kind === 'heal') return t`The network is repaired`;
-      return kind === 'partition' ? t`The network breaks` : '';
-    }
-    case Kind.role: {
-      const role = plain === 'copies' ? '' : roleNames[trace.arg(event, 0)];
-      const before = lives.get(trace.lanes[event] as number)?.roles.findLast((span) => span.event < event);
-      const stepsDown =
-        role === 'follower' && before?.role === Role.leader && before.endNs === trace.timesNs[event];
-      return role === 'leader' || role === 'candidate' || stepsDown
-        ? t`${name} becomes ${translated(role)}`
-        : '';
-    }
-    case Kind.invoke:
-    case Kind.return: {
-      const operation = operations.byId(trace.arg(event, 0));
-      if (operation === undefined) return '';
-      return event === operation.invokeEvent
-        ? t`${name} sends: ${translated(plainCall(operation))}`
-        : t`${name} receives: ${translated(plainResponse(operation))}`;
-    }
-    default:
-      return '';
-  }
-}
-
-/** Like `plainNews`, but without any technical terms. */
-function everydayNews({ trace, info, operations }: RunModel, event: number): string {
-  const [name, kind] = [info.lanes[trace.lanes[event] as number]?.name ?? '', trace.kinds[event]];
-  const role = kind === Kind.role ? roleNames[trace.arg(event, 0)] : '';
-  if (role === 'candidate') return t`${name} asks the others to choose it`;
-  if (role === 'leader') return t`${name} is chosen to decide`;
-  if (kind === Kind.crash) return t`${name} breaks down`;
-  if (kind === Kind.boot && trace.arg(event, 0) > 1) return t`${name} starts again`;
-  if (kind === Kind.pause) return t`${name} is paused`;
-  if (kind === Kind.resume) return t`${name} resumes`;
-  const call = kind === Kind.invoke ? operations.byId(trace.arg(event, 0)) : undefined;
-  return call === undefined ? '' : t`${name} asks them to store ${formatAssignment(call)}`;
-}
-
 /** A lesson's current step, as the stage sees it. */
-export interface StageStep {
-  readonly title: string;
+export interface StageStep extends StepNews {
   /** Whether the learner has yet to answer its question. */
   readonly isOpen: boolean;
   readonly stopsBefore: boolean;
-  /** When its animation starts. */
-  readonly sinceNs: number;
-  /** The names of the clients that it is about. */
-  readonly clients: readonly string[];
   readonly focus: StageFocus | undefined;
 }
 
@@ -514,7 +405,7 @@ export class Stage {
         atNs,
         endNs,
         link: address === null ? null : this.linkTo(address, atNs),
-        newsAt: (ns: number) => newsAt(model, ns, plain, this.lessonStep()),
+        newsAt: (ns: number) => newsAt(model, ns, plain, this.lessonPlace),
         after: (ns: number, elapsedMs: number) => advancePlayback(model, ns, elapsedMs * speed, plain),
       };
       openSharing(animation, this.element);
@@ -533,6 +424,11 @@ export class Stage {
 
   private get isInLesson(): boolean {
     return this.plain !== null || this.host.lanes.closest('.in-lesson:not(.lesson-over)') !== null;
+  }
+
+  /** A lesson's current step, `over` after its last one, or undefined if the run is not a lesson's. */
+  private get lessonPlace(): StageStep | 'over' | undefined {
+    return this.lessonStep() ?? (this.host.lanes.closest('.in-lesson') === null ? undefined : 'over');
   }
 
   private get endNs(): number {
@@ -607,7 +503,7 @@ export class Stage {
     if (pair !== null && pictures.dataset['looking'] !== side) pictures.dataset['looking'] = side;
     new Ring(picture, this.model, atNs, view).draw();
     if (pair !== null) new Ring(this.otherPicture, pair.second.model, atNs, view).draw();
-    const news = newsAt(looking.model, atNs, plain, this.lessonStep());
+    const news = newsAt(looking.model, atNs, plain, this.lessonPlace);
     if (this.news.textContent !== news) this.news.textContent = news;
     this.clock.textContent = formatVirtualTime(Math.round(atNs / 1e6) * 1e6);
     Object.assign(this.slider, { max: Math.ceil(this.endNs / 1e6), value: Math.round(atNs / 1e6) });

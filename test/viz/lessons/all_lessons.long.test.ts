@@ -5,6 +5,7 @@ import { translated } from '../../../viz/model/text.ts';
 import { inChinese } from '../languages.ts';
 import { checkEnd, checkLesson, checkNoHints } from './check_lesson.ts';
 import { simulateRuns } from './simulate_runs.ts';
+import { checkStageText } from './stage_text.ts';
 import { patternOf, standardTerms } from './technical_terms.ts';
 
 describe('every lesson', () => {
@@ -14,6 +15,10 @@ describe('every lesson', () => {
 
   it.each(lessons)('$id does not give away an answer early', (lesson) => {
     checkNoHints(lesson);
+  });
+
+  it.each(lessons)('$id shows no text from its trace', (lesson) => {
+    checkStageText(lesson);
   });
 
   it.each(lessons)('$id can continue live', (lesson) => {

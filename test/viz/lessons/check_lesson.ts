@@ -11,11 +11,13 @@ import {
   stageStepOf,
 } from '../../../viz/lessons/lesson.ts';
 import { liveStart } from '../../../viz/live/live_start.ts';
-import { newsAt, restNs } from '../../../viz/panels/stage.ts';
+import { restNs } from '../../../viz/panels/stage.ts';
+import { newsAt } from '../../../viz/panels/stage_news.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
 import { simulateRuns } from './simulate_runs.ts';
 import { general, type StatementChecks, statementChecks } from './statement_checks.ts';
+import { outcomeChecks } from './outcome_checks.ts';
 import { RunQuery } from './run_query.ts';
 
 /** Extracts the numbers and machine names. */
@@ -87,6 +89,7 @@ export function checkLesson(lesson: Lesson): void {
   const runs = simulateRuns(lesson);
   const scenes = resolveScenes(lesson, runs);
   const known = statementChecks[lesson.id] ?? [];
+  const outcomes = [...(outcomeChecks[lesson.id] ?? [])];
   scenes.forEach((scene, at) => {
     const step = lesson.steps[at];
     if (step === undefined) throw new Error('a scene without a step');
@@ -104,6 +107,10 @@ export function checkLesson(lesson: Lesson): void {
     for (const text of [...texts, ...(step.terms ?? []), step.title, step.assert.claim])
       checkChinese(text, scene);
     checkStatements([step.text, step.question.prompt, step.answer], known[at] ?? {}, scene);
+    if (step.outcome !== undefined) {
+      checkChinese(step.outcome, scene);
+      checkStatements([step.outcome], outcomes.shift() ?? {}, scene);
+    }
     expect(
       inChinese(() => step.assert.holds(scene)),
       step.title,
@@ -154,9 +161,6 @@ export function checkNoHints(lesson: Lesson): void {
     const hints = [lesson.title, step.title, step.waits, runName, news].filter((text) =>
       stemsOf([text]).some((stem) => secret.has(stem)),
     );
-    const found = scene.run.flags.filter(({ kind }) => kind === 'violation').map(({ label }) => label);
-    expect.soft(found, step.title).not.toContain(news);
-    expect.soft(news, step.title).not.toContain('unsynced');
     expect.soft(hints, `${step.title}: ${choice}`).toEqual([]);
     seen.push(choice, answer);
   });

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { isBugId } from '../../../core/bugs.ts';
 import { findScenario } from '../../../scenarios/catalogue.ts';
+import { isEtcdService } from '../../../sim/services/etcd/service.ts';
 import { lessons } from '../../../viz/lessons/all_lessons.ts';
 import { election, splitVote } from '../../../viz/lessons/elections.ts';
 import { leaseExpiry } from '../../../viz/lessons/clients.ts';
@@ -9,6 +10,8 @@ import {
   itself,
   type Lesson,
   LessonError,
+  modelNotice,
+  runName,
   renderText,
   resolveScenes,
   choiceOrder,
@@ -18,11 +21,12 @@ import { snapshotInstall } from '../../../viz/lessons/members.ts';
 import { mvcc, writeAheadLog } from '../../../viz/lessons/storage.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
 import { translated } from '../../../viz/model/text.ts';
-import { newsAt } from '../../../viz/panels/stage.ts';
+import { newsAt } from '../../../viz/panels/stage_news.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
 import { otherSystems } from '../../../viz/lessons/other_systems.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
 import { simulateRuns } from './simulate_runs.ts';
+import { checkStageText } from './stage_text.ts';
 import { patternOf, technicalTerms } from './technical_terms.ts';
 import { itLong, sample } from '../../runs.ts';
 
@@ -46,6 +50,23 @@ describe('lessons', () => {
         ({ sideBySide, runs }) => sideBySide === true && runs.some(({ name }) => name === 'with etcd'),
       ),
     ).toEqual([true, true, true, true]);
+  });
+
+  it('label a run as a model if it does not run etcd', () => {
+    for (const lesson of lessons) {
+      const areModels = lesson.runs.map(
+        ({ scenario }) => !Object.values(findScenario(scenario)?.machines ?? {}).some(isEtcdService),
+      );
+      expect(
+        lesson.runs.map((run) => runName(run).endsWith('(model)')),
+        lesson.id,
+      ).toEqual(areModels);
+      expect(modelNotice(lesson) !== '', lesson.id).toBe(areModels.includes(true));
+    }
+  });
+
+  it('show no text from their traces', () => {
+    checkStageText(leaseExpiry);
   });
 
   it('have distinct choices at every step, and the correct index varies', () => {
@@ -88,7 +109,7 @@ describe('lessons', () => {
 
   it('on watches distinguish a killed process from a silent machine crash', () => {
     expect(textOf(watchResume)).toMatch(
-      /process of n\d is killed.*Only \d+(?:\.\d+)? ms after.*whole machine dies.*after 2 s/,
+      /process of n\d is killed.*Only \d+(?:\.\d+)? ms after.*whole machine dies.*after 2 s.*DialKeepAliveTime/,
     );
   });
 

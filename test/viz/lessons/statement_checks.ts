@@ -552,7 +552,7 @@ const replication: StatementChecks[] = [
       w.ms(w.next(`${it} deliver MsgApp`)) === 0,
       w.during(`${it} apply index=${w.top(w.leader()).index}`),
     ],
-    'A follower always lags slightly behind its leader, so its copy can be *stale*: older than the newest write.':
+    'A follower learns of a commit later than its leader, so its copy can be *stale*: older than the newest write.':
       general,
   },
   {
@@ -632,7 +632,7 @@ const fsync: StatementChecks[] = [
       w.is(w.shown, `${w.laneName(w.at)} failed`),
       w.ms(w.next(`${w.laneName(w.at)} deliver MsgHeartbeat`)) === 0,
     ],
-    'If a majority had lost the entries, an acknowledged write would be gone and no member would notice.':
+    'If a majority had lost the entries, an acknowledged write could be gone without any member noticing.':
       general,
   },
   {
@@ -685,6 +685,10 @@ const figure8: StatementChecks[] = [
     ],
     'From now on, appends from {}, the leader of term 2, reach only one follower, so new entries are on two of five members.':
       (w, it) => [w.leader() === it, w.term(it) === 2, w.having(oldEntry(w), w.shown).length === 2],
+    'The first of them is entry 32, in the marked column.': (w) => [
+      oldEntry(w).index === 32,
+      w.having(oldEntry(w)).includes(w.leader()),
+    ],
     'No, and no client gets an acknowledgement.': (w) => [
       w.state(w.leader(), w.shown).commit < oldEntry(w).index,
       !w.during('invoke ok', put),
@@ -704,7 +708,7 @@ const figure8: StatementChecks[] = [
       w.having(oldEntry(w)).join(' ') === w.cutOff(),
       w.before(`send MsgVoteResp term=${own} to=${it} reject=0`) === 2,
     ],
-    'It appends its own entry at an index where the old leader has an entry of term 2.': (w) =>
+    'It appends its own entry at index 32, where the old leader has an entry of term 2.': (w) =>
       w.having({ index: oldEntry(w).index, term: w.arg(w.at, 'term') }, w.shown).includes(w.laneName(w.at)),
     'It is safe.': (w) => w.members.map((name) => w.state(name).commit < oldEntry(w).index),
     'But before its entry is replicated, {} is partitioned and the other members are reconnected.': (
@@ -721,7 +725,7 @@ const figure8: StatementChecks[] = [
       w.having(oldEntry(w)).includes(w.laneName(w.at)),
       w.during(`${w.laneName(w.at)} send MsgApp index=${oldEntry(w).index - 1}`),
     ],
-    'Soon the first of them is on four of five members.': (w) => w.having(oldEntry(w), w.shown).length === 4,
+    'Soon entry 32 is on four of five members.': (w) => w.having(oldEntry(w), w.shown).length === 4,
     'A majority has an entry of term 2.': (w) => w.having(oldEntry(w), w.shown).length >= 3,
     'This program has an injected bug (commit-earlier-term): it counts replicas for entries of any term.': (
       w,
@@ -746,13 +750,19 @@ const figure8: StatementChecks[] = [
           w.is(w.at, `role leader term=${own}`),
         ];
       },
-    'It is lost.': (w) =>
-      w.after(`${w.leader()} apply index=${oldEntry(w).index}`) > 0 &&
-      !w.having(oldEntry(w)).includes(w.leader()),
-    'The checker reports: {}.': (w, message) =>
-      w.run.info.verdict.violations.some(
-        (each) => each.message === message && message.includes(`entry ${oldEntry(w).index} of term 2`),
-      ),
+    '{} overwrites it on both of its voters: in the marked column, their 2 has become a 5.': (w, it) => [
+      w.leader() === it,
+      w.having(oldEntry(w)).length === 4,
+      w.having(oldEntry(w), w.shown).join(' ') === firstTwo(w),
+      w.having({ index: 32, term: 5 }, w.shown).length === 3,
+    ],
+    'It commits and applies its own entry 32, although the leader before it has applied a different one.': (
+      w,
+    ) => [
+      w.during(`${w.leader()} apply index=32`),
+      w.before(`${w.laneName(w.last('role leader', undefined, w.at - 9))} apply index=32`),
+    ],
+    'Raft must never allow that.': general,
   },
   {
     'This is the same scenario with the correct rule.': (w) => isSameScenario(w, 'commit-earlier-term'),
@@ -792,6 +802,7 @@ const snapshot: StatementChecks[] = [
       savedAt(w, w.shown) === number(index),
       number(gone) === number(index) - kept(w),
     ],
+    'etcd need not copy its keys for this, because its database file already has them.': general,
   },
   {
     '{} is back.': (w, away) => [w.is(w.at, 'fault', heal), lastPartitioned(w) === away],
@@ -857,7 +868,7 @@ const membership: StatementChecks[] = [
     ],
     'Its log is empty.': (w) => w.top('n4').index === 0,
     'Two: learners don’t count.': general,
-    'A voter with an empty log would count toward the quorum immediately, so one more failure would block all commits.':
+    'A voter with an empty log would count toward the quorum immediately, so one more failure would block all commits until it had caught up.':
       general,
     '{} starts and catches up without affecting clients.': (w, it) => [
       w.during(`${it} boot`),
@@ -867,8 +878,8 @@ const membership: StatementChecks[] = [
   },
   {
     'Now an operator requests the promotion of {}.': (w, it) => isRequested(w, 'promoteMember', it),
-    'The leader accepts once the learner has caught up.': (w) =>
-      w.top('n4').index >= w.state(w.leader()).commit,
+    'The leader rejects the request until the learner has 90% of its log.': (w) =>
+      w.top('n4').index >= 0.9 * w.top(w.leader()).index,
     'The change is an ordinary log entry: a member that applies it counts four voters from then on, so a majority is three.':
       (w) => [w.during('n4 append'), w.ms(w.next('n4 log', /voters=\(1 2 3 4\)/)) === 0],
     'Changing one member at a time ensures that every old majority overlaps every new majority.': general,
@@ -916,7 +927,8 @@ const readIndex: StatementChecks[] = [
       w.during(`${w.cutOff()} requestDeliver`),
     ],
     'A client reads x from that follower.': (w) => w.during(`invoke via=${w.cutOff()}`, /^get x /),
-    'get x = {}, {} after the partition, with the usual latency.': (w, value, time) => [
+    '{} after the partition, {} reads x = {} with the usual latency.': (w, time, client, value) => [
+      w.laneName(w.shown) === client,
       w.text(w.shown) === `get x -> = ${value}`,
       w.via(w.shown) === w.cutOff(),
       w.time() === time,
@@ -928,10 +940,16 @@ const readIndex: StatementChecks[] = [
     ],
   },
   {
-    'The checker reports: {}.': (w, message) => [
-      w.run.operations.byId(w.arg(w.last('return', get), 'operation'))?.illegal?.message === message,
-      /^get.* after put/.test(message),
-    ],
+    'The checker rejects this run.': (w) => !passed(w),
+    '{} had its write of x = {} acknowledged.': (w, client, value) =>
+      w.before(`${client} return ok`, new RegExp(`^put x = ${value} `)),
+    'Only then did {} begin the read that returned the older value {}.': (w, client, value) => {
+      const read = w.last(`${client} return ok`, new RegExp(`^get x -> = ${value}$`));
+      return [
+        w.last('return ok', new RegExp(`^put x = ${value} `)) < w.last('return ok', put),
+        w.last('return ok', put) < (w.run.trace.causes[read] as number),
+      ];
+    },
     'Yes.': general,
     'Two concurrent operations may take effect in either order.': general,
     'But this write was acknowledged before the read began, so the read must see it, whichever member serves it.':
@@ -958,12 +976,12 @@ const readIndex: StatementChecks[] = [
       w.cutOff() === w.other(0, 'fault', partition).cutOff(),
       w.is(w.at, `invoke via=${w.cutOff()}`, /^get x /),
     ],
-    'The read returns no value ({}), because the follower can’t confirm that its state is current.': (
+    'The read times out after {}, because the follower can’t confirm that its state is current.': (
       w,
-      result,
-    ) => [w.text(w.shown).endsWith(result), !w.is(w.shown, 'return ok')],
+      time,
+    ) => [w.time() === time, w.is(w.shown, 'return', /no response/)],
     'The client can retry on another member.': general,
-    'In a partition, etcd gives up availability to stay consistent.': general,
+    'A member that can’t reach a majority gives up availability to stay consistent.': general,
     'A client that accepts stale values can request a serializable read instead.': general,
   },
   { 'A linearizable read must involve a quorum, not just one member.': general },
@@ -971,12 +989,22 @@ const readIndex: StatementChecks[] = [
 
 const renew = /^renew lease/;
 
+/** Whether an operation creates the key "lock" if it is absent, with a lease that its client then renews. */
+function takesLock(w: RunQuery, invoke: number): Condition[] {
+  const requestOf = (event: number) => w.run.operations.byId(w.arg(event, 'operation'))?.request ?? {};
+  const { compares, success } = requestOf(invoke) as Record<string, Record<string, unknown>[] | undefined>;
+  const renewal = requestOf(w.next(`${w.laneName(invoke)} invoke ok`, renew, invoke));
+  return [
+    JSON.stringify(compares) === '[{"target":"create","result":"equal","key":"lock","operand":0}]',
+    success?.[0]?.['key'] === 'lock' && success[0]['lease'] === renewal['lease'],
+  ];
+}
+
 const lease: StatementChecks[] = [
   {
-    'c1 is granted a lease of 2 s, and attaches the key “lock” to it.': (w) => [
-      w.is(w.at, 'c1 return ok', /^grant a lease of 2 s/),
-      w.during('c1 return ok', /^put lock .* with lease/),
-    ],
+    'c1 is granted a lease of 2 s.': (w) => w.is(w.at, 'c1 return ok', /^grant a lease of 2 s/),
+    'It takes a lock with a transaction, which puts the key “lock” with that lease only if the key does not exist.':
+      (w) => takesLock(w, w.next('c1 invoke')),
     'The key exists as long as the lease does.': general,
     'It renews every 0.67 s, so if one renewal is lost, the next still arrives in time.': (w) =>
       within(w.ms(w.next('return', renew), w.last('invoke', renew, w.shown)), 665, 675),
@@ -994,28 +1022,31 @@ const lease: StatementChecks[] = [
     ],
     '{} after the last renewal, c2 is notified of the deletion: the revocation went through the log, so every member deleted the key at the same revision.':
       (w, time) => [
-        w.time(w.last('return ok', renew, w.end)) === time,
+        w.time(w.last('c1 return ok', renew, w.end)) === time,
         w.is(w.shown, 'c2 watched', /"delete","key":"lock"/),
         w.after(`apply index=${w.top(w.leader(), w.shown).index} revision=${w.arg(w.shown, 'revision')}`) ===
           3,
       ],
+    'A new leader would have started the timer over, so a lease can outlast its TTL.': general,
   },
   {
-    'c2 puts the key.': (w) => w.is(w.at, 'c2 invoke ok', /^put lock/),
+    'c2 gets a lease of its own, and sends the same transaction: put the key with that lease, only if it does not exist.':
+      (w) => [w.before('c2 return ok', /^grant a lease/), w.laneName(w.at) === 'c2', ...takesLock(w, w.at)],
+    'A plain put would let two waiting clients both take the lock.': general,
     'c1 is still running, but receives no responses.': (w) => [
       w.cutOff() === 'c1',
       !w.before('c1 crash'),
       w.last('c1 responseDeliver') < w.last('fault', partition),
     ],
-    'Without a response, c1 must assume that the lease has expired.': general,
-    'The outcome of its last renewal is unknown, so if it kept working it could overlap with the next holder.':
-      (w) => w.is(w.last('c1 return', renew, w.shown), 'return unknown'),
-    'Writes under a lock should include the lock’s revision as a fencing token, so that late writes can be rejected.':
-      general,
+    'c1 must count the 2 s from when it sent its last acknowledged renewal, and then stop.': general,
+    'c2 now holds the lock, so any later work of c1 would overlap with it.': (w) =>
+      w.view(w.leader(), w.shown).data?.values['lock'] === 'held by c2',
+    'The revision that created the key serves as a fencing token: a store that checks it can reject late writes from c1.':
+      (w) => w.arg(w.shown, 'revision') > w.arg(w.last('c1 return ok', /^txn/), 'revision'),
   },
   {
-    'A lease depends on clocks on both sides: the holder must stop working before the cluster revokes it.':
-      general,
+    'A lease frees the lock of a failed client, but can’t stop a client that was only slow.': general,
+    'Only a fencing token keeps its late writes out.': general,
   },
 ];
 
@@ -1034,10 +1065,9 @@ const quota: StatementChecks[] = [
     'The current values total 40 KB.': (w) => keysPut(w) * 1000 === 40_000,
     'Each member limits its database to 160 KB (etcd’s default is 2 GB).': (w) =>
       settings(w)['quotaBytes'] === 160 * 1024,
-    'After {} writes: “{}”.': (w, writes, result) => [
+    'After {} writes, a put gets the error “database space exceeded”.': (w, writes) => [
       w.before('return ok', put) + w.during('return ok', put) === number(writes),
-      w.text(w.shown).endsWith(result),
-      result.includes('space exceeded'),
+      w.is(w.shown, 'return', /^put .*database space exceeded$/),
     ],
     'etcd keeps old revisions so that watches can resume and clients can read past states.': general,
     'An operator or an auto-compaction policy must decide how many to keep.': general,
@@ -1056,7 +1086,7 @@ const quota: StatementChecks[] = [
       w.is(w.shown, 'return ok', /^range/),
       w.next('return ok', /^compact/) < w.next('invoke', /^alarm/),
     ],
-    'The alarm blocks only requests that grow the database.': general,
+    'The alarm blocks only puts, also within transactions, and new leases.': general,
   },
   {
     'An operator deletes the keys.': (w) => [
@@ -1093,7 +1123,8 @@ const quota: StatementChecks[] = [
     ],
   },
   {
-    'To recover: delete, compact, defragment and disarm.': general,
+    'To recover: compact, defragment each member and disarm.': general,
+    'Deleting keys is needed only if their current values are too large.': general,
     'The quota protects the cluster from running out of space, but does not clean up your data.': general,
   },
 ];
@@ -1161,14 +1192,16 @@ const watch: StatementChecks[] = [
       w.leader(w.shown) !== w.laneName(w.at),
       w.during('c1 return ok', put),
     ],
-    'Nothing arrives until the client library times out the connection after 2 s.': (w) => [
+    'A dead machine is as silent as a key that does not change.': (w) => [
       !w.during('c2 watched', events),
-      within(w.ms(), 1950, 2050),
+      w.role(w.laneName(w.at), w.next('c2 watched', events)) === 'down',
     ],
-    '{} after the crash, c2 has a new stream to another member.': (w, time) => [
-      w.time() === time,
+    'c2 finds out by *keepalive*, a probe of the connection, and here has a new stream after 2 s.': (w) => [
+      within(w.ms(), 1950, 2050),
       w.is(w.shown, 'c2 watched', resumed),
     ],
+    'etcd’s Go client sends such probes only if you set DialKeepAliveTime, and at most every 10 s.': general,
+    'Without that setting, its watch can stay silent for hours.': general,
   },
   {
     'Meanwhile c1 has written more.': (w) => w.arg(w.last('c1 return ok', put), 'revision') > lastReceived(w),
@@ -1227,7 +1260,7 @@ const v2Watch: StatementChecks[] = [
     'At least the loss is reported.': (w) => w.after('note', /^c6 v2-watch-cleared/),
   },
   {
-    'It follows etcd’s documentation: it reads the key’s current value, and resumes watching from the index in the error.':
+    'It follows etcd’s documentation: it reads the key’s current value, and watches again from the member’s current index.':
       (w) => [
         w.during('note', /^c6 .*"get"/i),
         noted(w, w.shown, 'waitIndex') === noted(w, w.at, 'etcdIndex') + 1,
@@ -1285,6 +1318,7 @@ const redis: StatementChecks[] = [
       !w.during(`deliver from=${w.leader()}`),
       w.during('c1 return unknown', /no response/),
     ],
+    'A timeout does not tell c1 whether its write will take effect.': general,
   },
   {
     'Redis calls its leader the *primary*.': general,
@@ -1296,7 +1330,7 @@ const redis: StatementChecks[] = [
     'No other machine has received x.': (w) => !w.during(`deliver from=${w.leader()}`),
   },
   {
-    'Meanwhile the other two have chosen a new primary.': (w) => [
+    'Meanwhile the Sentinels on the other two machines have chosen a new primary.': (w) => [
       w.inRole('leader').length === 2,
       !lastPartitioned(w).includes(w.leader()),
     ],
@@ -1312,13 +1346,14 @@ const redis: StatementChecks[] = [
       w.before('note', /^c1 stored \{"result":true/),
       w.is(w.shown, 'note', /^c2 found \{"result":false/),
     ],
+    'The setting min-replicas-to-write limits such losses, but does not prevent them.': general,
   },
   {
     'Neither system has x.': (w) =>
       [0, 1].map((run) => w.other(run, 'boot').after('note', /^c2 found \{"result":false/)),
     'etcd never acknowledged the write, but Redis did.': (w) =>
       [0, 1].map((run) => w.other(run, 'boot').after('note', /^c1 stored \{"result":true/)).join() === '0,1',
-    '“npx detcd compare failover” measures this for every system.': general,
+    '“npx detcd compare failover” counts such losses in several systems.': general,
   },
 ];
 
@@ -1352,6 +1387,8 @@ const zookeeper: StatementChecks[] = [
       w.ms(w.next('fault', heal)) < 10,
     ],
     'Then the read finds x.': (w) => w.is(w.shown, 'note', /^c2 found \{"result":true/),
+    'But a sync is no guarantee: a leader that has been replaced, and does not know it yet, can still answer it.':
+      general,
   },
   {
     'The second cluster is etcd.': isEtcd,
@@ -1360,14 +1397,22 @@ const zookeeper: StatementChecks[] = [
     'c2 reads x with the default options.': (w) => w.is(w.at, 'c2 invoke', /^get x /),
     'Before every read, the follower asks the leader which index it must apply first.': (w) =>
       w.during(`${w.via(w.at)} send MsgReadIndex to=${w.leader()}`),
-    'So the response takes {}, as in ZooKeeper with a sync.': (w, time) => {
+    'So the response takes {}, about as long as ZooKeeper’s sync.': (w, time) => {
       const other = w.other(0, 'invoke', /"sync"/);
       return [w.time() === time, Math.abs(w.ms() - other.ms(other.at, other.next('c2 return'))) < 20];
     },
+    'Unlike ZooKeeper’s, this leader first confirms with a majority that it still leads.': (w) =>
+      w.all(
+        `${w.leader()} deliver MsgHeartbeatResp`,
+        undefined,
+        w.next('deliver MsgReadIndex'),
+        w.next('send MsgReadIndexResp'),
+      ).length,
   },
   {
-    'A read can be local and fast, or guaranteed to be current.': general,
-    'ZooKeeper defaults to the fast read, and etcd to the current one.': general,
+    'ZooKeeper’s default read is local and fast, but can be stale.': general,
+    'A sync makes a stale read unlikely.': general,
+    'etcd’s default read is slower, and is guaranteed to be current.': general,
   },
 ];
 
@@ -1387,7 +1432,7 @@ const multiraft: StatementChecks[] = [
       w.during('log', /MsgVote of "\w"/),
     ],
     'From now on the two halves have separate logs, and can move to different machines.': general,
-    'So adding machines increases write throughput.': general,
+    'So adding machines can increase write throughput.': general,
   },
   {
     'A transfer locks two accounts, and commits by writing a commit record at the first one.': general,
@@ -1398,6 +1443,7 @@ const multiraft: StatementChecks[] = [
     'There is none.': (w) => w.is(w.last(`${w.text(w.at).slice(0, 2)} return`), 'return ok', statusOf(w)),
     'Whichever record comes first in that range’s log wins, the commit or the rollback.': general,
     'If the other client resumes and tries to commit, its commit is rejected.': general,
+    'TiKV waits until the lock’s TTL has expired before it rolls back.': general,
   },
   {
     'The second cluster is etcd, with one Raft group for all keys.': isEtcd,
@@ -1415,8 +1461,8 @@ const multiraft: StatementChecks[] = [
     ],
   },
   {
-    'Many Raft groups have more write throughput than one.': general,
-    'The cost is that a transaction takes several rounds, where etcd needs one entry: see “npx detcd compare capacity”.':
+    'Many Raft groups can spread their writes over more machines than one.': general,
+    'The cost is that a transaction across ranges takes several rounds, where etcd needs one entry: see “npx detcd compare capacity”.':
       general,
   },
 ];
@@ -1453,6 +1499,11 @@ const gossip: StatementChecks[] = [
       w.role(w.laneName(w.last('crash')), w.shown) === 'down',
       !w.during('log', /is alive/),
     ],
+    'Each further machine that suspects it shortens the wait.': (w) => {
+      const endsMs = (event: number): number =>
+        w.view(w.laneName(w.shown), event).suspicions?.[0]?.timer?.endMs ?? Number.NaN;
+      return endsMs(w.last(`${w.laneName(w.shown)} deliver`, undefined, w.shown)) < endsMs(w.at);
+    },
     '{} does, {} later.': (w, it, time) => [
       w.is(w.shown, `${it} log`, new RegExp(`is dead, according to ${it}`)),
       w.time() === time,
@@ -1475,7 +1526,7 @@ const gossip: StatementChecks[] = [
   },
   {
     'Gossip spreads news of a failure quickly, but machines can disagree.': general,
-    'An etcd lease gives every client the same view, but needs a majority: “npx detcd compare” shows both.':
+    'An etcd lease gives every client the same view, but needs a majority: “npx detcd compare detection” shows both.':
       general,
   },
 ];

@@ -1,0 +1,221 @@
+/**
+ * The headline above the stage.
+ *
+ * In a lesson, every headline is written for students. While a step plays, it narrates crashes, partitions
+ * and elections from their typed fields. At rest, it is the step's own text:
+ *
+ *     playing            at the question     playing            at the answer
+ *     "n2 crashes"       the step's title    "n2 starts again"  the step's outcome
+ *
+ * Other runs also report violations, goals and the remaining faults, in the simulator's words. Nothing that a
+ * program or a script has logged is ever a headline.
+ */
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import { headlineOf } from '../../sim/trace/headline.ts';
+import { Kind, roleNames } from '../../sim/trace/kinds.ts';
+import { plainCall, plainResponse } from '../drawing/ring_clients.ts';
+import type { BeginnerLevel } from '../drawing/ring_frame.ts';
+import { describeRole, describeTerm, laneName } from '../model/describe_event.ts';
+import type { Flag } from '../model/flags.ts';
+import { Role } from '../model/members.ts';
+import { fieldsOf, formatAssignment } from '../model/operations.ts';
+import type { RunModel } from '../model/run_model.ts';
+import { networkAt } from '../model/sides.ts';
+import { t, translated, translatedMessage } from '../model/text.ts';
+import { lowerBound } from '../model/trace.ts';
+
+/** The parts of a lesson's step that decide its headlines. Times are virtual. */
+export interface StepNews {
+  readonly title: string;
+  /** The headline at the answer. Undefined while the question is open, or if the step has none. */
+  readonly outcome: string | undefined;
+  /** When its animation starts. */
+  readonly sinceNs: number;
+  /** When its animation reaches the question. */
+  readonly questionNs: number;
+  /** When its animation ends: at the answer, or at the question while that is open. */
+  readonly endNs: number;
+  /** The names of the clients that it is about. */
+  readonly clients: readonly string[];
+}
+
+/**
+ * Returns the headline at `atNs`. `lesson` is a lesson's current step, or `over` after its last step, and is
+ * omitted for other runs. For beginners (`plain`), requests and responses are narrated too.
+ */
+export function newsAt(
+  model: RunModel,
+  atNs: number,
+  plain: BeginnerLevel | null,
+  lesson?: StepNews | 'over',
+): string {
+  const step = lesson === 'over' ? undefined : lesson;
+  if (step?.outcome !== undefined && atNs >= step.endNs) return step.outcome;
+  if (plain !== null) return beginnerNews(model, atNs, plain);
+  if (step === undefined) return latestNews(model, 0, atNs, lesson) ?? t`The machines start`;
+  if (atNs >= step.endNs) return step.title;
+  const sinceNs = atNs < step.questionNs ? step.sinceNs : step.questionNs;
+  return latestNews(model, sinceNs, atNs, step) ?? step.title;
+}
+
+/** Describes the last fault or election from `sinceNs` to `atNs` that has a description. */
+function latestNews(
+  model: RunModel,
+  sinceNs: number,
+  atNs: number,
+  lesson: StepNews | 'over' | undefined,
+): string | undefined {
+  const { campaign, leader } = model.rare.get(-1) ?? {};
+  const election = Math.max(
+    ...[campaign, leader].map((index) => index?.refs[lowerBound(index.timesNs, atNs + 1) - 1] ?? -1),
+  );
+  const newsOf = (flag: Flag): string =>
+    faultNews(model, flag, lesson === 'over' ? undefined : lesson?.clients) ||
+    (lesson === undefined ? flagNews(model, flag) : '');
+  const flag = model.flags.findLast(
+    (each) => each.event > election && each.atNs >= sinceNs && each.atNs <= atNs && newsOf(each) !== '',
+  );
+  if (flag !== undefined) return newsOf(flag);
+  return (model.trace.timesNs[election] ?? -1) >= sinceNs ? electionNews(model, election) : undefined;
+}
+
+function electionNews(model: RunModel, event: number): string {
+  const { trace, views } = model;
+  const [lane, role] = [trace.lanes[event] as number, trace.arg(event, 0)];
+  const name = laneName(model, lane);
+  if (role === Role.preCandidate) return t`${name} asks for pre-votes`;
+  const own = views?.at(lane, trace.timesNs[event] as number)?.view.role;
+  const word = own === undefined ? describeRole({ role }) : translated(own);
+  const term = describeTerm(model, lane, trace.arg(event, 1));
+  return t`${name} becomes ${term === '' ? word : t`${word} in ${term}`}`;
+}
+
+/**
+ * Narrates a fault of a process or of the network. Returns '' for any other flag, and for the fault of a
+ * client that is not among `clients` (default: all).
+ */
+function faultNews(model: RunModel, { event, events, atNs }: Flag, clients?: readonly string[]): string {
+  const { trace, lives } = model;
+  if (trace.kinds[event] !== Kind.fault) return '';
+  const fault = fieldsOf(trace.text(event, 0)) as ScheduledFault;
+  if (fault.kind === 'heal') return t`The network heals`;
+  if (fault.kind === 'release') return t`Some links heal`;
+  if (fault.kind === 'partition' || fault.kind === 'hold') return linkNews(model, fault, atNs);
+  if (!('member' in fault) || typeof fault.member !== 'number') return '';
+  const [name, count] = [laneName(model, fault.member), events.length];
+  if (model.info.lanes[fault.member]?.kind === 'client' && clients?.includes(name) === false) return '';
+  if (fault.kind === 'crash') {
+    if (count > 1) return t`${count} machines crash`;
+    return fault.closes === true ? t`The process of ${name} is killed` : t`${name} crashes`;
+  }
+  if (fault.kind === 'restart') {
+    if (count > 1) return t`${count} machines start`;
+    const hasRun = lives.get(fault.member)?.gaps.some(({ startNs }) => startNs <= atNs) === true;
+    return hasRun ? t`${name} starts again` : t`${name} starts`;
+  }
+  if (fault.kind === 'stop') return t`${name} shuts down`;
+  if (fault.kind === 'pause') return t`${name} is paused`;
+  return fault.kind === 'resume' ? t`${name} resumes` : '';
+}
+
+function linkNews(
+  model: RunModel,
+  { kind, from, to }: Extract<ScheduledFault, { kind: 'partition' | 'hold' }>,
+  atNs: number,
+): string {
+  // The fault may come from an untrusted file.
+  if (!Array.isArray(from) || !Array.isArray(to)) return '';
+  const [senders, receivers] = [from, to].map((lanes: readonly number[]) =>
+    lanes.map((lane) => laneName(model, lane)),
+  ) as [string[], string[]];
+  if (kind === 'hold')
+    return receivers.length === 1
+      ? t`Messages to ${receivers[0]} are held back`
+      : t`Some messages are held back`;
+  const { sides } = networkAt(model, atNs);
+  const sideOf = (lane: number): number =>
+    sides.findIndex(({ machines, clients }) => machines.includes(lane) || clients.includes(lane));
+  const [near, far] = [from, to].map((lanes: readonly number[]) => lanes.map(sideOf)) as [number[], number[]];
+  if (near.some((side) => side < 0 || far.includes(side)) || far.includes(-1))
+    return t`Some messages are blocked`;
+  const [first, second, ...others] = senders.length <= receivers.length ? senders : receivers;
+  if (others.length > 0) return t`The network is partitioned`;
+  return second === undefined ? t`${first} is partitioned` : t`${first} and ${second} are partitioned`;
+}
+
+/** Describes a fault, a violation or a goal in the simulator's words. Returns '' for a logged line. */
+function flagNews({ trace, info }: RunModel, { kind, event, label, description }: Flag): string {
+  if (kind === 'goal') return translated(label);
+  // An expected violation of a live run has only its id until the run is checked.
+  if (trace.kinds[event] === Kind.note) return translatedMessage(description);
+  const { violations } = info.verdict;
+  const violation = violations.find((each) => each === description);
+  return translatedMessage((violation && headlineOf(violation, violations)) ?? description) || label;
+}
+
+// --- Beginners
+
+function beginnerNews(model: RunModel, atNs: number, plain: BeginnerLevel): string {
+  for (let event = lowerBound(model.trace.timesNs, atNs + 1) - 1; event >= 0; event--) {
+    const news = plain === 'glance' ? everydayNews(model, event) : plainNews(model, event, plain);
+    if (news !== '') return news;
+  }
+  return t`The machines start`;
+}
+
+/** Describes an event for beginners. Returns '' for an unimportant one. */
+function plainNews(
+  { trace, info, operations, lives }: RunModel,
+  event: number,
+  plain: BeginnerLevel,
+): string {
+  const name = info.lanes[trace.lanes[event] as number]?.name ?? '';
+  switch (trace.kinds[event]) {
+    case Kind.crash:
+      return t`${name} dies`;
+    case Kind.boot:
+      return trace.arg(event, 0) > 1 ? t`${name} starts again` : '';
+    case Kind.pause:
+      return t`${name} is paused`;
+    case Kind.resume:
+      return t`${name} resumes`;
+    case Kind.fault: {
+      const { kind } = fieldsOf(trace.text(event, 0));
+      if (kind === 'heal') return t`The network is repaired`;
+      return kind === 'partition' ? t`The network breaks` : '';
+    }
+    case Kind.role: {
+      const role = plain === 'copies' ? '' : roleNames[trace.arg(event, 0)];
+      const before = lives.get(trace.lanes[event] as number)?.roles.findLast((span) => span.event < event);
+      const stepsDown =
+        role === 'follower' && before?.role === Role.leader && before.endNs === trace.timesNs[event];
+      return role === 'leader' || role === 'candidate' || stepsDown
+        ? t`${name} becomes ${translated(role)}`
+        : '';
+    }
+    case Kind.invoke:
+    case Kind.return: {
+      const operation = operations.byId(trace.arg(event, 0));
+      if (operation === undefined) return '';
+      return event === operation.invokeEvent
+        ? t`${name} sends: ${translated(plainCall(operation))}`
+        : t`${name} receives: ${translated(plainResponse(operation))}`;
+    }
+    default:
+      return '';
+  }
+}
+
+/** Like `plainNews`, but without any technical terms. */
+function everydayNews({ trace, info, operations }: RunModel, event: number): string {
+  const [name, kind] = [info.lanes[trace.lanes[event] as number]?.name ?? '', trace.kinds[event]];
+  const role = kind === Kind.role ? roleNames[trace.arg(event, 0)] : '';
+  if (role === 'candidate') return t`${name} asks the others to choose it`;
+  if (role === 'leader') return t`${name} is chosen to decide`;
+  if (kind === Kind.crash) return t`${name} breaks down`;
+  if (kind === Kind.boot && trace.arg(event, 0) > 1) return t`${name} starts again`;
+  if (kind === Kind.pause) return t`${name} is paused`;
+  if (kind === Kind.resume) return t`${name} resumes`;
+  const call = kind === Kind.invoke ? operations.byId(trace.arg(event, 0)) : undefined;
+  return call === undefined ? '' : t`${name} asks them to store ${formatAssignment(call)}`;
+}
