@@ -379,7 +379,7 @@ function* hold(client: WorkloadClient): Script {
     const lease = granted.response.ID;
     const taken = yield* etcd.txn({
       compare: [{ target: 'CREATE', result: 'EQUAL', key: lock, create_revision: 0 }],
-      success: [{ kind: 'put', put: { key: lock, value: bytes(`held by c${client.number}`), lease } }],
+      success: [{ kind: 'put', put: { key: lock, value: bytes(`c${client.number}`), lease } }],
       failure: [],
     });
     if (taken.status !== 'ok' || !taken.response.succeeded) continue;

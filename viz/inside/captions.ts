@@ -262,7 +262,7 @@ function restoreCaption(last: number | undefined, missing: readonly EntryView[])
       );
 }
 
-/** Describes an append at the indexes of entries that a crash has lost. `appended` names all of its entries. */
+/** Describes an append at the indexes of lost entries. `appended` names all of its entries. */
 function recoveryCaption({ regained, replaced, leader, isNewLeader }: Recovery, appended: string): Caption {
   const source = isNewLeader ? t`the new leader, ${nameOf(leader)}` : t`the leader, ${nameOf(leader)}`;
   if (regained.length === 0)

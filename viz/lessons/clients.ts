@@ -104,10 +104,7 @@ export const readIndex: Lesson = {
       waits: 'another read',
       when: begins(isRead),
       camera: { beforeMs: 30, afterMs: 25 },
-      terms: [
-        'A *checker* is a program that searches a run for a broken guarantee.',
-        'A *revision* numbers the changes: each write gets the next number.',
-      ],
+      terms: ['A *checker* is a program that searches a run for a broken guarantee.'],
       text: ({ run }) => {
         const { read, write } = contradiction(run);
         return t`The checker rejects this run. ${nameOf(run, write?.lane ?? 0)} had its write of ${write && formatAssignment(write)} acknowledged. Only then did ${nameOf(run, read?.lane ?? 0)} begin the read that returned the older value ${valueRead(read)}.`;
@@ -225,7 +222,7 @@ export const leaseExpiry: Lesson = {
       camera: { beforeMs: 80, afterMs: 60 },
       terms: [
         'A *lease* is a timer in the cluster, and its length is its *TTL*. Its owner *renews* it to start it over.',
-        'A *transaction* (txn) checks a condition and changes keys in one indivisible step.',
+        'A *transaction* checks a condition and changes keys in one indivisible step.',
       ],
       text: 'c1 is granted a lease of 2 s. It takes a lock with a transaction, which puts the key “lock” with that lease only if the key does not exist. The key exists as long as the lease does.',
       question: {

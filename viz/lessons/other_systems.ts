@@ -359,7 +359,7 @@ const gossip: Lesson = {
       waits: 'the suspicion to spread',
       when: logged(/is suspect/),
       camera: { beforeMs: 800, afterMs: 600 },
-      text: 'A machine that is only slow would receive the suspicion and refute it. A crashed machine can’t. Each further machine that suspects it shortens the wait.',
+      text: 'A machine that is only slow would receive the suspicion and refute it. A crashed machine can’t.',
       question: {
         prompt: 'Which machine declares it dead?',
         choices: [
@@ -373,7 +373,7 @@ const gossip: Lesson = {
       outcome: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} declares ${laneNameAt(run, event('crash')(run, -1))} dead`,
       answer: ({ run, at, shown }) =>
-        t`${laneNameAt(run, shown)} does, ${between(run, at, shown)} later. There is no vote, so this works without a majority. For the same reason, the two halves of a partitioned network each declare the other dead.`,
+        t`${laneNameAt(run, shown)} does, ${between(run, at, shown)} later. Each further machine that suspected it has shortened the wait. There is no vote, so this works without a majority. For the same reason, the two halves of a partitioned network each declare the other dead.`,
       assert: { claim: 'No machine was ever a leader.', holds: ({ run }) => becomes('leader')(run, -1) < 0 },
     },
     {

@@ -44,7 +44,7 @@ function briefTransaction(request: RequestFields): string {
   const isIfAbsent =
     compare?.['target'] === 'create' && compare['result'] === 'equal' && compare['operand'] === 0;
   if (compares.length === 1 && isIfAbsent && first?.['kind'] === 'put' && first['key'] === compare['key'])
-    return t`txn: put ${String(first['key'])} if absent`;
+    return t`put ${String(first['key'])} if absent`;
   const verbs: Readonly<Record<string, string>> = { put: 'put', range: 'get', deleteRange: 'delete' };
   const parts = success.map(({ kind, key }) => `${verbs[String(kind)] ?? 'txn'} ${String(key)}`);
   const isSimple = compares.length === 0 && success.every(({ key, rangeEnd }) => key && !rangeEnd);

@@ -48,7 +48,7 @@ export type MemberChange =
   | { readonly kind: 'request' | 'response'; readonly request: RequestView }
   | { readonly kind: 'role'; readonly role: string; readonly term: number }
   | { readonly kind: 'forward' | 'readIndex'; readonly leader: number }
-  /** `count` is the number of entries that the change concerns, and `entry` or `index` is the last of them. */
+  /** These four concern `count` entries, of which `entry` or `index` is the last. */
   | {
       readonly kind: 'append';
       readonly entry: EntryView;

@@ -1,6 +1,6 @@
 /**
- * The checks of the steps' outcomes, which the stage shows as its headline at an answer. A lesson has one entry
- * for each step with an outcome, in the form that statement_checks.ts describes.
+ * The checks of the steps' outcomes, which the stage shows as its headline at an answer. A lesson has one
+ * entry for each step with an outcome, in the form that statement_checks.ts describes.
  */
 import type { RunQuery } from './run_query.ts';
 import type { StatementChecks } from './statement_checks.ts';
@@ -107,7 +107,7 @@ export const outcomeChecks: Readonly<Record<string, readonly StatementChecks[]>>
     {
       'c2 holds the lock, with a lease': (w) => {
         const { leases, data } = w.view(w.leader(), w.shown);
-        return [leases?.[0]?.keys.join() === 'lock', data?.values['lock'] === 'held by c2'];
+        return [leases?.[0]?.keys.join() === 'lock', data?.values['lock'] === 'c2'];
       },
     },
   ],

@@ -1,4 +1,4 @@
-/** Reads what the stage shows during a lesson, without a browser, and checks that it is written for students. */
+/** Reads what the stage shows during a lesson, without a browser, and checks that it suits students. */
 import { expect, vi } from 'vitest';
 import { Ring, type RingView } from '../../../viz/drawing/ring.ts';
 import { RingCanvas } from '../../../viz/drawing/ring_canvas.ts';
@@ -56,7 +56,7 @@ function eventTimes({ trace }: RunModel, fromNs: number, toNs: number): number[]
   return [...all].map((ns) => ns + 1);
 }
 
-/** Checks a lesson's text, and the headlines and labels of its stage, while each step plays and at its end. */
+/** Checks a lesson's text, and the headlines and labels of its stage, during each step and at its end. */
 export function checkStageText(lesson: Lesson): void {
   const runs = simulateRuns(lesson);
   const plain = lesson.plain ?? null;

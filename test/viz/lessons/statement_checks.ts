@@ -1040,7 +1040,7 @@ const lease: StatementChecks[] = [
     ],
     'c1 must count the 2 s from when it sent its last acknowledged renewal, and then stop.': general,
     'c2 now holds the lock, so any later work of c1 would overlap with it.': (w) =>
-      w.view(w.leader(), w.shown).data?.values['lock'] === 'held by c2',
+      w.view(w.leader(), w.shown).data?.values['lock'] === 'c2',
     'The revision that created the key serves as a fencing token: a store that checks it can reject late writes from c1.':
       (w) => w.arg(w.shown, 'revision') > w.arg(w.last('c1 return ok', /^txn/), 'revision'),
   },
@@ -1499,15 +1499,15 @@ const gossip: StatementChecks[] = [
       w.role(w.laneName(w.last('crash')), w.shown) === 'down',
       !w.during('log', /is alive/),
     ],
-    'Each further machine that suspects it shortens the wait.': (w) => {
-      const endsMs = (event: number): number =>
-        w.view(w.laneName(w.shown), event).suspicions?.[0]?.timer?.endMs ?? Number.NaN;
-      return endsMs(w.last(`${w.laneName(w.shown)} deliver`, undefined, w.shown)) < endsMs(w.at);
-    },
     '{} does, {} later.': (w, it, time) => [
       w.is(w.shown, `${it} log`, new RegExp(`is dead, according to ${it}`)),
       w.time() === time,
     ],
+    'Each further machine that suspected it has shortened the wait.': (w) => {
+      const endsMs = (event: number): number =>
+        w.view(w.laneName(w.shown), event).suspicions?.[0]?.timer?.endMs ?? Number.NaN;
+      return endsMs(w.last(`${w.laneName(w.shown)} deliver`, undefined, w.shown)) < endsMs(w.at);
+    },
     'There is no vote, so this works without a majority.': (w) => w.all('vote').length === 0,
     'For the same reason, the two halves of a partitioned network each declare the other dead.': general,
   },
