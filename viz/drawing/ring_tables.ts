@@ -441,7 +441,7 @@ function historyTable(instant: Instant): Table {
     key: [
       ...(hasDiscarded ? [{ text: t`discarded`, looks: discarded[0] }] : []),
       { text: t`kept`, looks: kept[0] },
-      { text: t`watched`, looks: received[0] },
+      { text: t`seen`, looks: received[0] },
       { text: t`not yet`, looks: pending[0] },
     ],
     rows,

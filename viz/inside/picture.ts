@@ -230,7 +230,10 @@ class StepDrawing {
 
   private log({ entries, commit, applied, followers, requests }: MemoryView): Child[] {
     const { change, state } = this.step;
-    const focus = 'entry' in change ? change.entry.index : 'index' in change ? change.index : -1;
+    const recovery = change.kind === 'append' ? change.recovery : undefined;
+    const lost = recovery?.regained[0] ?? recovery?.replaced;
+    const focus =
+      lost?.index ?? ('entry' in change ? change.entry.index : 'index' in change ? change.index : -1);
     const origin = ({ index, label }: EntryView): string | undefined => {
       if (change.kind === 'readWal')
         return `wal-${state.wal.records.find(({ entry }) => entry?.index === index)?.offset}`;
