@@ -65,7 +65,8 @@ const noLeader: EtcdScenario = {
   always: {
     'leader-within-6s'(state) {
       if (state.services.etcd.leader !== 0) lastLedMs.set(state, state.nowMs);
-      return state.nowMs - (lastLedMs.get(state) ?? 0) < leaderlessMsMax;
+      const leaderlessMs = state.nowMs - (lastLedMs.get(state) ?? 0);
+      return leaderlessMs < leaderlessMsMax || 'the cluster has had no leader for six seconds';
     },
   },
 };
@@ -85,9 +86,9 @@ const twoHolders: EtcdScenario = {
       if (session.status !== 'ok') continue;
       const owned = yield* new Mutex(session.value, bytes('lock')).lock(2 * workMs);
       if (owned.status === 'ok') {
-        client.log('starts working', { token: owned.value.token });
+        client.log('starts-working', { token: owned.value.token });
         yield* client.sleep(workMs);
-        client.log('stops working', { token: owned.value.token });
+        client.log('stops-working', { token: owned.value.token });
       }
       yield* session.value.close(3000);
     }
@@ -96,7 +97,7 @@ const twoHolders: EtcdScenario = {
     'one-worker': ({ logs }) =>
       logs()
         .slice(-2)
-        .filter(({ text }) => text.startsWith('starts working')).length < 2,
+        .filter(({ text }) => text.startsWith('starts-working')).length < 2 || 'two clients work at once',
   },
 };
 

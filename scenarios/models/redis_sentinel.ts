@@ -13,6 +13,7 @@
  * with Sentinel).
  */
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
+import type { MachineView } from '../../sim/trace/machine_view.ts';
 import { type Command, every, loadSettings, type RedisSettings, saveSettings, Server } from './redis.ts';
 
 /** The defaults of redis.conf and sentinel.conf. */
@@ -40,7 +41,7 @@ export function redis(settings: Partial<RedisSettings> = {}): (machine: Machine)
     return {
       server,
       sentinel,
-      inspect: () => server.inspect(),
+      inspect: () => ({ ...server.inspect(), ...sentinel.inspect() }),
       onMessage(message, from) {
         server.handleMessage(message as Parameters<Server['handleMessage']>[0], from);
         sentinel.handleMessage(message as SentinelMessage, from);
@@ -106,6 +107,8 @@ export class Sentinel {
   /** The sentinels that consider the primary down, and when each last reported it. */
   private readonly agreeing = new Map<number, number>();
   private failover: Failover | null = null;
+  /** The last failover that this sentinel completed. */
+  private completed: Failover | null = null;
   /** The last epoch in which this sentinel won the election. */
   electedIn = 0;
   private nextTryMs = 0;
@@ -124,6 +127,17 @@ export class Sentinel {
     every(machine, 1000, () => this.eachSecond());
     every(machine, 2000, () => this.broadcast({ type: 'hello', config: this.config }));
     this.decide();
+  }
+
+  /** Shows the votes of the failover that this sentinel runs, or that chose the current primary. */
+  inspect(): MachineView {
+    const { config, completed } = this;
+    const failover = this.failover ?? (completed?.epoch === config.epoch ? completed : null);
+    return {
+      monitor: 'Sentinel',
+      votes: failover === null ? undefined : { granted: failover.votes.size },
+      suspicions: this.isDown() ? [{ member: config.primary, state: 'suspect' }] : undefined,
+    };
   }
 
   private broadcast(message: SentinelMessage): void {
@@ -260,7 +274,7 @@ export class Sentinel {
     const { epoch, votes, promoted, startedMs } = failover;
     const needed = Math.max(settings.quorum, this.majority());
     if (promoted !== 0 && seen.get(promoted)?.primary === 0) {
-      this.failover = null;
+      [this.failover, this.completed] = [null, failover];
       this.adopt({ epoch, primary: promoted });
       for (const other of machine.members) if (other !== promoted) this.order(other, promoted, epoch);
     } else if (promoted === 0 && votes.size >= needed) {

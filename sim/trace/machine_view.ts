@@ -43,6 +43,11 @@ export interface MachineView {
   readonly ranges?: readonly RangeView[] | undefined;
   /** The machines that its failure detector does not consider alive. */
   readonly suspicions?: readonly Suspicion[] | undefined;
+  /**
+   * The name of a separate process on the machine that decides on failovers, such as `Sentinel`. The `votes`
+   * and `suspicions` are then that process's.
+   */
+  readonly monitor?: string | undefined;
 }
 
 /** A running timer. Both times are on the machine's monotonic clock (`machine.nowMs()`). */

@@ -35,7 +35,7 @@ const subjects: Readonly<Record<string, readonly RegExp[]>> = {
   'v2-watch': [/error 401/, /at revision \d/],
   quota: [/of 160 KB/, /alarm NOSPACE/],
   'figure-8': [/committed/],
-  redis: [/primary/, /x = 1/],
+  redis: [/primary/, /x = 1/, /Sentinel: won the vote/],
   zookeeper: [/no \/x · stale/, /held back/],
   multiraft: [/locked keys/, /c\u2013\u2026/, /a=90/, /b=110/],
   gossip: [/n1 suspect/, /n1 is dead/],

@@ -286,6 +286,24 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
+  it('in a lesson marks the subject of a step, dims the rest, and keeps labels by their messages', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#lesson=agree&step=3&shown`, {
+      reducedMotion: 'reduce',
+    });
+    await page.waitForSelector('.ring-halos rect');
+    expect(await page.locator('.ring-machines [data-dimmed]').getAttribute('aria-label')).toMatch(/^n3/);
+    await page.goto(`${stage.home}?next#lesson=election&step=2&shown`);
+    await page.locator('.ring-labels text', { hasText: 'no-op' }).first().waitFor();
+    const gaps = await page.evaluate<number[]>(`(() => {
+      const heads = [...document.querySelectorAll('.ring-messages path')].map((each) => each.getBBox());
+      const gap = (a, b) => Math.max(a.x - b.x - b.width, b.x - a.x - a.width, a.y - b.y - b.height, b.y - a.y - a.height);
+      const labels = [...document.querySelectorAll('.ring-labels text')].filter((each) => each.textContent === 'no-op');
+      return labels.map((label) => Math.min(...heads.map((head) => gap(head, label.getBBox()))));
+    })()`);
+    expect(Math.max(...gaps)).toBeLessThan(20);
+    await page.close();
+  });
+
   it('replays a run that was opened without its views, to draw its real timers and commands', async () => {
     const { page } = await stage.browser.open(
       `${stage.home}#scenario=lesson-election&seed=1&stage&t=2500000000`,

@@ -4,7 +4,10 @@ import type { Page } from 'playwright-core';
 export interface StageLabels {
   /** The text of the picture that the lesson's step is about, or of the only picture. */
   readonly texts: readonly string[];
-  /** Labels that overlap, are clipped or are under 11 pixels high, and machines that touch. */
+  /**
+   * Labels that overlap, are clipped or are under 11 pixels high, machines that touch, and clients' lines
+   * that pass behind a machine.
+   */
   readonly problems: readonly string[];
 }
 
@@ -38,6 +41,10 @@ export function measureLabels(page: Page): Promise<StageLabels> {
       pairs(cards, (a, b) => meet(a, b) && problems.push('two boxes overlap'));
       const discs = [...svg.querySelectorAll('.ring-machines circle')].map((disc) => ['cx', 'cy', 'r'].map((name) => Number(disc.getAttribute(name))));
       pairs(discs, ([x, y, r], [u, v]) => Math.hypot(x - u, y - v) < 2 * r && problems.push('two machines touch'));
+      for (const line of svg.querySelectorAll('[data-client]')) {
+        const points = Array.from({ length: 41 }, (_, at) => line.getPointAtLength((line.getTotalLength() * at) / 40));
+        if (points.some((point) => discs.some(([x, y, r]) => Math.hypot(point.x - x, point.y - y) < r))) problems.push('a line passes behind a machine');
+      }
       if (!boxesOf(svg, '.ring-machines circle').every((disc) => within(disc, frame))) problems.push('a machine is clipped');
     }
     const looked = document.querySelector('[data-looking=second]') === null ? pictures[0] : pictures.at(-1);

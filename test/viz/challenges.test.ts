@@ -6,18 +6,21 @@ import {
   type Challenge,
   challengeAddress,
   challenges,
+  challengeStartNs,
   countedFaults,
   scoreOf,
 } from '../../viz/challenges/challenges.ts';
 import { attemptSpec, solutionAddress } from '../../viz/page/challenge_pages.ts';
-import { actsOn, shapeOf, type Target } from '../../viz/live/acts.ts';
+import { actsOn, basicGroup, shapeOf, type Target } from '../../viz/live/acts.ts';
 import { liveStart } from '../../viz/live/live_start.ts';
 import { specOfLink } from '../../viz/model/run_link.ts';
+import type { RunModel } from '../../viz/model/run_model.ts';
+import { ViewHistory } from '../../viz/model/view_history.ts';
 import { translated } from '../../viz/model/text.ts';
 import type { RunSpec } from '../../viz/model/worker_protocol.ts';
 import { newsAt } from '../../viz/panels/stage_news.ts';
 import { LiveSession } from '../../viz/worker/live_session.ts';
-import { requestOf } from '../../viz/worker/requests.ts';
+import { requestOf, runWithViews } from '../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from './languages.ts';
 import { modelOf } from './page_model.ts';
 import { itLong, sample } from '../runs.ts';
@@ -28,7 +31,7 @@ type Move = readonly [name: string, entry: string] | number;
 const finished = (spec: RunSpec): RunInfo => runScenario(requestOf(spec)).info;
 
 /** Plays a challenge through the viewer's own menus, and returns the run that its check replays. */
-function attempt(challenge: Challenge, moves: readonly Move[]): RunInfo {
+function play(challenge: Challenge, moves: readonly Move[]): RunSpec {
   const start = liveStart(new URL(`http://page/${challengeAddress(challenge)}`));
   if (start === null) throw new Error(`${challenge.id} does not start a live run`);
   const live = new LiveSession(start.spec, null);
@@ -49,8 +52,10 @@ function attempt(challenge: Challenge, moves: readonly Move[]): RunInfo {
     if (entry === undefined) throw new Error(`the menu of ${move[0]} has no entry ${move[1]}`);
     ({ info, nowNs } = live.act(entry.actions));
   }
-  return finished(attemptSpec(info));
+  return attemptSpec(info);
 }
+
+const attempt = (challenge: Challenge, moves: readonly Move[]): RunInfo => finished(play(challenge, moves));
 
 const everyMember = (entry: string): Move[] => ['n1', 'n2', 'n3'].map((name) => [name, entry]);
 
@@ -104,6 +109,104 @@ describe.for(challenges)('the challenge $id', (challenge) => {
     const { title, task, hints, moral } = challenge;
     expect(inChinese(() => [title, task, ...hints, moral].map(translated)).filter(hasEnglish)).toEqual([]);
   });
+});
+
+describe('the goal of a solved challenge', () => {
+  function solved(id: string, moves = attempts[id]?.solution ?? []) {
+    const challenge = byId(id);
+    const { file, views } = runWithViews(requestOf(play(challenge, moves)));
+    const model: RunModel = { ...modelOf(file), views: new ViewHistory(views) };
+    const score = scoreOf(challenge, model.info);
+    if (score.status !== 'solved') throw new Error(`${id} is ${score.status}`);
+    const evidence = challenge.view.explain(model, score.violation);
+    const pictureAt = (atNs: number) =>
+      challenge.view.pictureAt(model, atNs, atNs < evidence.toNs ? undefined : evidence);
+    const wrongAt = (atNs: number): string[] =>
+      pictureAt(atNs).rows.flatMap(({ name, bars }) =>
+        bars.flatMap(({ tone, label }) => (tone === 'wrong' ? `${name}: ${label}` : [])),
+      );
+    expect(wrongAt(challengeStartNs)).toEqual([]);
+    const chinese = inChinese(() => [
+      ...Object.values(challenge.view.explain(model, score.violation)),
+      pictureAt(evidence.toNs).title,
+    ]);
+    expect(chinese.map(String).filter(hasEnglish)).toEqual([]);
+    return {
+      model,
+      violation: score.violation,
+      evidence,
+      end: pictureAt(evidence.toNs),
+      wrong: wrongAt(evidence.toNs),
+    };
+  }
+  const seconds = (ns = 0): string => `${(ns / 1e9).toFixed(2)} s`;
+
+  it('has the written value and the stale one that the checker blames', () => {
+    const { model, violation, evidence, end, wrong } = solved('stale-read');
+    const read = model.operations.byId(violation.operations[0] ?? -1);
+    expect([evidence.toNs, read?.response['value']]).toEqual([read?.endNs, '1']);
+    expect([end.title, wrong]).toEqual(['written: x = 4 · read: x = 1', ['reads: 1']]);
+    expect(evidence.text).toContain(`At ${seconds(read?.startNs)}, c2`);
+  });
+
+  it.for([0, 4.5])('has both holders of the lock while both work, with a fault after %s s', (wait) => {
+    const { model, violation, evidence, end, wrong } = solved('two-holders', [wait, ['c1', 'cut-off']]);
+    // c1's second log line says that it stops working.
+    const stopNs = model.logs.get(4)?.timesNs[1];
+    expect(evidence.fromNs).toBe(violation.atNs);
+    // After a late fault, the first holder finishes its work before the run ends.
+    if (wait > 0) expect(evidence.toNs + 1).toBe(stopNs);
+    else expect([stopNs, evidence.toNs > evidence.fromNs + 1e9]).toEqual([undefined, true]);
+    expect(evidence.text).toContain(`from ${seconds(evidence.fromNs)} to ${seconds(evidence.toNs)}`);
+    expect(wrong).toEqual(['c1: holds the lock', 'c2: holds the lock']);
+    expect([...(end.cards?.values() ?? [])].map(({ outcome }) => outcome)).toEqual(['bad', 'good']);
+  });
+
+  it.for([
+    [attempts['no-leader']?.solution],
+    [
+      [
+        ['n1', 'pause'],
+        ['n3', 'with-4'],
+      ] as Move[],
+    ],
+  ])('has the six seconds without a leader that the checker counted: %j', ([moves]) => {
+    const { evidence, wrong } = solved('no-leader', moves);
+    expect((evidence.toNs - evidence.fromNs) / 1e9).toBeCloseTo(6, 1);
+    expect(wrong).toEqual(['leader: none']);
+  });
+
+  it('has the write that no member has any more', () => {
+    const { model, evidence, wrong } = solved('lost-write');
+    expect([model.operations.byId(evidence.lostWrite ?? -1)?.label, wrong]).toEqual([
+      'put x = 1',
+      ['writes: 1'],
+    ]);
+    expect(model.machines.map(({ id }) => model.views?.at(id, evidence.toNs)?.view.data?.values)).toEqual([
+      {},
+      {},
+      {},
+    ]);
+  });
+
+  it('has the renewal that was refused while an earlier one guaranteed the lease', () => {
+    const { evidence, end, wrong } = solved('live-lease');
+    expect(evidence.toNs).toBeLessThan(evidence.fromNs + 4e9);
+    expect([end.title, wrong]).toEqual([
+      `lease guaranteed until ${seconds(evidence.fromNs + 4e9)}`,
+      ['renewals: ✗'],
+    ]);
+    expect([...(end.cards?.values() ?? [])]).toMatchObject([{ outcome: 'bad' }]);
+  });
+});
+
+it("a client's short menu cuts it off and heals it", () => {
+  const { lanes } = finished({ scenario: 'challenge-two-holders', seed: '1', options: { durationMs: 100 } });
+  const acts = actsOn({ kind: 'client', endpoint: 4 }, shapeOf(lanes));
+  expect(acts.filter(({ group }) => group === basicGroup).map(({ id }) => id)).toEqual([
+    'cut-off',
+    'heal-links',
+  ]);
 });
 
 describe('a score', () => {

@@ -74,6 +74,15 @@ describe('the views of machines', () => {
   });
 });
 
+it("the views of the Redis model show the sentinel that won the failover's vote", () => {
+  const { machines, views, durationNs } = modelWithViews(requestOf('lesson-cut-redis'));
+  const viewsAt = (atNs: number) => machines.map(({ id }) => views?.at(id, atNs)?.view ?? {});
+  expect(viewsAt(1e9).map(({ monitor, votes }) => [monitor, votes])).toEqual(
+    machines.map(() => ['Sentinel', undefined]),
+  );
+  expect(viewsAt(durationNs).flatMap(({ votes }) => votes?.granted ?? [])).toEqual([2]);
+});
+
 describe('the sides of a partition', () => {
   const sidesAt = (name: string, durationMs: number): unknown => {
     const run = modelOf(runScenario(requestOf(name, { durationMs })));

@@ -8,6 +8,7 @@ import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { translatable } from '../model/text.ts';
+import { type GoalView, liveLease, lostWrite, noLeader, staleRead, twoHolders } from './goals.ts';
 
 export interface Challenge {
   /** The kebab-case id used in URLs. */
@@ -17,6 +18,8 @@ export interface Challenge {
   readonly task: string;
   /** The id of the property to violate. */
   readonly goal: string;
+  /** Draws the property on the stage, and explains its violation. */
+  readonly view: GoalView;
   /** The most faults that a solution may use. */
   readonly budget: number;
   /** Hints, each more revealing than the one before. */
@@ -40,6 +43,7 @@ export const challenges: readonly Challenge[] = [
       'These members have a bug: they serve every read from their own copy, without ReadIndex. c1 writes x, and c2 reads it. Make c2 read a value that has already been overwritten.',
     ),
     goal: 'history/linearizability',
+    view: staleRead,
     budget: 1,
     hints: [
       translatable('Watch which member responds to c2.'),
@@ -61,6 +65,7 @@ export const challenges: readonly Challenge[] = [
       'This cluster has no bug, and it tolerates the crash of any two members. Leave it without a leader for six seconds.',
     ),
     goal: 'always/leader-within-6s',
+    view: noLeader,
     budget: 2,
     hints: [
       translatable('A leader needs three members that can reach each other.'),
@@ -82,6 +87,7 @@ export const challenges: readonly Challenge[] = [
       'This cluster has no bug. Two clients take turns with a lock, which is a key with a lease of two seconds. Its holder works for eight seconds. Make both clients work at once.',
     ),
     goal: 'always/one-worker',
+    view: twoHolders,
     budget: 1,
     hints: [
       translatable('Crashing a member does not help: a new leader extends every lease.'),
@@ -105,6 +111,7 @@ export const challenges: readonly Challenge[] = [
       'fsync is off on all three members: it reports success, but nothing reaches the disk. Make the cluster forget a write that it has acknowledged.',
     ),
     goal: 'etcd/acknowledged-writes',
+    view: lostWrite,
     budget: 3,
     hints: [
       translatable('Look inside a member to see where its newest entries are.'),
@@ -127,6 +134,7 @@ export const challenges: readonly Challenge[] = [
       'These members have a bug that etcd had until 3.5.13: a leader revokes expired leases without checking that it still leads. c2 renews its lease on time. Make it lose the lease anyway.',
     ),
     goal: 'lease/renewal-holds',
+    view: liveLease,
     budget: 1,
     hints: [
       translatable('Only the leader tracks when a lease expires. An old leader does not see later renewals.'),

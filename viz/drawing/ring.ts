@@ -1,15 +1,16 @@
 /**
- * Draws one instant of a run: machines in a ring with messages in flight, clients below them, and tables with
- * the machines' logs, leases and so on. Everything comes from the trace and from the machines' views
+ * Draws one instant of a run: machines in a ring with messages in flight, clients next to them, and tables
+ * with the machines' logs, leases and so on. Everything comes from the trace and from the machines' views
  * (sim/trace/machine_view.ts).
  *
  * The picture fills its SVG element. It is laid out in CSS pixels, so that text stays legible on a phone, and
  * is scaled up only on large screens. Instants can be drawn in any order. panels/stage.ts animates them.
  */
 import type { Lane } from '../../sim/base/lane.ts';
+import { machineOfClient } from '../model/connections.ts';
 import { Group, groupNames } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { networkAt } from '../model/sides.ts';
+import { networkAt, type Side } from '../model/sides.ts';
 import { t, translated } from '../model/text.ts';
 import { type Box, RingCanvas, textWidth } from './ring_canvas.ts';
 import { drawClients } from './ring_clients.ts';
@@ -17,15 +18,18 @@ import {
   type BeginnerLevel,
   colorsOf,
   detailedMax,
+  type GoalPicture,
+  type Highlight,
   type Instant,
   machineState,
   type MachineState,
   type StageFocus,
   type Subject,
 } from './ring_frame.ts';
-import { layOut, Motion } from './ring_layout.ts';
+import { goalTable } from './ring_goal.ts';
+import { layOut, type LayoutInput, Motion, type RingLayout } from './ring_layout.ts';
 import { drawMachines } from './ring_machines.ts';
-import { drawLinks, drawMessages, drawWalls, latestTarget } from './ring_network.ts';
+import { drawLinks, drawMessages, drawWalls } from './ring_network.ts';
 import { drawTable, heightOf, type Table, tableOf } from './ring_tables.ts';
 import { groupColor, type Palette } from './theme.ts';
 
@@ -36,6 +40,10 @@ export interface RingView {
   readonly focus?: StageFocus | undefined;
   /** The clients that matter, most important first. Default: the first ones that fit. */
   readonly clients?: readonly string[] | undefined;
+  /** Default: nothing is marked or dimmed. */
+  readonly highlight?: Highlight | undefined;
+  /** The goal of a challenge, which is drawn before any other table. */
+  readonly goal?: GoalPicture | undefined;
   /** For a picture that is not on the page: its size in pixels, and the playback time in ms. */
   readonly offscreen?: { readonly width: number; readonly height: number; readonly nowMs: number };
 }
@@ -47,8 +55,16 @@ const clientPitchMin = 140;
 const clientsMax = 6;
 const legendHeight = 26;
 
-/** The animation state of each element, from which its next frame continues. */
-const pictures = new WeakMap<SVGSVGElement, { readonly motion: Motion; size: string; frame: number }>();
+/** The state of an element, from which its next frame continues. */
+interface Picture {
+  readonly motion: Motion;
+  size: string;
+  frame: number;
+  /** The latest layout and its input. Placing the clients takes too long to repeat in each frame. */
+  laidOut?: { readonly key: string; readonly layout: RingLayout };
+}
+
+const pictures = new WeakMap<SVGSVGElement, Picture>();
 
 export class Ring {
   private readonly element: SVGSVGElement;
@@ -75,39 +91,18 @@ export class Ring {
     const instant = this.instantOn(
       new RingCanvas(view.palette, width / scale, height / scale, view.plain !== null),
     );
-    const { canvas, focus, network, clients, plain } = instant;
+    const { canvas } = instant;
     const area = this.drawTablesAndLegend(instant);
-    const hasChips = focus.subjects.some((subject) => chipSubjects.includes(subject));
-    const isLarge = plain !== null && !canvas.isSmall;
-    const sizes = {
-      chipHeight: !hasChips ? 0 : isLarge ? 28 : canvas.font + (canvas.isSmall && plain !== null ? 11 : 9),
-      clientHeight: plain === 'glance' ? 28 : 2 * canvas.font + (canvas.isSmall ? 11 : 16),
-    };
-    const ids = clients.map(({ id }) => id);
-    // For beginners, a client stands below the side that it talks to, so that its line does not cross a wall.
-    const sideOf = (client: number): number => {
-      const machine = latestTarget(this.model, client, this.atNs);
-      return machine < 0 ? 0.5 : network.sides.findIndex(({ machines }) => machines.includes(machine));
-    };
-    if (plain !== null && network.sides.length > 1) ids.sort((a, b) => sideOf(a) - sideOf(b));
-    const target = layOut(area, {
-      ...sizes,
-      sides: network.sides.map((side) => ({
-        ...side,
-        clients: side.clients.filter((id) => ids.includes(id)),
-      })),
-      clients: ids,
-      clientGapMin: focus.subjects.includes('watches') ? 30 : 6,
-      radiusMax: canvas.isSmall ? 36 : plain === null ? 48 : 56,
-    });
-
     const size = `${width} ${height}`;
     const picture = pictures.get(element) ?? { motion: new Motion(), size, frame: 0 };
     pictures.set(element, picture);
+    const input = layoutInputOf(instant);
+    const key = JSON.stringify([area, input]);
+    if (picture.laidOut?.key !== key) picture.laidOut = { key, layout: layOut(area, input) };
     const isStill = view.offscreen === undefined && reducedMotion().matches;
     const { motion } = picture;
     const layout = motion.follow(
-      target,
+      picture.laidOut.layout,
       view.offscreen?.nowMs ?? performance.now(),
       isStill || size !== picture.size,
     );
@@ -116,7 +111,7 @@ export class Ring {
     if (motion.distance > 0 && view.offscreen === undefined)
       picture.frame = requestAnimationFrame(() => this.draw());
 
-    const frame = { ...instant, ...sizes, ...layout };
+    const frame = { ...instant, ...layout, chipHeight: input.chipHeight };
     // Floating labels come last, because they avoid everything that is drawn before them.
     drawWalls(frame, Math.max(0, 1 - motion.distance / 80));
     drawMachines(frame);
@@ -134,7 +129,52 @@ export class Ring {
     const clients = this.clientsFor(
       Math.max(1, Math.min(clientsMax, Math.floor(canvas.width / clientPitchMin))),
     );
-    return { canvas, model, atNs, plain, focus, machines, clients, network: networkAt(model, atNs) };
+    const connections = this.connectionsOf(clients, machines, focus);
+    const { marked = [], lit } = view.highlight ?? {};
+    const suspects = machines.flatMap(({ lane, view: own }) =>
+      marked.includes(lane.id) ? (own.suspicions ?? []) : [],
+    );
+    const kept = [...marked, ...(lit ?? []), ...suspects.map(({ member }) => member)].flatMap((id) => [
+      id,
+      connections.get(id),
+    ]);
+    const others = [...machines.flatMap(({ lane, state }) => (state === 'leader' ? [] : lane)), ...clients];
+    return {
+      canvas,
+      model,
+      atNs,
+      plain,
+      focus,
+      machines,
+      clients,
+      connections,
+      network: networkAt(model, atNs),
+      marked: new Set(marked),
+      dimmed: new Set(others.flatMap(({ id }) => (lit === undefined || kept.includes(id) ? [] : id))),
+      goal: view.goal,
+    };
+  }
+
+  /** Returns each client's machine: the one that serves its watch, or else the one that it sends to. */
+  private connectionsOf(
+    clients: readonly Lane[],
+    machines: readonly MachineState[],
+    { subjects }: StageFocus,
+  ): Map<number, number> {
+    const { model, atNs } = this;
+    // A broken stream is drawn until the client has another.
+    const servers = machines
+      .filter(() => subjects.includes('watches'))
+      .toSorted((a, b) => Number(a.state === 'down') - Number(b.state === 'down'));
+    const connections = new Map<number, number>();
+    for (const { id } of machines.length > detailedMax ? [] : clients) {
+      const server = servers.find(({ view }) =>
+        view.watches?.some(({ client }) => model.clients[client - 1]?.id === id),
+      );
+      const machine = server?.lane.id ?? machineOfClient(model, id, atNs);
+      if (machines.some(({ lane }) => lane.id === machine)) connections.set(id, machine as number);
+    }
+    return connections;
   }
 
   private clientsFor(room: number): readonly Lane[] {
@@ -149,35 +189,75 @@ export class Ring {
 
   /** Draws the tables below the ring, or next to it in a wide picture. Returns the area that is left. */
   private drawTablesAndLegend(instant: Instant): Box {
-    const { canvas, focus, machines } = instant;
+    const { canvas, focus, machines, goal } = instant;
     const isOwnChoice = this.view.focus === undefined;
     const hasLegend =
       isOwnChoice && instant.plain === null && !canvas.isSmall && this.model.members.length > 0;
     if (hasLegend) drawLegend(canvas);
     const [width, height] = [canvas.width, canvas.height - (hasLegend ? legendHeight : 0)];
-    const isWide = width > 1.72 * height && width > 640;
+    const hasLog = focus.subjects.includes('log');
+    // A goal's chart is low, and needs the whole width for its time axis.
+    const isWide = width > 1.72 * height && width > 640 && (goal === undefined || canvas.isSmall || hasLog);
     const gap = canvas.isSmall ? 4 : 12;
-    const tables: Table[] = [];
-    let used = 0;
+    const tables: Table[] = goal === undefined ? [] : [goalTable(instant, goal)];
+    let used = tables.reduce((sum, table) => sum + heightOf(canvas, table) + gap, 0);
     for (const subject of machines.length > detailedMax ? [] : focus.subjects) {
       const table = tableOf(instant, subject);
       if (table === null) continue;
       const needed = used + heightOf(canvas, table) + gap;
       // The ring keeps enough room for its circles.
-      if (needed > (isWide ? height : height - (isOwnChoice ? 0.55 * height : 150))) continue;
+      if (needed > (isWide ? height : height - (isOwnChoice || goal ? 0.55 * height : 150))) continue;
       tables.push(table);
       used = needed;
     }
     const tablesWidth = isWide ? 0.44 * width : Math.min(width - 2, 820);
     const x = isWide ? width - tablesWidth - 1 : (width - tablesWidth) / 2;
     let y = isWide ? (height - used) / 2 : height - used;
+    const markedNames = machines.flatMap(({ lane }) => (instant.marked.has(lane.id) ? lane.name : []));
     for (const table of tables) {
-      drawTable(canvas, table, { x, y: y + gap, width: tablesWidth, height: 0 });
+      drawTable(canvas, table, { x, y: y + gap, width: tablesWidth, height: 0 }, markedNames);
       y += heightOf(canvas, table) + gap;
     }
     if (tables.length === 0) return { x: 0, y: 0, width, height };
     return isWide ? { x: 0, y: 0, width: x - 16, height } : { x: 0, y: 0, width, height: height - used };
   }
+}
+
+function layoutInputOf({
+  canvas,
+  focus,
+  network,
+  clients,
+  connections,
+  machines,
+  plain,
+}: Instant): LayoutInput {
+  const { isSmall, font } = canvas;
+  const hasChips = focus.subjects.some((subject) => chipSubjects.includes(subject));
+  const isLarge = plain !== null && !isSmall;
+  // A client that reaches several sides stands on the side of its machine.
+  const sideOf = (client: number): Side | undefined =>
+    network.sides.find((side) => side.clients.includes(client)) ??
+    network.sides.find((side) => side.machines.includes(connections.get(client) ?? -1)) ??
+    network.sides.at(-1);
+  const ids = clients.map(({ id }) => id);
+  const hasMonitors = machines.some(({ view }) => view.monitor !== undefined);
+  return {
+    sides: network.sides.map((side) => ({ ...side, clients: ids.filter((id) => sideOf(id) === side) })),
+    connections: [...connections],
+    chipHeight: !hasChips ? 0 : isLarge ? 28 : font + (isSmall && plain !== null ? 11 : 9),
+    badgeWidth: plain === 'glance' ? 70 : (hasMonitors ? 14 : 11) * Math.min(14, font),
+    card:
+      plain === 'glance'
+        ? { height: 28, widths: [46], gap: 36 }
+        : {
+            height: 2 * font + (isSmall ? 11 : 16),
+            widths: isSmall ? [177, 150, 128] : [220, 195, 12 * font],
+            gap: isSmall ? 36 : 70,
+          },
+    clientGapMin: focus.subjects.includes('watches') ? 30 : 6,
+    radiusMax: isSmall ? 36 : plain === null ? 48 : 56,
+  };
 }
 
 let reducedMotionQuery: MediaQueryList | undefined;

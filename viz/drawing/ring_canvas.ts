@@ -4,7 +4,7 @@
  * exported as it is.
  *
  * Labels never overlap. Text is measured and shortened to fit its place, and a label without a fixed place
- * (`float`) takes the first position that is still free, or is left out.
+ * (`float`) takes the nearest position that is still free, or is left out.
  */
 import { svg } from './dom.ts';
 import { type Palette, rgbOf } from './theme.ts';
@@ -25,6 +25,7 @@ export type Attributes = Readonly<Record<string, string | number>>;
 /** The layers from the bottom up, with the element that each holds. A layer is the group `.ring-NAME`. */
 const layerTags = {
   sides: 'rect',
+  halos: 'rect',
   links: 'line',
   grips: 'line',
   trails: 'path',
@@ -67,15 +68,28 @@ export function tint({ background }: Palette, color: string, share = 0.12): stri
     const base = under[at] as number;
     return Math.round(base + (channel - base) * share);
   });
-  return `rgb(${channels.join(' ')})`;
+  return `#${channels.map((channel) => channel.toString(16).padStart(2, '0')).join('')}`;
 }
 
 export function boxAround({ x, y }: Point, width: number, height: number): Box {
   return { x: x - width / 2, y: y - height / 2, width, height };
 }
 
-const overlaps = (a: Box, b: Box): boolean =>
+export const overlaps = (a: Box, b: Box): boolean =>
   a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
+
+/** Returns the distance from a point to the nearest point of a box, or 0 if it is inside. */
+export function distanceToBox({ x, y }: Point, box: Box): number {
+  const dx = Math.max(box.x - x, 0, x - box.x - box.width);
+  const dy = Math.max(box.y - y, 0, y - box.y - box.height);
+  return Math.sqrt(dx * dx + dy * dy);
+}
+
+/** The share of its colour that a dimmed shape keeps. Dimmed text has a contrast of 4.5:1 on such a fill. */
+export const dimmedShares = { fill: 0.25, stroke: 0.4, text: 0.75 };
+
+/** The angles, from the preferred direction, at which a floating label is tried. */
+const floatAngles = [0, 4, 1, -1, 3, -3, 2, -2].map((eighths) => (eighths * Math.PI) / 4);
 
 const chipPadding = 6;
 const chipWeight = 600;
@@ -89,6 +103,7 @@ export class RingCanvas {
   /** The usual font size. */
   readonly font: number;
   private readonly shapes = new Map<Layer, Attributes[]>();
+  private isDimming = false;
   private readonly boxes: Box[] = [];
   private readonly discs: (Point & { readonly radius: number })[] = [];
 
@@ -104,7 +119,32 @@ export class RingCanvas {
   add(layer: Layer, shape: Attributes): void {
     const shapes = this.shapes.get(layer) ?? [];
     this.shapes.set(layer, shapes);
-    shapes.push(shape);
+    shapes.push(this.isDimming ? this.dimmed(layer, shape) : shape);
+  }
+
+  /** Calls `draw`. If `isDimmed`, the shapes that it adds are pale. */
+  dimming<Result>(isDimmed: boolean, draw: () => Result): Result {
+    this.isDimming = isDimmed;
+    const result = draw();
+    this.isDimming = false;
+    return result;
+  }
+
+  /** Blends colours with the background. With opacity, the links would show through the machines. */
+  private dimmed(layer: Layer, shape: Attributes): Attributes {
+    const { palette } = this;
+    if (layer === 'labels') return { ...shape, fill: tint(palette, palette.ink, dimmedShares.text) };
+    const pale: Record<string, string | number> = { ...shape, 'data-dimmed': '' };
+    for (const name of ['fill', 'stroke'] as const) {
+      const color = String(shape[name]);
+      if (color.startsWith('#')) pale[name] = tint(palette, color, dimmedShares[name]);
+    }
+    return pale;
+  }
+
+  /** Draws the glow that marks the subject of a lesson's step, behind a rounded box. */
+  halo(box: Box, rx: number): void {
+    this.add('halos', { ...box, rx, fill: tint(this.palette, this.palette.groups[2] as string, 0.4) });
   }
 
   /** Keeps floating labels out of a rectangle. */
@@ -120,9 +160,7 @@ export class RingCanvas {
   isFree(box: Box): boolean {
     const { x, y, width, height } = box;
     if (x < 0 || y < 0 || x + width > this.width || y + height > this.height) return false;
-    const touches = (disc: (typeof this.discs)[number]): boolean =>
-      Math.hypot(Math.max(x - disc.x, 0, disc.x - x - width), Math.max(y - disc.y, 0, disc.y - y - height)) <
-      disc.radius;
+    const touches = (disc: (typeof this.discs)[number]): boolean => distanceToBox(disc, box) < disc.radius;
     return !this.boxes.some((other) => overlaps(box, other)) && !this.discs.some(touches);
   }
 
@@ -164,18 +202,26 @@ export class RingCanvas {
   }
 
   /**
-   * Draws a chip next to one of the points, if there is room. It tries the direction `aside` (a unit vector)
-   * first, and then the opposite one.
+   * Draws a chip next to one of the points, if there is room, and ties it to that point with a line. It keeps
+   * `clearance` from the point, and tries the direction `aside` (a unit vector) first.
    */
-  float(chip: Chip, points: readonly Point[], aside: Point): void {
+  float(chip: Chip, points: readonly Point[], aside: Point, clearance = 8): void {
     const size = Math.max(11, this.font - 1);
-    const [width, height] = [Math.min(11 * size, this.chipWidth(chip.text, size)), size + 7];
-    const distance = 8 + (Math.abs(aside.x) * width + Math.abs(aside.y) * height) / 2;
-    for (const { x, y } of points) {
-      for (const away of [distance, -distance]) {
-        const centre = { x: x + aside.x * away, y: y + aside.y * away };
-        if (this.isFree(boxAround(centre, width + 2, height + 2)))
+    const [width, height] = [Math.min(13 * size, this.chipWidth(chip.text, size)), size + 7];
+    const preferred = Math.atan2(aside.y, aside.x);
+    for (const away of [clearance, clearance + size, clearance + 2.2 * size]) {
+      for (const { x, y } of points) {
+        for (const angle of floatAngles) {
+          const [dx, dy] = [Math.cos(preferred + angle), Math.sin(preferred + angle)];
+          // The chip's edge or corner that faces the point.
+          const near = { x: x + dx * away, y: y + dy * away };
+          const shift = (share: number): number => Math.max(-1, Math.min(1, 2 * share)) / 2;
+          const centre = { x: near.x + shift(dx) * width, y: near.y + shift(dy) * height };
+          if (!this.isFree(boxAround(centre, width + 2, height + 2))) continue;
+          const d = `M${x.toFixed(1)} ${y.toFixed(1)}L${(near.x + 4 * dx).toFixed(1)} ${(near.y + 4 * dy).toFixed(1)}`;
+          this.add('trails', { d, stroke: chip.stroke, 'stroke-width': 2 });
           return this.chip(chip, boxAround(centre, width, height), size);
+        }
       }
     }
   }

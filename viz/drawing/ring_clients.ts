@@ -16,7 +16,7 @@ import type { RunModel } from '../model/run_model.ts';
 import { t, translatable, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { boxAround, type Point, tint } from './ring_canvas.ts';
-import { type BeginnerLevel, colorsOf, type RingFrame } from './ring_frame.ts';
+import { type BeginnerLevel, type CardText, colorsOf, type RingFrame } from './ring_frame.ts';
 
 /** Describes a request for beginners. */
 export function plainCall({ method, key, request, label }: Operation): string {
@@ -63,6 +63,7 @@ export function shortResponse(operation: Operation, plain: BeginnerLevel | null)
   if (result.endsWith('raft proposal dropped')) return t`request dropped`;
   // An error of etcd's ends with its cause: "etcdserver: mvcc: database space exceeded".
   if (status !== Status.ok) return translated(result.split(': ').at(-1) ?? '');
+  if (operation.method === 'leaseKeepAlive' && response['ttl'] === 0) return t`not found`;
   if (result === 'null') return t`not found`;
   if (!/^[[{"]/.test(result)) return translated(result.replaceAll(/ \d{9,}/g, ''));
   const { value = response['result'] } = fieldsOf(result);
@@ -128,71 +129,61 @@ export function watchProgress(
 }
 
 export function drawClients(frame: RingFrame): void {
-  const { canvas, model, atNs, plain, clientHeight } = frame;
-  const { palette, font } = canvas;
-  const { client: color } = colorsOf(palette);
-  for (const { id, name } of frame.clients) {
-    const centre = frame.places.get(id) as Point;
-    const { lines, isWaiting, isBad } = statusOf(frame, id);
-    const hasText = plain !== 'glance' && frame.clientWidth >= 90;
-    const box = boxAround(
-      centre,
-      hasText ? frame.clientWidth : Math.min(frame.clientWidth, 46),
-      clientHeight,
-    );
-    const isAway =
-      model.lives.get(id)?.gaps.some(({ startNs, endNs }) => startNs <= atNs && atNs < endNs) === true;
-    canvas.reserve(box);
-    canvas.add('clients', {
-      ...box,
-      rx: 9,
-      fill: isWaiting && !isAway ? tint(palette, color) : palette.background,
-      stroke: isAway ? palette.faultText : isWaiting ? color : palette.faint,
-      'stroke-width': 1.5,
-      ...(isAway && { 'stroke-dasharray': '4 5' }),
-      role: 'img',
-      'aria-label': [`${name}:`, ...lines].join(' '),
-    });
-    if (!hasText || lines.length === 0) {
-      canvas.write(name, centre, { size: font + 2, weight: 700 });
-      continue;
-    }
-    const nameWidth = canvas.write(
-      name,
-      { x: box.x + 7, y: centre.y },
-      { size: font + 2, weight: 700, anchor: 'start' },
-    );
-    const x = box.x + nameWidth + font + 2;
-    lines.forEach((line, at) => {
-      const y = centre.y + (at - (lines.length - 1) / 2) * (font + 3);
-      const isLast = at === lines.length - 1;
-      const fill = isLast && isBad ? palette.faultText : isLast && isWaiting ? palette.muted : palette.ink;
-      const weight = isLast && !isWaiting ? 650 : 500;
-      canvas.write(
-        line,
-        { x, y },
-        { size: font, fill, weight, anchor: 'start', widthMax: box.x + box.width - x - 3 },
-      );
-    });
-  }
+  for (const { id, name } of frame.clients)
+    frame.canvas.dimming(frame.dimmed.has(id), () => drawCard(frame, id, name));
 }
 
-function statusOf(
-  { model, atNs, plain }: RingFrame,
-  lane: number,
-): { lines: string[]; isWaiting: boolean; isBad: boolean } {
+function drawCard(frame: RingFrame, id: number, name: string): void {
+  const { canvas, model, atNs, plain, cardHeight } = frame;
+  const { palette, font } = canvas;
+  const { client: color, data } = colorsOf(palette);
+  const [centre, width] = [frame.places.get(id) as Point, frame.cardWidths.get(id) as number];
+  const { lines, outcome, isActive = false } = frame.goal?.cards?.get(id) ?? statusOf(frame, id);
+  const hasText = width >= 90;
+  const box = boxAround(centre, hasText ? width : Math.min(width, 46), cardHeight);
+  const isAway =
+    model.lives.get(id)?.gaps.some(({ startNs, endNs }) => startNs <= atNs && atNs < endNs) === true;
+  const accent = isActive ? data : outcome === 'pending' ? color : undefined;
+  canvas.reserve(box);
+  if (frame.marked.has(id)) canvas.halo(boxAround(centre, box.width + 10, box.height + 10), 13);
+  canvas.add('clients', {
+    ...box,
+    rx: 9,
+    fill: accent === undefined || isAway ? palette.background : tint(palette, accent),
+    stroke: isAway ? palette.faultText : (accent ?? palette.faint),
+    'stroke-width': isActive ? 3 : 1.5,
+    ...(isAway && { 'stroke-dasharray': '4 5' }),
+    'aria-label': [`${name}:`, ...lines].join(' '),
+    ...(plain === null ? { 'data-lane': id, role: 'button', tabindex: 0 } : { role: 'img' }),
+  });
+  const nameStyle = { size: font + 2, weight: 700 };
+  if (!hasText || lines.length === 0) return void canvas.write(name, centre, nameStyle);
+  const nameWidth = canvas.write(name, { x: box.x + 7, y: centre.y }, { ...nameStyle, anchor: 'start' });
+  const x = box.x + nameWidth + font + 2;
+  lines.forEach((line, at) => {
+    const y = centre.y + (at - (lines.length - 1) / 2) * (font + 3);
+    const isLast = at === lines.length - 1;
+    const fill = isLast
+      ? { bad: palette.faultText, pending: palette.muted, good: palette.ink }[outcome]
+      : palette.ink;
+    const weight = isLast && outcome !== 'pending' ? 650 : 500;
+    const widthMax = box.x + box.width - x - 3;
+    canvas.write(line, { x, y }, { size: font, fill, weight, anchor: 'start', widthMax });
+  });
+}
+
+function statusOf({ model, atNs, plain }: RingFrame, lane: number): CardText {
   const [operation, watch] = [latestOperation(model, lane, atNs), watchProgress(model, lane, atNs)];
   if (watch !== null && (operation === undefined || operation.endNs < watch.atNs)) {
     const { revision, isV2, error } = watch;
     const progress =
       error !== null ? t`error ${error}` : isV2 ? t`at change ${revision}` : t`at revision ${revision}`;
-    return { lines: [t`watches`, progress], isWaiting: false, isBad: error !== null };
+    return { lines: [t`watches`, progress], outcome: error === null ? 'good' : 'bad' };
   }
-  if (operation === undefined) return { lines: [], isWaiting: false, isBad: false };
-  const isWaiting = operation.returnEvent < 0 || atNs < operation.endNs;
-  return {
-    lines: [shortCall(operation, plain), isWaiting ? t`waiting` : shortResponse(operation, plain)],
-    isWaiting,
-    isBad: !isWaiting && (operation.status !== Status.ok || operation.illegal !== null),
-  };
+  if (operation === undefined) return { lines: [], outcome: 'good' };
+  const call = shortCall(operation, plain);
+  if (operation.returnEvent < 0 || atNs < operation.endNs)
+    return { lines: [call, t`waiting`], outcome: 'pending' };
+  const isBad = operation.status !== Status.ok || operation.illegal !== null;
+  return { lines: [call, shortResponse(operation, plain)], outcome: isBad ? 'bad' : 'good' };
 }

@@ -57,6 +57,45 @@ export interface StageFocus {
   readonly hidesClients?: boolean;
 }
 
+/** The machines and clients that the picture is about, by lane id. */
+export interface Highlight {
+  /** The ones to look at, which get a halo. */
+  readonly marked: readonly number[];
+  /**
+   * The others that take part. The rest is dimmed, except for leaders, the machines that these clients talk
+   * to, and those that a marked machine suspects.
+   */
+  readonly lit: readonly number[];
+}
+
+/** A time range on a goal's chart. A `wrong` one violates the goal, and an `unsure` one has no response. */
+export interface GoalBar {
+  readonly fromNs: number;
+  readonly toNs: number;
+  readonly label: string;
+  readonly tone: 'usual' | 'unsure' | 'wrong';
+}
+
+/** The state of a challenge's goal at one instant. All of its text is translated. */
+export interface GoalPicture {
+  /** The state in a few words, such as "c1 holds the lock". */
+  readonly title: string;
+  /** Each row's bars are in time order, and none goes beyond the instant. */
+  readonly rows: readonly { readonly name: string; readonly bars: readonly GoalBar[] }[];
+  /** By client id: the text of its card, instead of its latest request. */
+  readonly cards?: ReadonlyMap<number, CardText>;
+  /** The time range to shade in all rows, because it shows the violation. */
+  readonly shaded?: { readonly fromNs: number; readonly toNs: number } | undefined;
+}
+
+/** The lines on a client's card. The last one is the outcome. */
+export interface CardText {
+  readonly lines: readonly string[];
+  /** Whether the card is tinted, because the client is at work (default false). */
+  readonly isActive?: boolean;
+  readonly outcome: 'pending' | 'good' | 'bad';
+}
+
 /** A machine at the instant that is drawn. */
 export interface MachineState {
   readonly lane: Lane;
@@ -79,14 +118,19 @@ export interface Instant {
   readonly machines: readonly MachineState[];
   /** The clients that are drawn. */
   readonly clients: readonly Lane[];
+  /** The machine that each of them talks to, if it has one. */
+  readonly connections: ReadonlyMap<number, number>;
   readonly network: NetworkState;
+  /** The lanes that have a halo, and those that are dimmed. */
+  readonly marked: ReadonlySet<number>;
+  readonly dimmed: ReadonlySet<number>;
+  readonly goal: GoalPicture | undefined;
 }
 
 /** An instant with its layout. */
 export interface RingFrame extends Instant, RingLayout {
   /** The height of the row of chips below each machine, or 0. */
   readonly chipHeight: number;
-  readonly clientHeight: number;
 }
 
 /** Clusters with more machines than this are drawn without links, tables or status labels. */

@@ -1,6 +1,6 @@
 /**
  * Places the stage's machines and clients. Each side of a partition gets a column, with its machines in a
- * ring and its clients below. The circles are as large as the room allows.
+ * ring and its clients next to the machines that they talk to. The circles are as large as the room allows.
  *
  *        n1     |      n2
  *               |
@@ -10,18 +10,21 @@
  * When the layout changes, `Motion` moves everything there gradually.
  */
 import type { Side } from '../model/sides.ts';
-import type { Box, Point } from './ring_canvas.ts';
+import { type Box, boxAround, type Point } from './ring_canvas.ts';
+import { type CardSizes, centreOf, placeCards } from './ring_cards.ts';
 
 /** The machines and clients to place on the stage, and the space that they need. */
 export interface LayoutInput {
-  /** The sides, with only the clients that are drawn. */
+  /** The sides, which together have all clients that are drawn. */
   readonly sides: readonly Side[];
-  /** All clients that are drawn. Those that are in no side reach across the walls. */
-  readonly clients: readonly number[];
+  /** Pairs of a client and the machine that it talks to. */
+  readonly connections: readonly (readonly [client: number, machine: number])[];
   /** The height of the row of chips below each machine, or 0. */
   readonly chipHeight: number;
-  readonly clientHeight: number;
-  /** The least room between the machines and the clients. */
+  /** The room for a chip above each machine. */
+  readonly badgeWidth: number;
+  readonly card: CardSizes;
+  /** The least room between the machines and a row of clients. */
   readonly clientGapMin: number;
   readonly radiusMax: number;
 }
@@ -30,9 +33,11 @@ export interface RingLayout {
   /** The centre of each machine and client. */
   readonly places: ReadonlyMap<number, Point>;
   readonly radius: number;
-  /** The width of a machine's row of chips, and of a client's card. */
+  /** The width of a machine's row of chips. */
   readonly chipsWidth: number;
-  readonly clientWidth: number;
+  /** The width of each client's card. */
+  readonly cardWidths: ReadonlyMap<number, number>;
+  readonly cardHeight: number;
   /** The area of each side. There is a wall between neighbours. */
   readonly columns: readonly Box[];
 }
@@ -44,15 +49,40 @@ const headroom = 7;
 const wallWidth = 16;
 const radiusMin = 7;
 
+/** The machines move only if that lowers the cost of a client's place (ring_cards.ts) by this much. */
+const gainMin = 150;
+/** A ring that is lower than this becomes a line, which costs `flatnessCost` for each missing pixel. */
+const [roundHeightMin, flatnessCost] = [140, 8];
+
+/**
+ * Keeps a row below the machines free for the clients. If that leaves a client in a bad place, it tries a row
+ * above them, and then both.
+ */
 export function layOut(area: Box, input: LayoutInput): RingLayout {
-  const { sides, clients, clientHeight } = input;
-  const clientsHeight =
-    clients.length === 0
-      ? 0
-      : clientHeight + Math.min(44, Math.max(input.clientGapMin, area.height * 0.2 - 44));
-  const isDivided = clients.every((client) => sides.some((side) => side.clients.includes(client)));
-  const columns = columnsOf({ ...area, height: area.height - (isDivided ? 0 : clientHeight + 4) }, sides);
-  const rings = columns.map((column) => ({ ...column, height: area.height - clientsHeight }));
+  let best = layOutWith(area, input, ['below']);
+  for (const rows of [['above'], ['below', 'above']] as const) {
+    if (best.cost < gainMin) break;
+    const other = layOutWith(area, input, rows);
+    if (other.cost + gainMin <= best.cost) best = other;
+  }
+  return best;
+}
+
+function layOutWith(
+  area: Box,
+  input: LayoutInput,
+  rows: readonly ('above' | 'below')[],
+): RingLayout & { readonly cost: number } {
+  const { sides, card, chipHeight } = input;
+  const rowHeight = sides.every(({ clients }) => clients.length === 0)
+    ? 0
+    : card.height + Math.min(56, Math.max(input.clientGapMin, area.height * 0.2 - 44));
+  const columns = columnsOf(area, sides);
+  const ring = {
+    y: area.y + (rows.includes('above') ? rowHeight : 0),
+    height: area.height - rows.length * rowHeight,
+  };
+  const rings = columns.map((column) => ({ ...column, ...ring }));
   const chipsWidth = Math.min(
     210,
     ...sides.map(({ machines }, at) =>
@@ -68,17 +98,28 @@ export function layOut(area: Box, input: LayoutInput): RingLayout {
   while (radius > radiusMin && isCrowded(placesAt(radius), radius, chipsWidth, input)) radius--;
 
   const places = new Map(placesAt(radius));
-  const rows = isDivided
-    ? sides.map((side, at) => [side.clients, columns[at] as Box] as const)
-    : [[clients, area] as const];
-  let clientWidth = 220;
-  for (const [row, { x, width }] of rows) {
-    const pitch = Math.min(300, width / Math.max(1, row.length));
-    if (row.length > 0) clientWidth = Math.min(clientWidth, pitch - 10);
-    const y = area.y + area.height - clientHeight / 2 - 4;
-    row.forEach((id, at) => places.set(id, { x: x + width / 2 + pitch * (at - (row.length - 1) / 2), y }));
-  }
-  return { places, radius, chipsWidth, clientWidth, columns };
+  const [machineOf, cardWidths] = [new Map(input.connections), new Map<number, number>()];
+  const inset = card.height / 2 + 4;
+  const rowYs = rows.map((row) => area.y + (row === 'above' ? inset : area.height - inset));
+  const costs = sides.map((side, at) => {
+    const machines = side.machines.map((id) => places.get(id) as Point);
+    const chips = machines.flatMap(({ x, y }) => [
+      boxAround({ x, y: y - radius - 4 }, input.badgeWidth, 3 * headroom),
+      ...(chipHeight === 0 ? [] : [boxAround({ x, y: y + radius + chipHeight / 2 }, chipsWidth, chipHeight)]),
+    ]);
+    const { cards, cost } = placeCards(
+      { column: columns[at] as Box, rows: rowYs, machines, reach: radius + rim, chips },
+      side.clients.map((id) => ({ id, machine: places.get(machineOf.get(id) ?? -1) })),
+      card,
+    );
+    for (const [id, box] of cards) {
+      places.set(id, centreOf(box));
+      cardWidths.set(id, box.width);
+    }
+    return cost;
+  });
+  const cost = Math.max(...costs) + flatnessCost * Math.max(0, roundHeightMin - ring.height);
+  return { places, radius, chipsWidth, cardWidths, cardHeight: card.height, columns, cost };
 }
 
 /** Returns the number of machines that a ring has side by side. */

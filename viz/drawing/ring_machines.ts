@@ -1,6 +1,6 @@
 /**
- * Draws the stage's machines: a circle with the name and role, the election timer around it, the votes above
- * it, and a row of chips below it.
+ * Draws the stage's machines: a circle with the name and role, the election timer around it, the votes or
+ * its monitor above it, and a row of chips below it.
  *
  * A leader is filled. If another machine leads a later term, it is only tinted. All timers use one scale, so
  * the shortest arc is the timer that expires first.
@@ -18,10 +18,15 @@ export function drawMachines(frame: RingFrame): void {
   for (const machine of frame.machines) {
     const centre = frame.places.get(machine.lane.id) as Point;
     const chips = frame.chipHeight === 0 ? [] : chipsOf(frame, machine);
-    drawCircle(frame, machine, centre, chips);
-    drawTimer(frame, machine, centre);
-    drawVotes(frame, machine, centre);
-    drawChips(frame, chips, centre);
+    const haloSize = 2 * (frame.radius + rim + (frame.canvas.isSmall ? 3 : 6));
+    if (frame.marked.has(machine.lane.id)) frame.canvas.halo(boxAround(centre, haloSize, haloSize), haloSize);
+    frame.canvas.dimming(frame.dimmed.has(machine.lane.id), () => {
+      drawCircle(frame, machine, centre, chips);
+      drawTimer(frame, machine, centre);
+      if (machine.view.monitor === undefined) drawVotes(frame, machine, centre);
+      else drawMonitor(frame, machine, centre);
+      drawChips(frame, chips, centre);
+    });
   }
 }
 
@@ -169,6 +174,30 @@ function drawVotes(
     canvas.add('pips', { cx: box.x + 5 + pitch * (at + 0.5), cy: y, r: pitch * 0.33, fill, stroke });
   }
   canvas.write(text, { x: box.x + 9 + pips * pitch, y }, { size, weight: 600, anchor: 'start' });
+}
+
+/** Draws the process that decides on a failover, with how far it has got. */
+function drawMonitor(
+  { canvas, model, radius, chipsWidth, machines }: RingFrame,
+  { view, isAway }: MachineState,
+  { x, y }: Point,
+): void {
+  const { monitor: name = '', votes, voters = machines.length, suspicions: [suspicion] = [] } = view;
+  if (isAway) return;
+  const { palette } = canvas;
+  const { vote } = colorsOf(palette);
+  let state = suspicion && t`${model.info.lanes[suspicion.member]?.name} is down`;
+  if (votes !== undefined) state = 2 * votes.granted > voters ? t`won the vote` : t`${votes.granted} votes`;
+  const size = Math.max(11, canvas.font - 2);
+  const full = state === undefined ? name : `${name}: ${state}`;
+  const text = canvas.chipWidth(full, size) <= chipsWidth + 8 ? full : name;
+  const width = canvas.chipWidth(text, size);
+  const centre = { x: Math.max(width / 2 + 1, Math.min(canvas.width - width / 2 - 1, x)), y: y - radius - 4 };
+  const looks =
+    state === undefined
+      ? { fill: palette.background, stroke: palette.faint }
+      : { fill: tint(palette, vote, 0.4), stroke: vote };
+  canvas.chip({ text, ...looks }, boxAround(centre, width, size + 6), size);
 }
 
 // --- The chips below a machine

@@ -1,7 +1,7 @@
 /**
  * Draws the stage's network: links, the walls of a partition, watch streams and the messages in flight.
  *
- * A message is an arrow that grows from its sender to its receiver, and is labelled with what it carries. A
+ * A message is an arrow that grows from its sender to its receiver, and has a label tied to its head. A
  * response has a hollow head. A dropped message ends in a cross, at the wall if there is one.
  */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
@@ -82,17 +82,20 @@ const crossAt = ({ x, y }: Point, size: number): string =>
 
 /** Returns how far a machine or a client extends from its centre in a direction. */
 function extentOf(frame: RingFrame, lane: number, { x, y }: Point): number {
-  const { radius, chipHeight, clientWidth, clientHeight } = frame;
+  const { radius, chipHeight, cardHeight } = frame;
+  const cardWidth = frame.cardWidths.get(lane);
   const toBox = (halfWidth: number, depth: number): number =>
     Math.min(halfWidth / Math.abs(x), depth / Math.abs(y));
-  if (frame.clients.some(({ id }) => id === lane))
-    return toBox(clientWidth / 2, clientHeight / 2 + 7 * Math.abs(x)) + 3;
+  if (cardWidth !== undefined) return toBox(cardWidth / 2, cardHeight / 2) + 3;
   const belowChips = y > 0 && chipHeight > 0 ? toBox(radius, radius + chipHeight) : 0;
   return Math.max(radius + (frame.machines.length > detailedMax ? 1 : rim), belowChips);
 }
 
-const sideOf = ({ network }: RingFrame, lane: number): number =>
-  network.sides.findIndex(({ machines, clients }) => machines.includes(lane) || clients.includes(lane));
+const sideOf = ({ network, connections }: RingFrame, lane: number): number => {
+  const own = network.sides.findIndex(({ clients }) => clients.includes(lane));
+  const machine = connections.get(lane) ?? lane;
+  return own >= 0 ? own : network.sides.findIndex(({ machines }) => machines.includes(machine));
+};
 
 /** Returns the x of the first wall on the way between two endpoints, or null if there is none. */
 function wallBetween(frame: RingFrame, from: number, to: number): number | null {
@@ -129,7 +132,8 @@ export function drawLinks(frame: RingFrame): void {
   });
   if (frame.focus.subjects.includes('watches')) drawStreams(frame);
   if (frame.focus.subjects.includes('suspicions')) drawSuspicions(frame);
-  for (const { id } of frame.clients) drawConnection(frame, id);
+  for (const [client, machine] of frame.connections)
+    frame.canvas.dimming(frame.dimmed.has(client), () => drawConnection(frame, client, machine));
 }
 
 /** Draws one link. Each kind of blockage gets a label only once, and is then added to `explained`. */
@@ -183,33 +187,14 @@ function delayOf({ info }: RunModel, from: number, to: number, atNs: number): nu
   return last?.kind === 'link' ? (last.settings.delayMinNs ?? 0) : 0;
 }
 
-const requestTo = argument('requestSend', 'to');
-/** An operation's latest request is looked for among this many messages of its client. */
-const requestsSearched = 2000;
-
-/** Returns the machine that a client had sent its latest request to by `atNs`, or -1. */
-export function latestTarget(model: RunModel, client: number, atNs: number): number {
-  const { trace } = model;
-  const operation = latestOperation(model, client, atNs);
-  if (operation === undefined) return -1;
-  let target = -1;
-  const last = Math.min(trace.length - 1, operation.invokeEvent + requestsSearched);
-  for (let event = operation.invokeEvent; event <= last; event++) {
-    if ((trace.timesNs[event] as number) > Math.min(atNs, operation.endNs)) break;
-    if (trace.kinds[event] === Kind.requestSend && trace.lanes[event] === client)
-      target = trace.arg(event, requestTo);
-  }
-  return target;
-}
-
-/** Draws a dotted line from a client to the machine that it sent its latest request to. */
-function drawConnection(frame: RingFrame, client: number): void {
+/** Draws a dotted line from a client to its machine, or to the wall between them. */
+function drawConnection(frame: RingFrame, client: number, target: number): void {
   const { canvas, model, atNs } = frame;
-  const target = latestTarget(model, client, atNs);
-  if (!frame.places.has(target)) return;
+  if (latestOperation(model, client, atNs) === undefined) return;
   const [route, wallX] = [new Route(frame, client, target), wallBetween(frame, client, target)];
   const d = pathOf([route.at(0), route.at(wallX === null ? 1 : clamp(route.shareAt(wallX)))]);
-  canvas.add('trails', { d, stroke: canvas.palette.muted, 'stroke-width': 2, 'stroke-dasharray': '0.1 6' });
+  const dots = { 'stroke-width': 3, 'stroke-dasharray': '0.1 7' };
+  canvas.add('trails', { d, stroke: canvas.palette.muted, ...dots, 'data-client': client });
 }
 
 function drawStreams(frame: RingFrame): void {
@@ -235,7 +220,7 @@ function drawStreams(frame: RingFrame): void {
         continue;
       }
       canvas.add('trails', { d, stroke: tint(palette, color, 0.7), 'stroke-width': 5 });
-      canvas.add('messages', { d: route.head(1, 14), fill: color });
+      canvas.add('messages', { d: route.head(1, canvas.isSmall ? 14 : 20), fill: color });
       const text = revision === undefined ? t`watch` : t`revision ${revision}`;
       const points = [0.5, 0.7, 0.3, 0.9, 0.1].map((share) => route.at(share));
       canvas.float({ text, fill: tint(palette, color), stroke: color }, points, route.aside);
@@ -265,9 +250,8 @@ const messagesMax = 300;
 const labelledMax = 14;
 
 export function drawMessages(frame: RingFrame): void {
-  const { canvas, model, atNs, plain, places, network } = frame;
+  const { canvas, model, atNs, plain, places } = frame;
   const { messages } = model;
-  const { palette } = canvas;
   const rows = messagesTouching(messages, atNs, atNs + 1, messagesMax).filter(
     (row) =>
       isShown(messages.groups[row], plain) &&
@@ -281,52 +265,73 @@ export function drawMessages(frame: RingFrame): void {
   const rank = (row: number): number =>
     messages.groups[row] === Group.snapshot || messages.groups[row] === Group.read ? 0 : 1;
   rows.sort((a, b) => rank(a) - rank(b));
-  for (const row of rows) {
-    const [from, to, sentNs] = [messages.from[row], messages.to[row], messages.sentNs[row]] as [
-      number,
-      number,
-      number,
-    ];
-    const route = new Route(frame, from, to, frame.radius > 16 ? 7 : 2);
-    const isDropped = messages.outcomes[row] === Outcome.dropped;
-    const [blockage, wallX] = [network.blockage(from, to), wallBetween(frame, from, to)];
-    const isWaiting = blockage === 'held' || messages.outcomes[row] === Outcome.inFlight;
-    const flightNs = isWaiting ? messages.typicalFlightNs : visibleEndNs(messages, row) - sentNs;
-    const isStopped = blockage === 'held' || (isDropped && blockage !== undefined);
-    const reach = wallX !== null ? clamp(route.shareAt(wallX)) : isStopped ? blockedShare : 1;
-    const progress = clamp((atNs - sentNs) / Math.max(1, flightNs));
-    const { group: typeGroup, response } = typeOf(messages.types[row] as number, messages.ownTypes);
+  // All heads are drawn first, so that no label covers one.
+  const labels = rows.flatMap((row) => {
+    const [from, to] = [messages.from[row], messages.to[row]] as [number, number];
+    const isDimmed = frame.dimmed.has(from) || frame.dimmed.has(to);
     const text = isCalm ? labelOf(frame, row) : '';
-    const isMinor =
-      text === '' && (typeGroup === Group.heartbeat || (plain !== null && typeGroup === Group.append));
-    const color = groupColor(palette, isMinor ? Group.heartbeat : (messages.groups[row] as number));
-    const size = Math.min(frame.radius * 0.7, isMinor ? 7 : canvas.isSmall ? 11 : 14);
-    // The whole head is visible from the start, because playback can stop at a send.
-    const first = Math.min(reach, size / route.length);
-    const share = first + (reach - first) * progress;
-    if (isCalm && !isMinor) {
-      const d = pathOf([route.at(0), route.at(share, -size / 2)]);
-      canvas.add('trails', { d, stroke: color, 'stroke-width': 2, opacity: 0.45 });
-    }
-    canvas.add(
-      'messages',
-      isDropped && progress > 0.75
-        ? { d: crossAt(route.at(share, -size / 2), size / 2), stroke: palette.faultText, 'stroke-width': 2.5 }
-        : {
-            d: route.head(share, size),
-            fill: response ? palette.background : color,
-            stroke: color,
-            'stroke-width': 1.8,
-          },
-    );
-    if (text === '' || labelled.has(`${from} ${to}`)) continue;
+    const head = canvas.dimming(isDimmed, () => drawMessage(frame, row, text !== '', isCalm));
+    if (text === '' || labelled.has(`${from} ${to}`)) return [];
     labelled.add(`${from} ${to}`);
-    const points = [
-      route.at(share, -size / 2),
-      ...[0.25, 0.5].map((pull) => route.at(share + (0.5 - share) * 2 * pull)),
-    ];
-    canvas.float({ text, fill: palette.background, stroke: tint(palette, color, 0.7) }, points, route.aside);
+    return [{ text, isDimmed, ...head }];
+  });
+  const { background: fill } = canvas.palette;
+  for (const { text, isDimmed, centre, aside, radius, color: stroke } of labels)
+    canvas.dimming(isDimmed, () => canvas.float({ text, fill, stroke }, [centre], aside, radius + 2));
+}
+
+/** The head of a message, as its label needs to know it. */
+interface Head {
+  readonly centre: Point;
+  readonly radius: number;
+  readonly aside: Point;
+  readonly color: string;
+}
+
+function drawMessage(frame: RingFrame, row: number, hasLabel: boolean, isCalm: boolean): Head {
+  const { canvas, model, atNs, plain, network } = frame;
+  const { messages } = model;
+  const { palette } = canvas;
+  const [from, to, sentNs] = [messages.from[row], messages.to[row], messages.sentNs[row]] as [
+    number,
+    number,
+    number,
+  ];
+  const isOfClient = frame.cardWidths.has(from) || frame.cardWidths.has(to);
+  const route = new Route(frame, from, to, isOfClient ? 0 : frame.radius > 16 ? frame.radius / 5 : 2);
+  const isDropped = messages.outcomes[row] === Outcome.dropped;
+  const [blockage, wallX] = [network.blockage(from, to), wallBetween(frame, from, to)];
+  const isWaiting = blockage === 'held' || messages.outcomes[row] === Outcome.inFlight;
+  const flightNs = isWaiting ? messages.typicalFlightNs : visibleEndNs(messages, row) - sentNs;
+  const isStopped = blockage === 'held' || (isDropped && blockage !== undefined);
+  const reach =
+    wallX !== null && blockage !== undefined ? clamp(route.shareAt(wallX)) : isStopped ? blockedShare : 1;
+  const progress = clamp((atNs - sentNs) / Math.max(1, flightNs));
+  const { group, response } = typeOf(messages.types[row] as number, messages.ownTypes);
+  const isMinor = !hasLabel && (group === Group.heartbeat || (plain !== null && group === Group.append));
+  const color = groupColor(palette, isMinor ? Group.heartbeat : (messages.groups[row] as number));
+  const size = Math.min(frame.radius * 0.7, (canvas.isSmall ? 16 : 24) * (isMinor || !isCalm ? 0.65 : 1));
+  // Playback can stop at a send. A head then stands clear of its sender, and of the rest of a broadcast.
+  const first = Math.min(reach, Math.max(size / route.length, isMinor ? 0 : 0.3 * reach));
+  const share = first + (reach - first) * progress;
+  const [centre, radius] = [route.at(share, -0.6 * size), size / 2];
+  if (isCalm && !isMinor) {
+    const d = pathOf([route.at(0), centre]);
+    canvas.add('trails', { d, stroke: color, 'stroke-width': canvas.isSmall ? 2.5 : 4, opacity: 0.45 });
+    canvas.reserveDisc(centre, radius);
   }
+  canvas.add(
+    'messages',
+    isDropped && progress > 0.75
+      ? { d: crossAt(centre, 0.4 * size), stroke: palette.faultText, 'stroke-width': size / 6 }
+      : {
+          d: route.head(share, size),
+          fill: response ? palette.background : color,
+          stroke: color,
+          'stroke-width': size > 16 ? 2.5 : 1.8,
+        },
+  );
+  return { centre, radius, aside: route.aside, color };
 }
 
 const [sendTerm, sendIndex, sendEntries, sendCommit, sendReject] = [
@@ -339,12 +344,14 @@ const [sendTerm, sendIndex, sendEntries, sendCommit, sendReject] = [
 const requestOperation = argument('requestSend', 'operation');
 
 /** Returns what a message carries, or '' if that is of no interest. */
-function labelOf({ model, plain, machines, focus }: RingFrame, row: number): string {
+function labelOf({ model, plain, machines, focus, goal }: RingFrame, row: number): string {
   const { trace, messages } = model;
   const [send, type] = [messages.sendEvents[row], messages.types[row]] as [number, number];
   if (trace.kinds[send] !== Kind.send) {
     const operation = model.operations.byId(trace.arg(send, requestOperation));
     if (operation === undefined || plain === 'glance') return '';
+    // A card that sums up a client's work stands for its requests, except for those on its lease.
+    if (goal?.cards?.has(operation.lane) === true && !operation.method.startsWith('lease')) return '';
     if (trace.kinds[send] === Kind.requestSend) return shortCall(operation, plain);
     // The response to an attempt that the client gave up on, or retried, is not the operation's result.
     return messages.endNs[row] === operation.endNs ? shortResponse(operation, plain) : '';

@@ -56,7 +56,13 @@ export function heightOf(canvas: RingCanvas, table: Table): number {
   return head + columns + pitch * table.rows.length + 2;
 }
 
-export function drawTable(canvas: RingCanvas, table: Table, { x, y, width }: Box): void {
+/** Draws a table. The rows with the `marked` names get a halo. */
+export function drawTable(
+  canvas: RingCanvas,
+  table: Table,
+  { x, y, width }: Box,
+  marked: readonly string[],
+): void {
   const { palette, font } = canvas;
   const { head, columns, pitch } = metricsOf(canvas, table);
   const [size, middle] = [Math.max(11, font - 1), y + head / 2 - 1];
@@ -86,6 +92,7 @@ export function drawTable(canvas: RingCanvas, table: Table, { x, y, width }: Box
   table.drawColumns?.({ ...body, y: y + head - 1, height: columns });
   table.rows.forEach(({ name, isFaded, draw }, at) => {
     const box = { ...body, y: y + head + columns + pitch * at + 1, height: pitch - (canvas.isSmall ? 3 : 5) };
+    if (marked.includes(name)) canvas.halo({ ...box, x: x - 4, width: nameWidth + 8 }, 5);
     const fill = isFaded === true ? palette.faultText : palette.ink;
     canvas.write(
       name,

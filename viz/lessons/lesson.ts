@@ -15,6 +15,7 @@ import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import type { StageStep } from '../panels/stage.ts';
+import { highlightOf } from './highlight.ts';
 
 /** Searches a run's trace. Returns the index of the first matching event after the event `after`, or -1. */
 export type EventFinder = (run: RunModel, after: number) => number;
@@ -213,6 +214,15 @@ export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOp
     endNs: nsOf(run, isOpen ? at : shown) - 1,
     clients: [...new Set(named)],
     focus: step.shows ?? lesson.shows,
+    highlight: highlightOf(
+      {
+        ...scene,
+        stopsBefore: step.stopsBefore === true,
+        question: `${texts[0]} ${renderText(step.question.prompt, scene)}`,
+        answer: texts[1] ?? '',
+      },
+      isOpen,
+    ),
   };
 }
 

@@ -133,7 +133,9 @@ export class ActMenu {
     // A hidden element keeps the focus until the next frame and would swallow key presses until then.
     if (document.activeElement instanceof HTMLElement && this.element.contains(document.activeElement))
       document.activeElement.blur();
-    if (giveBack && this.before instanceof HTMLElement) this.before.focus({ preventScroll: true });
+    const { before } = this;
+    if (giveBack && (before instanceof HTMLElement || before instanceof SVGElement))
+      before.focus({ preventScroll: true });
   }
 }
 

@@ -111,7 +111,7 @@ function isEtcdTarget(target: Target, shape: ClusterShape): boolean {
 function allActsOn(target: Target, shape: ClusterShape): readonly MenuAction[] {
   if (target.kind === 'cluster')
     return [...inOrder([...actsWith(target), ...splitActs(shape)]), ...wholeActs(shape)];
-  if (target.kind === 'client') return clientActs(target.endpoint, shape);
+  if (target.kind === 'client') return basicFirst(clientActs(target.endpoint, shape), basicIds.client);
   if (target.kind === 'link') return linkActs(target, shape);
   const { member } = target;
   const own = inOrder(actsWith(target));
@@ -122,17 +122,22 @@ function allActsOn(target: Target, shape: ClusterShape): readonly MenuAction[] {
     ...partitionActs(member, shape),
     ...own.filter((act) => !isProcess(act)),
   ];
-  const basic = basicIds[target.life].flatMap((id) => all.filter((act) => act.id === id));
+  return basicFirst(all, basicIds[target.life]);
+}
+
+function basicFirst(all: readonly MenuAction[], ids: readonly string[]): MenuAction[] {
+  const basic = ids.flatMap((id) => all.filter((act) => act.id === id));
   return [
     ...basic.map((act) => ({ ...act, group: basicGroup })),
     ...all.filter((act) => !basic.includes(act)),
   ];
 }
 
-/** The group with which a machine's menu starts: crash, partition and pause, or what repairs them. */
+/** The group with which a machine's or client's menu starts: crash, partition and pause, or their repairs. */
 export const basicGroup = translatable('Basic faults');
 
-const basicIds: Readonly<Record<LifeState, readonly string[]>> = {
+const basicIds: Readonly<Record<LifeState | 'client', readonly string[]>> = {
+  client: ['cut-off', 'heal-links'],
   up: ['power', 'isolate', 'pause', 'heal-links'],
   paused: ['resume', 'power', 'isolate', 'heal-links'],
   down: ['restart', 'isolate', 'heal-links'],

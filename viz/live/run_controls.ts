@@ -100,16 +100,16 @@ export class RunControls {
   }
 
   /**
-   * Opens the context menu for a machine or link in the cluster animation. If `delayMs` is nonzero, it opens
-   * no menu and instead delays that link in both directions.
+   * Opens the context menu for a machine, client or link on the stage. If `delayMs` is nonzero, it opens no
+   * menu and instead delays that link in both directions.
    */
   actOn({ lane, to = 0, delayMs = 0, box }: StageTarget, atNs: number): void {
     const { model } = this.view.session;
     const target: Target = to === 0 ? laneTarget(model, lane, atNs) : { kind: 'link', from: lane, to };
     if (delayMs === 0)
-      return target.kind === 'member'
-        ? this.openBasicMenu(target, atNs, box)
-        : this.openMenu(target, atNs, box);
+      return target.kind === 'link'
+        ? this.openMenu(target, atNs, box)
+        : this.openBasicMenu(target, atNs, box);
     const settings = { delayMinNs: delayMs * 1e6 };
     const actions: MenuAction['actions'] = [
       { kind: 'link', from: [lane], to: [to], settings },
@@ -538,6 +538,7 @@ function liveBar(live: LiveRun, actions: LiveBarActions): HTMLElement {
     request.disabled = live.over;
     now.textContent = formatShortDuration(live.nowNs);
     message.textContent = describeLiveState(live);
+    message.classList.toggle('is-violation', live.errorMessage === '' && !live.over);
   };
   live.onChange(render);
   render();

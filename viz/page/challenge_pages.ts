@@ -5,19 +5,14 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { RunParts } from '../lessons/player.ts';
 import { runParams } from '../model/run_link.ts';
+import type { RunModel } from '../model/run_model.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import { runLive, specOf } from '../model/run_source.ts';
 import { reasonOf, t, translated, translatedMessage } from '../model/text.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';
+import type { StageChallenge } from '../panels/stage.ts';
 import { languageSwitch, logo } from './header.ts';
-import {
-  type Challenge,
-  challenges,
-  challengeStartNs,
-  countedFaults,
-  type Score,
-  scoreOf,
-} from '../challenges/challenges.ts';
+import { type Challenge, challenges, countedFaults, type Score, scoreOf } from '../challenges/challenges.ts';
 import '../style/challenges.css';
 
 /** How long a check leaves the player's faults in place, so that timeouts and leases can run out. */
@@ -33,7 +28,7 @@ export function attemptSpec(info: RunInfo): RunSpec {
 /** Returns the URL fragment that replays a finished run and scores it. */
 export async function solutionAddress({ id }: Challenge, info: RunInfo): Promise<string> {
   const params = await runParams(specOf(info), info);
-  return `#challenge=${id}&${params.toString()}&t=${challengeStartNs}&stage`;
+  return `#challenge=${id}&${params.toString()}&stage`;
 }
 
 /** Returns the fewest faults with which this browser has solved a challenge, after recording `faults`. */
@@ -94,15 +89,28 @@ function describeFaults(faults: readonly ScheduledFault[], info: RunInfo): strin
   return translatedMessage(builtInFaults.flag(faults, info).long);
 }
 
-function describeScore(challenge: Challenge, score: Score, info: RunInfo): Child[] {
+/** The playback of a solution starts this long before its first fault. */
+const leadInNs = 300_000_000;
+
+/** Returns what the stage needs to show a challenge. `score` is that of a finished run. */
+function stageChallengeOf(challenge: Challenge, model: RunModel, score: Score | null): StageChallenge {
+  const { view: goal } = challenge;
+  if (score?.status !== 'solved') return { goal };
+  const evidence = goal.explain(model, score.violation);
+  const faultNs = countedFaults(challenge, model.info.faultSchedule)[0]?.[0]?.atNs ?? evidence.fromNs;
+  return { goal, solution: { evidence, startNs: Math.max(0, faultNs - leadInNs) } };
+}
+
+function describeScore(challenge: Challenge, score: Score, model: RunModel): Child[] {
+  const { info } = model;
   const head = (text: string): HTMLElement => h('strong', {}, text);
   const line = (text: string): HTMLElement => h('p', {}, text);
   switch (score.status) {
     case 'solved':
       return [
         head(t`\u2713 Solved with ${score.faults} faults`),
+        line(challenge.view.explain(model, score.violation).text),
         line(translated(challenge.moral)),
-        h('p', { class: 'quiet' }, translatedMessage(score.violation)),
       ];
     case 'over budget':
       return [
@@ -127,8 +135,13 @@ function describeScore(challenge: Challenge, score: Score, info: RunInfo): Child
   }
 }
 
-/** Adds a challenge's panel to a run's page. A live run is scored on request, and a finished run at once. */
-export function attachChallenge({ page, side, session }: RunParts, challenge: Challenge): void {
+/**
+ * Adds a challenge's panel to a run's page. A live run is scored on request, and a finished run at once. A
+ * live run that solves the challenge gives way to the finished run, which is played up to the violation.
+ */
+export function attachChallenge({ page, side, session, setStage }: RunParts, challenge: Challenge): void {
+  const finalScore = session.live ? null : scoreOf(challenge, session.model.info);
+  const isSolved = finalScore?.status === 'solved';
   const used = h('div', { class: 'challenge-faults' });
   const result = h('div', { class: 'challenge-result', role: 'status' });
   let shownFaults = -1;
@@ -136,6 +149,9 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
     const { info } = session.model;
     if (info.faultSchedule.length === shownFaults) return;
     shownFaults = info.faultSchedule.length;
+    // The result of an earlier check no longer applies.
+    delete result.dataset['status'];
+    result.replaceChildren();
     const counted = countedFaults(challenge, info.faultSchedule);
     used.classList.toggle('is-over', counted.length > challenge.budget);
     replaceChildren(
@@ -145,38 +161,43 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
         ? h(
             'p',
             { class: 'quiet' },
-            t`Click a machine to inject one, and Play to let time pass. Repairs are free.`,
+            t`Click a machine or a client to inject one, and Play to let time pass. Repairs are free.`,
           )
         : h('ol', {}, ...counted.map((faults) => h('li', {}, describeFaults(faults, info)))),
     );
   };
-  const showScore = async (info: RunInfo): Promise<void> => {
-    const score = scoreOf(challenge, info);
-    const isSolved = score.status === 'solved';
-    if (isSolved && session.live) bestScore(challenge, score.faults);
-    const link = new URL(await solutionAddress(challenge, info), location.href);
-    link.search = '';
+  const showScore = (score: Score, model: RunModel): void => {
     result.dataset['status'] = score.status;
-    replaceChildren(
-      result,
-      ...describeScore(challenge, score, info),
-      isSolved && session.live
-        ? h('a', { class: 'challenge-link', href: link.href }, t`Link to this solution`)
-        : null,
+    const link = h(
+      'a',
+      { class: 'challenge-link', href: location.href, target: '_blank' },
+      t`Link to this solution`,
     );
+    replaceChildren(result, ...describeScore(challenge, score, model), isSolved ? link : null);
     result.scrollIntoView({ block: 'nearest' });
   };
   const check = async (): Promise<void> => {
     delete result.dataset['status'];
     replaceChildren(result, t`Replaying your faults, and ten more seconds \u2026`);
     const bytes = await runLive(attemptSpec(session.model.info), () => undefined);
-    await showScore((await readRunFile(bytes, () => undefined)).info);
+    const model = await readRunFile(bytes, () => undefined);
+    const score = scoreOf(challenge, model.info);
+    if (score.status !== 'solved') return showScore(score, model);
+    bestScore(challenge, score.faults);
+    const address = await solutionAddress(challenge, model.info);
+    // The player may have left in the meantime.
+    if (page.isConnected) location.assign(address);
   };
   const onCheck = (): void =>
     void check().catch((error: unknown) => replaceChildren(result, reasonOf(error)));
   const hints = challenge.hints.map((hint, at) =>
     h('details', {}, h('summary', {}, t`Hint ${at + 1}`), h('p', {}, translated(hint))),
   );
+  const next = challenges[challenges.indexOf(challenge) + 1];
+  const onward =
+    next === undefined
+      ? h('a', { class: 'primary', href: '#challenges' }, t`All challenges`)
+      : h('a', { class: 'primary', href: `#challenge=${next.id}` }, t`Next challenge`);
   side.prepend(
     h(
       'section',
@@ -189,7 +210,7 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
       ),
       h('h2', { id: 'challenge-title' }, translated(challenge.title)),
       h('p', {}, translated(challenge.task)),
-      h('p', {}, t`Property to violate: `, h('code', {}, challenge.goal)),
+      isSolved ? result : h('p', {}, t`Property to violate: `, h('code', {}, challenge.goal)),
       used,
       h(
         'div',
@@ -197,14 +218,14 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
         session.live
           ? h('button', { type: 'button', class: 'primary', onclick: onCheck }, t`Check my attempt`)
           : null,
+        isSolved ? onward : null,
         h(
           'a',
           { class: 'plain', href: `#challenge=${challenge.id}` },
-          session.live ? t`Start again` : t`Try it yourself`,
+          session.live || Number.isFinite(bestScore(challenge)) ? t`Start again` : t`Try it yourself`,
         ),
       ),
-      result,
-      ...hints,
+      ...(isSolved ? [] : [result, ...hints]),
     ),
   );
   page.classList.add('with-bug-panel', 'in-challenge');
@@ -219,5 +240,7 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
     onCheck();
   });
   showFaults();
-  if (!session.live) void showScore(session.model.info);
+  if (finalScore !== null) showScore(finalScore, session.model);
+  const staged = stageChallengeOf(challenge, session.model, finalScore);
+  setStage({ plain: null, pair: null, step: () => undefined, challenge: staged }, isSolved);
 }

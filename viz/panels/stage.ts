@@ -11,9 +11,10 @@
  */
 import { Kind } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
+import type { Evidence, GoalView } from '../challenges/goals.ts';
 import { button, h, svg } from '../drawing/dom.ts';
 import { Ring, type RingView } from '../drawing/ring.ts';
-import type { BeginnerLevel, StageFocus } from '../drawing/ring_frame.ts';
+import type { BeginnerLevel, Highlight, StageFocus } from '../drawing/ring_frame.ts';
 import { isShown } from '../drawing/ring_network.ts';
 import type { Session } from '../drawing/session.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
@@ -105,6 +106,7 @@ export interface StageStep extends StepNews {
   readonly isOpen: boolean;
   readonly stopsBefore: boolean;
   readonly focus: StageFocus | undefined;
+  readonly highlight: Highlight;
 }
 
 /**
@@ -119,13 +121,21 @@ export function restNs({ trace }: RunModel, event: number, step: StageStep | und
   );
 }
 
-/** A lesson's configuration of the stage. */
+/** A challenge, as the stage sees it. */
+export interface StageChallenge {
+  readonly goal: GoalView;
+  /** If the run solves it: the violation, and the time from which the stage plays up to it. */
+  readonly solution?: { readonly startNs: number; readonly evidence: Evidence };
+}
+
+/** A lesson's or a challenge's configuration of the stage. */
 export interface StageSetup {
   readonly plain: BeginnerLevel | null;
   /** A second run to show next to the first, and the names of both. */
   readonly pair: { readonly second: Session; readonly names: readonly string[] } | null;
   /** Returns the current step, or undefined once the lesson shows the whole run. */
   readonly step: () => StageStep | undefined;
+  readonly challenge?: StageChallenge;
 }
 
 /**
@@ -148,8 +158,8 @@ function playbackMs(model: RunModel, fromNs: number, toNs: number): number {
 const [pulledMs, pullMin] = [2, 10];
 
 /**
- * The target that the user clicked in the animation: the machine `lane`, or its network link to the machine
- * `to`. If the user dragged the link, `delayMs` is the delay to inject.
+ * The target that the user clicked on the stage: the machine or client `lane`, or its network link to the
+ * machine `to`. If the user dragged the link, `delayMs` is the delay to inject.
  */
 export interface StageTarget {
   readonly lane: number;
@@ -229,6 +239,7 @@ export class Stage {
   private plain: BeginnerLevel | null = null;
   private pair: StageSetup['pair'] = null;
   private lessonStep: StageSetup['step'] = () => undefined;
+  private challenge: StageChallenge | undefined;
   /** The views of a run that came without any, once a replay has recorded them. */
   private replayed: { readonly of: RunModel; views: ViewHistory | null } | null = null;
   /** Called once, when playback reaches its end or the stage is closed. */
@@ -293,7 +304,8 @@ export class Stage {
     new ResizeObserver(() => this.draw()).observe(this.picture);
   }
 
-  set({ plain, pair, step }: StageSetup, isWanted: boolean): void {
+  set({ plain, pair, step, challenge }: StageSetup, isWanted: boolean): void {
+    this.challenge = challenge;
     this.lessonStep = step;
     this.plain = plain;
     this.pair = pair;
@@ -305,6 +317,15 @@ export class Stage {
     }
     if (this.element.isConnected) this.draw();
     else if (isWanted) this.toggle();
+    if (challenge?.solution !== undefined) this.playSolution();
+  }
+
+  /** Plays a solved challenge from its first fault, and rests on the violation. */
+  private playSolution(): void {
+    if (prefersStill()) return this.skipToEnd();
+    this.atNs = this.startNs;
+    this.hurry = Math.max(1, playbackMs(this.model, this.atNs, this.endNs) / stepMsMax);
+    this.play(true);
   }
 
   /**
@@ -401,11 +422,11 @@ export class Stage {
       const [{ openSharing }, address] = await Promise.all([import('./stage_share.ts'), this.host.address()]);
       const animation = {
         model,
-        view: this.view,
+        viewAt: (ns: number) => this.viewAt(ns),
         atNs,
         endNs,
         link: address === null ? null : this.linkTo(address, atNs),
-        newsAt: (ns: number) => newsAt(model, ns, plain, this.lessonPlace),
+        newsAt: (ns: number) => this.headlineAt(ns),
         after: (ns: number, elapsedMs: number) => advancePlayback(model, ns, elapsedMs * speed, plain),
       };
       openSharing(animation, this.element);
@@ -431,9 +452,13 @@ export class Stage {
     return this.lessonStep() ?? (this.host.lanes.closest('.in-lesson') === null ? undefined : 'over');
   }
 
+  private get startNs(): number {
+    return this.challenge?.solution?.startNs ?? this.session.window.startNs;
+  }
+
   private get endNs(): number {
     const [{ model, selected }, { window }] = [this.looking, this.session];
-    if (!this.isInLesson) return model.durationNs;
+    if (!this.isInLesson) return this.challenge?.solution?.evidence.toNs ?? model.durationNs;
     return selected < 0 ? window.startNs : restNs(model, selected, this.lessonStep());
   }
 
@@ -469,8 +494,7 @@ export class Stage {
     this.isPlaying = isPlaying;
     this.go.textContent = isPlaying ? t`Pause` : t`Play`;
     cancelAnimationFrame(this.frame);
-    if (isPlaying && this.host.live === null && this.atNs >= this.endNs)
-      this.atNs = this.session.window.startNs;
+    if (isPlaying && this.host.live === null && this.atNs >= this.endNs) this.atNs = this.startNs;
     this.turn(performance.now());
     if (!isPlaying && this.atNs >= this.endNs) this.arrive();
   }
@@ -491,25 +515,52 @@ export class Stage {
     });
   }
 
-  private get view(): RingView {
-    const { focus, clients } = this.lessonStep() ?? {};
-    return { palette: palettes[this.theme.name], plain: this.plain, focus, clients };
+  /** Returns the violation that solves a challenge, once playback has reached it. */
+  private evidenceAt(atNs: number): Evidence | undefined {
+    const evidence = this.challenge?.solution?.evidence;
+    return evidence !== undefined && atNs >= evidence.toNs ? evidence : undefined;
+  }
+
+  /** Returns how to draw a run. Of a lesson's two runs, the one that its step is not about is dimmed. */
+  private viewAt(atNs: number, session = this.session): RingView {
+    const common = { palette: palettes[this.theme.name], plain: this.plain };
+    if (this.challenge === undefined) {
+      const { focus, clients, highlight } = this.lessonStep() ?? {};
+      const isAside = highlight !== undefined && session !== this.looking;
+      return { ...common, focus, clients, highlight: isAside ? { marked: [], lit: [] } : highlight };
+    }
+    const [{ goal }, evidence, { model }] = [this.challenge, this.evidenceAt(atNs), this];
+    return {
+      ...common,
+      focus: goal.focus,
+      goal: { shaded: evidence, ...goal.pictureAt(model, atNs, evidence) },
+      highlight: evidence && { marked: evidence.lanes, lit: model.info.lanes.map(({ id }) => id) },
+    };
+  }
+
+  private headlineAt(atNs: number): string {
+    const { model } = this.looking;
+    if (this.challenge === undefined) return newsAt(model, atNs, this.plain, this.lessonPlace);
+    // The goal's chart stands for the checkers' messages.
+    const flags = model.flags.filter(({ kind }) => kind === 'fault' || kind === 'repair');
+    return this.evidenceAt(atNs)?.headline ?? newsAt({ ...model, flags }, atNs, null);
   }
 
   private draw(): void {
-    const { picture, atNs, plain, pair, looking, pictures, view } = this;
+    const { picture, atNs, pair, looking, pictures } = this;
     if (!picture.isConnected) return;
     const side = looking === this.session ? 'first' : 'second';
     if (pair !== null && pictures.dataset['looking'] !== side) pictures.dataset['looking'] = side;
-    new Ring(picture, this.model, atNs, view).draw();
-    if (pair !== null) new Ring(this.otherPicture, pair.second.model, atNs, view).draw();
-    const news = newsAt(looking.model, atNs, plain, this.lessonPlace);
+    new Ring(picture, this.model, atNs, this.viewAt(atNs)).draw();
+    if (pair !== null)
+      new Ring(this.otherPicture, pair.second.model, atNs, this.viewAt(atNs, pair.second)).draw();
+    const news = this.headlineAt(atNs);
     if (this.news.textContent !== news) this.news.textContent = news;
     this.clock.textContent = formatVirtualTime(Math.round(atNs / 1e6) * 1e6);
     Object.assign(this.slider, { max: Math.ceil(this.endNs / 1e6), value: Math.round(atNs / 1e6) });
   }
 
-  /** Opens the action menu for a machine. Returns false if `target` is not a machine. */
+  /** Opens the action menu for a machine or client. Returns false if `target` is neither. */
   private actOn(target: EventTarget | null): boolean {
     const lane = target instanceof SVGElement ? target.dataset['lane'] : undefined;
     if (lane === undefined) return false;

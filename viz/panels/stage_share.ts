@@ -18,7 +18,7 @@ import { type Picture, pngOf } from './svg_picture.ts';
 /** The state of the cluster animation at the moment when the user shares it. */
 export interface SharedAnimation {
   readonly model: RunModel;
-  readonly view: RingView;
+  readonly viewAt: (atNs: number) => RingView;
   readonly atNs: number;
   /** The latest virtual time that a shared picture or clip may show. */
   readonly endNs: number;
@@ -161,11 +161,12 @@ const newRing = (): SVGSVGElement => svg('svg', { x: 12, y: newsHeight, ...ringS
  * the machines move with the clip's time `nowMs`.
  */
 function pictureAt(
-  { model, view, newsAt }: SharedAnimation,
+  { model, viewAt, newsAt }: SharedAnimation,
   atNs: number,
   ring = newRing(),
   nowMs = 0,
 ): Picture {
+  const view = viewAt(atNs);
   const { palette } = view;
   new Ring(ring, model, atNs, { ...view, offscreen: { ...ringSize, nowMs } }).draw();
   const message = newsAt(atNs);
@@ -219,7 +220,7 @@ async function gifOf(
 ): Promise<Blob> {
   const context = h('canvas', { width, height }).getContext('2d', { willReadFrequently: true });
   if (context === null) throw new Error(t`this browser does not support canvas drawing`);
-  const colors = new Colors(animation.view.palette);
+  const colors = new Colors(animation.viewAt(animation.atNs).palette);
   const ring = newRing();
   const bytes: number[] = [];
   const gif = new GifWriter(bytes, width, height, { loop: 0, palette: colors.table() });

@@ -122,6 +122,7 @@ const viewSchema = z
       z.strictObject({ start: text, end: text.nullable(), isLeader: flag, locks: z.array(text).optional() }),
     ),
     suspicions: z.array(z.strictObject({ member: z.int(), state: z.enum(['suspect', 'dead']), timer })),
+    monitor: text,
   })
   .partial();
 
