@@ -12,7 +12,7 @@ import { plainName, reasonOf, t, translated } from '../model/text.ts';
 import type { RecordRequest } from '../model/worker_protocol.ts';
 import { captionOf, type PartName } from './captions.ts';
 import { type PowerLossMode, type RecordedMember, withPowerLoss, withRequest } from './forks.ts';
-import { MemberPicture, prefersReducedMotion } from './picture.ts';
+import { type Emphasis, MemberPicture, prefersReducedMotion } from './picture.ts';
 import '../style/inside.css';
 
 /** The wall time for which playback rests on a step, and on a routine one. */
@@ -72,6 +72,8 @@ export class MemberView {
   private parents: ViewPosition[] = [];
   /** The last step that a lesson has revealed. Forks have no limit. */
   private limit = Infinity;
+  /** Returns what a lesson wants to stand out at a step. It does not apply to forks. */
+  private emphasisAt: ((index: number) => Emphasis) | undefined;
   /** Counts the user's and the lesson's commands, so that each one cancels playback and earlier loads. */
   private turn = 0;
   private isPlaying = false;
@@ -111,10 +113,11 @@ export class MemberView {
   }
 
   /** Shows a step of a recording, and forgets all forks. The user cannot step beyond `limit`. */
-  open(position: ViewPosition, limit = Infinity): void {
+  open(position: ViewPosition, limit = Infinity, emphasisAt?: (index: number) => Emphasis): void {
     this.stop();
     this.parents = [];
     this.limit = limit;
+    this.emphasisAt = emphasisAt;
     this.show(position, false);
     if (!this.isInLesson) this.drawTools(position);
   }
@@ -225,7 +228,8 @@ export class MemberView {
         ? t`Nothing happens next. Send the member a request, or cut its power.`
         : detail;
     this.detail.textContent = this.isInLesson && !isFork ? '' : explanation;
-    this.picture.show(step, (recording.steps[index - 1] ?? step).state, parts, isAnimated);
+    const emphasis = isFork ? undefined : this.emphasisAt?.(index);
+    this.picture.show(step, (recording.steps[index - 1] ?? step).state, parts, isAnimated, emphasis);
     this.slider.max = String(this.lastIndex);
     this.slider.value = String(index);
     this.slider.setAttribute('aria-valuetext', title);

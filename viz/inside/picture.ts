@@ -34,6 +34,19 @@ export function prefersReducedMotion(): boolean {
   return matchMedia('(prefers-reduced-motion: reduce)').matches;
 }
 
+/** The part of the picture that a lesson's step is about. */
+export interface Emphasis {
+  /** All other parts are dimmed, unless they are active. */
+  readonly parts: readonly PartName[];
+  /** Drawings to put above the tiers. To make room for them, the other parts show only their names. */
+  readonly figures: readonly HTMLElement[];
+}
+
+/** Returns the revision that a step creates or looks up, or -1. */
+export function focusRevisionOf({ change }: MemberStep): number {
+  return change.kind === 'store' ? change.record.revision : change.kind === 'lookup' ? change.revision : -1;
+}
+
 /** The picture of a member. It scrolls if it is taller than its box. */
 export class MemberPicture {
   readonly element = h('div', {
@@ -46,6 +59,7 @@ export class MemberPicture {
   private revealed: PartName | undefined;
 
   constructor() {
+    this.element.append(h('div', { class: 'spinner' }));
     new ResizeObserver(() => this.reveal(this.revealed)).observe(this.element);
   }
 
@@ -53,12 +67,19 @@ export class MemberPicture {
    * Shows a step and brings the first of its `active` parts into view. `before` is the previous step's state,
    * from which a crash shows what it destroys.
    */
-  show(step: MemberStep, before: MemberInternals, active: readonly PartName[], isAnimated: boolean): void {
+  show(
+    step: MemberStep,
+    before: MemberInternals,
+    active: readonly PartName[],
+    isAnimated: boolean,
+    emphasis?: Emphasis,
+  ): void {
     const { element } = this;
     const isMoving = isAnimated && !prefersReducedMotion();
     const { scrollTop } = element;
     const oldPlaces = isMoving ? this.places() : null;
     replaceChildren(element, ...new StepDrawing(step, before, active).tiers());
+    if (emphasis !== undefined) this.emphasize(emphasis, active);
     element.scrollTop = scrollTop;
     if (oldPlaces !== null) this.animate(oldPlaces);
     this.reveal(active[0], isMoving);
@@ -72,6 +93,18 @@ export class MemberPicture {
     if (part === null) return;
     const top = part.offsetTop - Math.max(0, element.clientHeight - part.offsetHeight) / 2;
     element.scrollTo({ top, behavior: isMoving ? 'smooth' : 'instant' });
+  }
+
+  private emphasize({ parts, figures }: Emphasis, active: readonly PartName[]): void {
+    for (const part of this.element.querySelectorAll<HTMLElement>('[data-part]')) {
+      const name = part.dataset['part'] as PartName;
+      // Screen readers skip an inert part, as the eye skips a dimmed one.
+      part.inert = !parts.includes(name) && !active.includes(name);
+      if (figures.length === 0 || parts.includes(name)) continue;
+      part.classList.add('is-folded');
+      replaceChildren(part, part.querySelector('.part-name'));
+    }
+    if (figures.length > 0) this.element.prepend(h('div', { class: 'member-figures' }, ...figures));
   }
 
   private items(): HTMLElement[] {
@@ -257,12 +290,6 @@ class StepDrawing {
     ];
   }
 
-  /** The revision that the step creates or looks up, or -1. */
-  private get focusRevision(): number {
-    const { change } = this.step;
-    return change.kind === 'store' ? change.record.revision : change.kind === 'lookup' ? change.revision : -1;
-  }
-
   private keyIndex({ keys, keyCount, revision, compacted, applied }: MemoryView): Child[] {
     const isRebuilt = this.step.change.kind === 'openBackend';
     const facts = [
@@ -281,7 +308,7 @@ class StepDrawing {
               {
                 key: `revision-${key}-${each}`,
                 from: isRebuilt ? `record-${each}` : `entry-${applied}`,
-                isFocus: each === this.focusRevision,
+                isFocus: each === focusRevisionOf(this.step),
                 title: isTombstone ? t`revision ${each}, a tombstone` : t`revision ${each}`,
               },
               isTombstone ? `${each} \u2020` : String(each),
@@ -303,7 +330,7 @@ class StepDrawing {
             // The last record is where the pages of a commit fly from.
             key: at === batch.length - 1 ? `batch-${record.revision}` : `batched-${record.revision}`,
             from: at === batch.length - 1 ? `entry-${applied}` : `batch-${record.revision}`,
-            isFocus: record.revision === this.focusRevision,
+            isFocus: record.revision === focusRevisionOf(this.step),
           },
           number(record.revision),
           code(recordText(record)),
@@ -346,7 +373,9 @@ class StepDrawing {
   private durableWal(): Child[] {
     const { records, durableBytes } = this.step.state.wal;
     const durable = records.filter(({ isDurable }) => isDurable).slice(-shown.durableRecords);
-    return [...durable.map((record) => this.walRecord(record)), note(formatBytes(durableBytes))];
+    const paddedBytes = records.findLast((record) => record.paddedBytes !== undefined)?.paddedBytes;
+    const padding = paddedBytes === undefined ? [] : [t`values are padded to ${formatBytes(paddedBytes)}`];
+    return [...durable.map((record) => this.walRecord(record)), note(formatBytes(durableBytes), ...padding)];
   }
 
   // --- The database
@@ -412,7 +441,7 @@ class StepDrawing {
           h(
             'span',
             {
-              class: `record${record.revision === this.focusRevision ? ' is-focus' : ''}`,
+              class: `record${record.revision === focusRevisionOf(this.step) ? ' is-focus' : ''}`,
               'data-key': `record-${record.revision}`,
             },
             number(record.revision),

@@ -2,6 +2,8 @@
 import { formatAssignment, formatValue, type Operation, Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
+import { lockPause } from './experiments/lock_pause.ts';
+import { readMode } from './experiments/read_mode.ts';
 import {
   begins,
   between,
@@ -60,6 +62,7 @@ const valueRead = (read: Operation | undefined): string => formatValue(read?.res
 
 export const readIndex: Lesson = {
   id: 'read-index',
+  experiment: readMode,
   title: 'Reads with and without ReadIndex',
   summary: 'Why a member can’t serve a read from its local state, and what a linearizable read costs.',
   shows: { subjects: ['values', 'reads'], keys: ['x'] },
@@ -210,6 +213,7 @@ function lastRenewal(run: RunModel): number {
 
 export const leaseExpiry: Lesson = {
   id: 'lease',
+  experiment: lockPause,
   title: 'A lease expires',
   summary: 'How a key can belong to a client while it is alive, and be released when it fails.',
   shows: { subjects: ['values', 'leases'], keys: ['lock'] },

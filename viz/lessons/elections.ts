@@ -4,6 +4,7 @@
  */
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
+import { timeouts } from './experiments/timeouts.ts';
 import {
   arg,
   becomes,
@@ -43,7 +44,7 @@ export const election: Lesson = {
       when: becomes('candidate'),
       stopsBefore: true,
       camera: { beforeMs: 400, afterMs: 20 },
-      shows: { subjects: [] },
+      shows: { subjects: [], hidesClients: true },
       terms: [
         'A *member* is a machine that follows Raft’s rules. The members form a *cluster*.',
         'A member’s *timeout* is the length of its timer. It *times out* when the timer ends.',
@@ -62,7 +63,7 @@ export const election: Lesson = {
       reveal: sent('MsgVote'),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} asks for votes`,
       answer: ({ run, at }) =>
-        t`${laneNameAt(run, at)} increments its term to ${arg(run, at, 'role', 'term')} and votes for itself. It saves both on its disk, and only then requests votes.`,
+        t`${laneNameAt(run, at)} increments its term to ${arg(run, at, 'role', 'term')} and votes for itself. It saves both on its disk, and only then requests votes. The first election is for term 2, because a new cluster starts in term 1, without a leader.`,
       assert: {
         claim: 'The candidate requested votes in its new term.',
         holds: ({ run, at, shown }) =>
@@ -75,7 +76,7 @@ export const election: Lesson = {
       waits: 'a vote request to arrive',
       when: delivered('MsgVote'),
       camera: { beforeMs: 25, afterMs: 6 },
-      shows: { subjects: [] },
+      shows: { subjects: [], hidesClients: true },
       text: ({ run, at }) =>
         t`The request reaches ${laneNameAt(run, at)}, which has not voted in this term. The dots above the candidate count its votes.`,
       question: {
@@ -86,7 +87,7 @@ export const election: Lesson = {
       reveal: becomes('leader'),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} wins with two votes`,
       answer: ({ run, shown }) =>
-        t`One more vote makes two of three, so ${laneNameAt(run, shown)} becomes leader without waiting for the third. Any two majorities share a member, and each member votes once per term, so a term has at most one leader.`,
+        t`One more vote makes two of three, so ${laneNameAt(run, shown)} becomes leader without waiting for the third. Any two majorities share a member, and each member votes once per term, so a term has at most one leader. A new leader first sends an empty entry, a *no-op*, which commits all earlier entries with it.`,
       assert: {
         claim: 'It became leader on the first vote response.',
         holds: ({ run, at, shown }) => count(run, delivered('MsgVoteResp'), at, shown) === 1,
@@ -101,7 +102,8 @@ export const election: Lesson = {
         'A member that *crashes* dies: it loses its memory, but keeps its disk.',
         'These members run *etcd*, a program that stores values under names, or *keys*.',
       ],
-      text: ({ run, at }) => t`${laneNameAt(run, at)} has crashed. Its heartbeats (small and grey) stop.`,
+      text: ({ run, at }) =>
+        t`${laneNameAt(run, at)} has crashed. Its heartbeats (small and grey) stop. The *setup* entries in the logs describe the cluster itself.`,
       question: {
         prompt: 'When do the others act?',
         choices: [
@@ -151,7 +153,7 @@ export const election: Lesson = {
       },
     },
   ],
-  end: 'A majority elects at most one leader per term, election timeouts are random, and a member that sees a higher term steps down.',
+  end: 'A majority elects at most one leader per term, election timeouts are random, and a member follows the leader of the highest term that it hears from.',
 };
 
 // --- Lesson: a split vote
@@ -171,6 +173,7 @@ function candidaciesOf({ run, at, shown }: Scene): readonly { lane: number; term
 
 export const splitVote: Lesson = {
   id: 'split-vote',
+  experiment: timeouts,
   title: 'The votes are split',
   summary: 'Why a term can end without a leader, and why that does not repeat forever.',
   shows: { subjects: [], hidesClients: true },
@@ -262,7 +265,7 @@ export const splitVote: Lesson = {
       },
     },
   ],
-  end: '*Safety* (no wrong result) never depends on timing, but *liveness* (progress) does. Random timeouts ensure that eventually there is only a single candidate.',
+  end: '*Safety* (no wrong result) never depends on timing, but *liveness* (progress) does. With random timeouts, a term soon has only a single candidate, although no bound is guaranteed.',
 };
 
 // --- Lesson: a partition with and without PreVote
@@ -422,7 +425,7 @@ export const preVote: Lesson = {
       },
     },
   ],
-  end: 'A member that sees a higher term always adopts it. PreVote ensures that a member increments its term only if it could win (Raft thesis, 9.6).',
+  end: 'A response with a higher term deposes even a healthy leader. PreVote ensures that a member increments its term only if it could win (Raft thesis, 9.6). Since version 3.5, etcd uses it by default.',
 };
 
 /** Returns the leader on the majority side of the partition. */

@@ -11,6 +11,7 @@ import { Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import { valueAt } from '../model/views.ts';
+import { clusterSize } from './experiments/cluster_size.ts';
 import {
   arg,
   becomes,
@@ -369,6 +370,7 @@ const term: Lesson = {
 
 const majority: Lesson = {
   id: 'majority',
+  experiment: clusterSize,
   title: 'A majority',
   summary: 'How many machines are enough, and why two groups can never both accept changes.',
   plain: 'terms',

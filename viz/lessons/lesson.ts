@@ -16,6 +16,7 @@ import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import type { StageStep } from '../panels/stage.ts';
 import { highlightOf } from './highlight.ts';
+import type { Experiment } from './experiments/experiment.ts';
 
 /** Searches a run's trace. Returns the index of the first matching event after the event `after`, or -1. */
 export type EventFinder = (run: RunModel, after: number) => number;
@@ -103,6 +104,8 @@ export interface LessonStep {
 /** A picture that a lesson shows instead of the stage. */
 export interface LessonView {
   readonly element: HTMLElement;
+  /** Resolves once the picture of a step (counted from 0) can be drawn, or has failed to load. */
+  load(step: number): Promise<void>;
   /**
    * Plays up to the question of a step (counted from 0), or up to its answer if `isAnswered`. Resolves when
    * the picture rests, or when another call interrupts this one. A repeated call skips the animation.
@@ -132,6 +135,8 @@ export interface Lesson {
   /** Creates the lesson's own picture from the scenes of its steps. Default: the stage. */
   readonly view?: (scenes: readonly Scene[]) => LessonView;
   readonly steps: readonly LessonStep[];
+  /** Controls with which the learner changes a simulation of the lesson's idea. Default: none. */
+  readonly experiment?: Experiment;
   /** The closing summary. */
   readonly end: string;
 }

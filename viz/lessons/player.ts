@@ -10,6 +10,8 @@ import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, translated } from '../model/text.ts';
 import type { StageSetup, StageStep } from '../panels/stage.ts';
 import { lessons } from './all_lessons.ts';
+import { type Experiment, type Settings, settingsOf } from './experiments/experiment.ts';
+import { ExperimentView } from './experiments/experiment_view.ts';
 import {
   choiceOrder,
   endsOf,
@@ -32,8 +34,8 @@ interface PlayerHost {
    * page.
    */
   display(model: RunModel): void;
-  /** Called when the learner moves to another step, counted from 1. */
-  moved(step: number): void;
+  /** Called when the learner moves, with the URL parameters that name the new place in the lesson. */
+  moved(params: Readonly<Record<string, string>>): void;
 }
 
 /** Controls which run, time window and question are shown at each step of a lesson. */
@@ -51,6 +53,10 @@ export class LessonPlayer {
   private sessions: readonly Session[] = [];
   private curtain: Curtain | null = null;
   private view: LessonView | null = null;
+  /** The experiment's view, from when the learner first opens it. It is detached while a step is shown. */
+  private experimentView: ExperimentView | null = null;
+  /** The settings with which the experiment opens, if the URL has named any. */
+  private linkedSettings: Settings | undefined;
   /**
    * Whether the learner is viewing the cluster animation (the stage) rather than the timeline. It is stored
    * here so that the same view opens when a step displays a different run.
@@ -68,6 +74,7 @@ export class LessonPlayer {
       choose: (choice) => this.choose(choice),
       goTo: (next) => this.goTo(next),
       skip: () => this.skip(),
+      experiment: () => this.openExperiment(),
     });
   }
 
@@ -91,6 +98,14 @@ export class LessonPlayer {
     this.chosen.set(this.place.step, -1);
   }
 
+  /** Makes the lesson open on its experiment, if it has one, with the settings in these URL parameters. */
+  startWithExperiment(params: URLSearchParams): void {
+    const { experiment } = this.lesson;
+    if (experiment === undefined) return;
+    this.linkedSettings = settingsOf(experiment, params);
+    this.place = { ...this.place, isInExperiment: true };
+  }
+
   /** Adds the lesson panel to a run's page. */
   attach(parts: RunParts): void {
     this.parts = parts;
@@ -110,6 +125,7 @@ export class LessonPlayer {
       this.view.element.classList.add('lesson-view');
       parts.page.querySelector('.center')?.append(this.view.element);
     }
+    const { isInExperiment = false } = this.place;
     this.enter();
     const { plain } = this.lesson;
     if (plain !== undefined) parts.page.classList.add('from-zero');
@@ -124,21 +140,48 @@ export class LessonPlayer {
       'keydown',
       (event) => event.key.startsWith('Page') && this.panel.onKey(event),
     );
-    this.panel.element.focus({ preventScroll: true });
+    if (isInExperiment) this.openExperiment();
+    else this.panel.element.focus({ preventScroll: true });
   }
 
   goTo(step: number): void {
     const before = this.model;
+    this.experimentView?.element.remove();
+    this.parts?.page.classList.remove('in-experiment');
     this.place = {
       step: Math.min(Math.max(0, step), this.lesson.steps.length),
       chosen: null,
       arrived: false,
     };
-    this.host.moved(this.place.step + 1);
+    this.host.moved({ step: String(this.place.step + 1) });
     this.isOnStage = this.parts?.page.querySelector('.ring-view') !== null;
     if (this.model === before) this.enter();
     else this.host.display(this.model);
     this.panel.element.focus({ preventScroll: true });
+  }
+
+  /** Shows the experiment instead of the current step, to which the learner can return. */
+  private openExperiment(): void {
+    const { parts, lesson } = this;
+    const { experiment } = lesson;
+    if (parts === null || experiment === undefined) return;
+    const { experimentView: last, linkedSettings } = this;
+    const settings = last?.settings ?? linkedSettings ?? settingsOf(experiment, new URLSearchParams());
+    const moved = (): void => {
+      const values = Object.entries(view.settings).map(([name, value]) => [name, String(value)] as const);
+      this.host.moved({ experiment: 'on', ...Object.fromEntries(values) });
+    };
+    const view = new ExperimentView(experiment, settings, moved);
+    last?.element.remove();
+    this.experimentView = view;
+    this.place = { ...this.place, isInExperiment: true };
+    parts.page.classList.remove('lesson-over');
+    parts.page.classList.add('in-experiment');
+    parts.page.querySelector('.center')?.append(view.element);
+    this.panel.render(this.place, undefined);
+    parts.announce(translated(experiment.text));
+    moved();
+    view.focus();
   }
 
   /** Plays the animation up to the event that answers the question, and only then shows the answer. */
@@ -193,7 +236,7 @@ export class LessonPlayer {
       curtain.open();
       void this.view?.play(step - 1, true);
       parts.page.classList.add('lesson-over');
-      this.panel.render({ ...place, arrived: true }, undefined);
+      this.panel.render({ step, chosen: null, arrived: true }, undefined);
       parts.session.show({ startNs: 0, endNs: parts.session.model.durationNs });
       // In a beginner lesson, leave the animation at the event that the last step revealed.
       if (this.lesson.plain !== undefined) parts.session.select(this.scenes.at(-1)?.shown ?? -1);
@@ -215,8 +258,8 @@ export class LessonPlayer {
     // which can give away the answer.
     parts.announce('');
     void this.view?.play(step, false);
-    void curtain.moveTo(atNs, startNs).then(() => {
-      if (this.place.step !== step || this.curtain !== curtain) return;
+    void Promise.all([curtain.moveTo(atNs, startNs), this.view?.load(step)]).then(() => {
+      if (this.place.step !== step || this.place.isInExperiment === true || this.curtain !== curtain) return;
       if (!this.place.arrived) {
         this.place = { ...this.place, arrived: true };
         this.panel.render(this.place, scene);
@@ -315,12 +358,14 @@ interface LessonPosition {
   readonly chosen: number | null;
   /**
    * Whether the step's text is shown and its question can be answered. This normally becomes true when
-   * playback reaches the step's event. It is true from the start in beginner lessons and in steps that are
-   * already answered.
+   * the picture has loaded and playback reaches the step's event. It is true from the start in beginner
+   * lessons and in steps that are already answered.
    */
   readonly arrived: boolean;
   /** Whether the learner has answered, and is watching the animation that shows the outcome. */
   readonly isPlaying?: boolean;
+  /** Whether the lesson's experiment is shown instead of the step. */
+  readonly isInExperiment?: boolean;
 }
 
 interface LessonActions {
@@ -328,6 +373,7 @@ interface LessonActions {
   readonly goTo: (step: number) => void;
   /** Ends the animation and shows the answer. */
   readonly skip: () => void;
+  readonly experiment: () => void;
 }
 
 /** The lesson's sidebar panel. It is re-rendered after every step and answer. */
@@ -366,12 +412,37 @@ class LessonPanel {
   }
 
   render(place: LessonPosition, scene: Scene | undefined): void {
-    const { lesson, actions } = this;
+    const { element, lesson } = this;
     const step = lesson.steps[place.step];
-    const body = step === undefined || scene === undefined ? this.ending() : this.step(step, scene, place);
+    const experiment = place.isInExperiment === true ? lesson.experiment : undefined;
+    const body =
+      experiment !== undefined
+        ? this.experiment(experiment, place)
+        : step === undefined || scene === undefined
+          ? this.ending()
+          : this.step(step, scene, place);
+    const head = this.head(place);
+    replaceChildren(element, head, ...body);
+    this.writeNotes = () =>
+      speakerNotes.write([...notesOf(lesson, place, scene), modelNotice(lesson)], (event) =>
+        this.onKey(event),
+      );
+    this.writeNotes();
+    element.scrollTop = 0;
+    // If the answer does not fit, first drop the choices that are neither right nor the learner's.
+    element.classList.remove('is-crowded');
+    element.classList.toggle('is-crowded', element.scrollHeight > element.clientHeight);
+    element.style.scrollPaddingTop = `${head.offsetHeight}px`;
+    element.querySelector('.lesson-answer')?.scrollIntoView({ block: 'nearest' });
+  }
+
+  /** Returns the lesson's title and the buttons that lead to its parts. They stay in view when it scrolls. */
+  private head({ step, isInExperiment = false }: LessonPosition): HTMLElement {
+    const { lesson, actions } = this;
     const number = lessons.findIndex(({ id }) => id === lesson.id) + 1;
-    replaceChildren(
-      this.element,
+    return h(
+      'div',
+      { class: 'lesson-head' },
       h(
         'p',
         { class: 'lesson-where' },
@@ -381,16 +452,39 @@ class LessonPanel {
       button(t`Notes`, t`Speaker notes, in a separate window`, () => this.openNotes(), 'plain lesson-notes'),
       h('h2', { id: 'lesson-title' }, translated(lesson.title)),
       modelNotice(lesson) === '' ? null : h('p', { class: 'lesson-model' }, modelNotice(lesson)),
-      progress(lesson, place.step, actions.goTo),
-      ...body,
+      progress(lesson, isInExperiment ? -1 : step, actions.goTo),
+      lesson.experiment &&
+        h(
+          'button',
+          {
+            type: 'button',
+            class: 'lesson-experiment',
+            title: translated(lesson.experiment.title),
+            'aria-current': isInExperiment ? 'step' : undefined,
+            onclick: actions.experiment,
+          },
+          t`Experiment`,
+        ),
     );
-    this.writeNotes = () =>
-      speakerNotes.write([...notesOf(lesson, place, scene), modelNotice(lesson)], (event) =>
-        this.onKey(event),
-      );
-    this.writeNotes();
-    this.element.scrollTop = 0;
-    this.element.querySelector('.lesson-answer')?.scrollIntoView({ block: 'nearest' });
+  }
+
+  private experiment({ title, text, tasks }: Experiment, { step }: LessonPosition): Child[] {
+    const onclick = (): void => this.actions.goTo(step);
+    return [
+      h('h3', {}, translated(title)),
+      h('p', {}, ...withDefinitions(translated(text))),
+      h(
+        'ul',
+        { class: 'lesson-tasks' },
+        ...tasks.map((task) => h('li', {}, ...withDefinitions(translated(task)))),
+      ),
+      h('p', { class: 'quiet' }, t`Each change runs the simulation again, in your browser.`),
+      h(
+        'div',
+        { class: 'lesson-turn' },
+        h('button', { type: 'button', class: 'plain', onclick }, t`\u2190 Back to the lesson`),
+      ),
+    ];
   }
 
   private openNotes(): void {
@@ -419,7 +513,7 @@ class LessonPanel {
         h('legend', {}, renderText(question.prompt, scene)),
         ...choices,
       ),
-      revealed ? renderAnswer(step, scene, place.chosen, this.lesson.plain !== undefined) : null,
+      revealed ? renderAnswer(step, scene, place.chosen) : null,
       place.isPlaying === true
         ? h('p', { class: 'lesson-waits', role: 'status' }, t`Watch what happens \u2026`)
         : null,
@@ -495,11 +589,7 @@ class LessonPanel {
   private nextSteps(): Child[] {
     const { lesson } = this;
     return [
-      h(
-        'p',
-        {},
-        t`The whole run is now visible, and you can select any message or fsync. Or continue live: crash a member, cut a link, put a key, and see what happens.`,
-      ),
+      h('p', {}, t`Continue live to crash a member, cut a link or put a key, and see what happens.`),
       ...lesson.runs.map((run, at) =>
         h(
           'a',
@@ -518,6 +608,12 @@ class LessonPanel {
     return [
       h('h3', {}, t`What to remember`),
       h('p', { class: 'lesson-home' }, ...withDefinitions(translated(lesson.end))),
+      lesson.experiment &&
+        h(
+          'button',
+          { type: 'button', class: 'lesson-experiment', onclick: this.actions.experiment },
+          translated(lesson.experiment.title),
+        ),
       ...(lesson.plain === undefined ? this.nextSteps() : []),
       h(
         'div',
@@ -584,7 +680,7 @@ function newTerms(definitions: readonly string[]): Child {
   return h('ul', { class: 'lesson-terms', 'aria-label': t`New terms` }, ...items);
 }
 
-function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean): HTMLElement {
+function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null): HTMLElement {
   const [right, skipped] = [chosen === step.question.right, chosen === -1];
   const head = skipped ? t`This is what happened` : right ? t`Right` : t`Not quite`;
   return h(
@@ -592,31 +688,32 @@ function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isP
     { class: `lesson-answer ${right || skipped ? 'right' : 'wrong'}`, role: 'status', tabindex: -1 },
     h('strong', {}, head),
     h('p', {}, ...withDefinitions(renderText(step.answer, scene))),
-    checked(step, scene, isPlain),
+    checked(step, scene),
   );
 }
 
 /**
- * Renders the claim that a step asserts about its run, and whether the claim holds. In beginner lessons a
- * claim that holds is collapsed, because it only repeats the answer.
+ * Renders the claim that a step asserts about its run, and whether the claim holds. A claim that holds is
+ * collapsed, because it only repeats the answer.
  */
-function checked({ assert }: LessonStep, scene: Scene, isPlain: boolean): HTMLElement {
+function checked({ assert }: LessonStep, scene: Scene): HTMLElement {
   const [holds, claimText] = [assert.holds(scene), renderText(assert.claim, scene)];
   const mark = h('span', { 'aria-hidden': 'true' }, holds ? '\u2713 ' : '\u2717 ');
-  if (isPlain && holds)
-    return h('details', { class: 'lesson-check' }, h('summary', {}, mark, t`Checked in this run`), claimText);
-  const head = holds ? t`Checked in this run: ` : t`Does not hold in this run: `;
-  return h('p', { class: 'lesson-check' }, mark, head, claimText);
+  return holds
+    ? h('details', { class: 'lesson-check' }, h('summary', {}, mark, t`Checked in this run`), claimText)
+    : h('p', { class: 'lesson-check' }, mark, t`Does not hold in this run: `, claimText);
 }
 
 /** Returns the speaker notes: the step's text, the correct choice, the explanation and the next step. */
 function notesOf(
-  { title, steps, end }: Lesson,
-  { step: at, chosen, isPlaying }: LessonPosition,
+  { title, steps, end, experiment }: Lesson,
+  { step: at, chosen, isPlaying, isInExperiment }: LessonPosition,
   scene: Scene | undefined,
 ): Child[] {
   const step = steps[at];
   const paragraph = (text: string): HTMLElement => h('p', {}, ...withDefinitions(text));
+  if (isInExperiment === true && experiment !== undefined)
+    return [h('h1', {}, translated(experiment.title)), ...experiment.tasks.map(translated).map(paragraph)];
   if (step === undefined || scene === undefined)
     return [h('h1', {}, translated(title)), paragraph(translated(end))];
   const { prompt, choices, right } = step.question;

@@ -1,4 +1,6 @@
 /** The lessons on storage. They play inside one member (viz/inside) instead of on the stage. */
+import { compaction } from './experiments/compaction.ts';
+import { powerCut } from './experiments/power_cut.ts';
 import { insideView } from './inside_view.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
@@ -63,18 +65,19 @@ function requestedAt(run: RunModel, at: number): ReturnType<typeof operationOf> 
 
 export const writeAheadLog: Lesson = {
   id: 'wal',
+  experiment: powerCut,
   title: 'The write-ahead log',
   summary: 'Follow one put down to the disk, cut the power twice, and watch the member recover.',
   runs: [{ name: 'one member', scenario: 'lesson-wal', seed: '1' }],
   view: insideView({
     member,
     stops: [
-      ['request', 'walWrite'],
-      ['walSync', 'response'],
-      ['response', 'metaSynced', 'db'],
-      ['walWrite', 'readWal'],
-      ['response', 'openBackend'],
-      ['readWal', 'store'],
+      ['request', 'walWrite', ['api', 'cachedWal', 'cachedDb']],
+      ['walSync', 'response', ['cachedWal', 'wal', 'api', 'batch']],
+      ['response', 'metaSynced', ['db', 'batch']],
+      ['walWrite', 'readWal', ['cachedWal', 'wal', 'log']],
+      ['response', 'openBackend', ['api', 'batch', 'db']],
+      ['readWal', 'store', ['log', 'batch', 'db']],
     ],
   }),
   steps: [
@@ -83,7 +86,7 @@ export const writeAheadLog: Lesson = {
       waits: 'a request',
       when: request,
       camera,
-      text: 'You are looking inside n1, the only member of its cluster. It stores its Raft log in one file, the write-ahead log or *WAL*. It stores its keys in another, a database called the *backend*. Now c1 sends put x = 2.',
+      text: 'You are looking inside n1, the only member of its cluster. It stores its Raft log in the write-ahead log or *WAL*, which is one file so far. It stores its keys in another, a database called the *backend*. Now c1 sends put x = 2.',
       question: {
         prompt: 'Where does n1 write the put first?',
         choices: [
@@ -95,7 +98,7 @@ export const writeAheadLog: Lesson = {
       },
       reveal: event('write'),
       answer:
-        'It appends entry 14 to the WAL. The record only reaches the *page cache*, where the operating system keeps a file’s changes in memory.',
+        'It appends entry 14 to the WAL. The record only reaches the *page cache*, where the operating system keeps a file’s changes in memory. All values here are padded with spaces to 700 bytes, so that the files grow quickly.',
       assert: {
         claim: 'The first write after the request went to the WAL.',
         holds: ({ run, shown }) => isOfWal(run, shown),
@@ -129,7 +132,7 @@ export const writeAheadLog: Lesson = {
       waits: 'the response',
       when: itself,
       camera,
-      text: 'The backend’s file is divided into *pages* of 4 KB. They form a *B+tree*: a search tree whose leaves hold the records. After 100 ms, n1 commits the batch to this file.',
+      text: 'The backend’s file is divided into *pages* of 4 KB. They form a *B+tree*: a search tree whose leaves hold the records. Within 100 ms, n1 commits the batch to this file.',
       question: {
         prompt: 'How does x = 2 get into the tree?',
         choices: [
@@ -223,25 +226,27 @@ export const writeAheadLog: Lesson = {
 
 // --- Lesson: MVCC
 
-const compaction = event(
+const compactRequest = event(
   'requestDeliver',
   (run, at) => requestedAt(run, at)?.label.startsWith('compact') === true,
 );
 
 export const mvcc: Lesson = {
   id: 'mvcc',
+  experiment: compaction,
   title: 'Revisions, compaction and defragmentation',
   summary: 'Why a database that only overwrites and deletes keeps growing, and what makes it shrink.',
   runs: [{ name: 'three members', scenario: 'lesson-mvcc', seed: '1' }],
   view: insideView({
     member,
+    showsRevisions: true,
     stops: [
-      ['request', 'metaSynced', 'db'],
-      ['request', 'lookup'],
-      ['request', 'metaSynced', 'db'],
-      ['request', 'metaSynced', 'db'],
-      ['request', 'response'],
-      ['request', 'defragRename', 'db'],
+      ['request', 'metaSynced', ['index', 'db']],
+      ['request', 'lookup', ['api']],
+      ['request', 'metaSynced', ['db']],
+      ['request', 'metaSynced', ['db']],
+      ['request', 'response', ['api']],
+      ['request', 'defragRename', ['db']],
     ],
   }),
   steps: [
@@ -251,7 +256,7 @@ export const mvcc: Lesson = {
       when: request,
       camera,
       text: ({ run, at }) =>
-        t`You are looking inside the leader, ${laneNameAt(run, at)}, which stores x = 1 and y = 1. Each write gets the next number of one counter, its *revision*. The *key index* lists the revisions of each key. Now c1 sends put x = 2.`,
+        t`You are looking inside the leader, ${laneNameAt(run, at)}, which stores x = 1 and y = 1. Each request that changes keys gets the next number of one counter, its *revision*. The *key index* lists the revisions of each key. Now c1 sends put x = 2.`,
       question: {
         prompt: 'What happens to the old value of x?',
         choices: [
@@ -274,7 +279,7 @@ export const mvcc: Lesson = {
       waits: 'a read',
       when: request,
       camera,
-      text: 'A client can read any revision that the backend still has. Now c1 asks for x as it was at revision 2.',
+      text: 'A client can also read a key as it was at an earlier revision. Now c1 asks for x as it was at revision 2.',
       question: {
         prompt: 'How does the leader find that value?',
         choices: [
@@ -318,10 +323,10 @@ export const mvcc: Lesson = {
     {
       title: 'Compaction',
       waits: 'many more puts',
-      when: compaction,
+      when: compactRequest,
       camera,
       text: ({ run, at }) =>
-        t`After 12 more puts of x, the file has grown to ${backendBytes(run, at) / 1024} KB. A *compaction* discards the history before a given revision. Now c1 compacts at the newest one, 17.`,
+        t`After 12 more puts of x, each padded to 700 bytes, the file has grown to ${backendBytes(run, at) / 1024} KB. A *compaction* discards the history before a given revision. Now c1 compacts at the newest one, 17.`,
       question: {
         prompt: 'What happens to the size of the file?',
         choices: [
@@ -382,7 +387,7 @@ export const mvcc: Lesson = {
       },
       reveal: event('rename'),
       answer: ({ run, shown }) =>
-        t`The new file has the same record and no free page, so it takes only ${copyBytes(run, shown) / 1024} KB. The request does not go through the Raft log, so the followers’ files stay as large as they were.`,
+        t`The new file has the same record and no free page, so it takes only ${copyBytes(run, shown) / 1024} KB. The request does not go through the Raft log, so the followers’ files stay as large as they were. A member serves no reads or writes while it defragments, so operators do it one member at a time.`,
       assert: {
         claim: 'Only the leader replaced its file, and the new one is smaller.',
         holds: ({ run, at, shown }) =>
@@ -391,5 +396,5 @@ export const mvcc: Lesson = {
       },
     },
   ],
-  end: 'Every put and every delete adds a record. Compaction turns old records into free pages, and only defragmentation makes the file smaller.',
+  end: 'Every put adds a record, and so does every delete of an existing key. Compaction turns old records into free pages, and only defragmentation makes the file smaller.',
 };

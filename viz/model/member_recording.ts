@@ -183,6 +183,8 @@ export interface WalRecordView {
   readonly isDurable: boolean;
   /** Set for an entry. */
   readonly entry?: EntryView;
+  /** The size of a put's value, if the value ends in spaces, which the entry's label omits. */
+  readonly paddedBytes?: number;
   /** Set for Raft's hard state. */
   readonly hardState?: { readonly term: number; readonly commit: number };
   /** etcd's name of the record's type. */

@@ -5,6 +5,7 @@ import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import type { ViewSample } from '../../sim/trace/machine_view.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
+import type { ExperimentRequest, ExperimentResponse } from './experiment_protocol.ts';
 import type { MemberRecording } from './member_recording.ts';
 
 /** The inputs that determine a run. The same inputs produce the same run on the same build of detcd. */
@@ -116,7 +117,8 @@ export type WorkerRequest =
   | GalleryRequest
   | SwarmRequest
   | InspectRequest
-  | RecordRequest;
+  | RecordRequest
+  | ExperimentRequest;
 
 /** A progress update. The worker may send any number before its response. */
 interface RunProgress {
@@ -213,6 +215,7 @@ export type WorkerMessage =
   | Catalogue
   | MemberInspection
   | MemberRecording
+  | ExperimentResponse
   | Gallery
   | SwarmReport;
 

@@ -53,12 +53,7 @@ export class SectionRouter {
     const navigation = ++this.navigation;
     const lesson = params.get('lesson');
     const swarm = params.get('swarm') ?? params.get('fleet');
-    if (lesson !== null)
-      this.openLesson(
-        lesson,
-        Number(params.get('step') ?? '1') - 1,
-        params.has('shown') || params.has('embed'),
-      );
+    if (lesson !== null) this.openLesson(lesson, params);
     else if (params.has('lessons')) this.host.show(lessonsPage(), t`Lessons \u00b7 detcd`);
     else if (params.has('challenges')) this.host.show(challengesPage(), t`Challenges \u00b7 detcd`);
     else if (params.has('challenge')) this.openChallenge(params.get('challenge') ?? '');
@@ -97,21 +92,23 @@ export class SectionRouter {
     }
   }
 
-  /** Opens a lesson at a step. If `isShown`, the step opens with its answer already revealed. */
-  private openLesson(id: string, step: number, isShown: boolean): void {
+  /** Opens a lesson at the step or the experiment that the URL parameters name. */
+  private openLesson(id: string, params: URLSearchParams): void {
     const lesson = findLesson(id);
     if (lesson === undefined) {
       const known = lessons.map((each) => each.id).join(', ');
       this.host.fail(t`lesson`, t`expected one of ${known}; got "${id}"`);
       return;
     }
+    const step = Number(params.get('step') ?? '1') - 1;
     const at = Number.isInteger(step) ? step : 0;
     this.host.whileLoading(translated(lesson.title), async (progress) => {
       // Preload the cluster animation, or the timeline would appear briefly before it.
       await import('../panels/stage.ts');
       const models = this.player?.lesson === lesson ? this.player.models : await loadLesson(lesson, progress);
       this.player = this.playerOf(lesson, models, at);
-      if (isShown) this.player.skipQuestion();
+      if (params.has('shown') || params.has('embed')) this.player.skipQuestion();
+      if (params.has('experiment')) this.player.startWithExperiment(params);
       return this.player.model;
     });
   }
@@ -119,9 +116,9 @@ export class SectionRouter {
   private playerOf(lesson: Lesson, models: readonly RunModel[], step: number): LessonPlayer {
     return new LessonPlayer(lesson, models, step, {
       display: (model) => this.host.display(model),
-      moved: (number) => {
+      moved: (params) => {
         const address = new URL(location.href);
-        address.hash = new URLSearchParams({ lesson: lesson.id, step: String(number) }).toString();
+        address.hash = new URLSearchParams({ lesson: lesson.id, ...params }).toString();
         history.replaceState(null, '', address);
       },
     });

@@ -19,6 +19,7 @@ import {
   viewerScenarios,
 } from './requests.ts';
 import { recordMember } from './record_member.ts';
+import { runExperiment } from './run_experiment.ts';
 import { swarmReport } from './swarm_report.ts';
 import { msg, messageOfError, MessageError } from '../../sim/base/message.ts';
 
@@ -91,6 +92,9 @@ function handle(request: WorkerRequest): void {
       return;
     case 'record':
       post(recordMember(request));
+      return;
+    case 'experiment':
+      post({ type: 'experiment', outcome: runExperiment(request.name, request.settings) });
       return;
     case 'finish':
       postResult(opened().finish());

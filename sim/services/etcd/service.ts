@@ -104,6 +104,7 @@ const optionsSchema = z
       Object.keys(memberLimits).map((name) => [name, name.endsWith('Ms') ? amount : limit]),
     ),
     preVote: z.boolean(),
+    electionTicks: wholeNumber(5),
     strictReconfiguration: z.boolean(),
     quotaBytes: limit,
     leaseCheckpoints: z.boolean(),

@@ -292,6 +292,11 @@ const election: StatementChecks[] = [
       w.all(`${it} vote term=${raised} votedFor=${it}`, undefined, -1, w.shown).length,
     'It saves both on its disk, and only then requests votes.': (w) =>
       w.next(`${w.laneName(w.at)} syncDone`, /wal/) < w.next('send MsgVote', undefined, -1),
+    'The first election is for term 2, because a new cluster starts in term 1, without a leader.': (w) => [
+      w.arg(w.at, 'term') === 2,
+      ...w.members.map((name) => w.before(`${name} role follower term=1`)),
+      w.all('role leader term=1').length === 0,
+    ],
   },
   {
     'The request reaches {}, which has not voted in this term.': (w, it) => [
@@ -307,6 +312,10 @@ const election: StatementChecks[] = [
     ],
     'Any two majorities share a member, and each member votes once per term, so a term has at most one leader.':
       general,
+    'A new leader first sends an empty entry, a *no-op*, which commits all earlier entries with it.': (w) => {
+      const { entries = [] } = w.view(w.leader(w.shown), w.shown).log ?? {};
+      return entries.find((entry) => entry.term === 2)?.command === 'no-op';
+    },
   },
   {
     '{} has crashed.': (w, old) => [w.is(w.at, `${old} crash`), w.leader(w.at - 2) === old],
@@ -314,6 +323,10 @@ const election: StatementChecks[] = [
       w.before('send MsgHeartbeat'),
       !w.during('send MsgHeartbeat'),
     ],
+    'The *setup* entries in the logs describe the cluster itself.': (w) => {
+      const { entries = [] } = w.view(w.leader(w.at - 2), w.at - 2).log ?? {};
+      return entries.some(({ command }) => command === 'setup');
+    },
     '{} later, {} reaches its election timeout without a heartbeat and becomes a candidate.': (
       w,
       time,
@@ -349,7 +362,7 @@ const election: StatementChecks[] = [
     ],
   },
   {
-    'A majority elects at most one leader per term, election timeouts are random, and a member that sees a higher term steps down.':
+    'A majority elects at most one leader per term, election timeouts are random, and a member follows the leader of the highest term that it hears from.':
       general,
   },
 ];
@@ -406,7 +419,8 @@ const splitVote: StatementChecks[] = [
   },
   {
     '*Safety* (no wrong result) never depends on timing, but *liveness* (progress) does.': general,
-    'Random timeouts ensure that eventually there is only a single candidate.': general,
+    'With random timeouts, a term soon has only a single candidate, although no bound is guaranteed.':
+      general,
   },
 ];
 
@@ -497,8 +511,9 @@ const prevote: StatementChecks[] = [
       },
   },
   {
-    'A member that sees a higher term always adopts it.': general,
+    'A response with a higher term deposes even a healthy leader.': general,
     'PreVote ensures that a member increments its term only if it could win (Raft thesis, 9.6).': general,
+    'Since version 3.5, etcd uses it by default.': general,
   },
 ];
 

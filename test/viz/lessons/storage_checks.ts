@@ -59,10 +59,16 @@ const lastRecord = ({ state }: MemberStep): string => {
 const fileKb = ({ state: { database } }: MemberStep): number =>
   (database.pageCount * database.pageBytes) / 1024;
 
+const padding = 'All values here are padded with spaces to 700 bytes, so that the files grow quickly.';
+const isPadded = (w: RunQuery): boolean[] =>
+  step(w, 'walWrite')
+    .state.wal.records.filter(({ entry }) => entry?.label.startsWith('put') === true)
+    .map(({ paddedBytes }) => paddedBytes === 700);
+
 export const wal: StatementChecks[] = [
   {
     'You are looking inside n1, the only member of its cluster.': (w) => w.members.join() === 'n1',
-    'It stores its Raft log in one file, the write-ahead log or *WAL*.': (w) =>
+    'It stores its Raft log in the write-ahead log or *WAL*, which is one file so far.': (w) =>
       new Set(w.all('write', /member\/wal\//).map((each) => w.text(each))).size === 1,
     'It stores its keys in another, a database called the *backend*.': (w) =>
       lastOfX(step(w, 'request')) === '1',
@@ -70,6 +76,7 @@ export const wal: StatementChecks[] = [
     'It appends entry 14 to the WAL.': (w) => lastRecord(step(w, 'walWrite')).startsWith('14: put x = 2'),
     'The record only reaches the *page cache*, where the operating system keeps a file’s changes in memory.':
       (w) => lastRecord(step(w, 'walWrite')).endsWith('cached'),
+    [padding]: isPadded,
   },
   {
     'The system call *fsync* copies a file’s changes from the page cache to the disk.': (w) =>
@@ -101,7 +108,7 @@ export const wal: StatementChecks[] = [
       step(w, 'response').state.database.pageBytes === 4096,
     'They form a *B+tree*: a search tree whose leaves hold the records.': (w) =>
       step(w, 'response').state.database.leafCount > 1,
-    'After 100 ms, n1 commits the batch to this file.': (w) => w.ms(w.at, w.next('write', /db$/)) === 100,
+    'Within 100 ms, n1 commits the batch to this file.': (w) => w.ms(w.at, w.next('write', /db$/)) <= 100,
     'It writes four new pages and syncs them, so the old tree stays intact.': (w) => {
       const { unsynced, pages } = step(w, 'pagesWrite').state.database;
       return [
@@ -181,7 +188,7 @@ export const mvcc: StatementChecks[] = [
       w.leader() === name,
       stored(step(w, 'request')).join() === '2: x = 1,3: y = 1',
     ],
-    'Each write gets the next number of one counter, its *revision*.': general,
+    'Each request that changes keys gets the next number of one counter, its *revision*.': general,
     'The *key index* lists the revisions of each key.': (w) =>
       step(w, 'store')
         .state.memory?.keys.map(({ key, revisions }) => `${key}${revisions.length}`)
@@ -192,7 +199,7 @@ export const mvcc: StatementChecks[] = [
     'Keeping old versions like this is called multi-version concurrency control, or *MVCC*.': general,
   },
   {
-    'A client can read any revision that the backend still has.': general,
+    'A client can also read a key as it was at an earlier revision.': general,
     'Now c1 asks for x as it was at revision 2.': (w) => requested(w, 'get x @2'),
     'First it confirms with ReadIndex that it still leads.': (w) => [
       w.during(`${w.leader()} deliver MsgHeartbeatResp`),
@@ -217,7 +224,8 @@ export const mvcc: StatementChecks[] = [
     ],
   },
   {
-    'After 12 more puts of x, the file has grown to {} KB.': (w, kb) => [
+    'After 12 more puts of x, each padded to 700 bytes, the file has grown to {} KB.': (w, kb) => [
+      ...isPadded(w),
       w.all('invoke', /^put x/, w.last('invoke', /^delete/), w.at).length === 12,
       fileKb(step(w, 'request')) === Number(kb),
     ],
@@ -257,9 +265,11 @@ export const mvcc: StatementChecks[] = [
       w.all('append', undefined, w.at, w.next('responseSend')).length === 0,
       ...w.inRole('follower').map((name) => w.after(`${name} rename`) + w.after(`${name} truncate`) === 0),
     ],
+    'A member serves no reads or writes while it defragments, so operators do it one member at a time.':
+      general,
   },
   {
-    'Every put and every delete adds a record.': general,
+    'Every put adds a record, and so does every delete of an existing key.': general,
     'Compaction turns old records into free pages, and only defragmentation makes the file smaller.': general,
   },
 ];
