@@ -3,6 +3,7 @@
  * the catalogue, it draws no knobs and no triggered faults, so its script has every fault that it injects.
  */
 import { etcd, type EtcdScenario } from '../sim/services/etcd/service.ts';
+import { subjects } from './subjects.ts';
 import { mixedRegisters, registers } from './workloads/registers.ts';
 
 const electedAfterPartition = 'new leader during the partition';
@@ -10,6 +11,7 @@ const electedAfterCrash = 'new leader after the crash';
 
 export const leaderFailover: EtcdScenario = {
   name: 'leader-failover',
+  subject: subjects.firstRun,
   description: 'The leader is partitioned, and later its successor crashes. Each time, a new one is elected.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 2,

@@ -1,6 +1,6 @@
 import { catalogue } from '../../scenarios/etcd/index.ts';
 import { modelScenarios } from '../../scenarios/models/index.ts';
-import { groupOf } from '../../scenarios/groups.ts';
+import { bySubject } from '../../scenarios/subjects.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { leaderFailover } from '../../scenarios/leader_failover.ts';
@@ -21,17 +21,17 @@ interface ListedScenario {
  * The built-in scenarios as `detcd list` shows them. `tools/program.vite.config.mjs` evaluates this module at
  * build time and bundles only the data, because importing the scenarios would load the simulator.
  */
-export const listedScenarios: readonly ListedScenario[] = [
+export const listedScenarios: readonly ListedScenario[] = bySubject([
   leaderFailover,
   ...catalogue,
   ...modelScenarios,
-].map((scenario) => {
-  const { name, description, clients, durationMs, sometimes } = scenario;
+]).map((scenario) => {
+  const { name, subject, description, clients, durationMs, sometimes } = scenario;
   const members = layoutOf(scenario).primary.members.length;
   const notOnUpstream = whyNotOnUpstream(scenario);
   return {
     name,
-    group: groupOf(name),
+    group: subject,
     description,
     members,
     clients,

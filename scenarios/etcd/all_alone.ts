@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -7,6 +8,7 @@ const crashedMidWrite = 'power was lost with a write in flight';
 
 export const allAlone: EtcdScenario = {
   name: 'all-alone',
+  subject: subjects.crashes,
   description: 'A single-member cluster under load loses power repeatedly, and its disk is sometimes slow.',
   machines: { etcd: etcd({ members: 1, snapshotCount: 200, catchUpEntries: 20 }) },
   clients: 4,

@@ -1,6 +1,7 @@
 import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
+import { subjects } from '../subjects.ts';
 import { authChurn as workload, authWindDownMs, checkAuthAttempts } from '../workloads/auth.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { clientLogs } from '../workloads/client_logs.ts';
@@ -11,6 +12,7 @@ function tried(observed: WorkloadRecord, succeeded: boolean): boolean {
 
 export const authChurn: EtcdScenario = {
   name: 'auth-churn',
+  subject: subjects.auth,
   description:
     'Permissions are granted and revoked while users read and write, and members crash and are partitioned. No user may access a key without permission.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10 }) },

@@ -3,6 +3,7 @@ import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissio
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { authChurn, authWindDownMs, checkAuthAttempts, userPassword } from '../workloads/auth.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 import { atEnd } from '../workloads/goals.ts';
@@ -29,6 +30,7 @@ const churn = authChurn({ trespass: true, quietMs: leaseWindDownMs });
 
 export const authTrespass: EtcdScenario = {
   name: 'auth-trespass',
+  subject: subjects.auth,
   description:
     'Users try to reach forbidden keys through open ranges, watches, previous values and nested txns, while permissions change, members install snapshots and leases expire.',
   machines: { etcd: etcd({ members: 3, membersMin: 2, snapshotCount: 40, catchUpEntries: 3 }) },

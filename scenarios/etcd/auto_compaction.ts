@@ -5,6 +5,7 @@ import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.t
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
+import { subjects } from '../subjects.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { clientLogs, hasLogged } from '../workloads/client_logs.ts';
 
@@ -65,6 +66,7 @@ function describe({ revision, keptMs }: Retention): StructuredMessage {
 
 export const autoCompaction: EtcdScenario = {
   name: 'auto-compaction',
+  subject: subjects.compaction,
   description:
     'The leader automatically compacts history older than 2 s, during partitions, leadership transfers and crashes. Every old revision must be compacted, and none too early.',
   machines: { etcd: etcd({ members: 3, autoCompaction: { mode: 'periodic', ms: retentionMs } }) },

@@ -2,6 +2,7 @@ import { bytes, prefixRange } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { mixedRegisters } from '../workloads/registers.ts';
 import { checkUndisturbed, undisturbed } from '../workloads/undisturbed.ts';
@@ -54,6 +55,7 @@ function* watchCleanup(client: WorkloadClient): Script {
 
 export const badClients: EtcdScenario = {
   name: 'bad-clients',
+  subject: subjects.auth,
   description:
     'Some clients send requests but never read the responses. Others vanish with a request in flight, a lease and a watch. Members must clean up without affecting other clients.',
   machines: {

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const refused = 'a member found its log corrupt and refused to start';
@@ -7,6 +8,7 @@ const progressed = 'the other members kept committing without the corrupt one';
 
 export const bitRot: EtcdScenario = {
   name: 'bit-rot',
+  subject: subjects.disks,
   description:
     'A bit flips in a follower’s log, and the member refuses to restart. Its disk is replaced, but it stays down: it must not rejoin under its old id without the entries it acknowledged.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -1,5 +1,6 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { withResponseTiming, checkPromptResponses } from '../workloads/response_times.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
@@ -8,6 +9,7 @@ const alone = 'a two-member cluster shrank to one member';
 
 export const calmChanges: EtcdScenario = {
   name: 'calm-changes',
+  subject: subjects.membership,
   description: 'Members join and leave a small cluster with one lightly loaded client and no faults.',
   machines: {
     etcd: etcd({

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const progressed = 'a member restarted, and the cluster kept committing';
@@ -6,6 +7,7 @@ const progressed = 'a member restarted, and the cluster kept committing';
 /** The default scenario of `detcd import`. It works with any cluster size, including one member. */
 export const calmDays: EtcdScenario = {
   name: 'calm-days',
+  subject: subjects.crashes,
   description: 'A healthy cluster in which one member at a time is occasionally restarted.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,

@@ -5,6 +5,7 @@ import { bytes } from '../../core/client/keys.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
@@ -86,6 +87,7 @@ function* user(client: WorkloadClient): Script {
 
 export const carelessOperators: EtcdScenario = {
   name: 'careless-operators',
+  subject: subjects.membership,
   description:
     'Two operators add learners that never start, assign conflicting addresses, promote voters and raise alarms while members crash. Invalid requests must be rejected.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10 }) },

@@ -2,6 +2,7 @@ import { bytes, prefixRange } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { roles } from '../workloads/traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { hasLogged } from '../workloads/client_logs.ts';
@@ -72,6 +73,7 @@ const sites = [
 
 export const cleaningUp: EtcdScenario = {
   name: 'cleaning-up',
+  subject: subjects.compaction,
   description:
     'A client deletes keys and compacts at its last delete. Other clients watch from exactly that revision, and members crash during the compaction.',
   machines: {

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -8,6 +9,7 @@ const alone = 'clients could reach no member, and the leader was unaffected';
 
 export const clientPartitions: EtcdScenario = {
   name: 'client-partitions',
+  subject: subjects.network,
   description:
     'The members stay connected to each other, but clients are partitioned from the leader, from all members but one, or from all.',
   machines: { etcd: etcd({ members: 3 }) },

@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { hasLogged } from '../workloads/client_logs.ts';
@@ -30,6 +31,7 @@ function* bounceLeader(nemesis: EtcdNemesis): Script {
 
 export const clockDrift: EtcdScenario = {
   name: 'clock-drift',
+  subject: subjects.clocks,
   description:
     'Clocks run up to 20% fast or slow while leaders change. No lease may expire earlier than the fastest clock allows.',
   machines: { etcd: etcd({ members: 3 }) },

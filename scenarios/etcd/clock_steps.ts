@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 
 const steppedBack = 'the leader kept leading after its wall clock jumped back an hour';
@@ -47,6 +48,7 @@ const faults = [stepLeader, stepLeader, stepAnyMember, suspendLeader, freezeLead
 
 export const clockSteps: EtcdScenario = {
   name: 'clock-steps',
+  subject: subjects.clocks,
   description:
     'Wall clocks jump forward and back, clocks freeze, and machines are suspended. Leases use monotonic time, so none may expire early.',
   machines: { etcd: etcd({ members: 3 }) },

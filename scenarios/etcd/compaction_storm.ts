@@ -1,5 +1,6 @@
 import { compactionSites } from '../../core/store/mvcc/state.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
@@ -10,6 +11,7 @@ const watchResumed = 'a watch resumed on another member';
 
 export const compactionStorm: EtcdScenario = {
   name: 'compaction-storm',
+  subject: subjects.compaction,
   description:
     'The history is compacted repeatedly, close behind readers and watchers, and members crash during compactions.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 150, catchUpEntries: 10, compactionBatchLimit: 20 }) },

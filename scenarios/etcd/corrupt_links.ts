@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -6,6 +7,7 @@ const keptLeading = 'a leader kept leading while the links corrupted messages';
 
 export const corruptLinks: EtcdScenario = {
   name: 'corrupt-links',
+  subject: subjects.network,
   description:
     'Bits flip in messages between members, and between clients and members. Checksums must catch them and reset the connection, so that no corrupt data is delivered.',
   machines: { etcd: etcd({ members: 3 }) },

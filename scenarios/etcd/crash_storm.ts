@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -6,6 +7,7 @@ const allDown = 'all members were down at the same time';
 
 export const crashStorm: EtcdScenario = {
   name: 'crash-storm',
+  subject: subjects.crashes,
   description:
     'Members crash and restart at random times, often several at once and occasionally all of them.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -2,6 +2,7 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { DiskFaultSettings } from '../../sim/world/disk/faults.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -106,6 +107,7 @@ const faults: readonly FaultScript[] = [
 
 export const diskSwarm: EtcdScenario = {
   name: 'disk-swarm',
+  subject: subjects.disks,
   description:
     'Each seed picks about half of the disk fault types and mixes them with power losses, never more than the cluster can recover from.',
   machines: { etcd: etcd({ members: 6, membersMin: 2 }) },

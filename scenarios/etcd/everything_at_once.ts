@@ -1,6 +1,7 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -55,6 +56,7 @@ const faults: readonly FaultScript[] = [crashes, pauses, partitions, holds, stor
 
 export const everythingAtOnce: EtcdScenario = {
   name: 'everything-at-once',
+  subject: subjects.mixed,
   description:
     'Each seed draws about half of the fault families (crashes, pauses, partitions, held links, bad links, slow disks) and mixes them.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -1,4 +1,5 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
@@ -22,6 +23,7 @@ function drawSkippedHits(nemesis: EtcdNemesis): number {
 
 export const failpointSwarm: EtcdScenario = {
   name: 'failpoint-swarm',
+  subject: subjects.crashes,
   description:
     'Each seed arms about a quarter of all failpoints. One hit in four crashes the member at that point.',
   machines: {

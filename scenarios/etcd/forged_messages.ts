@@ -1,6 +1,7 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { MessageTypeName } from '../../core/raft/message_names.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -46,6 +47,7 @@ function* misleadLaggingFollower(nemesis: EtcdNemesis, leader: number): Script {
 
 export const forgedMessages: EtcdScenario = {
   name: 'forged-messages',
+  subject: subjects.auth,
   description:
     'While leaders change, an attacker on the peer network replays recorded messages, whole or truncated, to any member. The attacker cannot create new messages.',
   machines: {

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const stopped = 'a member stopped because an fsync failed';
@@ -7,6 +8,7 @@ const cameBack = 'a member whose fsync had failed restarted and caught up';
 
 export const fsyncErrors: EtcdScenario = {
   name: 'fsync-errors',
+  subject: subjects.disks,
   description:
     'Members in turn get an error from fsync, or occasionally from a write, and stop because the disk’s contents are unknown. After a power cycle they recover from what is really on disk.',
   machines: { etcd: etcd({ members: 3 }) },

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const stopped = 'a member stopped because its disk was full';
@@ -7,6 +8,7 @@ const cameBack = 'a member whose disk had been full restarted and caught up';
 
 export const fullDisk: EtcdScenario = {
   name: 'full-disk',
+  subject: subjects.disks,
   description:
     'The members’ disks fill up in turn. A member stops at the first write that does not fit, and restarts once space is freed.',
   machines: { etcd: etcd({ members: 3 }) },

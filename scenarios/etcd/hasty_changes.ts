@@ -1,6 +1,7 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const grown = 'a member was added while the leader was disrupted';
@@ -73,6 +74,7 @@ function* disruptLeader(nemesis: EtcdNemesis, leader: number, joined: readonly n
 
 export const hastyChanges: EtcdScenario = {
   name: 'hasty-changes',
+  subject: subjects.membership,
   description:
     'Two operators change the membership of a high-latency cluster at once, just as the leader is partitioned, paused or transferring leadership. The strict reconfiguration check is off.',
   machines: {

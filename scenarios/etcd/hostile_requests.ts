@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters } from '../workloads/registers.ts';
 import { checkUndisturbed, undisturbed } from '../workloads/undisturbed.ts';
 import { atEnd } from '../workloads/goals.ts';
@@ -12,6 +13,7 @@ function isHostile(client: number): boolean {
 
 export const hostileRequests: EtcdScenario = {
   name: 'hostile-requests',
+  subject: subjects.auth,
   description:
     'Alongside ordinary clients, hostile ones send extreme requests: boundary integers, nested txns, binary keys and hundreds of operations. Members must respond without affecting other clients.',
   machines: {

@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 
 const inARow = 'three successive leaders were disabled';
@@ -22,6 +23,7 @@ function release(nemesis: EtcdNemesis, member: number): void {
 
 export const hotKeys: EtcdScenario = {
   name: 'hot-keys',
+  subject: subjects.mixed,
   description:
     '90% of operations go to two keys, and each new leader soon crashes, is paused or is partitioned.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -1,6 +1,7 @@
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { hasLogged } from '../workloads/client_logs.ts';
@@ -18,6 +19,7 @@ function* write(client: WorkloadClient): Script {
 
 export const hungLeader: EtcdScenario = {
   name: 'hung-leader',
+  subject: subjects.disks,
   description:
     'The leader’s disk stalls for longer than many lease TTLs, while the others elect a new leader and clients renew their leases with it.',
   machines: { etcd: etcd({ members: 3 }) },

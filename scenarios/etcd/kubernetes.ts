@@ -3,6 +3,7 @@ import { compactionSites } from '../../core/store/mvcc/state.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
+import { subjects } from '../subjects.ts';
 import { kubernetesMixes, kubernetesRange, kubernetesTraffic } from '../workloads/kubernetes_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { watchReaders } from '../workloads/watch_readers.ts';
@@ -46,6 +47,7 @@ function* starveWatches(nemesis: EtcdNemesis, member: number): Script {
 
 export const kubernetes: EtcdScenario = {
   name: 'kubernetes',
+  subject: subjects.mixed,
   description:
     'The traffic of Kubernetes API servers: paged lists, watches and optimistic writes. The history is compacted in small batches, while members crash and watch streams back up.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 200, compactionBatchLimit: 10 }) },

@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
+import { subjects } from '../subjects.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { hasLogged } from '../workloads/client_logs.ts';
@@ -11,6 +12,7 @@ const { EtcdPut } = etcdMixes;
 
 export const laggingFollowers: EtcdScenario = {
   name: 'lagging-followers',
+  subject: subjects.mixed,
   description:
     'A read-heavy Zipfian workload, including reads at old revisions, while followers lag because of delayed messages or slow disks. Clients fail over to them from members that are ahead.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -4,6 +4,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 
 const wokeUpDeposed = 'a deposed leader resumed, and received messages of its own term';
 const key = bytes('key');
@@ -33,6 +34,7 @@ function* changeLinks(nemesis: EtcdNemesis, leader: number, method: 'hold' | 're
 
 export const lateMessages: EtcdScenario = {
   name: 'late-messages',
+  subject: subjects.network,
   description:
     'The leader’s links are held one by one, and it is paused until it has been replaced. It then receives the old messages link by link, while clients read from every member.',
   machines: { etcd: etcd({ members: 3, membersMin: 3, triggeredFaults: false }) },

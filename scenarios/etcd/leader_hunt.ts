@@ -1,6 +1,7 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const threeDisabled = 'three successive leaders were disabled as soon as they were elected';
@@ -68,6 +69,7 @@ function* slowDisks(nemesis: EtcdNemesis): Script {
 
 export const leaderHunt: EtcdScenario = {
   name: 'leader-hunt',
+  subject: subjects.crashes,
   description:
     'Each leader suffers a crash, a partition, a suspension or a slow disk. Occasionally a member is killed repeatedly during startup.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const electedMeanwhile = 'a new leader was elected while the old one was partitioned';
@@ -6,6 +7,7 @@ const steppedDown = 'the old leader stepped down once it learned of the new term
 
 export const leaderIsolated: EtcdScenario = {
   name: 'leader-isolated',
+  subject: subjects.network,
   description:
     'The leader is repeatedly partitioned from the other members, which elect a new one. Most seeds add other faults.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 
 const moved = 'leadership was transferred on request';
@@ -7,6 +8,7 @@ const during = 'a leader crashed during a transfer';
 
 export const leaderTransfer: EtcdScenario = {
   name: 'leader-transfer',
+  subject: subjects.membership,
   description:
     'Leadership is transferred repeatedly, including to partitioned or paused members and while the leader crashes.',
   machines: { etcd: etcd({ members: 5, membersMin: 2 }) },

@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import {
   handOverMs,
   checkLeaseLifetimes,
@@ -44,6 +45,7 @@ function* transferLeadership(nemesis: EtcdNemesis): Script {
 
 export const leaseHandOvers: EtcdScenario = {
   name: 'lease-handovers',
+  subject: subjects.leasesAndWatches,
   description:
     'Leases expire during repeated leadership transfers, follower restarts and commit stalls. With TTL checkpoints in the log, no lease may live forever.',
   machines: {

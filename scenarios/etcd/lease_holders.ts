@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { hasLogged } from '../workloads/client_logs.ts';
@@ -53,6 +54,7 @@ const faults = [
 
 export const leaseHoldersScenario: EtcdScenario = {
   name: 'lease-holders',
+  subject: subjects.leasesAndWatches,
   description:
     'Clients hold leased keys while leaders are paused, stalled, partitioned, crashed and replaced. No lease may expire early or live forever.',
   machines: { etcd: etcd({ members: 3 }) },

@@ -1,10 +1,12 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
 export const longWayBack: EtcdScenario = {
   name: 'long-way-back',
+  subject: subjects.compaction,
   description:
     'Members are partitioned or down until the entries they lack are compacted. They catch up from a snapshot, and some crash while installing it.',
   machines: {

@@ -1,9 +1,11 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
 export const lossyNetwork: EtcdScenario = {
   name: 'lossy-network',
+  subject: subjects.network,
   description: 'Every link drops, duplicates and reorders messages, in increasingly severe bursts.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const forgot = 'the member with the lying disk restarted with less than it had acknowledged';
@@ -7,6 +8,7 @@ const together = 'all members lost power, one of them with a lying disk';
 
 export const lyingFsync: EtcdScenario = {
   name: 'lying-fsync',
+  subject: subjects.disks,
   description:
     'One of four disks reports successful syncs without persisting anything, so its member loses acknowledged entries on power loss. Every acknowledged write must still survive, because two healthy disks have it.',
   machines: { etcd: etcd({ members: 4 }) },

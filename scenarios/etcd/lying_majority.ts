@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const lost = 'after the power failure the cluster had committed less than before';
@@ -6,6 +7,7 @@ const kept = 'the cluster happened to recover everything that it had committed';
 
 export const lyingMajority: EtcdScenario = {
   name: 'lying-majority',
+  subject: subjects.disks,
   description:
     'A majority of disks ignore fsync, then the power fails, which is more than Raft tolerates. All guarantees must hold until then, and lost writes are reported as expected losses.',
   machines: { etcd: etcd({ members: 5 }) },

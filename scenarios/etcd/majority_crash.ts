@@ -1,9 +1,11 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
 export const majorityCrash: EtcdScenario = {
   name: 'majority-crash',
+  subject: subjects.crashes,
   description:
     'While the other followers lag, the leader and the majority that has every write lose power at the same instant, along with all unsynced data.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const promoted = 'a learner caught up and became a voter';
@@ -66,6 +67,7 @@ function* shrink(nemesis: EtcdNemesis): Script {
 
 export const membershipChurn: EtcdScenario = {
   name: 'membership-churn',
+  subject: subjects.membership,
   description:
     'Under load, members join as learners or voters, learners are promoted, followers and leaders are removed, and some members crash.',
   machines: { etcd: etcd({ members: 3, spares: 4, snapshotCount: 100, catchUpEntries: 20 }) },

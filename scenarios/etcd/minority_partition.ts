@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -6,6 +7,7 @@ const overwritten = 'entries that only the minority had were overwritten after t
 
 export const minorityPartition: EtcdScenario = {
   name: 'minority-partition',
+  subject: subjects.network,
   description:
     'The cluster is partitioned into a majority and a minority that contains the leader. Clients write to both, then the partition heals.',
   machines: { etcd: etcd({ members: 5 }) },

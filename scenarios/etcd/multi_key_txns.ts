@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { checkMultiKeyTxns, multiKeyTxns } from '../workloads/multi_key_txns.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -7,6 +8,7 @@ const caughtUp = 'a member that had lost power in the middle of txns caught up';
 
 export const multiKeyTxnsScenario: EtcdScenario = {
   name: 'multi-key-txns',
+  subject: subjects.mixed,
   description:
     'Txns, some of them nested, write, swap and read groups of keys while members lose power and leaders are partitioned. No client may see a partial txn.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10 }) },

@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const overBridge = 'a write was committed over a bridge between two halves';
@@ -51,6 +52,7 @@ const shapes = [ring, bridge, threeGroups, anySplit] as const;
 
 export const oddPartitions: EtcdScenario = {
   name: 'odd-partitions',
+  subject: subjects.network,
   description:
     'The network is partitioned in unusual shapes: a ring, two halves joined by a bridge member, and three groups without a majority.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -1,6 +1,7 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -47,6 +48,7 @@ function* leaderDown(nemesis: EtcdNemesis): Script {
 
 export const oneEntryAtATime: EtcdScenario = {
   name: 'one-entry-at-a-time',
+  subject: subjects.network,
   description:
     'Each append carries one entry over slow links, while successive leaders are left in a minority, lose their appends or crash.',
   machines: {

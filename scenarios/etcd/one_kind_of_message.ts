@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const repeated = 'duplicate messages reached a deposed leader';
@@ -54,6 +55,7 @@ function* pauseLeader(nemesis: EtcdNemesis, leader: number): Script {
 
 export const oneKindOfMessage: EtcdScenario = {
   name: 'one-kind-of-message',
+  subject: subjects.network,
   description:
     'A few message types are dropped, delayed or duplicated while the leader is paused, receives nothing, transfers leadership or crashes.',
   machines: {

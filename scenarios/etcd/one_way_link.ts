@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const deafSteppedDown = 'a leader that could send but not receive stepped down';
@@ -6,6 +7,7 @@ const muteStayed = 'a follower that could receive but not send did not depose th
 
 export const oneWayLink: EtcdScenario = {
   name: 'one-way-link',
+  subject: subjects.network,
   description:
     'Links fail in one direction: first the leader can send but not receive, then a follower can receive but not send.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { turnedAwayTopic } from '../workloads/traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
@@ -10,6 +11,7 @@ const backlogCleared = 'the cluster cleared its backlog and kept up again';
 
 export const openLoop: EtcdScenario = {
   name: 'open-loop',
+  subject: subjects.mixed,
   description:
     'Operations arrive at their own rate, regardless of responses. The leader’s disk stalls and others are slow, and the cluster must clear the backlog when they recover.',
   machines: { etcd: etcd({ members: 3 }) },

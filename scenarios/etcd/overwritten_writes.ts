@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const replaced = 'a new leader was elected while a follower was syncing the old leader’s entries';
@@ -10,6 +11,7 @@ const replaced = 'a new leader was elected while a follower was syncing the old 
  */
 export const overwrittenWrites: EtcdScenario = {
   name: 'overwritten-writes',
+  subject: subjects.disks,
   description:
     'A follower slowly syncs a batch of entries, of which only the first are committed. Meanwhile a new leader replaces the others, so the follower must write that part of its log again.',
   machines: { etcd: etcd({ members: 5 }) },

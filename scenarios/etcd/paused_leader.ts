@@ -1,10 +1,12 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const wokeUpDeposed = 'a paused leader resumed after another was elected';
 
 export const pausedLeader: EtcdScenario = {
   name: 'paused-leader',
+  subject: subjects.crashes,
   description: 'The leader’s process is paused, and resumes after the others have elected a new leader.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -6,6 +7,7 @@ const cameBack = 'all members lost power at once, and the cluster recovered';
 
 export const powerFailure: EtcdScenario = {
   name: 'power-failure',
+  subject: subjects.crashes,
   description:
     'All members lose power at once under load. Only synced data is sure to survive, and no acknowledged write may be lost.',
   machines: { etcd: etcd({ members: 5 }) },

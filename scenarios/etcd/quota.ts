@@ -4,6 +4,7 @@ import { bytes, endOfKeys, prefixRange } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkSpaceAlarm, noSpace } from '../workloads/space.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { hasLogged } from '../workloads/client_logs.ts';
@@ -78,6 +79,7 @@ function* empty({ etcd, members }: WorkloadClient): Script<boolean> {
 
 export const quota: EtcdScenario = {
   name: 'quota',
+  subject: subjects.compaction,
   description:
     'Writers fill the database to its quota. An operator then deletes, compacts, defragments and disarms the alarm, while members crash.',
   machines: { etcd: etcd({ members: 3, quotaBytes: 700 * 1024, snapshotCount: 200, catchUpEntries: 20 }) },

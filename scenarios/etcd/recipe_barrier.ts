@@ -12,6 +12,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkOf, nameOf, recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -202,6 +203,7 @@ function checkBarrierProperties(observed: WorkloadRecord): PropertyReport[] {
 
 export const recipeBarrier: EtcdScenario = withoutGaps({
   name: 'recipe-barrier',
+  subject: subjects.recipes,
   description: `Three clients enter and leave rounds together, behind a gate that a fourth opens and closes, ${faultsDescription}. Some crash while waiting, and retry.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,

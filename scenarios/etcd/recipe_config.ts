@@ -7,6 +7,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkOf, nameOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -166,6 +167,7 @@ function checkConfigRecipe(observed: WorkloadRecord): PropertyReport[] {
 
 export const recipeConfig: EtcdScenario = {
   name: 'recipe-config',
+  subject: subjects.recipes,
   description: `A configuration changes constantly and its history is compacted, ${faultsDescription}. Every follower must end with the latest version.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,

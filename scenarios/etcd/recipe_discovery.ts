@@ -11,6 +11,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkOf, nameOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -167,6 +168,7 @@ function checkDiscoveryRecipe(observed: WorkloadRecord): PropertyReport[] {
 
 export const recipeDiscovery: EtcdScenario = {
   name: 'recipe-discovery',
+  subject: subjects.recipes,
   description: `Service instances register, unregister and crash, and other clients watch the list of live instances, ${faultsDescription}.`,
   machines: {
     etcd: etcd({

@@ -13,6 +13,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkOf, nameOf, recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -159,6 +160,7 @@ function checkElectionRecipe(observed: WorkloadRecord): PropertyReport[] {
 
 export const recipeElection: EtcdScenario = withoutGaps({
   name: 'recipe-election',
+  subject: subjects.recipes,
   description: `Clients campaign, proclaim and resign, and one observes the election, ${faultsDescription}. Some leaders pause past their lease and still try to proclaim.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,

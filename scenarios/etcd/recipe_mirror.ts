@@ -7,6 +7,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg, verbatim } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -192,6 +193,7 @@ function checkMirrorRecipe(observed: WorkloadRecord): PropertyReport[] {
 
 export const recipeMirror: EtcdScenario = {
   name: 'recipe-mirror',
+  subject: subjects.recipes,
   description: `Two clients mirror the same keys, crash and overtake each other, and a third writes and compacts, ${faultsDescription}. The copy must always match a past state of the source.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,

@@ -8,6 +8,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { nameOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -172,6 +173,7 @@ function checkNamespaceRecipe(observed: WorkloadRecord): PropertyReport[] {
 
 export const recipeNamespace: EtcdScenario = {
   name: 'recipe-namespace',
+  subject: subjects.recipes,
   description: `Two tenants with adjacent prefixes read, write and delete across their whole namespace, ${faultsDescription}. Neither may see the other’s keys.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
 import {
   checkPriorityQueueRecipe,
@@ -10,6 +11,7 @@ import { atEnd } from '../workloads/goals.ts';
 
 export const recipePriorityQueue: EtcdScenario = withoutGaps({
   name: 'recipe-priority-queue',
+  subject: subjects.recipes,
   description: `Two clients enqueue items with different priorities and two dequeue the most urgent, ${faultsDescription}.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,

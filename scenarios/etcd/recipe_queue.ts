@@ -1,10 +1,12 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
 import { fifoQueue, checkQueueRecipe, queueFacts, queueWorkload } from '../workloads/recipes_queue.ts';
 import { atEnd } from '../workloads/goals.ts';
 
 export const recipeQueue: EtcdScenario = withoutGaps({
   name: 'recipe-queue',
+  subject: subjects.recipes,
   description: `Two clients fill a queue and two drain it, ${faultsDescription}. Consumers sometimes crash before they acknowledge an item.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,

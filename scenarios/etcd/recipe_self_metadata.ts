@@ -8,6 +8,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkOf, nameOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -136,6 +137,7 @@ function checkMetadataRecipe(observed: WorkloadRecord): PropertyReport[] {
 
 export const recipeSelfMetadata: EtcdScenario = {
   name: 'recipe-self-metadata',
+  subject: subjects.recipes,
   description: `Machines move between nodes and look up their own metadata by source address, ${faultsDescription}. None may receive another machine’s metadata.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,

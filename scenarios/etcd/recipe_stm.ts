@@ -12,6 +12,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { checkOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
@@ -142,6 +143,7 @@ function checkStmRecipe(observed: WorkloadRecord): PropertyReport[] {
 
 export const recipeStm: EtcdScenario = {
   name: 'recipe-stm',
+  subject: subjects.recipes,
   description: `Clients transfer money between five accounts with software transactional memory (STM), ${faultsDescription}. The total must not change.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 5,

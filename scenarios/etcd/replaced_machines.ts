@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const replaced = 'a new machine replaced a failed one';
@@ -6,6 +7,7 @@ const refused = 'adding a replacement was rejected because the cluster was unhea
 
 export const replacedMachines: EtcdScenario = {
   name: 'replaced-machines',
+  subject: subjects.membership,
   description:
     'Members fail permanently, one at a time. A new machine with an empty disk is added at the same address before the failed member is removed.',
   machines: {

@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const members = 3;
@@ -42,6 +43,7 @@ function* startOnOldData(nemesis: EtcdNemesis, machine: number): Script {
 
 export const returningMachines: EtcdScenario = {
   name: 'returning-machines',
+  subject: subjects.membership,
   description:
     'Each machine in turn is removed from the cluster, wiped and added as a new member. Some are first started with their old data, and must shut themselves down.',
   machines: {

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -6,6 +7,7 @@ const everyMember = 'every member was restarted and the cluster still accepted w
 
 export const rollingRestart: EtcdScenario = {
   name: 'rolling-restart',
+  subject: subjects.crashes,
   description: 'Each member in turn is crashed and restarted under load, as in a careless upgrade.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -13,6 +14,7 @@ const otherVersion = ['partial-txn'] as const;
 
 export const rollingUpgrade: EtcdScenario = {
   name: 'rolling-upgrade',
+  subject: subjects.membership,
   description:
     'Members are stopped gracefully, upgraded one by one and later rolled back. The workload avoids the one behaviour that differs, so clients must see no difference.',
   machines: {

@@ -1,6 +1,7 @@
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
+import { subjects } from '../subjects.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 
@@ -20,6 +21,7 @@ const slowed = 'a leader with a slow disk stayed the leader';
 
 export const slowApply: EtcdScenario = {
   name: 'slow-apply',
+  subject: subjects.disks,
   description:
     'Members apply one entry at a time, so a leader with a slow disk lags behind its commit index. Clients write to all members and renew newly granted leases.',
   machines: {

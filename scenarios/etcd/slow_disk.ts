@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const keptCommitting = 'a leader with a slow disk kept committing';
@@ -7,6 +8,7 @@ const changed = 'the leader’s disk was so slow that another member was elected
 
 export const slowDisk: EtcdScenario = {
   name: 'slow-disk',
+  subject: subjects.disks,
   description:
     'The leader’s disk slows to between 10 ms and over 1 s per fsync, or is limited in throughput. Some leaders keep committing and others are replaced.',
   machines: { etcd: etcd({ members: 3 }) },

@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
@@ -39,6 +40,7 @@ function* isolateUntilSnapshot(nemesis: EtcdNemesis): Script {
 
 export const slowReaders: EtcdScenario = {
   name: 'slow-readers',
+  subject: subjects.leasesAndWatches,
   description:
     'Clients watch from past and future revisions, read their streams slowly or not at all, and stay connected to partitioned members that need a snapshot. Later the history is also compacted.',
   machines: {

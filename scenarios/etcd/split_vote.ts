@@ -1,9 +1,11 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
 export const splitVote: EtcdScenario = {
   name: 'split-vote',
+  subject: subjects.network,
   description:
     'The leader crashes repeatedly on a slow network, so several members campaign at once and split the vote.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const replaced = 'another member was elected while the old leader’s disk was stalled';
@@ -7,6 +8,7 @@ const waited = 'a member’s startup waited for a stalled disk';
 
 export const stalledDisk: EtcdScenario = {
   name: 'stalled-disk',
+  subject: subjects.disks,
   description:
     'The leader’s disk stalls: operations neither complete nor fail. The others elect a new leader, and the old one steps down when its disk recovers. Sometimes it loses power during the stall, and its startup waits for the disk.',
   machines: { etcd: etcd({ members: 5 }) },

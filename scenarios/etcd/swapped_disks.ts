@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const refused = 'two members found each other’s disks and refused to start';
@@ -6,6 +7,7 @@ const cameBack = 'both members restarted with their own disks and caught up';
 
 export const swappedDisks: EtcdScenario = {
   name: 'swapped-disks',
+  subject: subjects.disks,
   description:
     'Two members are shut down and their disks are swapped. Each detects that the log belongs to another member and refuses to start until the disks are swapped back.',
   machines: { etcd: etcd({ members: 5, membersMin: 2 }) },

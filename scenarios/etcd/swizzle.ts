@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const noQuorum = 'a majority of the members was disconnected, then reconnected one by one';
@@ -6,6 +7,7 @@ const reelected = 'the remaining members elected a new leader';
 
 export const swizzle: EtcdScenario = {
   name: 'swizzle',
+  subject: subjects.network,
   description:
     'Members are disconnected one by one and reconnected in a different order (FoundationDB’s swizzle-clogging).',
   machines: { etcd: etcd({ members: 5 }) },

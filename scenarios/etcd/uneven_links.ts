@@ -1,5 +1,6 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { subjects } from '../subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 
@@ -49,6 +50,7 @@ const faults = [narrow, narrow, far, clog] as const;
 
 export const unevenLinks: EtcdScenario = {
   name: 'uneven-links',
+  subject: subjects.network,
   description:
     'Each direction of each link has its own delay and loss. Some links have low bandwidth and drop messages when their queue is full, and some clog.',
   machines: { etcd: etcd({ members: 5 }) },

@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { checkV2Traffic, v2Traffic } from '../workloads/v2_traffic.ts';
 
 const members = 3;
@@ -7,6 +8,7 @@ const changed = 'a new leader was elected during v2 writes';
 
 export const v2Keys: EtcdScenario = {
   name: 'v2-keys',
+  subject: subjects.mixed,
   description:
     'Clients on the members’ machines write, compare and read a few nodes through the v2 API, some with short TTLs, while members lose power and leaders are partitioned.',
   machines: {

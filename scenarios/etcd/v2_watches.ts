@@ -1,6 +1,7 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { v2WatchTopics } from '../../sim/services/etcd/workload/v2.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
+import { subjects } from '../subjects.ts';
 import { type Weights } from '../workloads/traffic.ts';
 import { type V2Choice, v2Traffic } from '../workloads/v2_traffic.ts';
 import { checkV2Watchers, v2Watcher, v2WatcherTopics } from '../workloads/v2_watches.ts';
@@ -42,6 +43,7 @@ const watchers = [
 
 export const v2Watches: EtcdScenario = {
   name: 'v2-watches',
+  subject: subjects.leasesAndWatches,
   description:
     'Clients on the members’ machines watch through the v2 API, by long poll or stream, some too slowly for the 1,000-event history. Meanwhile other clients write, members lose power and leaders are partitioned.',
   machines: {

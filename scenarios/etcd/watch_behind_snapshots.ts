@@ -1,4 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { subjects } from '../subjects.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { watchReaders } from '../workloads/watch_readers.ts';
@@ -6,6 +7,7 @@ import { atEnd } from '../workloads/goals.ts';
 
 export const watchBehindSnapshots: EtcdScenario = {
   name: 'watch-behind-snapshots',
+  subject: subjects.leasesAndWatches,
   description:
     'Clients watch on followers that are partitioned until they need a snapshot, and on members that crash while installing one.',
   machines: { etcd: etcd({ members: 3, membersMin: 2, snapshotCount: 30, catchUpEntries: 3 }) },

@@ -124,6 +124,7 @@ export const scenarioSchema: z.ZodObject = z
     check: plainFunction,
     knownFailures: knownFailuresSchema,
     seedPrefix: z.string(),
+    subject: z.string(),
     expectsRequests: z.boolean(),
     rejectsVacuousPass: z.boolean(),
   } satisfies ShapeOf<CompleteScenario>)

@@ -47,7 +47,7 @@ describePage('a beginner’s path', (stage) => {
       };
 
       // Crash a machine of the start page's cluster, and watch two puts.
-      await page.locator('.home-tools button').click();
+      await page.locator('.home-playback button').click();
       await page.locator('.home-cluster [data-lane]').first().click({ force: true });
       // The animation goes on between two looks, so a later value also counts.
       await waitUntil('two puts', async () => /x = (?:[2-9]|\d\d)/.test(await look()));

@@ -47,13 +47,15 @@ describePage("the viewer's language", (stage) => {
 
   it('applies to scenarios and known bugs, which are searchable in both languages', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}?lang=zh#scenario=alchemy&seed=1`, still);
-    await page.waitForSelector('.try li');
     expect(await page.locator('.error').innerText()).toContain('没有场景 "alchemy"');
-    await expectChinese(page, '.try');
+    await page.locator('.entry-card[href="#scenarios"]').click();
+    await page.waitForSelector('.try li');
+    await expectChinese(page, '.catalogue-groups');
     for (const query of ['草率', 'careless upgrade']) {
       await page.locator('.find').fill(query);
       expect(await page.locator('.try a').count()).toBe(1);
     }
+    await page.locator('.home').click();
     await page.locator('a[href="#gallery"]').click();
     await page.waitForSelector('.exhibit');
     await expectChinese(page, '.gallery');

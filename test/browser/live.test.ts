@@ -17,8 +17,8 @@ describePage('running scenarios in the viewer', (stage) => {
     await page.close();
   });
 
-  it('is offered on the start page, and an unknown scenario shows an error', async () => {
-    const { page, errors } = await stage.browser.open(stage.home);
+  it('is offered on the page of scenarios, and an unknown scenario shows an error', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}#scenarios`);
     await page.waitForSelector('.try a');
     expect(await page.locator('.try a').allTextContents()).toContain('leader-isolated');
     await page.goto(`${stage.home}#scenario=no-such-scenario`);

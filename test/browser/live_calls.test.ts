@@ -22,9 +22,9 @@ describePage('an empty cluster', (stage) => {
     return path;
   }
 
-  /** Starts a live run from the start page. */
+  /** Starts a live run from the page of scenarios. */
   async function start(members: number): Promise<{ readonly page: Page; readonly errors: string[] }> {
-    const { page, errors } = await stage.browser.open(stage.home);
+    const { page, errors } = await stage.browser.open(`${stage.home}#scenarios`);
     await page.fill('#live-members', String(members));
     await page.getByRole('button', { name: 'Start it' }).click();
     await page.waitForSelector('.live-bar');

@@ -35,7 +35,7 @@ describePage('live runs and forks', (stage) => {
   }
 
   it('start empty, lose their leader to a context menu, elect another, fork in the past, and replay', async () => {
-    const { page, errors } = await stage.browser.open(stage.home);
+    const { page, errors } = await stage.browser.open(`${stage.home}#scenarios`);
     await page.waitForSelector('.live-form');
     await page.getByLabel('Seed').fill('3');
     await page.getByRole('button', { name: 'Start it' }).click();

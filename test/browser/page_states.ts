@@ -30,7 +30,8 @@ async function searchFor(page: Page, words: string): Promise<void> {
 
 /** Every UI state, for checks that apply to all of them. */
 export const pageStates: readonly PageState[] = [
-  { name: 'start page', link: '', ready: '.start .try a' },
+  { name: 'start page', link: '', ready: '.home-key' },
+  { name: 'scenarios', link: 'scenarios', ready: '.try a' },
   { name: 'start page with an error', link: 'scenario=no-such-scenario', ready: '.error' },
   { name: 'run', link: trace, ready: '.facts' },
   {

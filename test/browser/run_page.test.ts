@@ -48,7 +48,7 @@ describePage('a run’s page', (stage) => {
     await page.locator('.facts').first().waitFor();
     await page.evaluate(`window.left = new WeakRef(document.querySelector('.timeline'))`);
     await page.evaluate(`location.hash = ''`);
-    await page.locator('.start .try a').first().waitFor();
+    await page.locator('.entry-card').first().waitFor();
     const session = await page.context().newCDPSession(page);
     await expect
       .poll(async () => {

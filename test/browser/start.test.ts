@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { subjects } from '../../scenarios/subjects.ts';
 import { lessons } from '../viz/lessons/course.ts';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
@@ -22,9 +23,7 @@ describePage('the start page', (stage) => {
       expect(await wanted.count()).toBe(8);
       const boxes = await Promise.all((await wanted.all()).map((each) => each.boundingBox()));
       expect(boxes.filter((box) => box === null || box.y + box.height > height)).toEqual([]);
-      expect(await page.locator('.home-install').innerText()).toMatch(
-        /npm install --save-dev \S+\.tgz[^]*vitest/,
-      );
+      expect(await page.evaluate('document.documentElement.scrollHeight')).toBeLessThan(4 * height);
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
       expect(await accessProblems(page)).toEqual([]);
       expect(await axeViolations(page)).toEqual([]);
@@ -40,22 +39,51 @@ describePage('the start page', (stage) => {
     await page.close();
   });
 
-  it('links to the lessons, and searches scenarios by keyword', async () => {
-    const { page } = await stage.browser.open(stage.home);
-    await page.waitForSelector('.try a');
-    const all = await page.locator('.try li').count();
-    await page.locator('.find').fill('lease');
-    const found = await page.locator('.try li').count();
-    expect(found).toBeGreaterThan(0);
-    expect(found).toBeLessThan(all);
-    await page.locator('.entry-card').first().click();
-    await page.waitForSelector('.lesson-card');
-    expect(await page.locator('.lesson-card').count()).toBe(lessons.length);
-    expect(await accessProblems(page)).toEqual([]);
+  it('has a key to the cluster, and keeps the button for the animation apart from the faults', async () => {
+    const { page } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
+    expect(await page.locator('.home-key').innerText()).toMatch(/x = 1\s+stored[^]*no x[^]*time until/);
+    const [faults, picture, button] = await Promise.all(
+      ['.home-tools', '.home-cluster svg', '.home-playback button'].map(
+        async (each) => (await page.locator(each).boundingBox())?.y ?? Number.NaN,
+      ),
+    );
+    expect(faults).toBeLessThan(picture as number);
+    expect(button).toBeGreaterThan(picture as number);
     await page.close();
   });
 
-  it('does not start its animation if the user leaves before the scenarios load', async () => {
+  it('leads to the scenarios, whose filter survives a visit to a run', async () => {
+    const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
+    await page.getByRole('link', { name: 'Scenarios', exact: true }).click();
+    await page.waitForSelector('.try a');
+    const headings = page.locator('.catalogue-groups h2');
+    expect((await headings.allInnerTexts()).slice(0, -1)).toEqual(Object.values(subjects));
+    await page.getByRole('button', { name: subjects.clocks }).click();
+    expect(await page.locator('.try a').allInnerTexts()).toEqual(['clock-drift', 'clock-steps']);
+    await page.locator('.find').fill('Freeze wall');
+    await page.locator('.try a').click();
+    await page.waitForURL(/scenario=clock-steps/);
+    await page.goBack();
+    await page.getByText(/^1 of \d+ scenarios/).waitFor();
+    expect(await headings.allInnerTexts()).toEqual([subjects.clocks]);
+    await page.locator('.find').fill('no such word');
+    await page.getByText('No scenario matches').waitFor();
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('leads to the lessons, which have thumbnails and precede the features for teachers', async () => {
+    const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
+    await page.locator('.entry-card').first().click();
+    await page.waitForSelector('.lesson-cards + .for-teachers');
+    expect(await page.locator('.lesson-card img').count()).toBe(lessons.length);
+    await page.waitForFunction(`document.querySelector('.lesson-card img').naturalWidth === 480`);
+    expect(await accessProblems(page)).toEqual([]);
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('does not start its animation if the user leaves before the simulator loads', async () => {
     stage.files.trace('next.detcd', { events: 2000 });
     const { page, errors, requests } = await stage.browser.open('about:blank');
     const left = page.waitForSelector('.run');
@@ -104,10 +132,10 @@ describePage('the start page', (stage) => {
   it('animates only on request under reduced motion, and stops its simulator on navigation', async () => {
     const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
     await page.waitForSelector('.home-cluster [aria-label*="decides"]');
-    await page.getByRole('button', { name: 'Play', exact: true }).click();
+    await page.getByRole('button', { name: 'Play animation' }).click();
     // The next put replaces this value. `waitForFunction` looks in every frame, so it cannot miss it.
     await page.waitForFunction(`document.querySelector('.home-cluster [aria-label*="x = 1"]') !== null`);
-    await page.getByRole('button', { name: 'Stop', exact: true }).click();
+    await page.getByRole('button', { name: 'Stop animation' }).click();
     await page.getByRole('link', { name: 'Start the lessons' }).click();
     await page.getByRole('heading', { name: 'Why agree at all?' }).waitFor();
     await expect

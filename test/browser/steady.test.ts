@@ -50,7 +50,7 @@ describePage('layout stability', (stage) => {
     await page.close();
   });
 
-  it('the start page does not shift when the scenarios load', async () => {
+  it('the start page does not shift when its cluster loads', async () => {
     const { page } = await stage.browser.open('about:blank');
     await page.setViewportSize({ width: 1920, height: 1080 });
     const { promise: seen, resolve } = withResolver();
@@ -62,9 +62,9 @@ describePage('layout stability', (stage) => {
     const card = await page.waitForSelector('.entry-card');
     const before = await card.boundingBox();
     await card.focus();
-    expect(await page.locator('.try a').count()).toBe(0);
+    expect(await page.locator('.home-key').count()).toBe(0);
     resolve();
-    await page.waitForSelector('.try a');
+    await page.waitForSelector('.home-key');
     expect(await page.locator('.entry-card').first().boundingBox()).toEqual(before);
     expect(await page.evaluate('document.activeElement.className')).toContain('entry-card');
     await page.close();

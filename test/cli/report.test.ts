@@ -2,6 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { formatFooter, formatRow, formatRunReport } from '../../cli/shared/run_report.ts';
 import { listedScenarios } from '../../cli/shared/listed_scenarios.ts';
 import { allScenarios } from '../../scenarios/catalogue.ts';
+import { leaderFailover } from '../../scenarios/leader_failover.ts';
+import { subjects } from '../../scenarios/subjects.ts';
+import { allScenarios } from '../../scenarios/catalogue.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
@@ -80,6 +83,12 @@ describe('detcd list', () => {
     const { out } = detcdHere('list');
     expect(out).toMatch(/^etcd: clock faults\n {2}clock-drift, clock-steps\n/m);
     for (const { group } of listedScenarios) expect(out.split(`${group}\n`)).toHaveLength(2);
+  });
+
+  it('has a declared subject for every scenario, and a scenario for every subject', () => {
+    expect(new Set([leaderFailover, ...allScenarios].map(({ subject }) => subject))).toEqual(
+      new Set(Object.values(subjects)),
+    );
   });
 
   it('describes only the scenarios that match all words', () => {

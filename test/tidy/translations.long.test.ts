@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { missingBugs, injectedBugs } from '../../scenarios/bugs/registry.ts';
 import { allScenarios, unlisted } from '../../scenarios/catalogue.ts';
+import { subjects } from '../../scenarios/subjects.ts';
 import { kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
 import { groupNames, plainName } from '../viz/page_model.ts';
 import { root } from './sources.ts';
@@ -26,6 +27,7 @@ function stringsOfScenarios(): string[] {
       description,
       ...Object.keys(sometimes ?? {}),
     ]),
+    ...Object.values(subjects),
     ...injectedBugs.flatMap((bug) => [
       bug.title,
       bug.source,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { liveStart } from '../../viz/live/live_start.ts';
-import { liveAddress } from '../../viz/page/start_page.ts';
+import { liveAddress } from '../../viz/page/live_form.ts';
 import { LiveSession } from '../../viz/worker/live_session.ts';
 
 const at = (words: string) => liveStart(new URL(`http://page/${words}`));

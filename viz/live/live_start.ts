@@ -1,6 +1,6 @@
 /**
- * Parses URLs that start a live run, which is simulated in the browser while the user watches. The start
- * page's form builds these URLs.
+ * Parses URLs that start a live run, which is simulated in the browser while the user watches. The form on
+ * the page of scenarios builds these URLs.
  */
 import { linkParams, liveOptions } from '../model/run_source.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';

@@ -175,12 +175,12 @@ export async function runLive(request: RunSpec, progress: Progress): Promise<Uin
     : new Error(t`the worker returned no result`);
 }
 
-/** Returns the runnable scenarios. The lists are empty if there is no worker or `stop` aborts. */
-export async function liveScenarios(stop?: AbortSignal): Promise<Pick<Catalogue, 'scenarios' | 'unlisted'>> {
+/** Returns the runnable scenarios. The lists are empty if there is no worker. */
+export async function liveScenarios(): Promise<Pick<Catalogue, 'scenarios' | 'unlisted'>> {
   const none = { scenarios: [], unlisted: [] };
   if (workerClass() === undefined) return none;
   try {
-    const response = await callWorker({ type: 'catalogue' }, () => undefined, stop);
+    const response = await callWorker({ type: 'catalogue' }, () => undefined);
     return response.type === 'catalogue' ? response : none;
   } catch {
     return none;

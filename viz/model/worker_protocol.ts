@@ -186,6 +186,8 @@ interface RunFailure {
 
 export interface CatalogueEntry {
   readonly name: string;
+  /** The heading under which a built-in scenario is listed. Null if it has none, like the user's own. */
+  readonly subject: string | null;
   readonly description: string;
   readonly members: number;
   readonly clients: number;

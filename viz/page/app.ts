@@ -9,15 +9,7 @@ import { Workspace } from '../live/workspace.ts';
 import type { Progress } from '../model/load_protocol.ts';
 import { prepareReading, readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
-import {
-  fetchTrace,
-  isResults,
-  linkParams,
-  liveScenarios,
-  runLive,
-  sourceOf,
-  workerClass,
-} from '../model/run_source.ts';
+import { fetchTrace, isResults, linkParams, runLive, sourceOf, workerClass } from '../model/run_source.ts';
 import { type Language, reasonOf, setLanguage, t } from '../model/text.ts';
 import { reportPage } from './report_page.ts';
 import { isReportLink, runOfLink } from './link.ts';
@@ -293,10 +285,9 @@ class App {
     const { startPage } = await import('./start_page.ts');
     if (number !== this.loads) return;
     this.starting = new AbortController();
-    const scenarios = liveScenarios(this.starting.signal).then((found) => found.scenarios);
     replaceChildren(
       this.root,
-      startPage(() => this.picker.click(), scenarios, failure, this.theme),
+      startPage(() => this.picker.click(), failure, this.theme, this.starting.signal),
     );
     prepareReading();
   }
@@ -320,7 +311,16 @@ class App {
 
 // --- Sections other than runs: lessons, challenges, known bugs, dashboards and the inside of a member
 
-const names = ['lesson', 'lessons', 'gallery', 'swarm', 'fleet', 'inside', 'challenges'] as const;
+const names = [
+  'lesson',
+  'lessons',
+  'scenarios',
+  'gallery',
+  'swarm',
+  'fleet',
+  'inside',
+  'challenges',
+] as const;
 
 /** Whether a URL opens one of the sections. */
 function isSectionAddress(address: URL): boolean {

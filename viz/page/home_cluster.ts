@@ -43,16 +43,30 @@ function faultsOf(tool: Tool, member: number, peers: readonly number[], isRepair
   ];
 }
 
-/** Runs the cluster inside `place` until that leaves the page. Rejects if the simulator cannot start. */
-export async function runHomeCluster(place: HTMLElement, theme: Theme): Promise<void> {
-  new HomeCluster(place, theme, await openRun()).start();
+/** Runs the cluster inside `place` until `stop` is aborted. Rejects if the simulator cannot start. */
+export async function runHomeCluster(place: HTMLElement, theme: Theme, stop: AbortSignal): Promise<void> {
+  const openRun = (): Promise<LiveRun> => LiveRun.open(spec, null, startNs + aheadNs, stop);
+  new HomeCluster(place, theme, await openRun(), openRun).start();
 }
 
-const openRun = (): Promise<LiveRun> => LiveRun.open(spec, null, startNs + aheadNs);
+/** Explains the marks that have no label in the picture. */
+function key(): HTMLElement {
+  const item = (kind: string, sample: string, meaning: string): HTMLElement =>
+    h('li', {}, h('span', { class: `home-mark ${kind}` }, sample), meaning);
+  return h(
+    'ul',
+    { class: 'home-key', 'aria-label': t`Key to the picture` },
+    item('stored', 'x = 1', t`stored`),
+    item('absent', t`no ${'x'}`, t`nothing stored yet`),
+    item('pending', 'x = 2', t`not agreed yet`),
+    item('arc', '', t`time until it asks to be chosen`),
+  );
+}
 
 class HomeCluster {
   private readonly place: HTMLElement;
   private readonly theme: Theme;
+  private readonly openRun: () => Promise<LiveRun>;
   private live: LiveRun;
   private readonly picture = svg('svg', {
     role: 'group',
@@ -74,10 +88,11 @@ class HomeCluster {
   private queue: Promise<unknown> = Promise.resolve();
   private queued = 0;
 
-  constructor(place: HTMLElement, theme: Theme, live: LiveRun) {
+  constructor(place: HTMLElement, theme: Theme, live: LiveRun, openRun: () => Promise<LiveRun>) {
     this.place = place;
     this.theme = theme;
     this.live = live;
+    this.openRun = openRun;
   }
 
   start(): void {
@@ -99,13 +114,13 @@ class HomeCluster {
     this.place.replaceChildren(
       h(
         'div',
-        { class: 'home-tools' },
-        h('div', { role: 'radiogroup', 'aria-label': t`How to break a machine` }, ...tools),
-        this.go,
+        { class: 'home-tools', role: 'radiogroup', 'aria-label': t`How to break a machine` },
+        ...tools,
       ),
       this.health,
       picture,
-      this.news,
+      h('div', { class: 'home-playback' }, this.news, this.go),
+      key(),
     );
     picture.addEventListener('click', ({ target }) => this.choose(target));
     picture.addEventListener('keydown', (event) => {
@@ -119,7 +134,7 @@ class HomeCluster {
 
   private play(isPlaying: boolean): void {
     this.isPlaying = isPlaying;
-    this.go.textContent = isPlaying ? t`Stop` : t`Play`;
+    this.go.textContent = isPlaying ? t`Stop animation` : t`Play animation`;
   }
 
   private enqueue(work: () => Promise<unknown>): void {
@@ -133,7 +148,7 @@ class HomeCluster {
 
   private animate(lastMs: number): void {
     requestAnimationFrame((nowMs) => {
-      if (!this.place.isConnected) return this.live.close();
+      if (!this.place.isConnected) return;
       if (nowMs - lastMs < frameMsMin) return this.animate(lastMs);
       if (this.isPlaying) this.advance(Math.min(100, nowMs - lastMs));
       this.animate(nowMs);
@@ -150,8 +165,8 @@ class HomeCluster {
   }
 
   private async startOver(): Promise<void> {
-    const next = await openRun();
-    (this.place.isConnected ? this.live : next).close();
+    const next = await this.openRun();
+    this.live.close();
     [this.live, this.atNs] = [next, startNs];
     this.broken.clear();
   }

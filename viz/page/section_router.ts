@@ -1,19 +1,20 @@
 /** Opens the pages other than a run, and attaches a lesson, a challenge or a bug's description to a run. */
 import { challengeAddress, challenges } from '../challenges/challenges.ts';
 import { attachChallenge, challengesPage } from './challenge_pages.ts';
-import { download, h } from '../drawing/dom.ts';
+import { h } from '../drawing/dom.ts';
 import { memberPage } from './member_page.ts';
 import { findLesson, lessons } from '../lessons/all_lessons.ts';
-import { type Lesson, modelNotice } from '../lessons/lesson.ts';
+import type { Lesson } from '../lessons/lesson.ts';
 import { LessonPlayer, type RunParts } from '../lessons/player.ts';
 import type { Progress } from '../model/load_protocol.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { linkParams } from '../model/run_source.ts';
+import { linkParams, liveScenarios } from '../model/run_source.ts';
 import { simulateWithViews } from '../model/simulate_views.ts';
 import { reasonOf, t, translated } from '../model/text.ts';
 import { dashboardPage, type Report, reportOfAddress, reportOfFiles } from './dashboard.ts';
 import { attachBugPanel, fetchGallery, galleryPage } from './gallery.ts';
-import { languageSwitch, logo } from './header.ts';
+import { lessonsPage } from './lesson_list.ts';
+import { cataloguePage } from './catalogue.ts';
 import '../style/lesson.css';
 import '../style/pages.css';
 
@@ -58,6 +59,12 @@ export class SectionRouter {
     else if (params.has('challenges')) this.host.show(challengesPage(), t`Challenges \u00b7 detcd`);
     else if (params.has('challenge')) this.openChallenge(params.get('challenge') ?? '');
     else if (params.has('inside')) this.showWhenReady(navigation, t`Inside a member`, memberPage(address));
+    else if (params.has('scenarios'))
+      this.showWhenReady(
+        navigation,
+        t`Scenarios`,
+        liveScenarios().then(({ scenarios }) => cataloguePage(scenarios, params)),
+      );
     else if (params.has('gallery'))
       this.showWhenReady(navigation, t`Known bugs`, fetchGallery().then(galleryPage));
     else if (swarm !== null) this.openSwarm(navigation, swarm);
@@ -163,77 +170,6 @@ export class SectionRouter {
         if (navigation === this.navigation) this.host.fail(name, reasonOf(error));
       });
   }
-}
-
-/** Lists all lessons in the recommended order. */
-function lessonsPage(): HTMLElement {
-  const cards = lessons.map(({ id, title, summary, steps }, at) =>
-    h(
-      'li',
-      {},
-      h(
-        'a',
-        { class: 'lesson-card', href: `#lesson=${id}` },
-        h('span', { class: 'lesson-number', 'aria-hidden': 'true' }, String(at + 1)),
-        h(
-          'span',
-          { class: 'lesson-card-text' },
-          h('strong', {}, translated(title)),
-          h('span', {}, `${translated(summary)} ${modelNotice(lessons[at] as Lesson)}`),
-        ),
-        h('span', { class: 'quiet' }, t`${steps.length} steps`),
-      ),
-    ),
-  );
-  return h(
-    'main',
-    { class: 'start lessons-page' },
-    h(
-      'div',
-      { class: 'start-card' },
-      h('a', { href: '#', class: 'home', 'aria-label': t`detcd: start page` }, logo()),
-      languageSwitch(),
-      h('h1', {}, t`Lessons`),
-      h(
-        'p',
-        { class: 'lead' },
-        t`Each lesson is a real run of the cluster, simulated in your browser. It pauses before something happens, asks what you expect, and then shows the outcome.`,
-      ),
-      forTeachers(),
-      h('ol', { class: 'lesson-cards' }, ...cards),
-    ),
-  );
-}
-
-function forTeachers(): HTMLElement {
-  const status = h('span', { role: 'status' });
-  const save = async (): Promise<void> => {
-    try {
-      const page = await (await import('../panels/export_dialog.ts')).pageWithSimulator();
-      download('detcd.html', page);
-      status.textContent = `detcd.html: ${(page.size / 1e6).toFixed(1)} MB`;
-    } catch (error) {
-      status.textContent = t`Not saved: ${reasonOf(error)}`;
-    }
-  };
-  const item = (name: string, text: string): HTMLElement => h('li', {}, h('b', {}, name), text);
-  return h(
-    'section',
-    { class: 'for-teachers', 'aria-label': t`For a lecture` },
-    h(
-      'ul',
-      {},
-      item(t`Present`, t`On the stage of any lesson: full screen, large type, a clicker, and notes for you.`),
-      item(t`Share`, t`A link and a QR code for any moment, an iframe for slides, a picture, a GIF.`),
-      item(t`No network?`, t`One file has all lessons and the simulator. It runs from a USB drive.`),
-    ),
-    h(
-      'p',
-      {},
-      status,
-      h('button', { type: 'button', class: 'plain', onclick: () => void save() }, t`Save all as one file`),
-    ),
-  );
 }
 
 /** Simulates each of a lesson's runs in turn. Throws an Error with a user-facing message. */

@@ -5,7 +5,9 @@
 import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
 import type { BugScript } from '../../scenarios/bugs/injected_bug.ts';
 import { missingBugs } from '../../scenarios/bugs/registry.ts';
-import { allScenarios, findScenario } from '../../scenarios/catalogue.ts';
+import { allScenarios, findScenario, unlisted } from '../../scenarios/catalogue.ts';
+import { leaderFailover } from '../../scenarios/leader_failover.ts';
+import { bySubject } from '../../scenarios/subjects.ts';
 import { describeSearchResult, gallery, galleryTotals } from '../../scenarios/bugs/gallery.ts';
 import { checkKnobs } from '../../sim/services/etcd/state/knobs.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
@@ -18,6 +20,7 @@ import { isEtcdService } from '../../sim/services/etcd/service.ts';
 import { type ScheduledFault, isAnnotation } from '../../sim/faults/schedule.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type {
+  Catalogue,
   CatalogueEntry,
   ExhibitScript,
   Gallery,
@@ -35,8 +38,10 @@ export class SpecError extends MessageError {
   override readonly name = 'SpecError';
 }
 
+const ownScenarios = loadOwnScenarios();
+
 /** The scenarios that the viewer offers. The user's own, from `detcd view ./my-system.ts`, comes first. */
-export const viewerScenarios = [...loadOwnScenarios(), ...allScenarios];
+const viewerScenarios = [...ownScenarios, ...allScenarios];
 
 const durationMsMin = 1;
 
@@ -173,11 +178,12 @@ export function nearestPassing(
 
 /** Returns a scenario's catalogue entry for the viewer. */
 export function entryOf(scenario: CompleteScenario): CatalogueEntry {
-  const { name, description, clients, durationMs, links, windDownMs } = scenario;
+  const { name, subject = null, description, clients, durationMs, links, windDownMs } = scenario;
   const { primary, groups } = layoutOf(scenario);
   const { service } = primary;
   return {
     name,
+    subject,
     description,
     members: primary.members.length,
     clients,
@@ -185,6 +191,12 @@ export function entryOf(scenario: CompleteScenario): CatalogueEntry {
     settings: { ...(links && { links }), ...(windDownMs !== undefined && { windDownMs }) },
     etcdOptions: groups.length === 1 && isEtcdService(service) ? { ...service.options } : null,
   };
+}
+
+/** Returns the user's own scenarios, followed by the built-in ones as `detcd list` lists them. */
+export function catalogueForPage(): Catalogue {
+  const listed = [...ownScenarios, ...bySubject([leaderFailover, ...allScenarios])];
+  return { type: 'catalogue', scenarios: listed.map(entryOf), unlisted: unlisted.map(entryOf) };
 }
 
 /** Returns the known bugs, as `detcd bugs` lists them. */

@@ -3,20 +3,18 @@
  * run.
  */
 import { runScenario } from '../../sim/run/run.ts';
-import { unlisted } from '../../scenarios/catalogue.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import { buffersOf } from '../model/load_protocol.ts';
 import type { LiveState, RunRequest, WorkerMessage, WorkerRequest } from '../model/worker_protocol.ts';
 import { LiveSession } from './live_session.ts';
 import { MemberInspector } from './inspect_member.ts';
 import {
-  entryOf,
+  catalogueForPage,
   explained,
   galleryForPage,
   nearestPassing,
   requestOf,
   runWithViews,
-  viewerScenarios,
 } from './requests.ts';
 import { recordMember } from './record_member.ts';
 import { runExperiment } from './run_experiment.ts';
@@ -47,7 +45,7 @@ scope.addEventListener('message', ({ data }: MessageEvent<WorkerRequest>) => {
 function handle(request: WorkerRequest): void {
   switch (request.type) {
     case 'catalogue':
-      post({ type: 'catalogue', scenarios: viewerScenarios.map(entryOf), unlisted: unlisted.map(entryOf) });
+      post(catalogueForPage());
       return;
     case 'gallery':
       post(galleryForPage());

@@ -157,6 +157,8 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
   readonly name: string;
   /** A description of the behaviour that the scenario tests. */
   readonly description: string;
+  /** The heading under which `detcd list` and the viewer list a built-in scenario. */
+  readonly subject?: string;
   /** The services, by name. */
   readonly machines: Of;
   /** The number of workload clients. */

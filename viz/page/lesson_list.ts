@@ -1,0 +1,95 @@
+/** The list of lessons, followed by the features for teachers. */
+import { download, h } from '../drawing/dom.ts';
+import { lessons } from '../lessons/all_lessons.ts';
+import { type Lesson, modelNotice } from '../lessons/lesson.ts';
+import { simulatorId } from '../model/run_source.ts';
+import { reasonOf, t, translated } from '../model/text.ts';
+import { languageSwitch, logo } from './header.ts';
+
+/** The URL of each thumbnail, by its path. `npm run pictures` takes them from the lessons. */
+const thumbnails = import.meta.glob<string>('./thumbnails/*.png', {
+  query: '?no-inline',
+  import: 'default',
+  eager: true,
+});
+
+/** Lists all lessons in the recommended order. */
+export function lessonsPage(): HTMLElement {
+  return h(
+    'main',
+    { class: 'start lessons-page' },
+    h(
+      'div',
+      { class: 'wide-card' },
+      h('a', { href: '#', class: 'home', 'aria-label': t`detcd: start page` }, logo()),
+      languageSwitch(),
+      h('h1', {}, t`Lessons`),
+      h(
+        'p',
+        { class: 'lead' },
+        t`Each lesson is a real run of the cluster, simulated in your browser. It pauses before something happens, asks what you expect, and then shows the outcome.`,
+      ),
+      h('ol', { class: 'lesson-cards illustrated' }, ...lessons.map(card)),
+      forTeachers(),
+    ),
+  );
+}
+
+function card(lesson: Lesson, at: number): HTMLElement {
+  const { id, title, summary, steps } = lesson;
+  return h(
+    'li',
+    {},
+    h(
+      'a',
+      { class: 'lesson-card', href: `#lesson=${id}` },
+      thumbnail(id),
+      h(
+        'span',
+        { class: 'lesson-card-text' },
+        h('strong', {}, `${at + 1}. ${translated(title)}`),
+        h('span', {}, `${translated(summary)} ${modelNotice(lesson)}`),
+        h('span', { class: 'quiet' }, t`${steps.length} steps`),
+      ),
+    ),
+  );
+}
+
+/** Returns the lesson's thumbnail in the current theme. A viewer that was saved as one file has none. */
+function thumbnail(id: string): HTMLElement | null {
+  const src = thumbnails[`./thumbnails/${id}-${document.documentElement.dataset['theme']}.png`];
+  if (src === undefined || document.getElementById(simulatorId) !== null) return null;
+  return h('img', { loading: 'lazy', alt: '', width: 480, height: 300, src });
+}
+
+function forTeachers(): HTMLElement {
+  const status = h('span', { role: 'status' });
+  const save = async (): Promise<void> => {
+    try {
+      const page = await (await import('../panels/export_dialog.ts')).pageWithSimulator();
+      download('detcd.html', page);
+      status.textContent = `detcd.html: ${(page.size / 1e6).toFixed(1)} MB`;
+    } catch (error) {
+      status.textContent = t`Not saved: ${reasonOf(error)}`;
+    }
+  };
+  const item = (name: string, text: string): HTMLElement => h('li', {}, h('b', {}, name), text);
+  return h(
+    'section',
+    { class: 'for-teachers', 'aria-labelledby': 'teachers-title' },
+    h('h2', { id: 'teachers-title' }, t`For a lecture`),
+    h(
+      'ul',
+      {},
+      item(t`Present`, t`On the stage of any lesson: full screen, large type, a clicker, and notes for you.`),
+      item(t`Share`, t`A link and a QR code for any moment, an iframe for slides, a picture, a GIF.`),
+      item(t`No network?`, t`One file has all lessons and the simulator. It runs from a USB drive.`),
+    ),
+    h(
+      'p',
+      {},
+      status,
+      h('button', { type: 'button', class: 'plain', onclick: () => void save() }, t`Save all as one file`),
+    ),
+  );
+}
