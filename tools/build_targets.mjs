@@ -55,8 +55,14 @@ const targets = {
     label: 'the viewer with its simulator',
     needs: ['report'],
     sources: [...simulator, 'viz'],
-    outputs: ['dist/viz/index.html', 'dist/viz/assets', 'dist/viz/LICENSES.md'],
-    build: () => bundle(viewerConfig),
+    outputs: [
+      'dist/viz/index.html',
+      'dist/viz/assets',
+      'dist/viz/LICENSES.md',
+      'dist/viz/docs.js',
+      'dist/viz/docs.css',
+    ],
+    build: () => bundle(viewerConfig).then(() => bundle(viewerConfig, 'docs')),
   },
   fleet: {
     label: 'the fleet',

@@ -59,6 +59,7 @@ const bundled = [
   'bintrees',
   'bcryptjs',
   'marked',
+  'highlight.js',
   'seedrandom',
   'shell-quote',
   'sorted-btree',

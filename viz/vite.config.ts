@@ -1,6 +1,7 @@
 /**
  * Builds the viewer: index.html and its assets. `--mode standalone` instead builds standalone.html, which has
- * its script and styles inlined, a placeholder for a trace, and no simulator.
+ * its script and styles inlined, a placeholder for a trace, and no simulator. `--mode docs` builds docs.js and
+ * docs.css, which the pages of the docs load.
  *
  * standalone.html contains `tracePlaceholder` exactly once. `detcd run` replaces it with the base64 of a
  * trace file, gzipped or not. The result opens from file:// without network requests. Base64 has no '$' or
@@ -140,7 +141,7 @@ function check(html: string): void {
 
 const common = { root: fileURLToPath(new URL('.', import.meta.url)), base: './' };
 
-// Both builds write to one directory, so neither may empty it. tools/build_targets.mjs removes their old
+// All builds write to one directory, so none may empty it. tools/build_targets.mjs removes their old
 // files.
 const output = { outDir: '../dist/viz', emptyOutDir: false, target: 'es2023' };
 
@@ -172,4 +173,19 @@ const viewer: UserConfig = {
   },
 };
 
-export default defineConfig(({ mode }) => (mode === 'standalone' ? standalone : viewer));
+const docs: UserConfig = {
+  ...common,
+  build: {
+    ...output,
+    license: { fileName: 'assets/docs-LICENSES.md' },
+    lib: {
+      entry: 'docs/main.ts',
+      name: 'docs',
+      formats: ['iife'],
+      fileName: () => 'docs.js',
+      cssFileName: 'docs',
+    },
+  },
+};
+
+export default defineConfig(({ mode }) => ({ standalone, docs })[mode] ?? viewer);

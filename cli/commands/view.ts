@@ -1,7 +1,8 @@
 /**
- * `detcd view`: serves the built viewer and the docs, by default on localhost. Besides those, it serves only
- * the file that the command line names, if any. That is either a trace, or a user's scenario, which is
- * bundled so that the viewer's web worker can simulate it, and bundled again whenever it is saved.
+ * `detcd view`: serves the built viewer, the docs and detcd's tarball, by default on localhost. Besides
+ * those, it serves only the file that the command line names, if any. That is either a trace, or a user's
+ * scenario, which is bundled so that the viewer's web worker can simulate it, and bundled again whenever it
+ * is saved.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,6 +20,7 @@ import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { traceAt } from '../../sim/files/run_files.ts';
 import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.ts';
+import { readTarball, tarballName } from '../view/tarball.ts';
 import { WatchedScenario } from '../view/watched_scenario.ts';
 
 /** Defines `detcd view`. */
@@ -59,7 +61,11 @@ async function view(
       const requestPath = url.replace(/\?.*/, '').replace(/^\/$/, '/index.html');
       void content
         .bodyOf(requestPath)
-        .then((body) => response.writeHead(body === null ? 404 : 200, headersOf(requestPath)).end(body));
+        .then((body) => response.writeHead(body === null ? 404 : 200, headersOf(requestPath)).end(body))
+        .catch((error: unknown) => {
+          print(`Could not serve ${requestPath}: ${error instanceof Error ? error.message : String(error)}`);
+          response.writeHead(500).end();
+        });
     },
   );
   // In a clone, build the viewer before printing its address.
@@ -111,7 +117,19 @@ interface ViewerContent {
   bodyOf(path: string): Promise<Uint8Array | string | null>;
 }
 
-const startPage: ViewerContent = { hash: '', bodyOf: readViewerFile };
+const withMeta = (page: Buffer | string, attributes: string): string =>
+  page.toString().replace('</head>', () => `<meta ${attributes} /></head>`);
+
+/** Reads a file of the viewer or the docs, or the tarball that the start page offers. */
+async function readSiteFile(path: string): Promise<Buffer | string | null> {
+  if (path === `/${tarballName}`) return readTarball();
+  const file = await readViewerFile(path);
+  return file !== null && path === '/index.html'
+    ? withMeta(file, `name="detcd-tarball" content="${tarballName}" data-temporary`)
+    : file;
+}
+
+const startPage: ViewerContent = { hash: '', bodyOf: readSiteFile };
 
 function traceContent(path: string): ViewerContent {
   const trace = traceAt(path);
@@ -119,7 +137,7 @@ function traceContent(path: string): ViewerContent {
   return {
     hash: `#trace=${encodeURIComponent(address)}`,
     bodyOf: (requestPath) =>
-      requestPath === `/${address}` ? readFile(trace).catch(() => null) : readViewerFile(requestPath),
+      requestPath === `/${address}` ? readFile(trace).catch(() => null) : readSiteFile(requestPath),
   };
 }
 
@@ -130,12 +148,10 @@ async function liveContent(path: string): Promise<ViewerContent> {
     async bodyOf(requestPath) {
       if (requestPath === '/with_own.js') return watched.current.script;
       if (requestPath === '/file_status.json') return watched.status;
-      const file = await readViewerFile(requestPath);
+      const file = await readSiteFile(requestPath);
       if (file === null) return null;
-      if (requestPath === '/index.html') {
-        const meta = `<meta name="detcd-file" content="${encodeURIComponent(watched.status)}" />`;
-        return file.toString().replace('</head>', () => `${meta}</head>`);
-      }
+      if (requestPath === '/index.html')
+        return withMeta(file, `name="detcd-file" content="${encodeURIComponent(watched.status)}"`);
       return /\/run_worker.*\.js$/.test(requestPath) ? `import '/with_own.js';${file.toString()}` : file;
     },
   };

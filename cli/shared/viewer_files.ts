@@ -12,15 +12,23 @@ export function viewerFolder(): string {
   return fileURLToPath(new URL('dist/viz', packageRoot));
 }
 
-const docsPaths = /^\/(?:(?:docs|examples)(?:\/|$)|(?:README|CHANGELOG|CONTRIBUTING)\.md$)/;
+const docsPaths = /^\/(?:docs\/|examples\/|(?:overview|CHANGELOG|CONTRIBUTING)\.html$)/;
 
-/** Reads one of the viewer's files, or a page of the docs. Returns null if `path` is neither. */
+/** Reads one of the viewer's files, or one of the docs. Returns null if `path` is neither. */
 export async function readViewerFile(path: string): Promise<Buffer | null> {
-  if (docsPaths.test(path)) return (await import('./docs_pages.ts')).readDocsFile(path);
+  if (docsPaths.test(path)) {
+    const { DocsSite } = await import('../docs/site.ts');
+    // Reading the docs for each request takes milliseconds, and shows an author's edits at once.
+    return DocsSite.read()
+      .then((site) => site.file(withIndex(path).slice(1)))
+      .catch(() => null);
+  }
   return /^\/(?:assets\/)?[\w-]+\.\w+$/.test(path)
     ? readFile(join(viewerFolder(), path)).catch(() => null)
     : null;
 }
+
+const withIndex = (path: string): string => path.replace(/\/$/, '/index.html');
 
 const contentTypes: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
@@ -33,10 +41,8 @@ const contentTypes: Readonly<Record<string, string>> = {
 };
 
 export function headersOf(path: string): OutgoingHttpHeaders {
-  // The docs, and the examples' sources, are served as HTML.
-  const isPage = docsPaths.test(path) && !/\.(?:png|gif)$/.test(path);
   return {
-    'content-type': contentTypes[isPage ? '.html' : extname(path)] ?? 'application/octet-stream',
+    'content-type': contentTypes[extname(withIndex(path))] ?? 'application/octet-stream',
     'x-content-type-options': 'nosniff',
     'cache-control': 'no-cache',
   };

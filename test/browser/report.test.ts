@@ -1,6 +1,6 @@
 /** The report of a failing run, opened from a file as a user would. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Page } from 'playwright-core';
@@ -13,7 +13,7 @@ import { root } from '../tidy/sources.ts';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
 import { drawn } from './browser.ts';
-import { smallPng } from './small_png.ts';
+import { billingProject } from './doc_pictures.ts';
 import { describePage } from './viewer_fixture.ts';
 import { testMsMax } from '../timeouts.ts';
 
@@ -21,25 +21,6 @@ const laptop = { width: 1366, height: 768 };
 const phone = { width: 390, height: 844 };
 const isUnique = "unique(logs('taken'), 'item')";
 const hostile = '</script><img src=x onerror=document.title=1><svg/onload=document.title=1>';
-
-/** The tutorial's billing test, with the fault that its picture shows. */
-const billing = `import { etcd, node, simTest, unique } from 'detcd';
-simTest('an invoice is charged once', {
-  seeds: 1,
-  shrinkAttempts: 0,
-  machines: {
-    etcd: etcd({ members: 3 }),
-    worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }),
-  },
-  durationMs: 6000,
-  recoveryMs: 500,
-  *nemesis(nemesis) {
-    const charge = yield* nemesis.untilLog('invoice: 2');
-    nemesis.isolate(charge.machine);
-  },
-  check: ({ logs }) => unique(logs('charged'), 'invoice'),
-});
-`;
 
 const goodPut = `import { etcd, node } from 'detcd';
 export default { machines: { etcd: etcd({ members: 1 }), writer: node('./writer.mjs') }, durationMs: 1000, nemesis: { faults: [] }, check: () => false };
@@ -63,13 +44,11 @@ describePage('the report of a failing run', (stage) => {
     const { folder } = stage.files;
     installIn(folder);
     symlinkSync(join(root, 'node_modules/etcd3'), join(folder, 'node_modules/etcd3'));
-    const tutorial = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8');
     const files = {
       ...shop,
       'package.json': '{ "type": "module" }',
       'writer.mjs': writer,
-      'worker.ts': /```ts\n(\/\/ worker\.ts\n[^]*?)```/.exec(tutorial)?.[1] ?? '',
-      'billing.test.js': billing,
+      ...billingProject,
       'good-put.ts': goodPut,
       'lost-response.ts': lostResponse(isUnique),
       'plain-assert.ts': lostResponse("assert.equal(logs('taken').length, 3)"),
@@ -115,12 +94,6 @@ describePage('the report of a failing run', (stage) => {
     const last = await page.locator('.step.failing').last().boundingBox();
     expect((last?.y ?? Infinity) + (last?.height ?? 0)).toBeLessThanOrEqual(laptop.height + 1);
     expect(await page.locator('.first-difference').count()).toBe(1);
-
-    const picture = join(root, 'docs/report.png');
-    // The machine that takes the picture may have no Chinese font.
-    if (process.env['DETCD_UPDATE'] === '1')
-      writeFileSync(picture, smallPng(await page.screenshot({ style: '.language { display: none }' })));
-    expect(existsSync(picture), `${picture}: run with DETCD_UPDATE=1 to create it`).toBe(true);
 
     await page.getByRole('link', { name: 'Full timeline' }).click();
     expect(await find(page, 'lock')).toContain('lock');

@@ -1,13 +1,12 @@
 import { crc32, deflateSync } from 'node:zlib';
 import { PNG } from 'pngjs';
 
-const colorsMax = 256;
 const signature = [0x89, 0x50, 0x4e, 0x47, 0x0d, 0x0a, 0x1a, 0x0a];
 
-/** Converts a screenshot to an opaque 256-colour PNG for the docs, at about a quarter of the size. */
-export function smallPng(shot: Buffer): Buffer {
+/** Converts a screenshot to an opaque PNG with a palette. With 256 colours, it has a quarter of the size. */
+export function smallPng(shot: Buffer, colorsMax = 256): Buffer {
   const { width, height, data } = PNG.sync.read(shot);
-  const palette = paletteOf(data);
+  const palette = paletteOf(data, colorsMax);
   const places = new Map(palette.map((color, place) => [color, place]));
   const rows = Buffer.alloc(height * (width + 1));
   for (let y = 0; y < height; y++) {
@@ -45,7 +44,7 @@ function colorAt(data: Buffer, at: number): number {
  * Fills half of the palette with the most frequent colours, and the rest with those farthest from the ones
  * chosen.
  */
-function paletteOf(data: Buffer): number[] {
+function paletteOf(data: Buffer, colorsMax: number): number[] {
   const counts = new Map<number, number>();
   for (let at = 0; at < data.length; at += 4) {
     const color = colorAt(data, at);

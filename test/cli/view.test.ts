@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { headersOf, readViewerFile } from '../../cli/shared/viewer_files.ts';
+import { readViewerFile } from '../../cli/shared/viewer_files.ts';
 import { root } from '../tidy/sources.ts';
 import { bin } from './run_here.ts';
 import { itLong } from '../runs.ts';
@@ -49,12 +49,21 @@ it('serves every page of the docs that the start page links to', async () => {
   expect(paths.filter((_, at) => !String(pages[at]).includes('<h1 id='))).toEqual([]);
 });
 
-it('renders Markdown with the anchors that links use, and serves pictures and examples', async () => {
-  expect(String(await readViewerFile('/docs/reference/faults.md'))).toContain('<h2 id="io-boundaries">');
-  expect((await readViewerFile('/docs/report.png'))?.subarray(1, 4).toString()).toBe('PNG');
-  expect(String(await readViewerFile('/examples/retries'))).toContain('href="retries/retries.test.ts"');
-  for (const path of ['/README.md', '/docs/concepts'])
-    expect(headersOf(path)['content-type']).toContain('text/html');
+it('serves the pages of the docs with their pictures, style sheet, script and search index', async () => {
+  const home = await serve();
+  const types = {
+    'docs/': 'text/html',
+    'overview.html': 'text/html',
+    'examples/retries/index.html': 'text/html',
+    'docs/pictures/double-charge.png': 'image/png',
+    'docs.css': 'text/css',
+    'docs.js': 'text/javascript',
+    'docs/search.json': 'application/json',
+  };
+  for (const [path, type] of Object.entries(types)) {
+    const { status, headers } = await fetch(new URL(path, home));
+    expect([status, headers.get('content-type')?.split(';')[0]], path).toEqual([200, type]);
+  }
 });
 
 it.each([

@@ -120,6 +120,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run compatibility': 'tools/test_full.mjs runs it',
   'npm run compatibility:go': 'tools/test_full.mjs runs it',
   'npm run node-suite': 'tools/test_full.mjs runs it',
+  'npm run pictures': 'rewrites the committed pictures, and the browser tier runs the same file',
   'npm run site': 'site.test.ts runs it',
   'npm run build && npm pack': 'installed.ts packs it, which builds it',
   'npm pack': 'installed.ts runs it',

@@ -104,6 +104,20 @@ describe('installed alone', () => {
     });
   });
 
+  it('serves its docs, and a tarball that installs as the start page says', async () => {
+    const viewer = new Job('npx detcd view --no-open', alone());
+    onTestFinished(() => viewer.stop());
+    await viewer.prints(/http\S+\n/);
+    const home = /http\S+/.exec(viewer.output)?.[0] ?? '';
+    for (const path of ['docs/', 'docs/search.json', 'docs.js', 'docs.css', 'CONTRIBUTING.html'])
+      expect((await fetch(home + path)).status, path).toBe(200);
+    const name = /name="detcd-tarball" content="(.*?)"/.exec(await (await fetch(home)).text())?.[1];
+    const project = join(alone(), '../from-the-viewer');
+    write(project, { 'package.json': '{}' });
+    const commands = `npm pack ${home}${name} && npm install --save-dev ./${name} && npx detcd run leader-failover`;
+    expect(await sh(commands, project)).toEqual({ code: 0, output: expect.stringContaining('PASSED') });
+  });
+
   it('serves with --auto-tls and gRPC reflection', async () => {
     const urls = 'http://127.0.0.1:2379,https://127.0.0.1:22379';
     const member = new Job(

@@ -16,7 +16,7 @@ const hasChromium = hasOracle('Chromium', missingBrowser === null, 'install it t
 it.runIf(hasChromium)(
   'the site works under a base path, with search, API reference, viewer and tarball',
   async () => {
-    expect(await sh('npm run site -- --base /detcd/', root)).toMatchObject({ code: 0 });
+    expect(await sh('npm run site', root)).toMatchObject({ code: 0 });
     const server = createServer(({ url = '' }, response) => {
       const path = url.replace(/\/$/, '/index.html');
       readFile(join(root, 'dist', path.replace(/^\/detcd\//, 'site/'))).then(
@@ -32,15 +32,22 @@ it.runIf(hasChromium)(
     });
     await page.emulateMedia({ reducedMotion: 'reduce' });
     await page.goto('/detcd/');
-    expect(await page.locator('.home-install pre').innerText()).toMatch(/ http:\S+\/detcd\/detcd-\S+\.tgz$/);
+    const install = await page.locator('.home-install pre').innerText();
+    const tarball = /^npm install --save-dev (http:\S+\/detcd\/detcd-\S+\.tgz)$/.exec(install)?.[1] ?? '';
+    expect((await (await page.request.get(tarball)).body()).length).toBeGreaterThan(1_000_000);
     await page.getByRole('link', { name: 'Docs' }).click();
-    await page.waitForLoadState('networkidle');
     await page.getByRole('button', { name: 'Search' }).click();
-    await page.locator('#localsearch-input').fill('ShrunkRun');
-    await page.locator('.result[href*="reference/detcd.html#shrunkrun"]').first().click();
+    for (const query of ['lost update', 'shrink', 'workload', 'nemesis', 'replay']) {
+      await page.getByRole('searchbox').fill(query);
+      await page
+        .locator('.hits mark', { hasText: query.slice(0, 4) })
+        .first()
+        .waitFor();
+      expect(await page.locator('.hits small').first().innerText(), query).not.toBe('API');
+    }
+    await page.getByRole('searchbox').fill('ShrunkRun');
+    await page.locator('.hits a[href$="api/detcd.html#shrunkrun"]').click();
     await page.getByText('The remaining faults and requests').first().waitFor();
-    const download = await page.getByRole('link', { name: 'Download' }).first().getAttribute('href');
-    expect((await (await page.request.get(download ?? '')).body()).length).toBeGreaterThan(1_000_000);
     await page.getByRole('link', { name: 'Lessons', exact: true }).first().click();
     await page.locator('a[href*="#lesson="]').first().waitFor();
   },

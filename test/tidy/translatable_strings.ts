@@ -67,7 +67,7 @@ export function textsOfSources(): Record<'page' | 'lessons' | 'unmarked', string
   const of = (isMeant: (path: string) => boolean): Literal[] =>
     all.filter(({ path }) => isMeant(path)).flatMap(literalsOf);
   const isLesson = (path: string): boolean => /^viz\/lessons\/(?!player|lesson\.)/.test(path);
-  const page = of((path) => /^viz\/(?!worker)\w+\//.test(path) && !isLesson(path));
+  const page = of((path) => /^viz\/(?!worker|docs)\w+\//.test(path) && !isLesson(path));
   const lessons = of(isLesson);
   const isText = (literal: Literal): boolean => isMarked(literal) || isOfLesson(literal);
   return {

@@ -1,0 +1,107 @@
+/** Renders the docs' Markdown as HTML, and splits it into passages for the search. */
+import highlighter from 'highlight.js/lib/core';
+import bash from 'highlight.js/lib/languages/bash';
+import go from 'highlight.js/lib/languages/go';
+import shell from 'highlight.js/lib/languages/shell';
+import sql from 'highlight.js/lib/languages/sql';
+import typescript from 'highlight.js/lib/languages/typescript';
+import { Marked, Renderer, type Token, type Tokens } from 'marked';
+
+for (const [name, language] of Object.entries({ bash, go, shell, sql, typescript }))
+  highlighter.registerLanguage(name, language);
+highlighter.registerAliases('js', { languageName: 'typescript' });
+
+export const escaped = (text: string): string =>
+  text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('"', '&quot;');
+
+/** Returns the path of the web page for a Markdown file. The root's index.html is the viewer. */
+export const pagePathOf = (path: string): string =>
+  path === 'README.md' ? 'overview.html' : path.replace(/README\.md$/, 'index.md').replace(/\.md$/, '.html');
+
+/** A heading, and the text up to the next one. */
+export interface Passage {
+  readonly depth: number;
+  readonly heading: string;
+  /** The id that GitHub gives the heading. */
+  readonly anchor: string;
+  /** Plain text, without code blocks. */
+  readonly text: string;
+}
+
+/** Returns a function that gives each heading of one document its anchor. Repeated headings are numbered. */
+export function anchors(): (heading: string) => string {
+  const counts = new Map<string, number>();
+  return (heading) => {
+    const anchor = heading
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, '')
+      .replaceAll(' ', '-');
+    const count = counts.get(anchor) ?? 0;
+    counts.set(anchor, count + 1);
+    return count === 0 ? anchor : `${anchor}-${count}`;
+  };
+}
+
+const isComment = (html: string): boolean => html.startsWith('<!--');
+
+function plainText(tokens: readonly Token[]): string {
+  return tokens.map(textOf).join('');
+}
+
+function textOf(token: Token): string {
+  const { type, text = '', tokens } = token as Tokens.Generic & { text?: string };
+  if (type === 'code' || type === 'image' || type === 'space' || isComment(text)) return ' ';
+  if (type === 'list') return (token as Tokens.List).items.map((item) => `${textOf(item)} `).join('');
+  if (type === 'table')
+    return (token as Tokens.Table).rows
+      .map((row) => `${row.map((cell) => plainText(cell.tokens)).join(' · ')} `)
+      .join('');
+  return tokens === undefined ? text : plainText(tokens);
+}
+
+/** Returns the text of inline Markdown. */
+export const withoutMarkup = (markdown: string): string => plainText(new Marked().lexer(markdown));
+
+export function passagesOf(markdown: string): Passage[] {
+  const anchorOf = anchors();
+  const passages: (Omit<Passage, 'text'> & { text: string })[] = [];
+  for (const token of new Marked().lexer(markdown)) {
+    const last = passages.at(-1);
+    if (token.type === 'heading') {
+      const heading = textOf(token);
+      passages.push({ depth: (token as Tokens.Heading).depth, heading, anchor: anchorOf(heading), text: '' });
+    } else if (last !== undefined) last.text = `${last.text} ${textOf(token)}`.replaceAll(/\s+/g, ' ').trim();
+  }
+  return passages;
+}
+
+/** Renders a document. `resolve` maps the target of each link to its URL. */
+export function renderMarkdown(markdown: string, resolve: (target: string) => string): string {
+  const anchorOf = anchors();
+  const marked = new Marked({
+    walkTokens(token) {
+      if (token.type === 'link') token.href = resolve((token as Tokens.Link).href);
+    },
+    renderer: {
+      heading({ depth, tokens }) {
+        const [id, html] = [anchorOf(plainText(tokens)), this.parser.parseInline(tokens)];
+        const linked = depth === 1 || html.includes('<a ') ? html : `<a href="#${id}">${html}</a>`;
+        return `<h${depth} id="${id}">${linked}</h${depth}>\n`;
+      },
+      // Code and tables scroll sideways, so they must be reachable by keyboard.
+      code({ text, lang: language = '' }) {
+        const isKnown = highlighter.getLanguage(language) !== undefined;
+        const html = isKnown ? highlighter.highlight(text, { language }).value : escaped(text);
+        return `<div class="code" data-language="${escaped(language)}"><pre tabindex="0"><code>${html}</code></pre></div>\n`;
+      },
+      table(token) {
+        return `<div class="table" tabindex="0">${Renderer.prototype.table.call(this, token)}</div>\n`;
+      },
+      image: ({ href, text }) =>
+        `<a class="picture" href="${escaped(href)}"><img src="${escaped(href)}" alt="${escaped(text)}"></a>`,
+      // The docs are plain Markdown, so a placeholder such as <NAME> is text.
+      html: ({ text }) => (isComment(text) ? '' : escaped(text)),
+    },
+  });
+  return marked.parse(markdown, { async: false });
+}

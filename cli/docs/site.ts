@@ -1,0 +1,104 @@
+/**
+ * The documentation as a website. `detcd view` renders a file of it for each request, and tools/site writes
+ * all of them. The sources are the Markdown files and the examples that ship with the package.
+ */
+import { existsSync } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
+import { extname } from 'node:path';
+import { packageRoot } from '../../core/host/package_root.ts';
+import { type Contents, contentsPath, entriesOf, parseContents } from './contents.ts';
+import { DocsPage, type Documents } from './layout.ts';
+import { pagePathOf, passagesOf, withoutMarkup } from './markdown.ts';
+
+const searchPath = 'docs/search.json';
+
+/**
+ * The factor on a page's score in a search, by its path. The first match applies. A reader who describes a
+ * problem wants a guide, and one who types an identifier finds it in no guide anyway.
+ */
+const searchWeights: readonly (readonly [prefix: string, weight: number])[] = [
+  ['docs/tutorials/', 4],
+  ['docs/how-to/', 4],
+  ['docs/concepts/', 2],
+  ['docs/reference/', 1.5],
+  ['api/', 0.3],
+];
+const searchWeightDefault = 0.5;
+
+const at = (path: string): URL => new URL(path, packageRoot);
+const read = (path: string): Promise<string> => readFile(at(path), 'utf8');
+
+/** Returns a page for each example, with its source files. */
+async function examplePages(): Promise<[path: string, markdown: string][]> {
+  const names = (await readdir(at('examples'))).filter((name) =>
+    existsSync(at(`examples/${name}/package.json`)),
+  );
+  return Promise.all(
+    names.map(async (name) => {
+      const files = (await readdir(at(`examples/${name}`))).filter((file) =>
+        /\.(?:[jt]s|go|sql)$/.test(file),
+      );
+      const blocks = files.map(
+        async (file) =>
+          `## ${file}\n\n~~~~${extname(file).slice(1)}\n${await read(`examples/${name}/${file}`)}~~~~\n`,
+      );
+      const top = `# Example: ${name}\n\n[All examples](../README.md), and how to run them.\n`;
+      return [`examples/${name}/README.md`, [top, ...(await Promise.all(blocks))].join('\n')];
+    }),
+  );
+}
+
+export class DocsSite {
+  private readonly documents: Documents;
+  private readonly pictures: readonly string[];
+  private readonly contents: Contents;
+
+  private constructor(documents: Documents, pictures: readonly string[]) {
+    this.documents = documents;
+    this.pictures = pictures;
+    this.contents = parseContents(documents.get(contentsPath) ?? '');
+  }
+
+  /** Reads the package's docs. `generated` adds or replaces documents: Markdown by its path in the package. */
+  static async read(generated: Documents = new Map()): Promise<DocsSite> {
+    const inDocs = (await readdir(at('docs'), { recursive: true })).map(
+      (name) => `docs/${name.replaceAll('\\', '/')}`,
+    );
+    const written = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'examples/README.md', ...inDocs]
+      .filter((path) => path.endsWith('.md'))
+      .map(async (path) => [path, await read(path)] as const);
+    return new DocsSite(
+      new Map([...(await Promise.all(written)), ...(await examplePages()), ...generated]),
+      inDocs.filter((path) => /\.(?:png|gif)$/.test(path)),
+    );
+  }
+
+  /** The paths of all files, relative to the viewer's index.html. */
+  get paths(): string[] {
+    return [...[...this.documents.keys()].map(pagePathOf), ...this.pictures, searchPath];
+  }
+
+  /** Returns the content of one of the `paths`, or null for any other path. */
+  async file(path: string): Promise<Buffer | null> {
+    if (this.pictures.includes(path)) return readFile(at(path));
+    if (path === searchPath) return Buffer.from(JSON.stringify(this.searchablePages()));
+    const source = [...this.documents.keys()].find((each) => pagePathOf(each) === path);
+    return source === undefined
+      ? null
+      : Buffer.from(new DocsPage(source, this.documents, this.contents).render());
+  }
+
+  /** Returns the `SearchablePage` (viz/docs/search.ts) of each page in the table of contents. */
+  private searchablePages(): object[] {
+    return this.contents.sections.flatMap((section) =>
+      entriesOf(section).map(({ path, title, summary }) => ({
+        url: pagePathOf(path),
+        section: section.title,
+        title,
+        summary: withoutMarkup(summary),
+        weight: searchWeights.find(([prefix]) => path.startsWith(prefix))?.[1] ?? searchWeightDefault,
+        passages: passagesOf(this.documents.get(path) ?? ''),
+      })),
+    );
+  }
+}

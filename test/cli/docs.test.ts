@@ -1,0 +1,51 @@
+/** The docs as a website. */
+import { expect, it } from 'vitest';
+import { DocsSite } from '../../cli/docs/site.ts';
+import { deadLinks } from '../../tools/site/dead_links.mjs';
+
+const site = await DocsSite.read();
+const textOf = async (path: string): Promise<string> => String(await site.file(path));
+
+it('has no dead link, anchor or picture', async () => {
+  const files = await Promise.all(
+    site.paths.map(async (path) => [path, await site.file(path)] as [string, Buffer]),
+  );
+  expect(deadLinks(new Map(files))).toEqual([]);
+});
+
+it('detects a missing page, a missing anchor and a link that leaves the site', () => {
+  const links = [
+    'a.html#here',
+    'a.html#gone',
+    'b.html',
+    '../../docs/a.html',
+    '../#lessons',
+    'https://etcd.io/',
+  ];
+  const page = `<h1 id="here"></h1>${links.map((link) => `<a href="${link}">`).join('')}`;
+  expect(deadLinks(new Map([['docs/a.html', Buffer.from(page)]]))).toEqual(
+    links.slice(1, 4).map((link) => `docs/a.html: ${link}`),
+  );
+});
+
+it('lists every document in the navigation, and marks the current one', async () => {
+  const sidebar = /<nav class="sidebar"[^]*?<\/nav>/.exec(await textOf('docs/how-to/shrink.html'))?.[0] ?? '';
+  const pages = site.paths.filter((path) => /^docs\/.*\.html$/.test(path));
+  expect(pages.filter((path) => !sidebar.includes(`href="../../${path}"`))).toEqual([]);
+  expect(sidebar).toMatch(/<details open><summary>How-to[^]*shrink\.html" aria-current/);
+});
+
+it('shows the tutorials as cards with pictures on the landing page', async () => {
+  expect(await textOf('docs/index.html')).toMatch(/id="tutorials"[^]*?class="directory"><div class="cards">/);
+});
+
+it("highlights code, and shows an example's sources", async () => {
+  expect(await textOf('examples/retries/index.html')).toMatch(
+    /retries\.test\.ts[^]*class="hljs-keyword">import/,
+  );
+});
+
+it('treats HTML in a document as text, and numbers repeated headings', async () => {
+  const own = await DocsSite.read(new Map([['docs/own.md', '# Own\n\n## Twice\n\n<NAME> x\n\n## Twice']]));
+  expect(String(await own.file('docs/own.html'))).toMatch(/id="twice"[^]*&lt;NAME>[^]*id="twice-1"/);
+});
