@@ -4,7 +4,6 @@ import { listedScenarios } from '../../cli/shared/listed_scenarios.ts';
 import { allScenarios } from '../../scenarios/catalogue.ts';
 import { leaderFailover } from '../../scenarios/leader_failover.ts';
 import { subjects } from '../../scenarios/subjects.ts';
-import { allScenarios } from '../../scenarios/catalogue.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';

@@ -146,7 +146,7 @@ function entryCards(pick: () => void): HTMLElement[] {
       icon(path),
       h('strong', {}, name),
       h('span', {}, description),
-      h('em', {}, `${way} \u2192`),
+      h('em', {}, `${way}\u00a0\u2192`),
     ];
     return to === null
       ? h('button', { type: 'button', class: 'entry-card drop takes', onclick: pick }, ...inside)
