@@ -108,7 +108,11 @@ describePage('the generated picture', (stage) => {
   async function openLesson(id: string, step: number, { width, height }: Size): Promise<Page> {
     const page = await open(`${stage.home}?theme=light#lesson=${id}&step=${step}&shown`);
     await page.locator('.lesson-answer').waitFor();
-    await page.locator('[aria-busy="true"], :text-is("loading")').first().waitFor({ state: 'hidden' });
+    await page
+      .locator('[aria-busy="true"], :text-is("loading")')
+      .filter({ visible: true })
+      .first()
+      .waitFor({ state: 'hidden' });
     const style = `inset: 0; border: 0; color: inherit; width: ${width}px; height: ${height}px; margin: 0;
       padding: 12px; overflow: hidden; background: var(--bg)`;
     // A popover is laid out in the window and above everything, whatever its ancestors are.

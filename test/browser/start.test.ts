@@ -41,7 +41,7 @@ describePage('the start page', (stage) => {
 
   it('has a key to the cluster, and keeps the button for the animation apart from the faults', async () => {
     const { page } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
-    expect(await page.locator('.home-key').innerText()).toMatch(/x = 2\s+stored[^]*no x[^]*time until/);
+    expect(await page.locator('.home-key').innerText()).toMatch(/x = 1\s+stored[^]*no x[^]*time until/);
     const [faults, picture, button] = await Promise.all(
       ['.home-tools', '.home-cluster svg', '.home-playback button'].map(
         async (each) => (await page.locator(each).boundingBox())?.y ?? Number.NaN,

@@ -56,9 +56,9 @@ function key(): HTMLElement {
   return h(
     'ul',
     { class: 'home-key', 'aria-label': t`Key to the picture` },
-    item('stored', 'x = 2', t`stored`),
+    item('stored', 'x = 1', t`stored`),
     item('absent', t`no ${'x'}`, t`nothing stored yet`),
-    item('pending', 'x = 3', t`not agreed yet`),
+    item('pending', 'x = 1', t`not agreed yet`),
     item('old', t`${'x = 1'} · old`, t`missed a change`),
     item('arc', '', t`time until it asks to be chosen`),
   );
