@@ -3,7 +3,7 @@
  * the catalogue, it draws no knobs and no triggered faults, so its script has every fault that it injects.
  */
 import { etcd, type EtcdScenario } from '../sim/services/etcd/service.ts';
-import { subjects } from './subjects.ts';
+import { subjects } from './listing/subjects.ts';
 import { mixedRegisters, registers } from './workloads/registers.ts';
 
 const electedAfterPartition = 'new leader during the partition';

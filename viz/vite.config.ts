@@ -1,7 +1,7 @@
 /**
  * Builds the viewer: index.html and its assets. `--mode standalone` instead builds standalone.html, which has
- * its script and styles inlined, a placeholder for a trace, and no simulator. `--mode docs` builds docs.js and
- * docs.css, which the pages of the docs load.
+ * its script and styles inlined, a placeholder for a trace, and no simulator. `--mode docs` builds
+ * docs.js and docs.css, which the pages of the docs load.
  *
  * standalone.html contains `tracePlaceholder` exactly once. `detcd run` replaces it with the base64 of a
  * trace file, gzipped or not. The result opens from file:// without network requests. Base64 has no '$' or

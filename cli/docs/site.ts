@@ -59,7 +59,7 @@ export class DocsSite {
     this.contents = parseContents(documents.get(contentsPath) ?? '');
   }
 
-  /** Reads the package's docs. `generated` adds or replaces documents: Markdown by its path in the package. */
+  /** Reads the package's docs. `generated` adds or replaces documents: Markdown by its path. */
   static async read(generated: Documents = new Map()): Promise<DocsSite> {
     const inDocs = (await readdir(at('docs'), { recursive: true })).map(
       (name) => `docs/${name.replaceAll('\\', '/')}`,

@@ -1,6 +1,6 @@
 import { catalogue } from '../../scenarios/etcd/index.ts';
 import { modelScenarios } from '../../scenarios/models/index.ts';
-import { bySubject } from '../../scenarios/subjects.ts';
+import { bySubject } from '../../scenarios/listing/subjects.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { leaderFailover } from '../../scenarios/leader_failover.ts';

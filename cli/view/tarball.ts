@@ -1,4 +1,4 @@
-/** The running copy of detcd as a tarball, which `detcd view` serves for the start page's install commands. */
+/** The running copy of detcd as a tarball, which `detcd view` serves for the start page. */
 import { exec } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';

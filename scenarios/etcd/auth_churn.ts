@@ -1,7 +1,7 @@
 import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { authChurn as workload, authWindDownMs, checkAuthAttempts } from '../workloads/auth.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { clientLogs } from '../workloads/client_logs.ts';

@@ -5,7 +5,7 @@ import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.t
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { clientLogs, hasLogged } from '../workloads/client_logs.ts';
 

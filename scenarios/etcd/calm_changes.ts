@@ -1,6 +1,6 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { withResponseTiming, checkPromptResponses } from '../workloads/response_times.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 

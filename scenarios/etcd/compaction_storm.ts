@@ -1,6 +1,6 @@
 import { compactionSites } from '../../core/store/mvcc/state.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';

@@ -1,7 +1,7 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const grown = 'a member was added while the leader was disrupted';

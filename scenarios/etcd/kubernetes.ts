@@ -3,7 +3,7 @@ import { compactionSites } from '../../core/store/mvcc/state.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { kubernetesMixes, kubernetesRange, kubernetesTraffic } from '../workloads/kubernetes_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { watchReaders } from '../workloads/watch_readers.ts';

@@ -4,7 +4,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 
 const wokeUpDeposed = 'a deposed leader resumed, and received messages of its own term';
 const key = bytes('key');

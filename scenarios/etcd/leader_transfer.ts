@@ -1,5 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 
 const moved = 'leadership was transferred on request';

@@ -1,5 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { atEnd } from '../workloads/goals.ts';
 

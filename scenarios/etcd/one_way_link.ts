@@ -1,5 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const deafSteppedDown = 'a leader that could send but not receive stepped down';

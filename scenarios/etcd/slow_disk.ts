@@ -1,6 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const keptCommitting = 'a leader with a slow disk kept committing';

@@ -1,5 +1,5 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { checkV2Traffic, v2Traffic } from '../workloads/v2_traffic.ts';
 
 const members = 3;

@@ -1,7 +1,7 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { v2WatchTopics } from '../../sim/services/etcd/workload/v2.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import { type Weights } from '../workloads/traffic.ts';
 import { type V2Choice, v2Traffic } from '../workloads/v2_traffic.ts';
 import { checkV2Watchers, v2Watcher, v2WatcherTopics } from '../workloads/v2_watches.ts';

@@ -2,7 +2,7 @@
  * The scenarios of the systems that etcd is compared with. They run in the same simulator (see
  * docs/tutorials/write-a-protocol.md).
  */
-import { subjects } from '../subjects.ts';
+import { subjects } from '../listing/subjects.ts';
 import type { ModelScenario } from './model_scenario.ts';
 import { multiraftScenarios } from './multiraft_scenarios.ts';
 import { redisScenarios } from './redis_scenarios.ts';

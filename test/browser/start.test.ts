@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { subjects } from '../../scenarios/subjects.ts';
+import { subjects } from '../../scenarios/listing/subjects.ts';
 import { lessons } from '../viz/lessons/course.ts';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';

@@ -3,7 +3,7 @@ import { formatFooter, formatRow, formatRunReport } from '../../cli/shared/run_r
 import { listedScenarios } from '../../cli/shared/listed_scenarios.ts';
 import { allScenarios } from '../../scenarios/catalogue.ts';
 import { leaderFailover } from '../../scenarios/leader_failover.ts';
-import { subjects } from '../../scenarios/subjects.ts';
+import { subjects } from '../../scenarios/listing/subjects.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { missingBugs, injectedBugs } from '../../scenarios/bugs/registry.ts';
 import { allScenarios, unlisted } from '../../scenarios/catalogue.ts';
-import { subjects } from '../../scenarios/subjects.ts';
+import { subjects } from '../../scenarios/listing/subjects.ts';
 import { kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
 import { groupNames, plainName } from '../viz/page_model.ts';
 import { root } from './sources.ts';

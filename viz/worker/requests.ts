@@ -7,7 +7,7 @@ import type { BugScript } from '../../scenarios/bugs/injected_bug.ts';
 import { missingBugs } from '../../scenarios/bugs/registry.ts';
 import { allScenarios, findScenario, unlisted } from '../../scenarios/catalogue.ts';
 import { leaderFailover } from '../../scenarios/leader_failover.ts';
-import { bySubject } from '../../scenarios/subjects.ts';
+import { bySubject } from '../../scenarios/listing/subjects.ts';
 import { describeSearchResult, gallery, galleryTotals } from '../../scenarios/bugs/gallery.ts';
 import { checkKnobs } from '../../sim/services/etcd/state/knobs.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';

@@ -1,7 +1,7 @@
 /** The subjects under which `detcd list` and the viewer list the built-in scenarios. */
-import type { CompleteScenario } from '../sim/run/scenario/scenario.ts';
+import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 
-/** The heading of each subject, in the order of the lists. A scenario names its own in the field `subject`. */
+/** The heading of each subject, in the order of the lists. A scenario has one as its `subject`. */
 export const subjects = {
   firstRun: 'etcd: a first run',
   network: 'etcd: network faults',
