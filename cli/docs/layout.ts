@@ -10,7 +10,7 @@ import {
   contentsPath,
   entriesOf,
 } from './contents.ts';
-import { anchors, escaped, pagePathOf, passagesOf, renderMarkdown } from './markdown.ts';
+import { escaped, pagePathOf, passagesOf, renderMarkdown, slugOf } from './markdown.ts';
 
 /** The Markdown of all pages, by their path in the package. */
 export type Documents = ReadonlyMap<string, string>;
@@ -44,7 +44,7 @@ export class DocsPage {
     const markdown = this.documents.get(path) ?? '';
     const passages = passagesOf(markdown);
     const outline = joined(
-      passages.filter(({ depth }) => depth === 2 || depth === 3),
+      passages.filter(({ depth }) => depth > 1),
       ({ depth, heading, anchor }) => `<a class="depth-${depth}" href="#${anchor}">${escaped(heading)}</a>`,
     );
     const main =
@@ -125,10 +125,9 @@ ${outline && `<nav class="outline" aria-label="On this page"><b>On this page</b>
 
   private landing(): string {
     const { introduction, sections } = this.contents;
-    const anchorOf = anchors();
     const parts = joined(
       sections,
-      (section) => `<section><h2 id="${anchorOf(section.title)}">${escaped(section.title)}</h2>
+      (section) => `<section><h2 id="${slugOf(section.title)}">${escaped(section.title)}</h2>
 ${this.html(section.introduction)}${this.directory(section)}</section>`,
     );
     return `<main id="page-content"><div class="introduction">${this.html(introduction)}</div>${parts}</main>`;

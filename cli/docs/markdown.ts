@@ -18,27 +18,37 @@ export const escaped = (text: string): string =>
 export const pagePathOf = (path: string): string =>
   path === 'README.md' ? 'overview.html' : path.replace(/README\.md$/, 'index.md').replace(/\.md$/, '.html');
 
-/** A heading, and the text up to the next one. */
+/** A heading of the first three levels, and the text up to the next one. */
 export interface Passage {
   readonly depth: number;
   readonly heading: string;
-  /** The id that GitHub gives the heading. */
+  /** The heading's id. */
   readonly anchor: string;
   /** Plain text, without code blocks. */
   readonly text: string;
 }
 
-/** Returns a function that gives each heading of one document its anchor. Repeated headings are numbered. */
-export function anchors(): (heading: string) => string {
-  const counts = new Map<string, number>();
+/** Returns the anchor that GitHub gives the first heading with this text. */
+export const slugOf = (heading: string): string =>
+  heading
+    .toLowerCase()
+    .replaceAll(/[^\w -]/g, '')
+    .replaceAll(' ', '-');
+
+/** A heading of the API reference ends with its anchor, as in `## run() {#run}`. */
+const ownAnchor = / \{#([^}\s]+)\}$/;
+
+/** Returns a function that gives each heading of a document its anchor. Repeated headings are numbered. */
+function anchorsFor(markdown: string): (heading: string) => string {
+  const taken = new Set(markdown.split('\n').map((line) => ownAnchor.exec(line)?.[1]));
   return (heading) => {
-    const anchor = heading
-      .toLowerCase()
-      .replaceAll(/[^\w -]/g, '')
-      .replaceAll(' ', '-');
-    const count = counts.get(anchor) ?? 0;
-    counts.set(anchor, count + 1);
-    return count === 0 ? anchor : `${anchor}-${count}`;
+    const own = ownAnchor.exec(heading)?.[1];
+    if (own !== undefined) return own;
+    const slug = slugOf(heading);
+    let anchor = slug;
+    for (let count = 1; taken.has(anchor); count++) anchor = `${slug}-${count}`;
+    taken.add(anchor);
+    return anchor;
   };
 }
 
@@ -63,28 +73,30 @@ function textOf(token: Token): string {
 export const withoutMarkup = (markdown: string): string => plainText(new Marked().lexer(markdown));
 
 export function passagesOf(markdown: string): Passage[] {
-  const anchorOf = anchors();
+  const anchorOf = anchorsFor(markdown);
   const passages: (Omit<Passage, 'text'> & { text: string })[] = [];
   for (const token of new Marked().lexer(markdown)) {
+    const { depth = Infinity } = token as Partial<Tokens.Heading>;
+    const anchor = token.type === 'heading' ? anchorOf(textOf(token)) : '';
+    const text = textOf(token).replace(ownAnchor, '').replaceAll(/\s+/g, ' ').trim();
     const last = passages.at(-1);
-    if (token.type === 'heading') {
-      const heading = textOf(token);
-      passages.push({ depth: (token as Tokens.Heading).depth, heading, anchor: anchorOf(heading), text: '' });
-    } else if (last !== undefined) last.text = `${last.text} ${textOf(token)}`.replaceAll(/\s+/g, ' ').trim();
+    if (depth <= 3) passages.push({ depth, heading: text, anchor, text: '' });
+    else if (last !== undefined) last.text = `${last.text} ${text}`.trim();
   }
   return passages;
 }
 
 /** Renders a document. `resolve` maps the target of each link to its URL. */
 export function renderMarkdown(markdown: string, resolve: (target: string) => string): string {
-  const anchorOf = anchors();
+  const anchorOf = anchorsFor(markdown);
   const marked = new Marked({
     walkTokens(token) {
       if (token.type === 'link') token.href = resolve((token as Tokens.Link).href);
     },
     renderer: {
       heading({ depth, tokens }) {
-        const [id, html] = [anchorOf(plainText(tokens)), this.parser.parseInline(tokens)];
+        const id = escaped(anchorOf(plainText(tokens)));
+        const html = this.parser.parseInline(tokens).replace(ownAnchor, '');
         const linked = depth === 1 || html.includes('<a ') ? html : `<a href="#${id}">${html}</a>`;
         return `<h${depth} id="${id}">${linked}</h${depth}>\n`;
       },

@@ -45,6 +45,13 @@ it("highlights code, and shows an example's sources", async () => {
   );
 });
 
+it('reserves the anchor that a heading of the API reference names', async () => {
+  const own = await DocsSite.read(new Map([['api/own.md', '# Own\n\n#### run\n\n## run() {#run}']]));
+  expect(String(await own.file('api/own.html'))).toMatch(
+    /<h4 id="run-1">[^]*<h2 id="run"><a href="#run">run\(\)</,
+  );
+});
+
 it('treats HTML in a document as text, and numbers repeated headings', async () => {
   const own = await DocsSite.read(new Map([['docs/own.md', '# Own\n\n## Twice\n\n<NAME> x\n\n## Twice']]));
   expect(String(await own.file('docs/own.html'))).toMatch(/id="twice"[^]*&lt;NAME>[^]*id="twice-1"/);

@@ -31,6 +31,11 @@ const implementationTypes = [
   'KnownFaults',
   'RequestBodies',
   'ResponseBodies',
+  'stageNames',
+  // Parameters for which callers pass a literal, or the state that a check receives.
+  'FailpointAction',
+  'FailpointEffect',
+  'RunLogs',
   // The values that scripts yield to the scheduler. Callers only pass them on with `yield*`.
   'HostWait',
   'KeeperId',
@@ -83,6 +88,8 @@ export async function writeReference(pages, entries) {
     hidePageHeader: true,
     hideBreadcrumbs: true,
     useCodeBlocks: true,
+    // TypeDoc's links number repeated names in another way than headings are numbered.
+    useCustomAnchors: true,
     groupOrder: ['Functions', 'Variables', 'Interfaces', '*'],
     validation: { notExported: true, notDocumented: true, invalidLink: true },
     intentionallyNotExported: implementationTypes,
