@@ -21,6 +21,8 @@ it.each([
   ['shrinking', 'how-to/shrink'],
   ['regression test', 'how-to/keep-a-failure'],
   ['how do I install', 'how-to/install'],
+  ['getting started', 'how-to/install'],
+  ['shrink zzzzqqqq', 'how-to/shrink'],
   ['jest', 'how-to/install'],
   ['goroutine', 'how-to/test-a-go-service'],
   ['rolling upg', 'how-to/test-a-rolling-upgrade'],

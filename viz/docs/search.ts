@@ -90,10 +90,13 @@ export class DocsSearch {
     this.index.addAll(this.passages);
   }
 
-  /** Returns the best pages, the best first. If no passage has all words, it allows for typos. */
+  /** Returns the best pages in order. If no passage has all words, it allows typos, and then any word. */
   find(query: string): SearchHit[] {
-    const exact = this.rank(query, {});
-    return exact.length > 0 ? exact : this.rank(query, { fuzzy: 0.25 });
+    for (const options of [{}, { fuzzy: 0.25 }, { combineWith: 'OR' }] as const) {
+      const hits = this.rank(query, options);
+      if (hits.length > 0) return hits;
+    }
+    return [];
   }
 
   private rank(query: string, options: SearchOptions): SearchHit[] {

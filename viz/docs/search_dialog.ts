@@ -54,7 +54,7 @@ export class SearchDialog {
       query === ''
         ? 'Type to search the tutorials, the guides and the reference.'
         : hits.length === 0
-          ? `No page matches “${query}”. Try fewer words.`
+          ? `No page matches “${query}”. Try other words.`
           : `Best matches: ${hits.length}`;
   }
 
