@@ -146,7 +146,7 @@ export const docPictures: Readonly<Record<string, DocPicture>> = {
   },
   'fault-injection': {
     source: { link: 'scenario=leader-failover&seed=1' },
-    shows: [/passed/, /n3/],
+    shows: [/passed/, /partition/, /crash/, /is elected/],
   },
   'known-bugs': { source: { link: 'gallery' }, shows: [/random search/] },
   'redis-failover': { source: { lesson: 'redis' }, shows: [/x = 1/, /primary/, /stale/, /no response/] },
