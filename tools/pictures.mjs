@@ -1,13 +1,19 @@
 // `npm run pictures [-- NAME...]`: takes the pictures of the docs and the thumbnails of the lessons from the
 // built viewer. A NAME is a picture of test/browser/doc_pictures.ts, the id of a lesson, or one of the groups
-// `docs`, `thumbnails` and `tour` (the pictures of docs/tutorials/read-a-timeline.md). Default: all.
+// `docs`, `thumbnails`, `tour` (docs/tutorials/read-a-timeline.md) and `teach` (docs/how-to/teach.md).
+// Default: all.
 import { build } from './build_targets.mjs';
 import { root, run } from './setup.mjs';
 
-const names = process.argv.slice(2).join('|');
-const hasTour = names === '' || process.argv.includes('tour');
-// The tests are called "the generated picture GROUP: NAME". Those of the tour are named after its tutorial.
-const pattern = names === '' ? '' : `picture (?:${names}): |: (?:${names})$|read-a-timeline`;
+/** The patterns of the tests that take a group's pictures on their way. */
+const otherTests = { tour: 'read-a-timeline', teach: 'follows a put by keyboard|records the clip' };
+
+const given = process.argv.slice(2);
+const names = given.length > 0 ? given : ['docs', 'thumbnails', ...Object.keys(otherTests)];
+// The remaining tests are called "the generated picture GROUP: NAME".
+const patterns = names.map(
+  (name) => new Map(Object.entries(otherTests)).get(name) ?? `generated picture (?:${name}: |.*: ${name}$)`,
+);
 
 await build('quick-program', 'viewer');
 run(
@@ -16,9 +22,8 @@ run(
     `${root}/node_modules/vitest/vitest.mjs`,
     'run',
     '--config=test/browser/vitest.config.ts',
-    `--testNamePattern=${pattern}`,
-    'test/browser/generated_pictures.test.ts',
-    ...(hasTour ? ['test/browser/tour.test.ts'] : []),
+    `--testNamePattern=${patterns.join('|')}`,
+    ...['generated_pictures', 'tour', 'inside', 'teaching'].map((name) => `test/browser/${name}.test.ts`),
   ],
   { env: { ...process.env, DETCD_UPDATE: '1' } },
 );

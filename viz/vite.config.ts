@@ -164,6 +164,8 @@ const viewer: UserConfig = {
     ...output,
     modulePreload: { polyfill: false },
     license: { fileName: 'LICENSES.md' },
+    // The startup code is one chunk on purpose, and a language's strings are another.
+    chunkSizeWarningLimit: 600,
     rolldownOptions: {
       // Vite bundles a web worker inside a plugin, which would be reported as slow.
       checks: { pluginTimings: false },
