@@ -130,7 +130,8 @@ export function describeDifference(
   const outcome = (action: Action) =>
     outcomeInTime(action, endNs) === ''
       ? msg('explain/no-response', 'no response in time')
-      : `"${abridge(outcomeOf(action), phraseMax)}"`;
+      : // A response that is a string has its quotes already.
+        `"${abridge(outcomeOf(action).replace(/^"(.*)"$/, '$1'), phraseMax)}"`;
   return msg('explain/other-outcome', 'for "{call}", {machine} gets {failing} instead of {passing}', {
     call: phrase(failing),
     machine,

@@ -53,6 +53,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     await page.getByRole('link', { name: linkName }).click();
     await page.waitForSelector('.verdict.failed');
     expect(await page.locator('.verdict').innerText()).toMatch(/failed: history\/linearizability/);
+    expectQuoted(await page.locator('.violation-headline').innerText());
     const message = (await page.locator('.violation-text p').innerText()).replace(
       /^history\/linearizability: /,
       '',

@@ -16,7 +16,7 @@ import {
   type RunModel,
   Status,
 } from './page_model.ts';
-import { headOf, TraceBuilder } from './trace_builder.ts';
+import { headOf, threeMembers, TraceBuilder } from './trace_builder.ts';
 
 const ms = 1e6;
 type Step = readonly [atMs: number, add: (builder: TraceBuilder, atMs: number) => unknown];
@@ -197,6 +197,12 @@ describe('the summary', () => {
       'There was one outage, of 1.2 s.',
     ]);
     expect(faultCounts(model)).toEqual([['partition', 1]]);
+  });
+
+  it('of a recorded history claims nothing about outages', () => {
+    const lanes = threeMembers.map((lane) => (lane.id === 0 ? lane : { ...lane, kind: 'client' as const }));
+    const model = runOf([...steady(0, 3000), ...call(3000, 4200), ...steady(4200, 9000)], { lanes });
+    expect(describeResponse(model, chaptersOf(model))).toEqual(['157 of 157 operations succeeded.']);
   });
 
   it('measures the messages of a run without operations', () => {

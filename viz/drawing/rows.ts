@@ -9,7 +9,7 @@ import { type KeyTrack, keyTracks, pack } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import { type WatchTrack, watchTracks } from '../model/watches.ts';
-import { machinesInOrder } from '../model/lanes.ts';
+import { isRecordedHistory, machinesInOrder } from '../model/lanes.ts';
 
 /** A lane's position, in CSS pixels from the top of the unscrolled timeline. */
 export interface Row {
@@ -151,13 +151,13 @@ export function callLanes(model: RunModel): ReadonlyMap<number, readonly LowerLa
   return kept(callsOfRun, model, byMachine);
 }
 
-/** Returns the lanes of the charts. A run without operations and messages has none. */
-export function chartLanes({ metrics }: RunModel): readonly LowerLane[] {
+/** Returns the lanes of the charts. A recorded history, or a run without operations and messages, has none. */
+export function chartLanes({ info, metrics }: RunModel): readonly LowerLane[] {
   const names =
     metrics.subject === 'messages'
       ? [t`messages`, t`latency`, t`lost`]
       : [t`throughput`, t`latency`, t`errors`];
-  if (metrics.okNs.length + metrics.errorNs.length === 0) return [];
+  if (isRecordedHistory(info.lanes) || metrics.okNs.length + metrics.errorNs.length === 0) return [];
   return (['throughput', 'latency', 'errors'] as const).map((chart, i) => ({
     lane: { id: firstChartId - i, kind: 'client', name: names[i] as string },
     chart,

@@ -9,6 +9,14 @@ export function isMachine({ kind }: Lane): boolean {
   return kind === 'member' || kind === 'machine';
 }
 
+/**
+ * Whether the lanes are those of a recorded history, as `detcd check` draws it. A history has no machines,
+ * its faults are unknown, and its times may be line numbers.
+ */
+export function isRecordedHistory(lanes: readonly Lane[]): boolean {
+  return !lanes.some(isMachine);
+}
+
 /** Whether the lane is an etcd member, which has a raft log and a store. */
 export function isEtcdMember({ kind, service = 'etcd' }: Lane): boolean {
   return kind === 'member' && service === 'etcd';

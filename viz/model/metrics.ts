@@ -9,7 +9,7 @@
  *     outage                 |--------------------------|
  */
 import type { Lane } from '../../sim/base/lane.ts';
-import { hasEtcdClients } from './lanes.ts';
+import { hasEtcdClients, isRecordedHistory } from './lanes.ts';
 import { type MessageTable, Outcome } from './messages.ts';
 import { isWrite, methodOf, type OperationColumns, Status } from './operations.ts';
 import { eventsOf, lowerBound, type TraceView } from './trace.ts';
@@ -65,7 +65,8 @@ export function metricsOf(
   const ok = returnOrder.filter((row) => statuses[row] === Status.ok);
   const errors = returnOrder.filter((row) => statuses[row] !== Status.ok);
   const series = seriesOf(ok, errors, endNs, startNs, endNs);
-  return { subject: 'operations', ...series, outages: outagesOf(trace, lanes, operations, ok) };
+  const outages = isRecordedHistory(lanes) ? [] : outagesOf(trace, lanes, operations, ok);
+  return { subject: 'operations', ...series, outages };
 }
 
 function seriesOf(

@@ -6,6 +6,7 @@ import { clampWindow, type TimeWindow } from '../drawing/frame.ts';
 import { section } from '../drawing/parts.ts';
 import type { Session } from '../drawing/session.ts';
 import { type Chapter, chaptersOf, formatSpan, type Incident } from '../model/chapters.ts';
+import { isRecordedHistory } from '../model/lanes.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { formatCount, plainName, t, tickText, translatable, translated } from '../model/text.ts';
 
@@ -61,7 +62,11 @@ export function describeResponse(
       t`${formatCount(info.summary.messages.dropped)} of ${formatCount(info.summary.messages.sent)} messages were lost.`,
     outages.length === 1 && t`There was one outage, of ${longest}.`,
     outages.length > 1 && t`There were ${outages.length} outages, of up to ${longest}.`,
-    outages.length === 0 && ok > 0 && operations.length > 0 && t`There was no outage.`,
+    outages.length === 0 &&
+      ok > 0 &&
+      operations.length > 0 &&
+      !isRecordedHistory(info.lanes) &&
+      t`There was no outage.`,
     count('election') > 0 && t`A leader was elected ${count('election')} times.`,
     count('exit') > 0 && t`A machine went down ${count('exit')} times apart from those faults.`,
   ];
@@ -92,13 +97,11 @@ export class RunSummary {
     const counts = faultCounts(model);
     const faults = counts.reduce((sum, [, count]) => sum + count, 0);
     const length = formatSpan(model.durationNs);
+    const lead =
+      faults > 0 ? t`${faults} faults in ${length}` : live ? t`No faults yet` : t`No faults in ${length}`;
     const summary = section(
       t`What happened`,
-      h(
-        'p',
-        { class: 'summary-lead' },
-        faults > 0 ? t`${faults} faults in ${length}` : live ? t`No faults yet` : t`No faults in ${length}`,
-      ),
+      isRecordedHistory(model.info.lanes) ? null : h('p', { class: 'summary-lead' }, lead),
       faults === 0
         ? null
         : h(

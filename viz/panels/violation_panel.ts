@@ -4,6 +4,7 @@ import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import { evidenceOf, explanationOf } from '../model/evidence.ts';
 import { t, translatedMessage } from '../model/text.ts';
+import { headlineOf } from '../../sim/trace/headline.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
 /**
@@ -28,12 +29,22 @@ function content(session: Session, reportHref: string): Child[] {
   } = session.model.info;
   const at = Math.max(0, session.violation);
   const shown = violations[at] as Violation;
+  const headline = headlineOf(shown, violations);
   return [
     h('span', { class: 'violation-mark', 'aria-hidden': 'true' }, '\u2717'),
     h(
       'div',
       { class: 'violation-text' },
-      h('p', {}, h('strong', {}, `${shown.id}: `), translatedMessage(shown), locationOf(shown)),
+      headline === undefined
+        ? null
+        : h('strong', { class: 'violation-headline' }, translatedMessage(headline)),
+      h(
+        'p',
+        {},
+        h(headline === undefined ? 'strong' : 'span', {}, `${shown.id}: `),
+        translatedMessage(shown),
+        locationOf(shown),
+      ),
       shown.details.length === 0
         ? null
         : h(
