@@ -51,7 +51,7 @@ describePage("the viewer's language", (stage) => {
     await page.locator('.entry-card[href="#scenarios"]').click();
     await page.waitForSelector('.try li');
     await expectChinese(page, '.catalogue-groups');
-    for (const query of ['草率', 'careless upgrade']) {
+    for (const query of ['草率', 'careless restarted']) {
       await page.locator('.find').fill(query);
       expect(await page.locator('.try a').count()).toBe(1);
     }

@@ -103,7 +103,9 @@ describePage('a run of several services', (stage) => {
     const names = (await page.locator('.lane-name').allTextContents()).filter(
       (name) => name !== '' && name !== 'calls',
     );
-    expect(names.join(' ')).toBe('faults worker-1 worker-2 store-1 store-2 cache n1 n2 n3 c1 c2');
+    expect(names.join(' ')).toBe(
+      'faults throughput latency errors worker-1 worker-2 store-1 store-2 cache n1 n2 n3 c1 c2',
+    );
     expect(await labelOf(page, 'cache').innerText()).toMatch(/running$/);
     expect(await labelOf(page, 'store-1').innerText()).toMatch(/leader e7$/);
     expect(await page.locator('.violation-text p').innerText()).toMatch(

@@ -2,7 +2,7 @@ import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
-import { drawn } from './browser.ts';
+import { drawn, useTool } from './browser.ts';
 import { measureStage, measureZoom } from './page_metrics.ts';
 import { measureLabels } from './stage_labels.ts';
 import { describePage } from './viewer_fixture.ts';
@@ -162,7 +162,7 @@ describePage('the stage', (stage) => {
     await page.keyboard.press('/');
     await page.keyboard.type('crash');
     expect(await page.locator('.search-input').inputValue()).toBe('crash');
-    await page.getByRole('button', { name: /table/i }).click();
+    await useTool(page, /table/i);
     await page.locator('.event-table').waitFor();
     await page.close();
   });

@@ -60,8 +60,9 @@ describePage('layout stability', (stage) => {
     });
     await page.goto(stage.home);
     const card = await page.waitForSelector('.entry-card');
-    const before = await card.boundingBox();
+    // Focusing scrolls the page.
     await card.focus();
+    const before = await card.boundingBox();
     expect(await page.locator('.home-key').count()).toBe(0);
     resolve();
     await page.waitForSelector('.home-key');

@@ -20,7 +20,7 @@ describePage('the first screen of a passing run', (stage) => {
     );
     expect(await page.locator('.check:visible').count()).toBe(0);
     expect(await page.locator('.top button:visible').count()).toBe(3);
-    expect(await page.locator('.lane-label.chart .lane-name').allInnerTexts()).toEqual([
+    expect(await page.locator('.lane-label.of-chart .lane-name').allInnerTexts()).toEqual([
       'throughput',
       'latency',
       'errors',
@@ -53,7 +53,7 @@ describePage('the first screen of a passing run', (stage) => {
 
   it('describes the charts under the pointer', async () => {
     const page = await open();
-    const box = await page.locator('.lane-label.chart').first().boundingBox();
+    const box = await page.locator('.lane-label.of-chart').first().boundingBox();
     await page.mouse.move(300, (box?.y ?? 0) + 10);
     expect(await page.locator('.tooltip').innerText()).toMatch(/Operations in \d+ ms: \d+ succeeded/);
     await page.close();

@@ -8,6 +8,7 @@ import { PNG } from 'pngjs';
 import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
+import { useTool } from './browser.ts';
 import { describePage } from './viewer_fixture.ts';
 import { testMsMax } from '../timeouts.ts';
 
@@ -73,7 +74,7 @@ describePage('teaching features', (stage) => {
     // the test checks for it.
     await page.evaluate(`new MutationObserver(() => { window.wasSeen ||= document.querySelector('.copied')?.checkVisibility(); })
       .observe(document.body, { childList: true, subtree: true })`);
-    await page.getByRole('button', { name: /^Copy a link/ }).click();
+    await useTool(page, /^Copy a link/);
     await page.waitForFunction('window.wasSeen');
     await page.keyboard.press('s');
     await page.waitForSelector('.ring-view:not([aria-busy])');

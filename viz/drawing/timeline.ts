@@ -405,7 +405,7 @@ function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Se
       const element = h(
         'div',
         {
-          class: `lane-label ${row.chart === undefined ? row.lane.kind : 'chart'}`,
+          class: `lane-label ${row.chart === undefined ? row.lane.kind : 'of-chart'}`,
           'data-lane': row.lane.id,
         },
         h('span', { class: 'lane-name', title: name }, name),
