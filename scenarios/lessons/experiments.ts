@@ -138,7 +138,7 @@ export function pausedLockHolder(ttlSeconds: number, pauseMs: number): EtcdScena
     ...basics('lock-pause', 2),
     machines: { etcd: etcd({ members: 3 }) },
     clients: 2,
-    durationMs: experimentStartMs + pauseMs + 3500,
+    durationMs: experimentStartMs + pauseMs + 4300,
     *workload(client) {
       const isFirst = client.number === 1;
       yield* client.sleep(experimentStartMs + (isFirst ? 0 : 200));
@@ -151,7 +151,8 @@ export function pausedLockHolder(ttlSeconds: number, pauseMs: number): EtcdScena
       const { token } = owned.value;
       client.log('locked', { token, lease: String(session.lease) });
       if (!isFirst) return yield* writeUnderLock(client, token);
-      yield* client.sleep(1600);
+      // With the initial TTL, the pause starts long after a renewal, so it can be shorter than the TTL.
+      yield* client.sleep(2400);
       // etcd's simulated clients are not processes, so the nemesis cannot pause one. To the cluster, a paused
       // client is one that sends nothing, not even renewals.
       client.log('paused');

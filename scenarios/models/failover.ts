@@ -8,6 +8,8 @@
  * Each client writes new keys and reads the latest key written by another client. At the end, it reads back
  * all its acknowledged writes.
  */
+import { nodeId } from '../../core/base/ids.ts';
+import type { CallOptions } from '../../core/client/api.ts';
 import { bytes, text } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -170,6 +172,22 @@ function etcdStore(client: WorkloadClient, value = 'x'): Store {
   };
 }
 
+/** Sends each write to the member that led at the first one, as a Redis client writes to its primary. */
+function etcdLeaderStore(client: WorkloadClient, value: string): Store {
+  let options: CallOptions | undefined;
+  return {
+    ...etcdStore(client),
+    *write(key) {
+      if (options === undefined) {
+        const found = yield* client.etcd.call({ kind: 'status', status: {} });
+        if (found.status !== 'ok' || found.response.kind !== 'status') return false;
+        options = { endpoint: nodeId(Number(found.response.status.leader)) };
+      }
+      return (yield* client.etcd.put(bytes(key), bytes(value), options)).status === 'ok';
+    },
+  };
+}
+
 function multiraftStore(client: Client): Store {
   const router = new Router(client);
   return {
@@ -305,7 +323,8 @@ const staleRead: ModelScenario = {
     // Pin each client to one server.
     const connection = new Connection({ ...client, members: [client.number === 1 ? 2 : 1] });
     yield* client.sleep(readyMs);
-    yield* connection.read('/x');
+    // The first request opens the session.
+    yield* connection.read('/other');
     yield* client.sleep(client.number === 1 ? 1000 : 1100);
     if (client.number === 1)
       return client.log('stored', {
@@ -385,7 +404,7 @@ export const comparingLessons: readonly (EtcdScenario | ModelScenario)[] = [
   {
     ...onePartition,
     name: 'lesson-cut-etcd',
-    workload: (client: WorkloadClient) => writeOrRead(client, etcdStore(client, '1')),
+    workload: (client: WorkloadClient) => writeOrRead(client, etcdLeaderStore(client, '1')),
   },
   {
     ...onePartition,

@@ -78,7 +78,11 @@ function groupFlag(
   const labelOf = (...parts: string[]): StructuredMessage =>
     label([...(first.only ?? []), ...parts].join(' '));
   const [from, to] = [names(first.from), names(first.to)];
-  if (second === undefined) return faultLabel(labelOf(from, '\u2192', to), labelOf(from, '\u2192'));
+  if (second === undefined)
+    return faultLabel(
+      labelOf(from, '\u2192', to),
+      msg('fault/outgoing', '{label} (outgoing)', { label: labelOf(from) }),
+    );
   if (rest.length === 0 && names(second.from) === to && names(second.to) === from)
     return faultLabel(labelOf(from, '|', to), labelOf(first.from.length <= first.to.length ? from : to));
   const groups = [...new Set(actions.map((action) => names(action.from)))];

@@ -99,7 +99,6 @@ describe.for(challenges)('the challenge $id', (challenge) => {
     expect(scoreOf(challenge, attempt(challenge, [15]))).toEqual({
       status: 'not violated',
       faults: 0,
-      others: [],
     });
     for (const moves of wrong)
       expect(scoreOf(challenge, attempt(challenge, moves)).status).toBe('not violated');

@@ -103,6 +103,17 @@ describe('chapters', () => {
     ).not.toMatch(/[a-z]{3}/);
   });
 
+  it('show a fault of the leader before longer ones of followers', () => {
+    const pause = (atMs: number, member: number, forMs: number): Step[] => [
+      fault(atMs, { kind: 'pause', member }),
+      fault(atMs + forMs, { kind: 'resume', member }),
+    ];
+    const others = [...pause(3000, 2, 200), ...pause(3010, 3, 200), ...pause(3220, 2, 200)];
+    expect(lines(runOf([leads(10, 1, 2), ...others, ...pause(3100, 1, 50)])).flat()).toContainEqual(
+      expect.stringContaining('pause n1 (the leader)'),
+    );
+  });
+
   it('are few for any number of faults, and contain each fault once', () => {
     const pauses = Array.from({ length: 400 }, (_, at) => [
       fault(25 * at, { kind: 'pause', member: 1 }),
@@ -179,6 +190,13 @@ describe('an outage', () => {
     expect(around('txn')).toEqual([['temporary', 1000, 2000]]);
   });
 
+  it('is not an operation that the workload abandons when it stops', () => {
+    const pending = call(5900, 0).slice(0, 1);
+    const { options } = headOf({ virtualMs: 6000 });
+    expect(runOf([...steady(0, 6000), ...pending], { options }).metrics.outages).toEqual([]);
+    expect(runOf([...steady(0, 6000), ...pending]).metrics.outages).toMatchObject([{ kind: 'final' }]);
+  });
+
   it('before the first success is the startup, unless faults prolong it', () => {
     const late = [...call(0, 4000, Status.unknown), ...steady(4000, 5000), ...call(5000, 7000, Status.fail)];
     expect(outages(...late)).toEqual([
@@ -197,6 +215,14 @@ describe('the summary', () => {
       'There was one outage, of 1.2 s.',
     ]);
     expect(faultCounts(model)).toEqual([['partition', 1]]);
+  });
+
+  it('does not report the crash at a failpoint as unrelated to the faults', () => {
+    const crash: Step = [2000, (builder) => builder.at(2000, 1, 'crash')];
+    const armed = fault(1000, { kind: 'failpoint', member: 1, site: 'afterCommit', skip: 0 });
+    const said = (model: RunModel): string => describeResponse(model, chaptersOf(model)).join(' ');
+    expect(said(runOf([leads(10, 1, 2), crash]))).toContain('apart from those faults');
+    expect(said(runOf([leads(10, 1, 2), armed, crash]))).not.toContain('apart from those faults');
   });
 
   it('of a recorded history claims nothing about outages', () => {

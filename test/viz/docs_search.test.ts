@@ -60,6 +60,10 @@ it('lists each page once, and marks the matching words', () => {
   expect(marked).toEqual(expect.arrayContaining(['lost', 'update']));
 });
 
+it('starts an excerpt with the sentence of the match', () => {
+  expect(search.find('kafka')[0]?.excerpt[0]).toMatch(/^[A-Z].* no /);
+});
+
 it.each(['', 'the', '((', 'zzzzqqqq'])('finds nothing for "%s"', (query) => {
   expect(search.find(query)).toEqual([]);
 });

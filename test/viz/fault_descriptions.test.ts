@@ -11,7 +11,7 @@ const cases: readonly (readonly [FaultAction, string, string, boolean])[] = [
   [
     { kind: 'partition', ...links, only: ['MsgApp', 'MsgVote'] },
     'partition MsgApp MsgVote n1 \u2192 n2 n3',
-    'partition MsgApp MsgVote n1 \u2192',
+    'partition MsgApp MsgVote n1 (outgoing)',
     false,
   ],
   [

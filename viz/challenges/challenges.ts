@@ -239,8 +239,7 @@ export function countedFaults(challenge: Challenge, schedule: readonly Scheduled
 
 export type Score =
   | { readonly status: 'solved' | 'over budget'; readonly faults: number; readonly violation: Violation }
-  /** `others` are the ids of the properties that the run violates instead. */
-  | { readonly status: 'not violated'; readonly faults: number; readonly others: readonly string[] }
+  | { readonly status: 'not violated'; readonly faults: number }
   | { readonly status: 'forbidden fault'; readonly fault: ScheduledFault }
   /** The run has another scenario, other sizes, other bugs or an edited workload. */
   | { readonly status: 'other run' };
@@ -264,5 +263,5 @@ export function scoreOf(challenge: Challenge, { scenario, options, faultSchedule
   const violation = found.find(({ id }) => id === challenge.goal);
   if (violation !== undefined)
     return { status: faults <= challenge.budget ? 'solved' : 'over budget', faults, violation };
-  return { status: 'not violated', faults, others: [...new Set(verdict.violations.map(({ id }) => id))] };
+  return { status: 'not violated', faults };
 }

@@ -90,9 +90,9 @@ export class DocsSearch {
     this.index.addAll(this.passages);
   }
 
-  /** Returns the best pages in order. If no passage has all words, it allows typos, and then any word. */
+  /** Returns the best pages in order. If no passage has all words, it allows one typo, and then any word. */
   find(query: string): SearchHit[] {
-    for (const options of [{}, { fuzzy: 0.25 }, { combineWith: 'OR' }] as const) {
+    for (const options of [{}, { fuzzy: 1 }, { combineWith: 'OR' }] as const) {
       const hits = this.rank(query, options);
       if (hits.length > 0) return hits;
     }
@@ -126,9 +126,13 @@ export class DocsSearch {
 function excerptOf(text: string, stems: readonly string[]): string[] {
   const isMatch = (word: string): boolean => stems.includes(stemOf(word) ?? '');
   const first = [...text.matchAll(new RegExp(wordPattern, 'gu'))].find(([word]) => isMatch(word))?.index ?? 0;
-  const start = first < excerptLength / 2 ? 0 : text.lastIndexOf(' ', first - excerptLength / 4) + 1;
-  const end = text.indexOf(' ', start + excerptLength);
-  const shown = (start > 0 ? '… ' : '') + (end < 0 ? text.slice(start) : `${text.slice(start, end)} …`);
+  // Half of a sentence can say the opposite of the whole, so start with the sentence unless it is very long.
+  const sentence = text.slice(0, first).search(/(?<=^|\. )(?:(?!\. ).)*$/);
+  const start =
+    first - sentence < excerptLength ? sentence : text.lastIndexOf(' ', first - excerptLength / 4) + 1;
+  const end = text.indexOf(' ', Math.max(start + excerptLength, first + excerptLength / 4));
+  const shown =
+    (start > sentence ? '… ' : '') + (end < 0 ? text.slice(start) : `${text.slice(start, end)} …`);
   const pieces = [''];
   for (const part of shown.split(wordPattern))
     if (isMatch(part)) pieces.push(part, '');

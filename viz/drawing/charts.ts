@@ -92,6 +92,24 @@ export function drawCharts(frame: Frame): void {
     else drawRate(frame, row, row.chart === 'errors' ? 'errors' : 'throughput');
   }
   drawOutages(frame, top);
+  drawRecoveryStart(frame, top.y, bottom);
+}
+
+/** Marks the end of the fault phase. Otherwise the silence of the stopped workload looks like an outage. */
+function drawRecoveryStart(frame: Frame, top: number, { y, height }: Row): void {
+  const { context, palette } = frame;
+  const labelFont = font(10.5, 500);
+  const x = Math.round(xOf(frame, frame.model.metrics.faultsEndNs));
+  const text = firstFitting(context, labelFont, frame.width - x - 12, [t`recovery phase`]);
+  if (x < 0 || text === '') return;
+  Object.assign(context, {
+    font: labelFont,
+    textAlign: 'left',
+    textBaseline: 'middle',
+    fillStyle: palette.muted,
+  });
+  context.fillRect(x, top, 1, y + height - top);
+  context.fillText(text, x + 6, y + margin.top + 5);
 }
 
 function drawFaultShade(frame: Frame, y: number, height: number): void {
@@ -101,6 +119,7 @@ function drawFaultShade(frame: Frame, y: number, height: number): void {
     const seen = fault === undefined ? null : stretch(frame, atNs, fault.endNs);
     if (seen !== null) active.add(seen.x, seen.x + seen.width);
   }
+  if (active.list.length > 0) frame.drawn.add('activeFault');
   context.fillStyle = alpha(palette.fault, palette.name === 'light' ? 0.07 : 0.15);
   for (const { x, width } of active.list) context.fillRect(x, y, width, height);
 }

@@ -16,6 +16,7 @@ export type LegendKey =
   | 'snapshotMark'
   | 'diskFault'
   // Operations
+  | 'activeFault'
   | 'outage'
   | 'succeeded'
   | 'unsuccessful'

@@ -4,6 +4,7 @@
  */
 import { firstSpanEndingAfter, type GapSpan, Role, type RoleSpan } from '../model/members.ts';
 import { describeGap, describeTerm } from '../model/describe_event.ts';
+import { hasElections } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';
 import type { LegendKey } from './legend_keys.ts';
@@ -12,6 +13,7 @@ import { bandHeight, type Row } from './rows.ts';
 import { alpha, inkOn, termColor } from './theme.ts';
 
 export function drawBands(frame: Frame): void {
+  const hasLeaders = hasElections(frame.model);
   for (const row of frame.rows.list) {
     const life = frame.model.lives.get(row.lane.id);
     if (life === undefined) continue;
@@ -26,7 +28,7 @@ export function drawBands(frame: Frame): void {
       const pixel = Math.floor(xOf(frame, span.endNs));
       if (pixel === lastPixel && span.role !== Role.leader) continue;
       lastPixel = pixel;
-      drawSpan(frame, row, span);
+      drawSpan(frame, row, span, hasLeaders);
     }
     for (const gap of life.gaps) drawGap(frame, row, gap);
     drawTermLabels(frame, row, life.roles, first);
@@ -34,7 +36,6 @@ export function drawBands(frame: Frame): void {
 }
 
 const legendKeys: Readonly<Record<number, LegendKey>> = {
-  [Role.none]: 'running',
   [Role.leader]: 'leader',
   [Role.candidate]: 'candidate',
   [Role.preCandidate]: 'candidate',
@@ -46,12 +47,14 @@ function colorOf({ palette, detail }: Frame, { role, term }: RoleSpan): string {
   return role === Role.leader ? palette.leader : role === Role.follower ? palette.faint : palette.muted;
 }
 
-function drawSpan(frame: Frame, row: Row, span: RoleSpan): void {
+function drawSpan(frame: Frame, row: Row, span: RoleSpan, hasLeaders: boolean): void {
   const seen = stretch(frame, span.startNs, span.endNs);
   if (seen === null) return;
   const { context, palette } = frame;
   const color = colorOf(frame, span);
-  frame.drawn.add(legendKeys[span.role] ?? 'follower');
+  // A machine of a group with roles has none only while it starts.
+  const isFollower = hasLeaders && (span.role !== Role.none || row.lane.kind === 'member');
+  frame.drawn.add(legendKeys[span.role] ?? (isFollower ? 'follower' : 'running'));
   const height = bandHeight(span.role);
   const y = row.center - height / 2;
   const width = Math.max(1, seen.width);
@@ -164,8 +167,19 @@ function drawTermLabels(frame: Frame, row: Row, roles: readonly RoleSpan[], firs
   }
 }
 
+/** Returns the widest visible stretch of a span in which its machine is not paused. */
+function widestUnpaused(frame: Frame, row: Row, span: RoleSpan): ReturnType<typeof stretch> {
+  const gaps = frame.model.lives.get(row.lane.id)?.gaps ?? [];
+  const inside = gaps.filter(({ startNs, endNs }) => startNs < span.endNs && endNs > span.startNs);
+  const stretches = [span.startNs, ...inside.map(({ endNs }) => endNs)].flatMap((startNs, at) => {
+    const endNs = inside[at]?.startNs ?? span.endNs;
+    return (startNs < endNs ? stretch(frame, startNs, endNs) : null) ?? [];
+  });
+  return stretches.toSorted((a, b) => b.width - a.width)[0] ?? null;
+}
+
 function drawLeaderLabel(frame: Frame, row: Row, span: RoleSpan): void {
-  const seen = stretch(frame, span.startNs, span.endNs);
+  const seen = widestUnpaused(frame, row, span);
   if (seen === null) return;
   const { context } = frame;
   const start = Math.max(0, seen.x) + 8;

@@ -48,7 +48,7 @@ export interface TextStyle {
   readonly fill?: string;
   readonly weight?: number;
   readonly anchor?: 'start' | 'end';
-  /** Longer text is shortened with an ellipsis. */
+  /** Longer text gets smaller, and is shortened with an ellipsis if it would become illegible. */
   readonly widthMax?: number;
 }
 
@@ -165,7 +165,13 @@ export class RingCanvas {
   }
 
   /** Writes one line, centred vertically on `y`. Returns its width. */
-  write(text: string, { x, y }: Point, { size, fill, weight = 500, anchor, widthMax }: TextStyle): number {
+  write(
+    text: string,
+    { x, y }: Point,
+    { size: wanted, fill, weight = 500, anchor, widthMax = Infinity }: TextStyle,
+  ): number {
+    const fitting = Math.floor((10 * wanted * widthMax) / textWidth(text, wanted, weight)) / 10;
+    const size = fitting < wanted ? Math.max(fitting, Math.min(wanted, legibleSizeMin)) : wanted;
     const content = shortened(text, size, weight, widthMax);
     if (content === '') return 0;
     this.add('labels', {
@@ -308,7 +314,9 @@ export function textWidth(text: string, size: number, weight = 500): number {
   return (width * size) / measuredSize;
 }
 
-function shortened(text: string, size: number, weight: number, widthMax = Infinity): string {
+const legibleSizeMin = 11;
+
+function shortened(text: string, size: number, weight: number, widthMax: number): string {
   const width = textWidth(text, size, weight);
   if (width <= widthMax) return text;
   for (let length = Math.ceil((text.length * widthMax) / width); length > 0; length--) {

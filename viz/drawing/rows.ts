@@ -151,7 +151,9 @@ export function callLanes(model: RunModel): ReadonlyMap<number, readonly LowerLa
   return kept(callsOfRun, model, byMachine);
 }
 
-/** Returns the lanes of the charts. A recorded history, or a run without operations and messages, has none. */
+/**
+ * Returns the lanes of the charts. A recorded history, or a run without operations and messages, has none.
+ */
 export function chartLanes({ info, metrics }: RunModel): readonly LowerLane[] {
   const names =
     metrics.subject === 'messages'

@@ -238,7 +238,7 @@ export function captionOf(step: MemberStep, member: number): Caption {
         t`It scans the B+tree to rebuild the key index, which is never stored.`,
       );
     case 'readWal':
-      return restoreCaption(memory?.entries.at(-1)?.index ?? memory?.applied, change.missing ?? []);
+      return restoreCaption(memory?.entries.at(-1)?.index ?? memory?.applied ?? 0, change.missing ?? []);
     case 'skip':
       return caption(
         ['log', 'db'],
@@ -248,7 +248,9 @@ export function captionOf(step: MemberStep, member: number): Caption {
   }
 }
 
-function restoreCaption(last: number | undefined, missing: readonly EntryView[]): Caption {
+function restoreCaption(last: number, missing: readonly EntryView[]): Caption {
+  // A recording has only the newest entries of the log, but all that followed `last` are lost.
+  const [from, to] = [Math.min(last + 1, missing[0]?.index ?? 0), missing.at(-1)?.index ?? 0];
   return missing.length === 0
     ? caption(
         ['log', 'wal'],
@@ -257,7 +259,7 @@ function restoreCaption(last: number | undefined, missing: readonly EntryView[])
       )
     : caption(
         ['log', 'wal'],
-        t`The WAL restores the Raft log up to entry ${last}, without ${entriesIn(missing)}`,
+        t`The WAL restores the Raft log up to entry ${last}, without ${entriesUpTo(to, to - from + 1)}`,
         t`An entry that had not reached the disk is lost here. It returns only if the next leader has a copy.`,
       );
 }

@@ -252,6 +252,7 @@ export class MemberView {
     parent: ViewPosition | null = null,
   ): Promise<boolean> {
     const turn = this.stop();
+    this.element.ariaBusy = 'true';
     try {
       const recorded = await record(request);
       if (turn !== this.turn) return false;
@@ -264,6 +265,8 @@ export class MemberView {
     } catch (error) {
       if (turn === this.turn) this.showError(error);
       return false;
+    } finally {
+      this.element.ariaBusy = null;
     }
   }
 

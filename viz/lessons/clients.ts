@@ -336,7 +336,7 @@ export const quotaAlarm: Lesson = {
       when: stored,
       camera: { beforeMs: 300, afterMs: 300 },
       terms: ['The *quota* is the limit on the size of a member’s database file.'],
-      text: 'A client writes 1,000 bytes at a time, to forty keys in turn. The current values total 40 KB. Each member limits its database to 160 KB (etcd’s default is 2 GB).',
+      text: 'A client writes 1,000 bytes at a time, to forty keys in turn. One value for each key takes 40 KB in all. Each member limits its database to 160 KB (etcd’s default is 2 GB).',
       question: {
         prompt: 'Will the database ever be full?',
         choices: [
@@ -404,6 +404,7 @@ export const quotaAlarm: Lesson = {
       title: 'Space is available again',
       waits: 'the files to be small',
       when: begins(({ method }) => method === 'alarm'),
+      stopsBefore: true,
       camera: { beforeMs: 350, afterMs: 150 },
       text: 'The databases are small now.',
       question: {

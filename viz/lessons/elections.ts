@@ -129,6 +129,7 @@ export const election: Lesson = {
       title: 'The old leader comes back',
       waits: 'the crashed member to restart',
       when: event('boot'),
+      stopsBefore: true,
       camera: { beforeMs: 200, afterMs: 60 },
       terms: ['A leader *steps down* when it stops leading.'],
       text: ({ run, at }) =>

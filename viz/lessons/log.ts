@@ -276,6 +276,7 @@ export const fsyncLoss: Lesson = {
       waits: 'the member to lose power',
       when: event('crash'),
       camera: { beforeMs: 250, afterMs: 30 },
+      terms: ['Each value of x names its writer and counts that client’s writes: c1.7 is write 7 of c1.'],
       text: ({ run, at }) =>
         t`${laneNameAt(run, at)} loses power. It had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {

@@ -141,6 +141,7 @@ export const snapshotInstall: Lesson = {
       title: 'Later entries',
       waits: 'the member to continue',
       when: event('append', (run, at) => laneOf(run, at) === isolated(run)),
+      stopsBefore: true,
       camera: { beforeMs: 60, afterMs: 40 },
       text: 'Meanwhile the leader has appended more entries.',
       question: {

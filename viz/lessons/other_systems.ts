@@ -61,8 +61,14 @@ const sameFault: Lesson = {
       answer:
         'etcd acknowledges a write only when a majority has it on disk. Neither this leader nor c1 can reach a majority, so the request from c1 times out. A timeout does not tell c1 whether its write will take effect.',
       assert: {
-        claim: 'The write from c1 was not acknowledged.',
-        holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored {"result":false}',
+        claim: 'The leader appended the write from c1, and did not acknowledge it.',
+        holds: ({ run, at, shown }) =>
+          count(
+            run,
+            event('append', (_, each) => laneOf(run, each) === leaderAt(run, at)),
+            at,
+            shown,
+          ) === 1 && noteAt(run, shown) === 'c1 stored {"result":false}',
       },
     },
     {
@@ -71,7 +77,7 @@ const sameFault: Lesson = {
       waits: 'the same client of Redis',
       when: noted(/^c1 writes/),
       camera: { beforeMs: 600, afterMs: 300 },
-      text: 'Redis calls its leader the *primary*. The primary responds first, and replicates asynchronously.',
+      text: 'Redis calls its leader the *primary*. It receives the same write, and cannot reach its replicas either.',
       question: {
         prompt: 'How does Redis respond to c1?',
         choices: [
@@ -84,7 +90,7 @@ const sameFault: Lesson = {
       reveal: noted(/^c1 stored/),
       outcome: 'Redis acknowledges x',
       answer: ({ run, at, shown }) =>
-        t`c1 gets its acknowledgement after ${between(run, at, shown)}. No other machine has received x.`,
+        t`c1 gets its acknowledgement after ${between(run, at, shown)}. The primary responds first, and replicates asynchronously, so no other machine has x.`,
       assert: {
         claim: 'The write from c1 was acknowledged.',
         holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored {"result":true}',

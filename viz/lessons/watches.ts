@@ -322,7 +322,7 @@ export const v2Watch: Lesson = {
       waits: 'the network to heal',
       when: injected('heal'),
       camera: { beforeMs: 300, afterMs: 150 },
-      text: 'This run uses the v3 API. c1 makes 1,200 changes through v3, and c2 watches them but was partitioned early. Now it can reach the members again, and has missed more than 1,000 changes, too.',
+      text: 'This run uses the v3 API. c1 makes 1,200 changes, 20 in each revision, and c2 watches them but was partitioned early. Now it can reach the members again, and has missed more than 1,000 changes, too.',
       question: {
         prompt: 'What does c2 get?',
         choices: [

@@ -118,7 +118,8 @@ function incidentsOf(model: RunModel): Incident[] {
 function flagIncident(model: RunModel, flag: Flag): Incident | [] {
   const { kind, atNs, event, fault } = flag;
   if (fault !== undefined) {
-    const weight = fault.endNs - atNs + (fault.isSevere ? model.durationNs : 0);
+    const rank = !fault.isSevere ? 0 : hitsLeader(model, flag) ? 2 : 1;
+    const weight = fault.endNs - atNs + rank * model.durationNs;
     return {
       kind: 'fault',
       atNs,
@@ -134,18 +135,21 @@ function flagIncident(model: RunModel, flag: Flag): Incident | [] {
   return { kind: kind === 'violation' ? kind : 'note', atNs, endNs: atNs, event, weight: -atNs, describe };
 }
 
+/** Whether the only target of a fault was a leader just before it. */
+function hitsLeader({ lives }: RunModel, { atNs, fault }: Flag): boolean {
+  const [target = -1, other] = fault?.targets ?? [];
+  return other === undefined && spanAt(lives.get(target)?.roles ?? [], atNs - 1)?.role === Role.leader;
+}
+
 /** Describes a fault briefly: "isolate n2 (the leader), for 3.5 s". Selecting its event shows the details. */
 function describeFault(model: RunModel, flag: Flag, fault: FlaggedFault): string {
   const { family, effect, isolates, endNs, targets } = fault;
-  const [target = -1, other] = targets;
-  const name = laneName(model, target);
-  const wasLeader =
-    other === undefined && spanAt(model.lives.get(target)?.roles ?? [], flag.atNs - 1)?.role === Role.leader;
+  const name = laneName(model, targets[0] ?? -1);
   const endsWithName = isolates || ['crash', 'kill', 'pause'].includes(family);
   const what = isolates
     ? t`isolate ${name}`
     : translatedMessage(endsWithName ? flag.shortDescription : effect);
-  const whom = !wasLeader
+  const whom = !hitsLeader(model, flag)
     ? what
     : endsWithName
       ? t`${what} (the leader)`

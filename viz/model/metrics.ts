@@ -9,6 +9,8 @@
  *     outage                 |--------------------------|
  */
 import type { Lane } from '../../sim/base/lane.ts';
+import { faultsEndNsOf } from '../../sim/faults/schedule.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { hasEtcdClients, isRecordedHistory } from './lanes.ts';
 import { type MessageTable, Outcome } from './messages.ts';
 import { isWrite, methodOf, type OperationColumns, Status } from './operations.ts';
@@ -26,6 +28,8 @@ export interface Metrics {
   /** The operations that failed or have an unknown outcome, or the lost messages. */
   readonly errorNs: Float64Array;
   readonly outages: readonly Outage[];
+  /** When the recovery phase starts. The workload's clients stop then. */
+  readonly faultsEndNs: number;
 }
 
 /** A time in which no attempt succeeded. */
@@ -45,10 +49,11 @@ export interface Outage {
 /** Derives the metrics from a run's operations, or from its messages if it has none. */
 export function metricsOf(
   trace: TraceView,
-  lanes: readonly Lane[],
+  { lanes, bootMs = 0, options, faultSchedule }: RunInfo,
   operations: OperationColumns,
   messages: MessageTable,
 ): Metrics {
+  const faultsEndNs = faultsEndNsOf(bootMs + options.durationMs, faultSchedule);
   const { returnOrder, statuses, startNs, endNs } = operations;
   if (startNs.length === 0) {
     const rows = Int32Array.from({ length: messages.length }, (_, row) => row);
@@ -60,13 +65,13 @@ export function metricsOf(
       messages.sentNs,
       messages.endNs,
     );
-    return { subject: 'messages', ...series, outages: [] };
+    return { subject: 'messages', ...series, outages: [], faultsEndNs };
   }
   const ok = returnOrder.filter((row) => statuses[row] === Status.ok);
   const errors = returnOrder.filter((row) => statuses[row] !== Status.ok);
   const series = seriesOf(ok, errors, endNs, startNs, endNs);
-  const outages = isRecordedHistory(lanes) ? [] : outagesOf(trace, lanes, operations, ok);
-  return { subject: 'operations', ...series, outages };
+  const outages = isRecordedHistory(lanes) ? [] : outagesOf(trace, lanes, operations, ok, faultsEndNs);
+  return { subject: 'operations', ...series, outages, faultsEndNs };
 }
 
 function seriesOf(
@@ -75,7 +80,7 @@ function seriesOf(
   atNs: Float64Array,
   startNs: Float64Array,
   endNs: Float64Array,
-): Omit<Metrics, 'subject' | 'outages'> {
+): Omit<Metrics, 'subject' | 'outages' | 'faultsEndNs'> {
   const latencyNs = valuesOf(ok, (row) => (endNs[row] as number) - (startNs[row] as number));
   let [low, high] = [latencyNs[0] ?? 0, 0];
   for (const each of latencyNs) [low, high] = [Math.min(low, each), Math.max(high, each)];
@@ -108,6 +113,7 @@ function outagesOf(
   lanes: readonly Lane[],
   operations: OperationColumns,
   ok: Int32Array,
+  faultsEndNs: number,
 ): Outage[] {
   const { startNs, endNs, invokeEvents, returnEvents } = operations;
   const onlyEtcd =
@@ -133,6 +139,11 @@ function outagesOf(
         ]),
   );
   const startupNs = Math.max(startupNsMax, trace.timesNs[eventsOf(trace, 'fault')[0] ?? -1] ?? Infinity);
+  // A client abandons its pending operation when the workload stops.
+  const givenUpNs = (row: number): number =>
+    returnEvents[row] === -1 && lanes[operations.lanes[row] as number]?.kind === 'client'
+      ? Math.min(endNs[row] as number, faultsEndNs)
+      : (endNs[row] as number);
   const outages: Outage[] = [];
   for (let at = 0; at <= successes.length; at++) {
     const [fromNs, toNs] = [successNs[at - 1] ?? 0, successNs[at] ?? Infinity];
@@ -140,10 +151,10 @@ function outagesOf(
     const attempts: number[] = [];
     // An operation that was pending long before, such as a blocking read, is no attempt.
     for (let row = lowerBound(startNs, fromNs - lengthNsMin); (startNs[row] ?? Infinity) < toNs; row++)
-      if (counts(row) && (endNs[row] as number) > fromNs) attempts.push(row);
+      if (counts(row) && givenUpNs(row) > fromNs) attempts.push(row);
     const [first] = attempts;
     if (first === undefined) continue;
-    const lastNs = attempts.reduce((latest, row) => Math.max(latest, endNs[row] as number), 0);
+    const lastNs = attempts.reduce((latest, row) => Math.max(latest, givenUpNs(row)), 0);
     const outage: Outage = {
       startNs: Math.max(fromNs, startNs[first] as number),
       endNs: Math.min(toNs, lastNs),

@@ -166,7 +166,7 @@ export async function runLive(request: RunSpec, progress: Progress): Promise<Uin
   const response = await callWorker({ type: 'run', ...request }, (message) => {
     if (message.type === 'progress') {
       const seconds = (message.virtualMs / 1000).toFixed(1);
-      progress(t`running: ${seconds} of ${message.durationMs / 1000} virtual seconds`);
+      progress(t`running: ${seconds} of ${Number((message.durationMs / 1000).toFixed(1))} virtual seconds`);
     }
   });
   if (response.type === 'result') return response.bytes;

@@ -1,6 +1,7 @@
 /** The list of challenges, and the panel that accompanies a challenge's run and scores it. */
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import { headlineOf } from '../../sim/trace/headline.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { RunParts } from '../lessons/player.ts';
@@ -117,11 +118,18 @@ function describeScore(challenge: Challenge, score: Score, model: RunModel): Chi
         head(t`Violated, but with too many faults`),
         line(t`The run has ${score.faults}, and the budget is ${challenge.budget}.`),
       ];
-    case 'not violated':
+    case 'not violated': {
+      const { violations } = info.verdict;
+      const other =
+        violations[0] && translatedMessage(headlineOf(violations[0], violations) ?? violations[0]);
       return [
         head(t`The property still holds`),
-        score.others.length === 0 ? null : line(t`The run violates ${score.others.join(', ')} instead.`),
+        other === undefined ? null : line(t`Your faults broke something else: ${other}`),
+        score.faults === 0
+          ? null
+          : line(t`A fault that you have not repaired stays in place during the check.`),
       ];
+    }
     case 'forbidden fault':
       return [
         head(t`This attempt does not count`),
@@ -206,7 +214,8 @@ export function attachChallenge({ page, side, session, setStage }: RunParts, cha
         'p',
         { class: 'lesson-where' },
         h('a', { href: '#challenges' }, t`Challenges`),
-        t` \u203a ${challenges.indexOf(challenge) + 1} of ${challenges.length}`,
+        ' \u203a ',
+        t`${challenges.indexOf(challenge) + 1} of ${challenges.length}`,
       ),
       h('h2', { id: 'challenge-title' }, translated(challenge.title)),
       h('p', {}, translated(challenge.task)),

@@ -47,6 +47,7 @@ const triangle = 'M7 4 H15 L11 12 Z';
 function entries(hasTermColors: boolean): Record<LegendKey, LegendEntry> {
   const plain = (color: string): string | null => (hasTermColors ? null : color);
   return {
+    activeFault: [t`active fault`, rect(1, 14, 'fill active-fault')],
     outage: [t`outage`, path('M2 4 V12 M2 8 H20 M20 4 V12', 'stroke fault')],
     running: [t`running`, rect(5, 6, 'fill running')],
     leader: [t`leader`, ...band(2, 12, 'term-solid', plain('accent'))],

@@ -18,7 +18,6 @@ import {
   translatedMessage,
   translatedGuarantee,
 } from '../model/text.ts';
-import { hasElections } from '../model/run_model.ts';
 import { eventPanel } from './event_panel.ts';
 import { InsidePanel } from './inside_panel.ts';
 import { facts, section } from '../drawing/parts.ts';
@@ -199,8 +198,6 @@ function runPanel(session: Session): HTMLElement[] {
           t`messages`,
           t`${formatCount(summary.messages.sent)} sent, ${formatCount(summary.messages.dropped)} lost`,
         ],
-        ...(hasElections(session.model) ? [[t`elections`, formatCount(summary.elections)] as const] : []),
-        [t`crashes`, formatCount(summary.crashes)],
         ...(hasEtcd ? [[t`revision`, formatCount(summary.revision)] as const] : []),
         [t`events`, formatCount(session.model.trace.length)],
         ...(hasEtcd || bugs !== '' ? [[t`injected bugs`, bugs || t`none`] as const] : []),

@@ -10,7 +10,11 @@ import { isRecordedHistory } from '../model/lanes.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { formatCount, plainName, t, tickText, translatable, translated } from '../model/text.ts';
 
-const familyNames: Readonly<Record<Exclude<Family, 'service'>, string>> = {
+/** The kinds of fault that etcd adds, and whose names do not explain themselves. */
+type EtcdKind =
+  'admin' | 'failpoint' | 'flood' | 'forge' | 'hostile' | 'repeat' | 'slowClient' | 'deafClient' | 'vanish';
+
+const familyNames: Readonly<Record<Exclude<Family, 'service'> | EtcdKind, string>> = {
   crash: translatable('crash'),
   kill: translatable('kill'),
   stop: translatable('graceful stop'),
@@ -27,6 +31,15 @@ const familyNames: Readonly<Record<Exclude<Family, 'service'>, string>> = {
   openFiles: translatable('open file limit'),
   disk: translatable('disk fault'),
   clock: translatable('clock fault'),
+  admin: translatable('operator’s request'),
+  failpoint: translatable('failpoint'),
+  flood: translatable('burst of requests'),
+  forge: translatable('forged message'),
+  hostile: translatable('invalid request'),
+  repeat: translatable('duplicated messages'),
+  slowClient: translatable('slow client'),
+  deafClient: translatable('client that stops reading'),
+  vanish: translatable('lost client'),
 };
 
 /** Returns the number of faults in each family, most frequent first. */
@@ -45,12 +58,19 @@ export function faultCounts({ flags }: RunModel): (readonly [name: string, count
 
 /** Describes how the system responded, in a few sentences. */
 export function describeResponse(
-  { info, metrics, operations }: RunModel,
+  { info, metrics, operations, flags, trace }: RunModel,
   chapters: readonly Chapter[],
 ): string[] {
   const [ok, errors] = [metrics.okNs.length, metrics.errorNs.length];
   const all = chapters.flatMap(({ incidents }) => incidents);
   const count = (kind: Incident['kind']): number => all.filter((each) => each.kind === kind).length;
+  // A failpoint is armed by one event, and crashes its machine at a later one.
+  const armed = flags.filter(({ fault }) => fault?.family === 'failpoint');
+  const exits = all.filter(
+    ({ kind, atNs, event }) =>
+      kind === 'exit' &&
+      !armed.some((flag) => flag.atNs <= atNs && flag.fault?.targets.includes(trace.lanes[event] as number)),
+  ).length;
   const outages = metrics.outages.filter(({ kind }) => kind !== 'startup');
   const longest = formatSpan(
     outages.reduce((most, { startNs, endNs }) => Math.max(most, endNs - startNs), 0),
@@ -66,9 +86,9 @@ export function describeResponse(
       ok > 0 &&
       operations.length > 0 &&
       !isRecordedHistory(info.lanes) &&
-      t`There was no outage.`,
+      (errors === 0 ? t`There was no outage.` : t`There was no total outage.`),
     count('election') > 0 && t`A leader was elected ${count('election')} times.`,
-    count('exit') > 0 && t`A machine went down ${count('exit')} times apart from those faults.`,
+    exits > 0 && t`A machine went down ${exits} times apart from those faults.`,
   ];
   return sentences.filter((sentence) => sentence !== false);
 }

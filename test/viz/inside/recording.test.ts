@@ -126,6 +126,14 @@ describe('cutting the power', () => {
     },
   );
 
+  it('names all lost entries, although a recording has only the newest', () => {
+    const step = first(cutAt(kinds.indexOf('walWrite'), 'drop'), 'readWal');
+    const missing = [41, 42].map((index) => ({ index, term: 2, label: 'put x = 2' }));
+    expect(captionOf({ ...step, change: { kind: 'readWal', missing } }, 1).title).toMatch(
+      /up to entry 17, without entries 18 to 42$/,
+    );
+  });
+
   it('keeps an unsynced entry if the user chooses so', () => {
     const index = kinds.indexOf('walWrite');
     expect(first(cutAt(index, 'drop'), 'crash').change).toMatchObject({ lostEntries: 1 });
