@@ -1077,7 +1077,7 @@ const quota: StatementChecks[] = [
           .all('invoke', undefined, w.at, w.shown)
           .filter((each) => /= x{1000}"|"x{1000}"/.test(w.run.trace.text(each, 3))).length,
     ],
-    'The current values total 40 KB.': (w) => keysPut(w) * 1000 === 40_000,
+    'One value for each key takes 40 KB in all.': (w) => keysPut(w) * 1000 === 40_000,
     'Each member limits its database to 160 KB (etcd’s default is 2 GB).': (w) =>
       settings(w)['quotaBytes'] === 160 * 1024,
     'After {} writes, a put gets the error “database space exceeded”.': (w, writes) => [
@@ -1295,7 +1295,7 @@ const v2Watch: StatementChecks[] = [
   },
   {
     'This run uses the v3 API.': (w) => w.all('note', /v2-watch/).length === 0,
-    'c1 makes 1,200 changes through v3, and c2 watches them but was partitioned early.': (w) => [
+    'c1 makes 1,200 changes, 20 in each revision, and c2 watches them but was partitioned early.': (w) => [
       w.before('c1 return ok', /^txn/) * 20 === 1200,
       lastPartitioned(w) === 'c2',
       within(receivedCount(w, -1, w.at), 1, 199),
@@ -1337,12 +1337,16 @@ const redis: StatementChecks[] = [
   },
   {
     'Redis calls its leader the *primary*.': general,
-    'The primary responds first, and replicates asynchronously.': general,
+    'It receives the same write, and cannot reach its replicas either.': (w) => [
+      w.during('c1 invoke', /"set", "x"/),
+      w.cutOff() === `${w.leader()} c1`,
+    ],
     'c1 gets its acknowledgement after {}.': (w, time) => [
       w.during('c1 return ok', /"set", "x"/),
       w.time() === time,
     ],
-    'No other machine has received x.': (w) => !w.during(`deliver from=${w.leader()}`),
+    'The primary responds first, and replicates asynchronously, so no other machine has x.': (w) =>
+      !w.during(`deliver from=${w.leader()}`),
   },
   {
     'Meanwhile the Sentinels on the other two machines have chosen a new primary.': (w) => [
