@@ -106,13 +106,14 @@ describePage('a run of several services', (stage) => {
     expect(names.join(' ')).toBe(
       'faults throughput latency errors worker-1 worker-2 store-1 store-2 cache n1 n2 n3 c1 c2',
     );
-    expect(await labelOf(page, 'cache').innerText()).toMatch(/running$/);
-    expect(await labelOf(page, 'store-1').innerText()).toMatch(/leader e7$/);
     expect(await page.locator('.violation-text p').innerText()).toMatch(
       /^process\/no-failure: .*\(worker\.mjs:5\)$/,
     );
     await page.getByRole('button', { name: /^Show it$/ }).click();
     expect(await page.locator('.event-description').innerText()).toContain('worker-');
+    // A lane has a state once there is a current instant.
+    await expect.poll(() => labelOf(page, 'cache').innerText()).toMatch(/running$/);
+    expect(await labelOf(page, 'store-1').innerText()).toMatch(/leader e7$/);
 
     const find = async (query: string): Promise<string> => {
       await page.locator('.search-input').fill(query);

@@ -50,6 +50,7 @@ it.runIf(hasBrowser)('writes a report that opens', async () => {
   const browser = await TestBrowser.launch();
   onTestFinished(() => browser.close());
   const { page, errors } = await browser.open(pathToFileURL(report()).href);
+  await page.getByText(/\d+ checks passed/).click();
   await page.getByText('history/linearizability').waitFor();
   expect(errors).toEqual([]);
 });
