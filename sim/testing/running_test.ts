@@ -35,7 +35,7 @@ import { readTestModules, type TestModules } from '../load/test_modules.ts';
 import { describeNames, differentCode } from '../trace/fingerprint.ts';
 import { TestResults } from './test_results.ts';
 import { TestProgress } from './test_progress.ts';
-import { jobsOfEnvironment, seedsOfTest, type TestSeeds } from './test_seeds.ts';
+import { jobsOfEnvironment, seedOfEnvironment, seedsOfTest, type TestSeeds } from './test_seeds.ts';
 import { TestWorkers } from '../pool/test_workers.ts';
 import { version } from '../../core/version.ts';
 import { resultsVersion } from '../search/swarm_results.ts';
@@ -167,7 +167,7 @@ class RunningTest {
     const isSingle = options.jobs === 1 || isDebugging();
     this.progress = new TestProgress({ name, seeds: this.seedCount, timeMs });
     // Reproducing one seed must not replace the results of all, and `detcd report` cannot expect a failure.
-    const hasResults = process.env['DETCD_SEED'] === undefined && finds === undefined;
+    const hasResults = seedOfEnvironment() === undefined && finds === undefined;
     this.results = hasResults ? this.createResults(jobs ?? 1) : undefined;
     this.finishedCount = this.results?.resumed.size ?? 0;
     this.coverage = context.reportCoverage && new SeedCoverage();
@@ -383,7 +383,7 @@ class RunningTest {
     const { searches } = this.local;
     const { number, count } = this.seeds.shard;
     const seeds = plural(passes.length, 'seed');
-    const isWhole = process.env['DETCD_SEED'] === undefined && count === 1;
+    const isWhole = seedOfEnvironment() === undefined && count === 1;
     const reasons = inconclusiveReasons(
       searches.length > 0
         ? redactorOf(this.scenario)(searches.flatMap(({ activities }) => activities))

@@ -19,7 +19,7 @@ const whole: Shard = { number: 1, count: 1 };
 
 /**
  * Returns the saved seeds and `count` new ones from `from` on, reduced by DETCD_SEED or DETCD_SHARD. Unless
- * `isDivisible`, the first shard gets all of them. Throws UsageError for an invalid shard.
+ * `isDivisible`, the first shard gets all of them. Throws UsageError if a variable is invalid.
  */
 export function seedsOfTest(
   known: readonly string[],
@@ -27,7 +27,7 @@ export function seedsOfTest(
   count: number,
   isDivisible: boolean,
 ): TestSeeds {
-  const only = process.env['DETCD_SEED'];
+  const only = seedOfEnvironment();
   if (only !== undefined) return { shard: whole, saved: [only], fresh: [].values(), freshCount: 0 };
   const given = shardOfEnvironment();
   if (!isDivisible && given.number > 1) return { shard: given, saved: [], fresh: [].values(), freshCount: 0 };
@@ -47,6 +47,14 @@ export function seedsOfTest(
     fresh: fresh(),
     freshCount: Math.max(0, Math.ceil((count - shard.number + 1) / shard.count)) - repeated.length,
   };
+}
+
+/** Returns the seed in DETCD_SEED, if it is set. Throws UsageError if it is invalid. */
+export function seedOfEnvironment(): string | undefined {
+  const given = process.env['DETCD_SEED'] ?? '';
+  if (given === '') return undefined;
+  if (/^\d+$/.test(given)) return given;
+  throw new UsageError(`DETCD_SEED: expected a whole number, got "${given}".`);
 }
 
 function shardOfEnvironment(): Shard {

@@ -167,6 +167,17 @@ describe('simTest', () => {
     expect(started).toEqual(['42']);
   });
 
+  it('runs all seeds if DETCD_SEED is empty', async () => {
+    process.env['DETCD_SEED'] = '';
+    expect(await failureOf({ seeds: 3 })).toContain('picky seed 3');
+  });
+
+  it('rejects a DETCD_SEED that the file of failures could not hold', async () => {
+    process.env['DETCD_SEED'] = '3,4';
+    expect(await failureOf({ seeds: 1 })).toContain('DETCD_SEED: expected a whole number, got "3,4"');
+    expect(existsSync(failuresPathOf(testPath))).toBe(false);
+  });
+
   it('demands that some seed reaches each goal', async () => {
     expect(await failureOf({ seeds: 2, goals: true })).toBe('none of 2 seeds reached this goal: a seven');
     expect(await failureOf({ seeds: 2, from: 6, goals: true })).toBe('');
