@@ -11,6 +11,7 @@ import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { checkInput, UsageError } from '../base/input.ts';
 import { stepSchema } from '../faults/steps.ts';
+import { failureReason } from '../files/errors.ts';
 import type { StoredFailure } from '../search/neighbourhood.ts';
 import type { UnshrunkFailure } from '../search/unshrunk_failure.ts';
 
@@ -68,7 +69,10 @@ function schemaFor(entry: unknown): z.ZodType {
   return 'faults' in entry ? unshrunkSchema : storedSchema;
 }
 
-/** Changes the entries of one test. It reads the file again, because another test may have written to it. */
+/**
+ * Changes the entries of one test. It reads the file again, because another test may have written to it.
+ * Throws UsageError if the file is invalid or cannot be written.
+ */
 export function updateFailures(
   path: string,
   test: string,
@@ -76,10 +80,14 @@ export function updateFailures(
 ): void {
   const tests = readFailures(path);
   tests.set(test, update(tests.get(test) ?? []));
-  mkdirSync(dirname(path), { recursive: true });
   // This drops undefined fields.
   const data: unknown = JSON.parse(JSON.stringify(Object.fromEntries(tests)));
-  writeFileSync(path, `${formatJson(data, 0)}\n`);
+  try {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, `${formatJson(data, 0)}\n`);
+  } catch (error) {
+    throw new UsageError(`${path}: can't write there: ${failureReason(error)}`);
+  }
 }
 
 /** Returns the seed of an entry. */

@@ -7,6 +7,7 @@
  */
 import { basename, join, relative } from 'node:path';
 import { printOut } from '../../core/host/printing.ts';
+import { UsageError } from '../base/usage_error.ts';
 import type { SimTestOptions } from './options.ts';
 import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
 import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
@@ -19,7 +20,7 @@ import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { reproduceCommand } from '../report/command_lines.ts';
 import { describeFailures, summarizeSearch } from '../report/crash_point_report.ts';
-import { formatElapsed, plural, slugOf } from '../report/format.ts';
+import { formatElapsed, formatViolation, plural, slugOf } from '../report/format.ts';
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { summarizePass } from '../report/pass_summary.ts';
 import { warningLines } from '../report/warnings.ts';
@@ -303,15 +304,35 @@ class RunningTest {
       );
   }
 
+  /** A file that cannot be written, as in a read-only checkout, must not hide the violation. */
+  private errorFor(failure: FailedSeed): SimTestError {
+    const { name, scenario, context } = this;
+    const { seed, file, problem } = failure;
+    // Test runners treat the name filter as a regular expression.
+    const pattern = quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
+    const reproduce = `DETCD_SEED=${seed} ${commandOf[context.runner](quoted(this.relativePath), pattern)}`;
+    try {
+      return this.reportFailure(failure, reproduce);
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      const [headline = 'a check was inconclusive'] =
+        problem === null ? redactedInfo(scenario, file).verdict.violations.map(formatViolation) : problem;
+      const reason = redactorOf(scenario)(error.message);
+      return new SimTestError(
+        `${scenario.name} seed ${seed}: ${headline}\n${reason}\nreproduce: ${reproduce}`,
+      );
+    }
+  }
+
   /** Saves, shrinks and explains a failing seed. */
-  private errorFor({ seed, request, search, file, problem }: FailedSeed): SimTestError {
+  private reportFailure(
+    { seed, request, search, file, problem }: FailedSeed,
+    reproduce: string,
+  ): SimTestError {
     const { name, scenario, stored, context } = this;
     if (search === null) stored.addUnshrunk(seed, request, file);
     let smallest = file;
-    // Test runners treat the name filter as a regular expression.
-    const pattern = quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
     const directory = problem === null ? directoryFor(this.testPath, name, seed) : '';
-    const reproduce = `DETCD_SEED=${seed} ${commandOf[context.runner](quoted(this.relativePath), pattern)}`;
     if (problem === null) context.onProgress(`seed ${seed} failed, and its trace is in ${directory}`);
     const [headline, ...details] =
       problem === null

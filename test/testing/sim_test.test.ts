@@ -178,6 +178,13 @@ describe('simTest', () => {
     expect(existsSync(failuresPathOf(testPath))).toBe(false);
   });
 
+  it.each(['testdata', 'runs'])('reports a failure although it cannot write to %s', async (name) => {
+    writeFileSync(join(folder, name), '');
+    expect(await failureOf({ seeds: 3 })).toMatch(
+      /^picky seed 3: scenario\/check: there was a three[^]*can't write there[^]*reproduce: DETCD_SEED=3 /,
+    );
+  });
+
   it('demands that some seed reaches each goal', async () => {
     expect(await failureOf({ seeds: 2, goals: true })).toBe('none of 2 seeds reached this goal: a seven');
     expect(await failureOf({ seeds: 2, from: 6, goals: true })).toBe('');
