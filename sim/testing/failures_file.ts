@@ -6,12 +6,13 @@
  *     { seed, machines, faults }       the fault schedule of a run that has not been shrunk yet
  *     { violation, seed, steps }       the shrunk faults, anchored to events
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { checkInput, UsageError } from '../base/input.ts';
 import { stepSchema } from '../faults/steps.ts';
 import { failureReason } from '../files/errors.ts';
+import { ignoringErrors } from '../files/leftovers.ts';
 import type { StoredFailure } from '../search/neighbourhood.ts';
 import type { UnshrunkFailure } from '../search/unshrunk_failure.ts';
 
@@ -82,10 +83,14 @@ export function updateFailures(
   tests.set(test, update(tests.get(test) ?? []));
   // This drops undefined fields.
   const data: unknown = JSON.parse(JSON.stringify(Object.fromEntries(tests)));
+  // A full disk or Ctrl+C must not truncate the entries that are stored already.
+  const temporary = `${path}.${process.pid}.tmp`;
   try {
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, `${formatJson(data, 0)}\n`);
+    writeFileSync(temporary, `${formatJson(data, 0)}\n`);
+    renameSync(temporary, path);
   } catch (error) {
+    ignoringErrors(() => rmSync(temporary));
     throw new UsageError(`${path}: can't write there: ${failureReason(error)}`);
   }
 }
@@ -111,8 +116,8 @@ function formatJson(value: unknown, depth: number): string {
     ([key, each]) => `${isList ? '' : `${JSON.stringify(key)}: `}${formatJson(each, depth + 1)}`,
   );
   const isFlat = depth === lineDepth - 1 && Object.values(value).every((each) => typeof each !== 'object');
-  if (depth >= lineDepth || isFlat || items.length === 0)
-    return isList ? `[${items.join(', ')}]` : `{ ${items.join(', ')} }`.replace('{  }', '{}');
+  if (items.length === 0) return isList ? '[]' : '{}';
+  if (depth >= lineDepth || isFlat) return isList ? `[${items.join(', ')}]` : `{ ${items.join(', ')} }`;
   const indent = '  '.repeat(depth);
   return `${isList ? '[' : '{'}\n${items.map((item) => `${indent}  ${item}`).join(',\n')}\n${indent}${isList ? ']' : '}'}`;
 }

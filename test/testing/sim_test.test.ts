@@ -1,9 +1,9 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, linkSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { failuresPathOf, readFailures, seedOf } from '../../sim/testing/failures_file.ts';
+import { failuresPathOf, readFailures, seedOf, updateFailures } from '../../sim/testing/failures_file.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import type { SimTestOptions } from '../../sim/testing/options.ts';
 import { simTest } from '../../sim/api/vitest.ts';
@@ -224,5 +224,22 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 1 })).toMatch(/store\.seeds\.json(?::\d+)?: expected JSON/);
     expect(() => simTest('x', { seeds: 1 }, { ...picky, clients: -1 })).toThrow(/expected `clients`/);
     expect(() => simTest('x', { seeds: 1.5 }, picky)).toThrow(/expected `seeds` to be a whole number/);
+  });
+});
+
+describe('the file of failures', () => {
+  it('is never overwritten in place, where a failed write would lose its entries', () => {
+    const [path, link] = [failuresPathOf(testPath), join(folder, 'link.json')];
+    updateFailures(path, 'a', () => ['1']);
+    linkSync(path, link);
+    updateFailures(path, 'a', () => ['2']);
+    expect([path, link].map((each) => readFailures(each).get('a'))).toEqual([['2'], ['1']]);
+  });
+
+  it('keeps a string that looks like an empty object', () => {
+    const steps = [{ until: { machine: 'a', kind: 'log', text: 'got {  }' } }] as const;
+    const entries = [{ violation: 'scenario/check', seed: '1', steps }];
+    updateFailures(failuresPathOf(testPath), 'a', () => entries);
+    expect(readFailures(failuresPathOf(testPath)).get('a')).toEqual(entries);
   });
 });
