@@ -55,7 +55,7 @@ export class TestProgress {
       plural(jobs, 'job'),
     ];
     // The first runs are several times slower than the rest, so only the last interval predicts anything.
-    if (last !== undefined) {
+    if (last !== undefined && count > last.count) {
       const seedsMs = ((options.seeds - count) * (elapsedMs - last.elapsedMs)) / (count - last.count);
       const leftMs = Math.max(0, Math.min(seedsMs, options.timeMs - elapsedMs));
       parts.push(`about ${formatElapsed(Math.ceil(leftMs / 1000) * 1000)} left`);

@@ -210,6 +210,16 @@ it('a test is silent at first, and then prints its progress less and less often'
   ]);
 });
 
+it('estimates no time if no seed has been added since the last line', () => {
+  vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  let nowMs = 0;
+  const progress = new TestProgress({ name: 'test', seeds: 20, timeMs: Infinity }, () => nowMs);
+  nowMs = 4000;
+  progress.countSeeds(5, 1);
+  nowMs = 8000;
+  expect(progress.countSeeds(5, 1)).toBe('5 of 20 seeds, 1 job');
+});
+
 describe('the results of a test', () => {
   function open(preferred: string, { hash = 'a', count = 1, resumes = false } = {}): TestResults {
     const shard = { number: 1, count };
