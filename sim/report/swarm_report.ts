@@ -163,7 +163,7 @@ export function reportJson(collected: CampaignResults) {
   const { counted, reasons, missing, seedsPerMinute, elapsedMs, goalRuns, build, files } = collected;
   return {
     build,
-    passed: reasons.length + collected.inconclusive.length === 0,
+    passed: exitCodeOf(collected) === exitCodes.passed,
     reasons,
     inconclusive: collected.inconclusive,
     missing,

@@ -403,6 +403,8 @@ export interface SwarmReport {
   readonly reasons: readonly StructuredMessage[];
   /** The reasons why a swarm without failures is inconclusive. */
   readonly inconclusive: readonly StructuredMessage[];
+  /** Descriptions of the runs that have no results yet. They make a swarm inconclusive too. */
+  readonly missing: readonly string[];
   readonly files: readonly string[];
   readonly runs: number;
   readonly failedRuns: number;

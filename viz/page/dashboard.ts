@@ -148,8 +148,11 @@ function fleetFailure(
  */
 function swarmParts(report: SwarmReport): Child[] {
   const { failures, inconclusive, passed } = report;
-  const reasons = [...report.reasons, ...inconclusive];
-  const notPassed = inconclusive.length > 0 ? t`? inconclusive` : t`\u2717 Failed`;
+  const reasons = [
+    ...[...report.reasons, ...inconclusive].map((reason) => translatedMessage(reason)),
+    ...report.missing.map((part) => t`missing: ${part}`),
+  ];
+  const notPassed = report.reasons.length === 0 ? t`? inconclusive` : t`\u2717 Failed`;
   return [
     h('h1', {}, t`A swarm`),
     h('p', { class: 'quiet' }, t`build ${report.build} \u00b7 ${report.files.join(', ')}`),
@@ -157,7 +160,7 @@ function swarmParts(report: SwarmReport): Child[] {
       'div',
       { class: `swarm-verdict ${passed ? 'passed' : 'failed'}`, role: 'status' },
       h('strong', {}, passed ? t`\u2713 Passed: no violation in ${count(report.runs)} runs` : notPassed),
-      passed ? null : h('ul', {}, ...reasons.map((reason) => h('li', {}, translatedMessage(reason)))),
+      passed ? null : h('ul', {}, ...reasons.map((reason) => h('li', {}, reason))),
     ),
     figures(report),
     ...titled(t`Failures`, failures.length === 0 ? null : failureList(failures)),

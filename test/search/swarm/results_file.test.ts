@@ -4,7 +4,13 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/usage_error.ts';
 import { resultsPath } from '../../../cli/commands/swarm.ts';
-import { collect, exitCodeOf, formatSwarmReport, swarmPage } from '../../../sim/report/swarm_report.ts';
+import {
+  collect,
+  exitCodeOf,
+  formatSwarmReport,
+  reportJson,
+  swarmPage,
+} from '../../../sim/report/swarm_report.ts';
 import { readResults, ResultsWriter } from '../../../sim/files/results_files.ts';
 import { type SessionLine } from '../../../sim/search/swarm_results.ts';
 import { failing, result } from './results.ts';
@@ -110,6 +116,7 @@ describe('merged results files', () => {
       /\n {2}missing: shard 3\/3, 1 of 2 runs[^]*\nINCONCLUSIVE .*$/,
     );
     expect(swarmPage(found)).toContain('INCONCLUSIVE');
+    expect(reportJson(found).passed).toBe(false);
     expect(collect([one]).missing).toEqual([]);
     const last = readResults(written('m4.jsonl', [result('a', 2), result('a', 5)], shard(2)));
     expect(exitCodeOf(collect([one, last, three], { allShards: true }))).toBe(0);
