@@ -15,6 +15,7 @@ const numberSpan = 100;
 const lengthSpan = 11;
 const itemsSpan = 3;
 const lettersAndDigits = 'abcdefghijklmnopqrstuvwxyz0123456789'.split('');
+const printableAscii = String.fromCharCode(...Array.from({ length: 95 }, (_, at) => 32 + at));
 const dates = { min: new Date(Date.UTC(2020, 0)), max: new Date(Date.UTC(2040, 0)), noInvalidDate: true };
 
 const numberOf = (value: unknown): number | undefined => (typeof value === 'number' ? value : undefined);
@@ -217,6 +218,9 @@ function strings({ format, pattern, minLength, maxLength }: Fields): Arbitrary<s
 function matching(pattern: string, shortest: number, longest: number): Arbitrary<string> | null {
   const { fc } = libraries();
   try {
+    // fast-check draws a negated class by filtering printable ASCII, which never returns if none of it fits.
+    const classes = pattern.match(/\\.|\[(?:\\.|[^\]\\])*\]/gs) ?? [];
+    if (classes.some((each) => each.startsWith('[^') && !new RegExp(each).test(printableAscii))) return null;
     // Several tries instead of a filter, which would never return if no length fits.
     return fc
       .array(fc.stringMatching(new RegExp(pattern)), { minLength: 8, maxLength: 8 })

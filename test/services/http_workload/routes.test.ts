@@ -58,6 +58,8 @@ describe('a generated body', () => {
     [{ type: 'string', format: 'uri' }, z.url()],
     [{ type: 'string', pattern: '^[A-Z]{2}-\\d{3}$' }, z.string().regex(/^[A-Z]{2}-\d{3}$/)],
     [{ type: 'string', pattern: '^(?=a).*$' }, z.string()],
+    [{ type: 'string', pattern: '^[^ -~]+$' }, z.string()],
+    [{ type: 'string', pattern: '^[^a-z\\d]$' }, z.string().regex(/^[^a-z\d]$/)],
     [{ type: ['null', 'string'], minLength: 20, maxLength: 21 }, z.string().min(20).max(21)],
     [{ enum: ['a', 2] }, z.literal(['a', 2])],
     [{ type: 'integer', exclusiveMinimum: 5, maximum: 7 }, z.literal([6, 7])],
