@@ -14,6 +14,12 @@ export const fieldsOf = (value: unknown): Fields =>
 /** Returns the value if it is an array, and otherwise an empty one. */
 export const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
 
+/** Unlike `decodeURIComponent`, it accepts a `%` that starts no escape. */
+const percentDecoded = (text: string): string =>
+  text.replaceAll(/(?:%[\da-f]{2})+/gi, (escapes) =>
+    Buffer.from(escapes.replaceAll('%', ''), 'hex').toString(),
+  );
+
 /** An OpenAPI 3 document. It reads further files as their references are followed. */
 export class OpenApiDocument {
   readonly root: Fields;
@@ -62,13 +68,11 @@ export class OpenApiDocument {
   private follow(reference: string, origin: string): Fields {
     const [file = '', pointer = ''] = reference.split('#');
     if (/^[a-z]+:/i.test(file)) return {};
-    const path = file === '' ? origin : resolve(dirname(origin), file);
+    const path = file === '' ? origin : resolve(dirname(origin), percentDecoded(file));
     let value =
       this.files.has(path) || hostFiles.entry(path)?.isDirectory === false ? this.read(path) : undefined;
-    for (const token of pointer.split('/').slice(1)) {
-      const key = token.replaceAll(/(?:%[0-7][\da-f])+/gi, decodeURIComponent);
-      value = Reflect.get(Object(value), key.replaceAll('~1', '/').replaceAll('~0', '~'));
-    }
+    for (const token of pointer.split('/').slice(1).map(percentDecoded))
+      value = Reflect.get(Object(value), token.replaceAll('~1', '/').replaceAll('~0', '~'));
     if (value === undefined) this.reject(`the $ref "${reference}" leads nowhere. Correct it`);
     return fieldsOf(value);
   }

@@ -83,6 +83,11 @@ describe('a generated body', () => {
     expect(new Set(bodies).size).toBeGreaterThan(5);
     expect(bodiesOf({ $ref: './parts/a.yaml#/A' }, files)).toEqual(bodies);
   });
+
+  it('follows a percent-encoded reference', () => {
+    const files = { 'my parts.yaml': 'Caf\u00e9: { const: 1 }' };
+    expect(bodiesOf({ $ref: 'my%20parts.yaml#/Caf%C3%A9' }, files)[0]).toBe(1);
+  });
 });
 
 it('encodes parameters, and takes the base path from the first server', () => {
