@@ -6,7 +6,6 @@ export interface UnsimulatedSystem {
   readonly words: RegExp;
   /** Matches its clients: npm packages and Go modules. */
   readonly clients: RegExp;
-  readonly ports: readonly number[];
   readonly nearest: string;
 }
 
@@ -19,85 +18,73 @@ export const unsimulatedSystems: readonly UnsimulatedSystem[] = [
     name: 'MySQL',
     words: /mysql|mariadb|percona/i,
     clients: /^(?:mysql2?|mariadb)$|go-sql-driver\/mysql|driver\/mysql/,
-    ports: [3306],
     nearest: usePostgres,
   },
   {
     name: 'SQL Server',
     words: /mssql|sqlserver/i,
     clients: /^(?:mssql|tedious)$|go-mssqldb/,
-    ports: [1433],
     nearest: usePostgres,
   },
   {
     name: 'MongoDB',
     words: /mongo/i,
     clients: /^(?:mongodb|mongoose)$|mongo-driver/,
-    ports: [27_017],
     nearest: usePostgres,
   },
   {
     name: 'Cassandra',
     words: /cassandra|scylla/i,
     clients: /^cassandra-driver$|gocql/,
-    ports: [9042],
     nearest: usePostgres,
   },
   {
     name: 'Kafka',
     words: /kafka|redpanda/i,
     clients: /kafka|sarama|franz-go/,
-    ports: [9092],
     nearest: 'the streams of redis() are the nearest log. Otherwise turn it off, or list it in `absent`',
   },
   {
     name: 'RabbitMQ',
     words: /rabbit|amqp/i,
     clients: /amqp/,
-    ports: [5672],
     nearest: 'a queue on redis() or postgres() is the nearest. Otherwise turn it off, or list it in `absent`',
   },
   {
     name: 'NATS',
     words: /(?:^|[\W_])nats(?:$|[\W_])/i,
     clients: /^nats$|nats-io\//,
-    ports: [4222],
     nearest: "go('github.com/nats-io/nats-server/v2@v2.12.1') runs the real server",
   },
   {
     name: 'Memcached',
     words: /memcache/i,
     clients: /memcache|^memjs$/,
-    ports: [11_211],
     nearest: useRedis,
   },
   {
     name: 'S3',
     words: /minio|localstack|(?:^|[\W_])s3(?:$|[\W_])/i,
     clients: /client-s3$|^minio$|minio-go|service\/s3$/,
-    ports: [],
     nearest: useStub,
   },
   {
     name: 'Elasticsearch',
     words: /elasticsearch|opensearch/i,
     clients: /elasticsearch|opensearch/,
-    ports: [9200],
     nearest: useStub,
   },
-  { name: 'ClickHouse', words: /clickhouse/i, clients: /clickhouse/, ports: [8123], nearest: useStub },
+  { name: 'ClickHouse', words: /clickhouse/i, clients: /clickhouse/, nearest: useStub },
   {
     name: 'SMTP',
     words: /smtp|mail(?:hog|pit|dev|catcher)/i,
     clients: /^nodemailer$|go-?mail/,
-    ports: [25, 465, 587, 1025],
     nearest: 'node() can run a server from the package smtp-server',
   },
   {
     name: "SQLite's native clients",
     words: /(?!)/,
     clients: /^(?:sqlite3|libsql)$|mattn\/go-sqlite3/,
-    ports: [],
     nearest: 'in Node, better-sqlite3 and node:sqlite are simulated',
   },
 ];
