@@ -104,7 +104,12 @@ function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
     process.system.send.print(level, bytes.toString());
     then();
   };
-  return Object.assign(new Writable({ write }), { fd, isTTY: false, _isStdio: true });
+  // As in Node, the stream stays usable after it has been destroyed, for example by a failed pipeline.
+  function destroy(this: Writable, error: Error | null, then: (error: Error | null) => void): void {
+    then(error);
+    (this as Writable & { _undestroy(): void })._undestroy();
+  }
+  return Object.assign(new Writable({ write, destroy }), { fd, isTTY: false, _isStdio: true });
 }
 
 /** Like Node's, it converts values to strings, and accepts only plain properties. */
@@ -413,4 +418,9 @@ export function installProcessObject(): void {
       return process === null ? hostEnv : (process.api.env ?? {});
     },
   });
+  // `pipe` ends its destination unless that is one of these.
+  for (const name of ['stdout', 'stderr'] as const) {
+    const { get } = Object.getOwnPropertyDescriptor(thread, name) as { get: Callback };
+    Object.defineProperty(thread, name, { get: () => currentOrNone()?.api[name] ?? get.call(thread) });
+  }
 }

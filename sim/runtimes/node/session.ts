@@ -52,8 +52,9 @@ class WorkerThread {
     this.worker = startThread('program', {
       workerData: { port: port2, shared },
       transferList: [port2],
-      // Node's own report would have the offsets of transformed code, and the runs that are not counted.
-      env: { NODE_V8_COVERAGE: '' },
+      // Node's own report would have the offsets of transformed code, and the runs that are not counted. Its
+      // debug output would go to the stderr of the program that is running.
+      env: { NODE_V8_COVERAGE: '', NODE_DEBUG: '' },
       // See internals.ts.
       execArgv: ['--expose-internals'],
       // Use a large young generation. Otherwise GC would promote the short-lived objects of pending calls to
