@@ -14,12 +14,14 @@
  * effect.
  */
 import { AsyncResource } from 'node:async_hooks';
+import { isUtf8 } from 'node:buffer';
 import { EventEmitter } from 'node:events';
 import type { SourceMap } from 'node:module';
 import thread from 'node:process';
 import timers from 'node:timers';
 import { inspect } from 'node:util';
 import { nsPerMs } from '../../../core/limits.ts';
+import type { LogLevel } from '../../../core/ports.ts';
 import { framesOf, locate } from '../../run/world/location.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { RandomStream } from '../../world/random.ts';
@@ -185,6 +187,11 @@ export class NodeProcess {
 
   private located(call: NamedCall): NamedCall {
     return this.spec.capture === 'sources' ? withCallSite(call, realStackOf) : call;
+  }
+
+  /** Writes to stdout (`info`) or stderr. Binary data and parts of a character must stay bytes. */
+  print(level: LogLevel, bytes: Buffer): void {
+    this.system.send.print(level, isUtf8(bytes) ? bytes.toString() : new Uint8Array(bytes));
   }
 
   takeBatch(): NamedCall[] {

@@ -101,7 +101,7 @@ function sendSignal(process: NodeProcess, pid: number, number: number): number {
 
 function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
   const write = (bytes: Buffer, _: string, then: () => void): void => {
-    process.system.send.print(level, bytes.toString());
+    process.print(level, bytes);
     then();
   };
   // As in Node, the stream stays usable after it has been destroyed, for example by a failed pipeline.

@@ -1,6 +1,7 @@
 /**
  * The system calls of a Node process. They run in the simulation's thread, on the process's `ProcessHost`.
  */
+import { StringDecoder } from 'node:string_decoder';
 import type { LogLevel } from '../../../core/ports.ts';
 import { reportObstacle } from '../../run/machines/obstacles.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
@@ -199,6 +200,12 @@ function fileCalls(process: RemoteProcess) {
 
 function logCalls(host: ProcessHost, log: ProcessHost['log']) {
   const unfinished = new Map<LogLevel, string>();
+  const decoders = new Map<LogLevel, StringDecoder>();
+  const decode = (level: LogLevel, bytes: Uint8Array): string => {
+    const decoder = decoders.get(level) ?? new StringDecoder();
+    decoders.set(level, decoder);
+    return decoder.write(bytes);
+  };
   const logLines = (level: LogLevel, text: string): void => {
     // A fault may land at any line. The write has happened by then, so the process's end logs the rest.
     let start = 0;
@@ -217,7 +224,10 @@ function logCalls(host: ProcessHost, log: ProcessHost['log']) {
     /** Logs a line. `fields` is the JSON of an object that was logged with it. */
     log: (level: LogLevel, text: string, fields?: string): void => log(text, { level, fields }),
     /** Writes to stdout or stderr, which are logged line by line. */
-    print: (level: LogLevel, text: string): void => logLines(level, `${unfinished.get(level) ?? ''}${text}`),
+    print(level: LogLevel, data: string | Uint8Array): void {
+      const text = typeof data === 'string' ? data : decode(level, data);
+      logLines(level, `${unfinished.get(level) ?? ''}${text}`);
+    },
   };
 }
 

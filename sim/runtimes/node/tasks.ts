@@ -37,7 +37,7 @@ export type ChildEvent = [type: 'online' | 'exit', code: number, signal: number]
 /** The calls that write to stdout and stderr. */
 interface OutputCalls {
   log(level: LogLevel, text: string, fields?: string): void;
-  print(level: LogLevel, text: string): void;
+  print(level: LogLevel, data: string | Uint8Array): void;
 }
 
 type Output = 'log' | 'ignore' | Port;
@@ -94,14 +94,15 @@ export class Task {
   }
 
   private outputCalls(own: OutputCalls): OutputCalls {
-    const write = (level: LogLevel, text: string, toLog: () => void): void => {
+    const write = (level: LogLevel, data: string | Uint8Array, toLog: () => void): void => {
       const output = this.outputs[level === 'info' ? 0 : 1];
       if (output === 'log') toLog();
-      else if (output !== 'ignore') output?.send({ value: new TextEncoder().encode(text), ports: [] });
+      else if (output !== 'ignore')
+        output?.send({ value: typeof data === 'string' ? new TextEncoder().encode(data) : data, ports: [] });
     };
     return {
       log: (level, text, fields) => write(level, `${text}\n`, () => own.log(level, text, fields)),
-      print: (level, text) => write(level, text, () => own.print(level, text)),
+      print: (level, data) => write(level, data, () => own.print(level, data)),
     };
   }
 

@@ -23,3 +23,14 @@ it('stdout still works after a pipeline into it has failed', () => {
     setTimeout(() => process.stdout.write(code + '\\n'), 1));`;
   expect(outputOf(program)).toEqual(['ENOENT']);
 });
+
+it('a character may span two writes to stdout', () => {
+  const program = `for (const byte of Buffer.from('€\\n')) process.stdout.write(Buffer.of(byte));`;
+  expect(outputOf(program)).toEqual(['€']);
+});
+
+it("a child's binary output reaches its parent unchanged", () => {
+  const program = `const code = 'process.stdout.write(Buffer.of(255, 0)); require("fs").writeSync(1, Buffer.of(128))';
+    require('child_process').execFile('node', ['-e', code], { encoding: 'hex' }, (_, out) => console.log(out));`;
+  expect(outputOf(program)).toEqual(['ff0080']);
+});

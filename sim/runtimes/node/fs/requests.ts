@@ -238,7 +238,7 @@ export class Requests {
   /** Like libuv, writes until all is written or a call fails, and reports that error only if nothing was. */
   *#write(descriptor: number, bytes: Buffer, offset: number, files = this.#calls.as('write')): Steps<number> {
     if (descriptor === 1 || descriptor === 2) {
-      this.#process.system.send.print(descriptor === 1 ? 'info' : 'error', bytes.toString());
+      this.#process.print(descriptor === 1 ? 'info' : 'error', bytes);
       return bytes.length;
     }
     this.#finishWrite?.();
