@@ -226,7 +226,8 @@ function logCalls(host: ProcessHost, log: ProcessHost['log']) {
     /** Writes to stdout or stderr, which are logged line by line. */
     print(level: LogLevel, data: string | Uint8Array): void {
       const text = typeof data === 'string' ? data : decode(level, data);
-      logLines(level, `${unfinished.get(level) ?? ''}${text}`);
+      // A frame is recognized by the line break before it, so this must precede the split into lines.
+      logLines(level, withoutForeignFrames(`${unfinished.get(level) ?? ''}${text}`));
     },
   };
 }

@@ -34,3 +34,10 @@ it("a child's binary output reaches its parent unchanged", () => {
     require('child_process').execFile('node', ['-e', code], { encoding: 'hex' }, (_, out) => console.log(out));`;
   expect(outputOf(program)).toEqual(['ff0080']);
 });
+
+it("a stack that is written to stderr is logged without Node's and detcd's frames", () => {
+  expect(outputOf(`process.stderr.write(new Error('x').stack + '\\n')`)).toEqual([
+    'Error: x',
+    expect.stringContaining('/app/a.js:1'),
+  ]);
+});
