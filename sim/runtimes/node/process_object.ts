@@ -16,6 +16,7 @@ import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
 import type { TaskCalls } from './tasks.ts';
 import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';
+import { hasFlag, nodeFlagsOf } from './flags.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import {
   type ActiveHandle,
@@ -299,7 +300,8 @@ function addWarnings(process: NodeProcess): void {
     Callback
   >;
   Object.assign(api, { emitWarning });
-  if (api.env?.['NODE_NO_WARNINGS'] === '1' || api.execArgv?.includes('--no-warnings') === true) return;
+  const env = (api.env ?? {}) as Record<string, string>;
+  if (env['NODE_NO_WARNINGS'] === '1' || hasFlag(nodeFlagsOf(env, api.execArgv), '--no-warnings')) return;
   api.on('warning', (warning: unknown) => {
     if (!(warning instanceof Error)) return;
     const { code } = warning as NodeJS.ErrnoException;

@@ -41,3 +41,7 @@ it("a stack that is written to stderr is logged without Node's and detcd's frame
     expect.stringContaining('/app/a.js:1'),
   ]);
 });
+
+it('--no-warnings also applies in NODE_OPTIONS', () => {
+  expect(outputOf(`process.emitWarning('old')`, { NODE_OPTIONS: '--no-warnings' })).toEqual([]);
+});
