@@ -267,9 +267,14 @@ export class NodeProcess {
     if (this.isOver) return;
     const escape = origin === 'uncaughtException' ? 'throw' : 'rejection';
     try {
-      this.api.emit('uncaughtExceptionMonitor', error, origin);
-      if (this.captureUncaught !== null) this.captureUncaught(error);
-      else if (!this.api.emit('uncaughtException', error, origin)) this.fail(1, error, escape);
+      // As in Node, the handlers get an Error for a rejection with any other value.
+      const shown =
+        escape === 'rejection' && !Object.hasOwn(Object(error), 'stack') && !(error instanceof Error)
+          ? Object.assign(asError(error), { code: 'ERR_UNHANDLED_REJECTION' })
+          : error;
+      this.api.emit('uncaughtExceptionMonitor', shown, origin);
+      if (this.captureUncaught !== null) this.captureUncaught(shown);
+      else if (!this.api.emit('uncaughtException', shown, origin)) this.fail(1, error, escape);
     } catch (handlerError) {
       // Node emits no 'exit' event after an error in the handler itself.
       this.api._exiting = true;

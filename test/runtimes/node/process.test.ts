@@ -45,3 +45,9 @@ it("a stack that is written to stderr is logged without Node's and detcd's frame
 it('--no-warnings also applies in NODE_OPTIONS', () => {
   expect(outputOf(`process.emitWarning('old')`, { NODE_OPTIONS: '--no-warnings' })).toEqual([]);
 });
+
+it('an uncaughtException handler gets an Error for a rejection with another value', () => {
+  const program = `process.on('uncaughtException', ({ code }, origin) => console.log(code, origin));
+    Promise.reject();`;
+  expect(outputOf(program)).toEqual(['ERR_UNHANDLED_REJECTION unhandledRejection']);
+});
