@@ -51,3 +51,9 @@ it('an uncaughtException handler gets an Error for a rejection with another valu
     Promise.reject();`;
   expect(outputOf(program)).toEqual(['ERR_UNHANDLED_REJECTION unhandledRejection']);
 });
+
+it("an error in a crypto function's callback is an uncaught exception, and not a rejection", () => {
+  const program = `for (const name of ['uncaughtException', 'unhandledRejection']) process.on(name, () => console.log(name));
+    require('crypto').pbkdf2('a', 'b', 1, 8, 'sha1', () => null.x);`;
+  expect(outputOf(program)).toEqual(['uncaughtException']);
+});

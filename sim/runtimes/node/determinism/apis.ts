@@ -153,7 +153,10 @@ function installThreadPool(): void {
       let done: (results: unknown[]) => void;
       const result = new Promise<unknown[]>((resolve) => (done = resolve));
       real(...args.slice(0, -1), (...results: unknown[]) => done(results));
-      return void awaitRealWork(result).then((results) => (args.at(-1) as Callback)(...results));
+      // An error in the callback must not become a rejection.
+      return void awaitRealWork(result).then((results) =>
+        current().attempt(() => (args.at(-1) as Callback)(...results)),
+      );
     });
   }
   const { subtle } = crypto;
