@@ -18,6 +18,7 @@ export const nodeValueFlags: readonly string[] =
     /\s+/,
   );
 
+export const evalFlags = ['-e', '-p', '-pe', '--eval', '--print'];
 export const requireFlags = ['--require', '-r'];
 export const loaderFlags = ['--loader', '--experimental-loader'];
 export const envFileFlags = ['--env-file', '--env-file-if-exists'];
@@ -65,7 +66,7 @@ export function nodeFlagsOf(env: Readonly<Record<string, string>>, execArgv: rea
 
 /** Returns the code that `--eval` or `--print` runs, if there is such a flag. */
 export function evalSourceOf(flags: readonly Flag[]): string | undefined {
-  const flag = flags.find(({ name }) => /^(?:-e|-p|-pe|--eval|--print)$/.test(name));
+  const flag = flags.find(({ name }) => evalFlags.includes(name));
   return /^--?p/.test(flag?.name ?? '')
     ? `require('node:console').log(eval(${JSON.stringify(flag?.value)}))`
     : flag?.value;

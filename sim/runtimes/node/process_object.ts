@@ -16,7 +16,7 @@ import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
 import type { TaskCalls } from './tasks.ts';
 import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';
-import { hasFlag, nodeFlagsOf } from './flags.ts';
+import { evalFlags, hasFlag, nodeFlagsOf, valuesOf } from './flags.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import {
   type ActiveHandle,
@@ -356,6 +356,9 @@ export function populateProcessApi(
       getBuiltinModule: (name: string) => (isBuiltin(name) ? builtinOf(process, name) : undefined),
     },
   );
+  // `fork` removes this code from the flags that it passes on.
+  if (child?.isEval === true)
+    Reflect.set(api, '_eval', valuesOf(nodeFlagsOf({}, child.execArgv), ...evalFlags)[0]);
   defineLazily(api, 'stdin', () => Object.assign(Readable.from([]), { fd: 0 }));
   defineLazily(api, 'allowedNodeEnvironmentFlags', () => thread.allowedNodeEnvironmentFlags);
   addMethods(process, variables);

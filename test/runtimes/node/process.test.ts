@@ -57,3 +57,10 @@ it("an error in a crypto function's callback is an uncaught exception, and not a
     require('crypto').pbkdf2('a', 'b', 1, 8, 'sha1', () => null.x);`;
   expect(outputOf(program)).toEqual(['uncaughtException']);
 });
+
+it('a child that runs the code of --eval can fork a module', () => {
+  const program = `if (process.send) process.send('forked', () => process.disconnect());
+    else require('child_process').spawn('node', ['-e',
+      'process.send || require("child_process").fork("a.js").on("message", console.log)'], { stdio: 'inherit' });`;
+  expect(outputOf(program)).toEqual([expect.stringMatching(/^forked/)]);
+});
