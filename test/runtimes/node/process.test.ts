@@ -64,3 +64,10 @@ it('a child that runs the code of --eval can fork a module', () => {
       'process.send || require("child_process").fork("a.js").on("message", console.log)'], { stdio: 'inherit' });`;
   expect(outputOf(program)).toEqual([expect.stringMatching(/^forked/)]);
 });
+
+it('an optional argument may be undefined', () => {
+  const program = `process.argv.push('--port=1');
+    console.log(require('util').parseArgs({ args: undefined, strict: false }).values.port);
+    console.log(require('crypto').randomInt(1, undefined));`;
+  expect(outputOf(program)).toEqual(['1', '0']);
+});

@@ -86,10 +86,10 @@ function installRandom(): void {
   for (const name of ['randomFill', 'randomFillSync'])
     replace(crypto, name, () => syncOrCallback(checkedFill));
   replace(crypto, 'randomInt', (real) =>
-    syncOrCallback((...range: [number] | [number, number]) => {
+    syncOrCallback((first: number, second?: number) => {
       // Call the real function only to validate the arguments.
-      real(...range);
-      const [low, high] = range.length === 1 ? [0, range[0]] : range;
+      real(first, second);
+      const [low, high] = second === undefined ? [0, first] : [first, second];
       return low + Math.floor(fraction() * (high - low));
     }),
   );

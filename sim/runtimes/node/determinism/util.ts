@@ -29,7 +29,8 @@ export function installUtil(): void {
       );
     };
     return {
-      parseArgs: (config: object) => util.parseArgs({ args: process.api.argv?.slice(2), ...config }),
+      parseArgs: (config?: util.ParseArgsConfig) =>
+        util.parseArgs({ ...config, args: config?.args ?? process.api.argv?.slice(2) }),
       deprecate: (original: unknown, message: unknown, code: unknown) =>
         process.own(internalUtilOf).deprecate(original, message, code),
       debuglog,
