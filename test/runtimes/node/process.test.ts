@@ -71,3 +71,9 @@ it('an optional argument may be undefined', () => {
     console.log(require('crypto').randomInt(1, undefined));`;
   expect(outputOf(program)).toEqual(['1', '0']);
 });
+
+it('WeakRef and FinalizationRegistry have their names, and their methods on the prototype', () => {
+  const program = `console.log(WeakRef.prototype.deref.call(new WeakRef([7]))[0], WeakRef.name, String(new WeakRef({})));
+    console.log(typeof FinalizationRegistry.prototype.register, FinalizationRegistry.name);`;
+  expect(outputOf(program)).toEqual(['7 WeakRef [object WeakRef]', 'function FinalizationRegistry']);
+});

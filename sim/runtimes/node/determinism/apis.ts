@@ -240,16 +240,25 @@ function installWebAssembly(): void {
 }
 
 class StrongRef {
-  readonly deref: () => object;
+  readonly #target: object;
 
   constructor(target: object) {
-    this.deref = () => target;
+    this.#target = target;
+  }
+
+  deref(): object {
+    return this.#target;
   }
 }
 
 class NoFinalization {
-  readonly register = (): void => undefined;
-  readonly unregister = (): boolean => true;
+  register(): void {
+    // Finalizers never run.
+  }
+
+  unregister(): boolean {
+    return true;
+  }
 }
 
 /** Makes every machine report the same small Linux host. */
@@ -344,7 +353,11 @@ export function installDeterministicApis(): void {
   installPerformance();
   installUtil();
   installMachine();
-  Object.assign(globalThis, { WeakRef: StrongRef, FinalizationRegistry: NoFinalization });
+  for (const [name, value] of Object.entries({ WeakRef: StrongRef, FinalizationRegistry: NoFinalization })) {
+    Object.defineProperty(value, 'name', { value: name });
+    Object.defineProperty(value.prototype, Symbol.toStringTag, { value: name, configurable: true });
+    Reflect.set(globalThis, name, value);
+  }
   replace(
     MessagePort.prototype,
     'postMessage',
