@@ -5,6 +5,7 @@
  * V8 has one zone and one locale for all threads, and the test runner's must not change. So each method that
  * uses local time is defined through its UTC counterpart, and each use of `Intl` gets explicit arguments.
  */
+import { types } from 'node:util';
 import { instantiateBuiltin, requireInternal } from '../internals.ts';
 import { type Callback, currentOrNone, replace } from '../process.ts';
 
@@ -123,7 +124,12 @@ function parse(value: unknown): number {
 function timeOf(args: readonly unknown[]): unknown {
   if (args.length === 0) return wallMs();
   if (args.length > 1) return currentZone().toUtcMs(UTC(...(args as [number, number])));
-  return typeof args[0] === 'string' ? parse(args[0]) : args[0];
+  const [value] = args;
+  if (typeof value === 'string') return parse(value);
+  if (Object(value) !== value || types.isDate(value)) return value;
+  // An object, such as the array of a match, may stand for a string. `+` converts it as `Date` would.
+  const sum: unknown = (value as number) + 0;
+  return typeof sum === 'string' ? parse(sum.slice(0, -1)) : sum;
 }
 
 function format(date: unknown, parts: readonly ('date' | 'time')[]): string {
@@ -158,6 +164,11 @@ function installLocalTime(prototype: Date): void {
       );
   }
   method('getYear', (date) => shifted(date).getUTCFullYear() - 1900);
+  method('setYear', (date, given) => {
+    const year = Math.trunc(Number(given));
+    const localMs = shifted(date).setUTCFullYear(year >= 0 && year <= 99 ? 1900 + year : year);
+    return setTime.call(date, currentZone().toUtcMs(localMs));
+  });
   method('getTimezoneOffset', (date) =>
     Math.trunc((getTime.call(date) - getTime.call(shifted(date))) / 60_000),
   );

@@ -8,6 +8,7 @@ const texts = ['2026-03-08', '2026-03-08T02:30', '2026-11-01T01:30:00.5', '2026-
 const zoned = ['2026-03-08T02:30+01:00', 'Sun, 08 Mar 2026 02:30:00 GMT', '3/8/2026 1:00 PM EST', 'nonsense'];
 console.log([...texts, ...zoned, String(new Date(0))].map((text) => +new Date(text)).join());
 console.log(+new Date(2026, 10, 1, 1, 30), +new (class extends Date {})(99, 0), new Date(0).constructor === Date);
+console.log(+new Date(/.+/.exec('2026-03-08 12:00')), +new Date(new Date(5)), +new Date(Object(5)), new Date(0).setYear(99));
 console.log((1234.5).toLocaleString(), ['z', 'ä'].toSorted((a, b) => a.localeCompare(b)).join());
 console.log(Intl.DateTimeFormat(undefined, { timeStyle: 'short' }).format(0), new Intl.NumberFormat().format(1e6));
 process.env.TZ = 'Asia/Tokyo';
