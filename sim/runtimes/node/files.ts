@@ -70,8 +70,11 @@ export class Mounts implements LowerLayer {
 
   /** Returns the simulated path of a real file. A package outside the project is mounted on first use. */
   simulatedPathOf(file: string): string {
-    for (const [mountPoint, folder] of this.folders)
-      if (file.startsWith(folder + sep)) return mountPoint + file.slice(folder.length).replaceAll(sep, '/');
+    for (const [mountPoint, folder] of this.folders) {
+      // Only a root directory ends with a separator.
+      const prefix = folder.endsWith(sep) ? folder : folder + sep;
+      if (file.startsWith(prefix)) return `${mountPoint}/${file.slice(prefix.length).replaceAll(sep, '/')}`;
+    }
     const outer = /^.*?[\\/]node_modules(?=[\\/])/.exec(file)?.[0];
     const mountPoint = `/packages-${this.folders.size}`;
     this.add(outer === undefined ? mountPoint : `${mountPoint}/node_modules`, outer ?? packageOf(file));
@@ -86,9 +89,14 @@ export class Mounts implements LowerLayer {
 
   /** Replaces the real paths in a string with simulated paths. */
   hideRealPaths(text: string): string {
-    return [...this.folders].reduce(
-      (now, [mountPoint, folder]) => now.replaceAll(folder + sep, `${mountPoint}/`),
-      text,
-    );
+    let hidden = text;
+    for (const [mountPoint, folder] of this.folders) {
+      if (folder.endsWith(sep)) continue;
+      // A short real path such as /src also occurs inside others, such as /app/src.
+      hidden = hidden.replaceAll(folder + sep, (real, at: number, all: string) =>
+        /\/[\w.@-]+$/.test(all.slice(Math.max(0, at - 255), at)) ? real : `${mountPoint}/`,
+      );
+    }
+    return hidden;
   }
 }
