@@ -21,6 +21,7 @@ export const nodeValueFlags: readonly string[] =
 export const evalFlags = ['-e', '-p', '-pe', '--eval', '--print'];
 export const requireFlags = ['--require', '-r'];
 export const loaderFlags = ['--loader', '--experimental-loader'];
+export const moduleFlags = ['--import', ...requireFlags, ...loaderFlags];
 export const envFileFlags = ['--env-file', '--env-file-if-exists'];
 
 /** Splits off the flags before the first operand or `--`. Those in `valueFlags` take a value. */

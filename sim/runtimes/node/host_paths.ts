@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { UsageError } from '../../base/usage_error.ts';
 import { userFrames } from '../../run/world/location.ts';
 import { recordIn } from './host_inputs.ts';
-import { envFileFlags, loaderFlags, nodeValueFlags, requireFlags, splitFlags } from './flags.ts';
+import { envFileFlags, moduleFlags, nodeValueFlags, splitFlags } from './flags.ts';
 import { findModule } from './script_project.ts';
 
 /** The paths in one call, such as that of `node()`. */
@@ -54,8 +54,7 @@ export class HostPaths {
       if (value === undefined) return given;
       if (name === '--env-file') return [name, this.find(value, 'nodeArgs')];
       if (envFileFlags.includes(name)) return [name, resolve(this.folder, value)];
-      const isModule = ['--import', ...requireFlags, ...loaderFlags].includes(name);
-      return isModule ? [name, this.inSpecifier(value, 'nodeArgs')] : given;
+      return moduleFlags.includes(name) ? [name, this.inSpecifier(value, 'nodeArgs')] : given;
     });
   }
 

@@ -24,6 +24,7 @@ import {
   type Flag,
   hasFlag,
   isTypeScriptHook,
+  moduleFlags,
   nodeFlagsOf,
   nodeValueFlags,
   requireFlags,
@@ -125,7 +126,8 @@ class Planner implements Translator {
     this.options = options;
     this.mounts.add('/app', root);
     this.givenFlags = splitFlags(options.nodeArgs ?? [], nodeValueFlags).flags.map((flag) => {
-      if (flag.value === undefined || resolve(flag.value) !== flag.value) return flag;
+      const isOnHost = [...envFileFlags, ...moduleFlags].includes(flag.name);
+      if (!isOnHost || flag.value === undefined || resolve(flag.value) !== flag.value) return flag;
       const value = this.mounts.simulatedPathOf(flag.value);
       return { name: flag.name, value, words: [flag.name, value] };
     });

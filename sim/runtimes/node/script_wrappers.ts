@@ -63,9 +63,12 @@ export function runWrapper(shell: Translator, scope: Scope, name: string, args: 
       if (args[0] !== '-c') return false;
       shell.runLine(scope, args[1] ?? '');
       break;
-    case 'sleep':
-      evaluate(`setTimeout(() => {}, ${1000 * Number.parseFloat(args[0] ?? '0')})`);
+    case 'sleep': {
+      const [time = '0'] = args;
+      const unitMs = { m: 60_000, h: 3_600_000, d: 86_400_000 }[time.slice(-1)] ?? 1000;
+      evaluate(`setTimeout(() => {}, ${unitMs * Number.parseFloat(time)})`);
       break;
+    }
     case 'mkdir':
     case 'mkdirp':
       evaluate(

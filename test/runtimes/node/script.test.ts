@@ -41,6 +41,15 @@ it('`script` can be a command line', () => {
   expect(commands.map(lineOf)).toEqual(['migrate.js', 'a.js -v']);
 });
 
+it('an absolute path in `nodeArgs` is one of the machine, unless it names a module or an env file', () => {
+  const nodeArgs = ['--report-dir=/var/log'];
+  expect(plan('node a', { nodeArgs }).commands).toMatchObject([{ launch: { execArgv: nodeArgs } }]);
+});
+
+it('`sleep` takes a unit', () => {
+  expect(plan('sleep 2m && node a').commands[0]?.launch.source).toContain('120000');
+});
+
 it.for([
   ['node a', 'a.js'],
   [
