@@ -8,19 +8,21 @@ import { msg } from '../../base/message.ts';
 import type { World } from '../../run/world/world.ts';
 import { withoutGuard } from '../../world/guard.ts';
 
-const compiledPath = /^(.*)[\\/](dist|build|out|lib)[\\/]/;
+const outputName = /[\\/](dist|build|out|lib)(?=[\\/])/g;
 const sourceName = /(?<!\.(?:test|spec|d))\.[cm]?tsx?$/;
 /** A checkout or an archive writes all its files at about the same time, in any order. */
 const toleranceMs = 5000;
 
 /** Adds a warning if `program` is in an output directory, and `src` beside that has newer TypeScript. */
 export function warnIfStale(world: World, program: string): void {
-  const [, root, output = ''] = compiledPath.exec(program) ?? [];
-  if (root === undefined || program.split(sep).includes('node_modules')) return;
+  if (program.split(sep).includes('node_modules')) return;
   withoutGuard(() => {
-    const source = existsSync(join(root, 'package.json'))
-      ? newestIn(join(root, 'src'), sourceName)
-      : undefined;
+    const match = [...program.matchAll(outputName)].findLast(({ index }) =>
+      existsSync(join(program.slice(0, index), 'package.json')),
+    );
+    if (match === undefined) return;
+    const [root, output] = [program.slice(0, match.index), match[1] as string];
+    const source = newestIn(join(root, 'src'), sourceName);
     // An incremental build writes only the files that have changed.
     if (source === undefined || source.timeMs <= timeMsOf(program) + toleranceMs) return;
     if (source.timeMs <= (newestIn(join(root, output), /./)?.timeMs ?? 0) + toleranceMs) return;

@@ -1,7 +1,7 @@
 /** Starts programs by a directory, a script, env files and Node's flags. */
 import { execFileSync } from 'node:child_process';
 import { realpathSync, utimesSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { codeOfFile } from '../../../sim/load/fingerprint.ts';
@@ -208,15 +208,13 @@ it('reads package.json and env files again for each run, and fingerprints them',
   expect(names).toEqual(expect.arrayContaining(['.env', 'package.json']));
 });
 
-it('warns if the sources of a compiled program are newer than its build', () => {
-  const folder = project(
-    withScripts({ start: 'node dist/main.js' }, { 'dist/main.js': '', 'src/main.ts': '' }),
-  );
+it.for(['dist/main.js', 'dist/lib/main.js'])('warns if the sources are newer than %s', (main) => {
+  const folder = project(withScripts({ start: `node ${main}` }, { [main]: '', 'src/main.ts': '' }));
   const warnings = (): string[] => {
     const scenario = scenarioOf({}, { machines: { app: node(folder) }, durationMs: 100 });
     return (runScenario({ scenario, seed: '1' }).info.warnings ?? []).map(({ messageId }) => messageId);
   };
   expect(warnings()).toEqual([]);
-  utimesSync(join(folder, 'dist/main.js'), 1, 1);
+  for (const path of [main, dirname(main)]) utimesSync(join(folder, path), 1, 1);
   expect(warnings()).toEqual(['node/stale-build']);
 });
