@@ -46,13 +46,22 @@ export function bundle(request: BundleRequest): BundleResult {
     readonly version: string;
   };
   return cachedOnDisk(
-    [request, getTsconfig(request.file), version, versions.node, readFileSync(main, 'utf8')],
+    [request, tsconfigKeyOf(request.file), version, versions.node, readFileSync(main, 'utf8')],
     () => {
       const result = withoutWatchdog(() => runBundler(request));
       return { result, hash: hashOfInputs(result) };
     },
     ({ result, hash }) => 'code' in result && !result.isStale && hash === hashOfInputs(result),
   ).result;
+}
+
+/** A tsconfig.json may extend a package that is not installed. esbuild then does without that one. */
+function tsconfigKeyOf(file: string): unknown {
+  try {
+    return getTsconfig(file);
+  } catch (error) {
+    return String(error);
+  }
 }
 
 /**

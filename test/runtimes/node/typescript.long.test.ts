@@ -105,6 +105,11 @@ it('bundles a scenario again after one of its imports has changed', () => {
   expect(bundle(request)).toMatchObject({ code: expect.stringContaining('second') });
 });
 
+it('bundles a scenario whose tsconfig.json extends a package that is not installed', () => {
+  const folder = project({ 'tsconfig.json': '{ "extends": "@base/missing" }', 'a.ts': 'export default 1;' });
+  expect(bundle({ file: join(folder, 'a.ts'), target: 'node' })).toHaveProperty('code');
+});
+
 it('compiles to CommonJS if tsconfig.json says so, so that hooks see the imports', () => {
   const files = {
     'tsconfig.json': '{ "compilerOptions": { "module": "commonjs" } }',
