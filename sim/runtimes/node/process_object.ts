@@ -381,7 +381,7 @@ function jsonOf(fields: object | undefined): string | undefined {
 }
 
 /** Creates a process's `console`. Use it through `process.own`. */
-export function consoleOf(process: NodeProcess): object {
+function consoleOf(process: NodeProcess): object {
   reach(process, 'Console', () => [Console]);
   const line =
     (level: LogLevel) =>
