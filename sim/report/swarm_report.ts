@@ -261,15 +261,12 @@ function verdictLines(collected: CampaignResults, style: Style): string[] {
   return [...open.map((line) => wrapped(line, '  ')), formatVerdict('inconclusive', reason, style)];
 }
 
+const scenarioColumns = ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'speedup', 'events/s', 'goals'];
+
 /** Formats the scenario table. The first column is left-aligned, and the others are right-aligned. */
 function table(scenarios: readonly ScenarioTally[], style: Style): string[] {
-  const rows = [
-    ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'speedup', 'events/s', 'goals'],
-    ...scenarios.map(scenarioRow),
-  ];
-  const widths = (rows[0] as string[]).map((_, at) =>
-    Math.max(...rows.map((row) => (row[at] as string).length)),
-  );
+  const rows = [scenarioColumns, ...scenarios.map(scenarioRow)];
+  const widths = scenarioColumns.map((_, at) => Math.max(...rows.map((row) => (row[at] as string).length)));
   return rows.map((row, number) => {
     const cells = row.map((cell, at) => {
       const width = widths[at] as number;
@@ -458,10 +455,8 @@ function verdict(collected: CampaignResults): string {
 }
 
 function figures({ counted, seedsPerMinute, elapsedMs }: CampaignResults): string {
-  const { canary, goals } = {
-    canary: counted.canary,
-    goals: counted.scenarios.flatMap((each) => each.goals),
-  };
+  const { canary } = counted;
+  const goals = counted.scenarios.flatMap((each) => each.goals);
   const canaryText = canary.runs === 0 ? 'none' : `${canary.found} of ${canary.runs}`;
   const all: readonly (readonly [string, string])[] = [
     ['runs', grouped(counted.runs)],
@@ -477,8 +472,7 @@ function figures({ counted, seedsPerMinute, elapsedMs }: CampaignResults): strin
 }
 
 function scenarioTable(scenarios: readonly ScenarioTally[]): string {
-  const names = ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'speedup', 'events/s', 'goals'];
-  const head = names.map((name) => `<th>${name}</th>`).join('');
+  const head = scenarioColumns.map((name) => `<th>${name}</th>`).join('');
   const rows = scenarios.map((scenario) => {
     const cells = scenarioRow(scenario).map((cell, at) => {
       const bad = at === 2 && scenario.failedRuns > 0 ? ' class="bad"' : '';
