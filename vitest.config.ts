@@ -10,11 +10,12 @@ const execArgv = process.versions.node.startsWith('20.') ? ['--interrupt-budget=
 export default withCompiled({
   test: {
     include: ['test/**/*.test.ts'],
-    // These are separate suites: test:browser, test:engines, test:long, test:oracle, test:package.
+    // These are separate suites: test:browser, test:engines, test:long, test:oracle, test:package, release.
     exclude: [
       'test/browser/**',
       'test/long/**',
       'test/package/**',
+      'test/release/**',
       'test/**/*.engine.test.ts',
       'test/**/*.long.test.ts',
       'test/**/*.oracle.test.ts',

@@ -9,30 +9,31 @@ on:
 permissions:
   contents: read
 jobs:
-  full:
-    strategy:
-      fail-fast: false
-      matrix:
-        part:
-          [
-            unit,
-            node24,
-            lint,
-            oracle,
-            browser,
-            engines,
-            examples,
-            compatibility,
-            package,
-            node_suite,
-            fuzz,
-            long,
-            bench,
-          ]
-    timeout-minutes: 120
+  # Lists the shards, and builds the engines into the cache from which the other jobs restore them.
+  prepare:
+    timeout-minutes: 60
     runs-on: ubuntu-latest
     container:
       image: node:20-bookworm # Debian 12 packages etcd 3.4 and Chromium
+      options: --init --shm-size=2g
+    outputs:
+      shards: ${{ steps.list.outputs.shards }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        run: echo "shards=$(node tools/test_full.mjs --list)" >>"$GITHUB_OUTPUT"
+      - uses: ./.github/actions/engines
+  full:
+    needs: prepare
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include: ${{ fromJSON(needs.prepare.outputs.shards) }}
+    timeout-minutes: 120
+    runs-on: ubuntu-latest
+    container:
+      image: node:20-bookworm
       options: --init --shm-size=2g
     steps:
       - uses: actions/checkout@v4
@@ -45,23 +46,23 @@ jobs:
           go-version: '1.26'
           cache: false
       - run: bash .ci/install-oracles
-      - if: matrix.part == 'node_suite'
+      - if: matrix.name == 'node_suite'
         run: bash .ci/fetch-node-source "$RUNNER_TEMP/node" && echo "DETCD_NODE_SOURCE=$RUNNER_TEMP/node" >>"$GITHUB_ENV"
-      - if: contains(fromJSON('["engines", "examples", "compatibility", "package", "long"]'), matrix.part)
+      - if: matrix.needsEngines
         uses: ./.github/actions/engines
       # The native drivers of PostgreSQL's own test suites.
-      - if: matrix.part == 'engines'
+      - if: matrix.name == 'engines'
         run: |
           micromamba create -qy -p "$RUNNER_TEMP/postgres" -c conda-forge postgresql=18
           echo "PG_CONFIG=$RUNNER_TEMP/postgres/bin/pg_config" >>"$GITHUB_ENV"
-      - run: npm run test:full ${{ matrix.part }}
+      - run: npm run test:full ${{ matrix.name }}
         env:
-          DETCD_REQUIRE_ENGINES: ${{ matrix.part == 'engines' && '1' || '' }}
+          DETCD_REQUIRE_ENGINES: ${{ matrix.needsEngines && '1' || '' }}
           DETCD_REQUIRE_ORACLES: 1
           DETCD_TEST_SEED: ${{ inputs.seed }}
-      - if: failure()
+      - if: always()
         uses: actions/upload-artifact@v4
         with:
-          name: runs-${{ matrix.part }}
-          path: runs
+          name: runs-${{ matrix.name }}
+          path: ${{ job.status == 'success' && 'runs/test-full' || 'runs' }}
           if-no-files-found: ignore

@@ -7,6 +7,7 @@ permissions:
   id-token: write # for the provenance
 jobs:
   publish:
+    timeout-minutes: 180
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
@@ -14,11 +15,13 @@ jobs:
         with:
           node-version: 24
       - run: npm test
+      - run: npm run lint
       - run: npm audit # of all packages: those that are bundled stand among the devDependencies
       - uses: ./.github/actions/engines
-      - run: npm run test:engines
+      - run: npm run test:engines && npm run test:package
         env:
           DETCD_REQUIRE_ENGINES: 1
-      - run: node tools/publish.mjs
+      # This rehearses the release on a local registry first.
+      - run: npm run release -- --publish
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -1,23 +1,17 @@
 /**
- * Executes every code block of every document in order, as a reader would. README.md and CONTRIBUTING.md run
- * in a fresh clone, and the others in a project that has installed the packed package.
+ * Follows every document as a reader would (documents.ts). README.md and CONTRIBUTING.md run in a fresh
+ * clone, and the others in a project that has installed the packed package. A document is skipped without Go
+ * or the Postgres engine if it needs them. One that installs an engine is left to `npm run release`.
  *
- *     ts, js    A file, named by its first line. TypeScript must compile under `strict` and `nodenext`.
- *               A file that the document mentions only once is also run.
- *     go        A file, named by its first line. The document is skipped without Go.
- *     sql       A file, named by its first line. The document is skipped without the Postgres engine.
- *     sh        Commands. They must exit with 0, or with 1 after `# fails` and 3 after `# inconclusive`.
- *     console   Commands after `$ `, with expected output lines. Numbers and `...` match anything.
- *     text      Not executed.
- *
- * A command without expected output gets fewer seeds and less time. npm scripts that a test tier runs are
- * skipped.
+ * TypeScript must compile under `strict` and `nodenext`, and a file that the document mentions only once is
+ * also run. A command without expected output gets fewer seeds and less time. npm scripts that a test tier
+ * runs are skipped.
  *
  * An inline `npx detcd ...` runs after the document's blocks. Any other inline command must match a line that
  * is run: in a block, in a test tier or in instances.ts. That file also lists the commands that are not run,
  * with reasons.
  */
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { missingBrowser } from '../browser/chromium.ts';
@@ -28,20 +22,18 @@ import { hasOracle } from '../oracle.ts';
 import { hasGo } from '../runtimes/go/support.ts';
 import { root } from '../tidy/sources.ts';
 import { copyClone } from '../tools/fresh_clone.ts';
+import {
+  blocksOf,
+  type Command,
+  commandsOf,
+  fileLanguages,
+  followBlocks,
+  read,
+  runCommand,
+} from './documents.ts';
 import { instances, notRunHere, scripts, waitingScript } from './instances.ts';
-import { equipped, fleetTarball, Job, sh, tarball, write } from './installed.ts';
+import { equipped, fleetTarball, type Job, sh, tarball, write } from './installed.ts';
 
-interface Command {
-  readonly line: string;
-  /** The expected exit code. Null accepts 0 and 1. */
-  readonly code: number | null;
-  readonly expectedOutput: string[];
-  /** The command is stopped once its output matches this. */
-  readonly until?: RegExp;
-}
-
-const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-const fileLanguages = ['ts', 'js', 'go', 'sql'];
 const inClone = ['README.md', 'CONTRIBUTING.md'];
 const inDocs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map(
   (name) => `docs/${name}`,
@@ -50,15 +42,8 @@ const documents = [...inClone, ...inDocs.filter((path) => path.endsWith('.md'))]
 
 const tierCommands = [
   ...(read('.ci/run').match(/(?<=^ *step .*)npm .*/gm) ?? []).map((line) => line.replace(' --silent', '')),
-  ...(read('tools/test_full.mjs').match(/npm run (?:test:|fuzz|bench)[^'`\n]*/g) ?? []),
+  ...(read('tools/test_full.mjs').match(/npm run (?:test:|fuzz|bench|release)[^'`\n]*/g) ?? []),
 ];
-
-function blocksOf(path: string): { readonly language: string; readonly text: string }[] {
-  return [...read(path).matchAll(/^```(\w*)\n([^]*?)^```$/gm)].map(([, language = '', text = '']) => ({
-    language,
-    text,
-  }));
-}
 
 function mentionsOf(path: string): string[] {
   const text = read(path).replaceAll(/^```[^]*?^```$/gm, '');
@@ -73,29 +58,6 @@ function mentionsOf(path: string): string[] {
 const isWhole = (mention: string): boolean =>
   mention.startsWith('npx detcd ') && !/ [A-Z]+\b(?!\d)|\.\.\.| fleet | hunt |--inspect/.test(mention);
 
-function commandsOf(language: string, text: string): Command[] {
-  const commands: Command[] = [];
-  for (const each of text.replaceAll('\\\n', ' ').trim().split('\n')) {
-    if (language === 'console' && !each.startsWith('$ ')) commands.at(-1)?.expectedOutput.push(each);
-    else {
-      const [line = '', comment = ''] = each.replace(/^\$ /, '').split(/ +# /);
-      commands.push({
-        line,
-        code: /^fails\b/.test(comment)
-          ? 1
-          : comment.startsWith('inconclusive')
-            ? 3
-            : comment === 'either'
-              ? null
-              : 0,
-        expectedOutput: [],
-        ...(comment.startsWith('until ') ? { until: new RegExp(comment.slice('until '.length)) } : {}),
-      });
-    }
-  }
-  return commands;
-}
-
 function shortened({ line, code, expectedOutput }: Command): string {
   if (expectedOutput.length > 0) return line;
   const seedsMax = code === 0 || code === null ? 3 : 20;
@@ -109,61 +71,27 @@ function shortened({ line, code, expectedOutput }: Command): string {
     .replace(/detcd shrink(?!.*--attempts)/, '$& --attempts 30');
 }
 
-/** Replaces numbers and hashes, but not the punctuation after them, which a part of a line may start with. */
-const masked = (text: string): string =>
-  text
-    .replaceAll(/\b[\da-f]*\d(?:[\da-f]|[,.]\d)*/g, 'N')
-    .replaceAll(/\s+/g, ' ')
-    .trim();
-
-/**
- * Returns the output that shows a long-running command to be ready, or null if the command exits by itself.
- */
-function readyOf(line: string): RegExp | null {
-  if (line.startsWith('for ')) return /(?:ready to serve client requests[^]*){3}/;
-  if (line.endsWith('&')) return /^etcd |detcd serve/.test(line) ? /ready to serve client requests/ : /./;
-  return /detcd view|--listen /.test(line) ? /http:\/\/\S+/ : null;
-}
-
-async function begin(line: string, folder: string, until: RegExp): Promise<void> {
-  // A stopped command leaves its temporary files, so they go into a folder that is removed later.
-  const job = new Job(`TMPDIR=${equipped()} ${line}`, folder);
-  await job.prints(until).finally(() => job.stop());
-}
-
 /** Returns a document's extra commands from instances.ts. Those that need etcdctl are skipped without it. */
 const instancesOf = (path: string): Command[] => {
   const text = instances[path];
   return text === undefined || (text.includes('etcdctl') && !hasEtcd) ? [] : commandsOf('sh', text);
 };
 
-async function runCommand(command: Command, folder: string, jobs: Job[]): Promise<void> {
+/** Returns the line to run for a command, or null if a test tier runs it or its program is missing. */
+function lineOf(command: Command): string | null {
   const line = shortened(command);
   // A tier runs only some of the benchmarks, so each counts as a script of its own.
   const script = /^npm (?:run )?(bench -- \S+|\S+)/.exec(line)?.[1];
-  if (command.until !== undefined) return begin(line, folder, command.until);
-  if (
+  const isInTier =
+    command.until === undefined &&
     script !== undefined &&
-    tierCommands.some((each) => new RegExp(`^npm (?:run )?${script}(?: |$)`).test(each))
-  )
-    return;
-  if (line.startsWith('etcd ') && !hasEtcd) return;
-  if (line === 'kill %1') return jobs[0]?.stop();
-  const ready = readyOf(line);
-  if (ready !== null) {
-    const job = new Job(`${line}\nwait`, folder);
-    jobs.push(job);
-    await job.prints(ready);
-    if (!line.endsWith('&') && !line.startsWith('for '))
-      expect((await fetch(ready.exec(job.output)?.[0] ?? '')).status).toBe(200);
-    return;
-  }
-  const { code, output } = await sh(line, folder);
-  expect(command.code === null ? [0, 1] : [command.code], `${line}\n${output}`).toContain(code);
-  const missing = command.expectedOutput.filter(
-    (each) => !each.split('...').every((part) => masked(output).includes(masked(part))),
-  );
-  expect(missing, `${line}\n${output}`).toEqual([]);
+    tierCommands.some((each) => new RegExp(`^npm (?:run )?${script}(?: |$)`).test(each));
+  return isInTier || (line.startsWith('etcd ') && !hasEtcd) ? null : line;
+}
+
+async function runShortened(command: Command, folder: string, jobs: Job[]): Promise<void> {
+  const line = lineOf(command);
+  if (line !== null) await runCommand({ ...command, line }, folder, jobs);
 }
 
 function folderFor(path: string): string {
@@ -199,16 +127,10 @@ async function runDocument(path: string): Promise<void> {
   const folder = folderFor(path);
   const [files, jobs]: [string[], Job[]] = [[], []];
   try {
-    for (const { language, text } of blocksOf(path)) {
-      if (fileLanguages.includes(language)) {
-        files.push(/^(?:\/\/|--) (\S+)/.exec(text)?.[1] as string);
-        write(folder, { [files.at(-1) as string]: text });
-      } else if (language !== 'text')
-        for (const command of commandsOf(language, text)) await runCommand(command, folder, jobs);
-    }
+    files.push(...(await followBlocks(path, folder, jobs, lineOf)));
     for (const line of mentionsOf(path).filter(isWhole))
-      await runCommand({ line, code: null, expectedOutput: [] }, folder, jobs);
-    for (const command of instancesOf(path)) await runCommand(command, folder, jobs);
+      await runShortened({ line, code: null, expectedOutput: [] }, folder, jobs);
+    for (const command of instancesOf(path)) await runShortened(command, folder, jobs);
   } finally {
     await Promise.all(jobs.map((job) => job.stop()));
   }
@@ -298,12 +220,16 @@ it('docs/how-to/extend.md shows the files of examples/service', () => {
 });
 
 const serves = (path: string): boolean => /^(?:npx detcd serve|\$ etcd) /m.test(read(path));
-const toFollow = documents.filter(
-  (path) =>
-    path in instances ||
-    mentionsOf(path).some(isWhole) ||
-    blocksOf(path).some(({ language }) => language !== 'text'),
-);
+const installsEngine = (path: string): boolean =>
+  /^(?:\$ )?npm install .*detcd-(?:postgres|valkey)-/m.test(read(path));
+const toFollow = documents
+  .filter((path) => !installsEngine(path))
+  .filter(
+    (path) =>
+      path in instances ||
+      mentionsOf(path).some(isWhole) ||
+      blocksOf(path).some(({ language }) => language !== 'text'),
+  );
 
 /**
  * Groups of documents that must run one after another, because they share the cloned repository or etcd's
@@ -324,9 +250,9 @@ const hasChromium = hasOracle('Chromium', missingBrowser === null, 'install it t
 it.runIf(hasEtcd && hasPostgres && hasChromium).concurrent('the benchmark scripts run', async () => {
   const [first, ...others] = commandsOf('sh', scripts) as [Command, ...Command[]];
   // Run the first script alone, because it rebuilds stale output, which two processes must not do at once.
-  await runCommand(first, root, []);
+  await runShortened(first, root, []);
   const rest = async (): Promise<void> => {
-    for (const command of others) await runCommand(command, root, []);
+    for (const command of others) await runShortened(command, root, []);
   };
-  await Promise.all([runCommand({ line: waitingScript, code: 0, expectedOutput: [] }, root, []), rest()]);
+  await Promise.all([runShortened({ line: waitingScript, code: 0, expectedOutput: [] }, root, []), rest()]);
 });

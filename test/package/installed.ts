@@ -11,7 +11,8 @@ import { dirname, join } from 'node:path';
 import { version } from '../../core/version.ts';
 import { root } from '../tidy/sources.ts';
 
-const home = (): string => process.env['DETCD_INSTALLED'] ?? '';
+/** The temporary directory that holds all projects. */
+export const home = (): string => process.env['DETCD_INSTALLED'] ?? '';
 export const tarball = (): string => join(home(), `detcd-${version}.tgz`);
 export const fleetTarball = (): string => join(home(), `detcd-fleet-${version}.tgz`);
 export const alone = (): string => join(home(), 'alone');

@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process';
+import { execSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -57,18 +57,20 @@ describe.skipIf(process.platform === 'win32')('npm run test:full', () => {
    * Runs the script behind `npm run test:full` with a fake `npm`, which prints its seed and fails only for
    * the oracle suite.
    */
-  function testFull(args: readonly string[], seed = '') {
-    const PATH = mkdtempSync(join(tmpdir(), 'detcd-tiers-'));
-    onTestFinished(() => rmSync(PATH, { recursive: true }));
-    writeFileSync(join(PATH, 'npm'), '#!/bin/sh\necho "ran with $DETCD_TEST_SEED"\n[ "$2" != test:oracle ]', {
-      mode: 0o755,
-    });
-    const env = { PATH, DETCD_TEST_SEED: seed };
-    return spawnSync(process.execPath, ['tools/test_full.mjs', ...args], {
-      cwd: root,
-      env,
-      encoding: 'utf8',
-    });
+  function testFull(args: readonly string[], seed = '', cwd = checkout()) {
+    const env = { PATH: `${cwd}:${process.env['PATH']}`, DETCD_TEST_SEED: seed };
+    return spawnSync(process.execPath, ['tools/test_full.mjs', ...args], { cwd, env, encoding: 'utf8' });
+  }
+
+  /** Returns a directory with the script and the fake `npm`. */
+  function checkout(): string {
+    const folder = mkdtempSync(join(tmpdir(), 'detcd-tiers-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    for (const path of ['tools/test_full.mjs', 'tools/setup.mjs', '.gitignore'])
+      cpSync(join(root, path), join(folder, path));
+    const npm = '#!/bin/sh\necho "ran with $DETCD_TEST_SEED: $*"\n[ "$2" != test:oracle ]';
+    writeFileSync(join(folder, 'npm'), npm, { mode: 0o755 });
+    return folder;
   }
 
   it('draws a fresh seed and prints it', () => {
@@ -92,9 +94,40 @@ describe.skipIf(process.platform === 'win32')('npm run test:full', () => {
     });
   });
 
-  it('has the parts that the nightly workflow runs', () => {
-    const parts = testFull(['--help']).stdout.match(/(?<=^ {2})\w+/gm) ?? [];
-    const listed = /part:\s+\[([^\]]*)\]/.exec(read('.github/workflows/nightly.yml'))?.[1];
-    expect(listed?.match(/\w+/g)).toEqual(parts);
+  it('runs the shards of a part, or one of them', () => {
+    const shardsOf = (name: string): unknown => testFull([name]).stdout.match(/(?<=ran with.*--shard=)\S+/g);
+    expect(shardsOf('long')).toEqual(['1/4', '2/4', '3/4', '4/4']);
+    expect(shardsOf('long-2')).toEqual(['2/4']);
+  });
+
+  it.runIf(existsSync(join(root, '.git')))(
+    'resumes with the shards that have not passed on this code',
+    () => {
+      const cwd = checkout();
+      const commit =
+        'git init -q && git add . && git -c user.name=a -c user.email=a@b.c commit -qm a --no-gpg-sign';
+      execSync(commit, { cwd });
+      const resumed = (): unknown =>
+        testFull(['unit', 'oracle', '--resume'], '', cwd).stdout.match(/(?<=^=== )\w+(?=:)/gm);
+      expect(resumed()).toEqual(['unit', 'oracle']);
+      expect(resumed()).toEqual(['oracle']);
+      writeFileSync(join(cwd, 'new.ts'), 'changed');
+      expect(resumed()).toEqual(['unit', 'oracle']);
+    },
+  );
+
+  it('lists the shards that the nightly workflow names', () => {
+    const shards = JSON.parse(testFull(['--list']).stdout) as { readonly name: string }[];
+    const named = read('.github/workflows/nightly.yml').match(/(?<=matrix\.name == ')\w+/g) ?? [];
+    expect(named).not.toEqual([]);
+    expect(shards.map(({ name }) => name)).toEqual(expect.arrayContaining(named));
+  });
+});
+
+it('`npm run release` refuses to publish outside its workflow', () => {
+  const args = ['tools/release/main.mjs', '--publish'];
+  expect(spawnSync(process.execPath, args, { cwd: root, env: {}, encoding: 'utf8' })).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('release.yml'),
   });
 });

@@ -1,5 +1,5 @@
 name: engines
-description: Builds the database engines into the user's cache, on Debian or Ubuntu
+description: Restores the database engines into the user's cache, or else builds them, on Debian or Ubuntu
 runs:
   using: composite
   steps:
@@ -15,5 +15,10 @@ runs:
     # Emscripten's directory comes last, because it has a Node of its own.
     - run: echo "PATH=$PATH:$RUNNER_TEMP/emscripten/bin" >>"$GITHUB_ENV"
       shell: bash
+    # The build skips each stage that the cache has.
+    - uses: actions/cache@v4
+      with:
+        path: ~/.cache/detcd/engines
+        key: engines-${{ github.workflow }}-${{ hashFiles('engines/**', 'tools/engines/**', 'core/version.ts') }}
     - run: npm run engines
       shell: bash

@@ -1,0 +1,123 @@
+/**
+ * Follows a document's code blocks in order, as a reader would:
+ *
+ *     ts, js, go, sql   A file, named by its first line.
+ *     sh                Commands. They must exit with 0, or 1 after `# fails` and 3 after `# inconclusive`.
+ *     console           Commands after `$ `, with expected output lines. Numbers and `...` match anything.
+ *     text              Not executed.
+ */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { root } from '../tidy/sources.ts';
+import { home, Job, sh, write } from './installed.ts';
+
+export interface Command {
+  readonly line: string;
+  /** The expected exit code. Null accepts 0 and 1. */
+  readonly code: number | null;
+  readonly expectedOutput: string[];
+  /** The command is stopped once its output matches this. */
+  readonly until?: RegExp;
+}
+
+export const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+export const fileLanguages = ['ts', 'js', 'go', 'sql'];
+
+export function blocksOf(path: string): { readonly language: string; readonly text: string }[] {
+  return [...read(path).matchAll(/^```(\w*)\n([^]*?)^```$/gm)].map(([, language = '', text = '']) => ({
+    language,
+    text,
+  }));
+}
+
+export function commandsOf(language: string, text: string): Command[] {
+  const commands: Command[] = [];
+  for (const each of text.replaceAll('\\\n', ' ').trim().split('\n')) {
+    if (language === 'console' && !each.startsWith('$ ')) commands.at(-1)?.expectedOutput.push(each);
+    else {
+      const [line = '', comment = ''] = each.replace(/^\$ /, '').split(/ +# /);
+      commands.push({
+        line,
+        code: /^fails\b/.test(comment)
+          ? 1
+          : comment.startsWith('inconclusive')
+            ? 3
+            : comment === 'either'
+              ? null
+              : 0,
+        expectedOutput: [],
+        ...(comment.startsWith('until ') ? { until: new RegExp(comment.slice('until '.length)) } : {}),
+      });
+    }
+  }
+  return commands;
+}
+
+/** Replaces numbers and hashes, but not the punctuation after them, which a part of a line may start with. */
+const masked = (text: string): string =>
+  text
+    .replaceAll(/\b[\da-f]*\d(?:[\da-f]|[,.]\d)*/g, 'N')
+    .replaceAll(/\s+/g, ' ')
+    .trim();
+
+/**
+ * Returns the output that shows a long-running command to be ready, or null if the command exits by itself.
+ */
+function readyOf(line: string): RegExp | null {
+  if (line.startsWith('for ')) return /(?:ready to serve client requests[^]*){3}/;
+  if (line.endsWith('&')) return /^etcd |detcd serve/.test(line) ? /ready to serve client requests/ : /./;
+  return /detcd view|--listen /.test(line) ? /http:\/\/\S+/ : null;
+}
+
+async function begin(line: string, folder: string, until: RegExp): Promise<void> {
+  // A stopped command leaves its temporary files, so they go into a folder that is removed later.
+  const job = new Job(`TMPDIR=${home()} ${line}`, folder);
+  await job.prints(until).finally(() => job.stop());
+}
+
+/** Runs a command, and checks its exit code and output. One that keeps running is added to `jobs`. */
+export async function runCommand(command: Command, folder: string, jobs: Job[]): Promise<void> {
+  const { line } = command;
+  if (command.until !== undefined) return begin(line, folder, command.until);
+  if (line === 'kill %1') return jobs[0]?.stop();
+  const ready = readyOf(line);
+  if (ready !== null) {
+    const job = new Job(`${line}\nwait`, folder);
+    jobs.push(job);
+    await job.prints(ready);
+    if (!line.endsWith('&') && !line.startsWith('for '))
+      expect((await fetch(ready.exec(job.output)?.[0] ?? '')).status).toBe(200);
+    return;
+  }
+  const { code, output } = await sh(line, folder);
+  expect(command.code === null ? [0, 1] : [command.code], `${line}\n${output}`).toContain(code);
+  const missing = command.expectedOutput.filter(
+    (each) => !each.split('...').every((part) => masked(output).includes(masked(part))),
+  );
+  expect(missing, `${line}\n${output}`).toEqual([]);
+}
+
+/**
+ * Writes a document's files and runs its commands in `folder`. `lineOf` returns the line to run for a
+ * command, or null to skip it. Returns the names of the files.
+ */
+export async function followBlocks(
+  path: string,
+  folder: string,
+  jobs: Job[],
+  lineOf: (command: Command) => string | null,
+): Promise<string[]> {
+  const files: string[] = [];
+  for (const { language, text } of blocksOf(path)) {
+    if (fileLanguages.includes(language)) {
+      files.push(/^(?:\/\/|--) (\S+)/.exec(text)?.[1] as string);
+      write(folder, { [files.at(-1) as string]: text });
+    } else if (language !== 'text')
+      for (const command of commandsOf(language, text)) {
+        const line = lineOf(command);
+        if (line !== null) await runCommand({ ...command, line }, folder, jobs);
+      }
+  }
+  return files;
+}
