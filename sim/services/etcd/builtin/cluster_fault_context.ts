@@ -11,8 +11,8 @@ import type { AtlasMode } from '../../../world/disk/faults.ts';
 import type { ClientActor } from '../clients/client_actor.ts';
 import type { LogCopies } from '../state/log_copies.ts';
 import { adminRequest, machineAt } from '../state/machine.ts';
-import { type MemberProcess, simulatorToken } from './member/process.ts';
-import type { Transport } from './member/transport.ts';
+import type { MemberProcess } from './member/process.ts';
+import { simulatorToken, type Transport } from './member/transport.ts';
 import { adminEndpoint, type World } from '../state/world.ts';
 import type { ClusterRequest, EtcdFaultContext, FailpointEffect, Forgery } from '../faults/context.ts';
 

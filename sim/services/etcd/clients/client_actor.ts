@@ -52,7 +52,6 @@ import {
   toTextResult,
   textRequests,
 } from './call_history.ts';
-import { simulatorToken } from '../builtin/member/process.ts';
 import type { CallResult, WorkloadClient } from '../workload/scenario.ts';
 import type { StreamEnvelope, WatchTransport } from '../builtin/member/streams.ts';
 import type { RequestEnvelope, ResponseEnvelope } from '../builtin/member/transport.ts';
@@ -90,6 +89,8 @@ export interface ClientTransport {
   /** The client stops waiting for the response at `deadlineNs`. */
   sendRequest(cause: number, to: number, envelope: RequestEnvelope, deadlineNs: number): void;
   readonly watches: Pick<WatchTransport, 'open' | 'toMember' | 'clientDown'>;
+  /** A token with root's permissions that needs no password. Upstream etcd has none. */
+  readonly rootToken?: ByteString;
 }
 
 interface ClientProcess {
@@ -445,10 +446,10 @@ export class ClientActor implements ClientPorts {
 
   /**
    * The auth token to send if the client library has none. With an imported data directory the passwords are
-   * unknown, so clients use a built-in token with root's permissions.
+   * unknown, so clients use the transport's root token.
    */
   private get ownToken(): ByteString | undefined {
-    return this.world.options.imported === undefined ? undefined : simulatorToken;
+    return this.world.options.imported === undefined ? undefined : this.transport.rootToken;
   }
 
   openStream(to: NodeId, window: number, token: ByteString | undefined): StreamId {

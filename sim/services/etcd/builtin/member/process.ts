@@ -68,7 +68,7 @@ import { memberSettingsOf } from '../../state/knobs.ts';
 import { MemberViewer } from './member_view.ts';
 import { Observation, type SyncsDone } from './observation.ts';
 import type { PeerResponseEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
-import type { RequestEnvelope, Transport } from './transport.ts';
+import { type RequestEnvelope, simulatorToken, type Transport } from './transport.ts';
 import { adminEndpoint, Ev, type World, type WorldOptions } from '../../state/world.ts';
 
 interface OpenRequest {
@@ -859,9 +859,6 @@ interface ArrivedSnapshot {
   readonly message: Message;
   readonly database: Uint8Array;
 }
-
-/** The auth token of the simulator's own requests. It has root's permissions. */
-export const simulatorToken = fromText('world.0');
 
 class SimulatorTokens extends TrackedTokens {
   override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {

@@ -10,7 +10,7 @@
  */
 import type { ClientRequest, ClientResponse } from '../../../../../core/api/rpcs.ts';
 import { assert } from '../../../../../core/base/assert.ts';
-import type { ByteString } from '../../../../../core/base/bytes.ts';
+import { type ByteString, fromText } from '../../../../../core/base/bytes.ts';
 import { crc32c } from '../../../../../core/base/crc32c.ts';
 import type { RequestId } from '../../../../../core/base/ids.ts';
 import { ProtobufError } from '../../../../../core/base/protobuf.ts';
@@ -97,9 +97,13 @@ const reasonCode = Object.fromEntries(dropReasons.map((name, code) => [name, cod
   Record<DropReason, number>
 >;
 
+/** The auth token of the simulator's own requests. It has root's permissions. */
+export const simulatorToken = fromText('world.0');
+
 export class Transport {
   private readonly world: World;
 
+  readonly rootToken = simulatorToken;
   readonly peers: PeerCallTransport;
   readonly watches: WatchTransport;
   readonly corruption: Corruption;
