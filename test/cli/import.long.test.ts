@@ -3,13 +3,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readRunFile } from '../../sim/files/run_files.ts';
-import { requestOf } from '../../cli/shared/run_selection.ts';
+import { readImports } from '../../cli/data_directory/import_directory.ts';
+import { loader, requestOf } from '../../cli/shared/run_selection.ts';
+import { mixedRegisters, registers } from '../../scenarios/api.ts';
 import { openRun } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { storeOf, writeImage } from '../storage/directories.ts';
 import { memberDirectory } from './member_directory.ts';
 import { detcdHere } from './run_here.ts';
-import { clusterOf } from '../../sim/services/etcd/service.ts';
+import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 
 let folder = '';
 const at = (name: string): string => join(folder, name);
@@ -107,6 +109,27 @@ describe('detcd import', () => {
     const keys = linearizations.map(({ key }) => key).filter((key) => key !== 'detcd-final');
     expect(keys.length).toBeGreaterThan(0);
     for (const key of keys) expect(key).toMatch(/^detcd\/[0-9a-f]{8}\/key\d$/);
+  });
+
+  it('does not check an imported key that a call outside the workload reads', () => {
+    const reading: EtcdScenario = {
+      name: 'reading',
+      machines: { etcd: etcd({ members: 1 }) },
+      clients: 1,
+      durationMs: 3000,
+      workload: registers(mixedRegisters),
+      *nemesis(nemesis) {
+        yield* nemesis.untilLeader();
+        for (const key of ['key0', 'key1', 'key2']) nemesis.call(1, { kind: 'get', key });
+      },
+    };
+    const { info } = openRun({
+      scenario: loader.loadObject(reading, import.meta.filename),
+      seed: '1',
+      imported: readImports('import', [at('n1')]).map(({ directory }) => directory),
+    }).close();
+    expect(info.verdict.violations).toEqual([]);
+    expect(info.linearizations.some(({ key }) => key.startsWith('detcd/'))).toBe(true);
   });
 
   it('can import an export of an imported run', () => {

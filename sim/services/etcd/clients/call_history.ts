@@ -62,6 +62,7 @@ import {
 } from '../checkers/history/etcd_history.ts';
 import type { Operation } from '../../../checkers/history/operation.ts';
 import type { KvInput, KvOperation } from '../../../checkers/history/registers.ts';
+import { finalKey } from '../../../run/workload/partial_workload.ts';
 import { Kind, operationKindNames, statusNames, type WatchedChange } from '../../../trace/kinds.ts';
 import { Attempts, type CallProblem } from '../invariants/response_invariants.ts';
 import type { World } from '../state/world.ts';
@@ -126,6 +127,8 @@ export class CallHistory {
    * may have written. Null stands for calls that may have changed anything, including users and roles.
    */
   readonly gaps = new Map<ByteString | null, StructuredMessage>();
+  /** The prefix of the keys that are known to be absent at the start. Other keys may have been imported. */
+  freshPrefix = '';
   /** Allocates the next operation id. Ids start at 1. */
   readonly nextId: () => number;
   private sequence = 0;
@@ -785,9 +788,9 @@ function outcomeOf({ request, outcome }: RecordedCall): EtcdOperation['outcome']
 /**
  * Returns the single-key operations, for checking each key as a separate register. A key is left out if
  * another kind of operation, such as a range delete or a multi-key txn, may have written it. So is a key
- * that a call in one of the history's gaps may have written.
+ * that a call in one of the history's gaps may have written, or that may have been imported.
  */
-export function registersOf({ calls, gaps }: CallHistory): KvOperation[] {
+export function registersOf({ calls, gaps, freshPrefix }: CallHistory): KvOperation[] {
   const registers: KvOperation[] = [];
   const written = new Set<string>();
   const ranges: { readonly key: ByteString; readonly range_end?: ByteString }[] = [...gaps.keys()].map(
@@ -808,8 +811,10 @@ export function registersOf({ calls, gaps }: CallHistory): KvOperation[] {
     if (register !== null) registers.push(call.isText ? withAbsentKey(register) : register);
     else if (operation.outcome.status !== 'fail') addWrites(call.request);
   }
-  if (written.size + ranges.length === 0) return registers;
+  if (written.size + ranges.length === 0 && freshPrefix === '') return registers;
   return registers.filter(({ input: { key } }) => {
+    // The recovery phase writes its key before it reads it.
+    if (!key.startsWith(freshPrefix) && key !== finalKey) return false;
     const bytes = fromText(key);
     return !written.has(key) && !ranges.some((each) => inRange(bytes, each.key, each.range_end));
   });

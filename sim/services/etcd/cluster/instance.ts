@@ -51,11 +51,12 @@ export function createInstance(
   const { world, copies } = cluster;
   const { knobs = {}, imported } = world.options;
   const records = imported?.map(recordOf);
+  if (records !== undefined) cluster.history.freshPrefix = clientPrefix(records);
   const recovery = new Recovery(cluster, inspector);
   return {
     ...faultHooksOf(cluster),
     state: stateOf(cluster, inspector),
-    clients: clientsOf(cluster, recovery, records === undefined ? '' : clientPrefix(records)),
+    clients: clientsOf(cluster, recovery, cluster.history.freshPrefix),
     recordedOptions: {
       ...(Object.keys(knobs).length > 0 && { knobs }),
       ...(records && { imported: records }),
