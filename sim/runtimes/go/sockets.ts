@@ -31,7 +31,7 @@ class Socket implements Descriptor {
   readonly isPollable = true;
   readonly number: number;
   readonly network: string;
-  readonly options = new Map<string, number>();
+  readonly options: Map<string, number>;
   connection: TcpSocket | null = null;
   listener: (TcpListener & { readonly address: SocketAddress }) | null = null;
   /** The connections that wait for `accept`. */
@@ -41,9 +41,11 @@ class Socket implements Descriptor {
   private peeked = Buffer.alloc(0);
   private readonly kernel: Kernel;
 
-  constructor(kernel: Kernel, network: string) {
+  /** As on Linux, an accepted socket inherits the options of its listener. */
+  constructor(kernel: Kernel, network: string, inherited?: Socket['options']) {
     this.kernel = kernel;
     this.network = network;
+    this.options = new Map(inherited);
     this.number = kernel.descriptors.add(this);
     kernel.host.descriptors.add('socket');
   }
@@ -59,11 +61,16 @@ class Socket implements Descriptor {
   attach(connection: TcpSocket): void {
     this.connection = connection;
     connection.watch(() => this.kernel.notify(this.number));
+    this.applyKeepAlive();
   }
 
   setOption(name: string, value: number): void {
+    this.options.set(name, value);
+    this.applyKeepAlive();
+  }
+
+  private applyKeepAlive(): void {
     const { options } = this;
-    options.set(name, value);
     const { idleSeconds, intervalSeconds, probes } = defaultKeepAlive;
     if ((options.get(Option.keepAlive) ?? 0) === 0) this.connection?.setKeepAlive(null);
     else
@@ -188,12 +195,12 @@ export function socketCalls(
       const error = connection.takeConnectError();
       return error === null ? 0 : Errno[error];
     }),
-    sock_accept: onSocket(({ backlog, network }, _flags: number, resultAt: number) => {
+    sock_accept: onSocket(({ backlog, network, options }, _flags: number, resultAt: number) => {
       // Linux allocates the descriptor first. The connection stays in the backlog.
       if (!host.descriptors.admits()) return Errno.EMFILE;
       const connection = backlog.shift();
       if (connection === undefined) return Errno.EAGAIN;
-      const accepted = new Socket(kernel, network);
+      const accepted = new Socket(kernel, network, options);
       accepted.attach(connection);
       return memory.setUint32(resultAt, accepted.number);
     }),
