@@ -32,9 +32,9 @@ function load(): BrowserScenario {
     throw new UsageError(`${problem}\n${bundled.error}`);
   }
   const { name, machines } = loader.load(path);
-  if (withoutCombinations(machines).some(({ kind }) => ['node', 'postgres', 'redis'].includes(kind)))
+  if (withoutCombinations(machines).some(({ kind }) => ['node', 'go', 'postgres', 'redis'].includes(kind)))
     throw new UsageError(
-      `${path}: node(), postgres() and redis() services can't run in a browser. ${runInstead}`,
+      `${path}: node(), go(), postgres() and redis() services can't run in a browser. ${runInstead}`,
     );
   return { name, script: scriptOf(name, bundled.code) };
 }

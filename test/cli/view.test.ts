@@ -7,6 +7,8 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { readViewerFile } from '../../cli/shared/viewer_files.ts';
 import { root } from '../tidy/sources.ts';
+import { folderWith } from '../runtimes/go/support.ts';
+import { installIn } from '../search/swarm/my_scenario.ts';
 import { bin } from './run_here.ts';
 import { itLong } from '../runs.ts';
 
@@ -39,6 +41,21 @@ itLong('takes a file after --host for the file, not for the address', () => {
   const file = join(root, 'docs');
   const { stderr } = spawnSync(process.execPath, [bin, 'view', '--host', file], { encoding: 'utf8' });
   expect(stderr).not.toContain('not an address');
+});
+
+itLong('refuses to run a Go program live', () => {
+  const cwd = folderWith({
+    'app.mjs':
+      "import { go } from 'detcd';\nexport default { machines: { app: go('example.com/app@v1.0.0') } };",
+  });
+  installIn(cwd);
+  const { status, stderr } = spawnSync(process.execPath, [bin, 'view', './app.mjs'], {
+    cwd,
+    encoding: 'utf8',
+    timeout: 20_000,
+  });
+  expect(status).toBe(2);
+  expect(stderr).toContain("can't run in a browser");
 });
 
 it('serves every page of the docs that the start page links to', async () => {
