@@ -25,9 +25,9 @@ export type Overlay = Map<string, string>;
 /** The name of an added file. Its suffix is a build constraint. */
 const addedName = 'detcd_wasip1.go';
 
-const own = (name: string): string =>
+/** Returns the source of a file in `overlay/`. */
+export const overlayFile = (name: string): string =>
   readFileSync(fileURLToPath(new URL(`sim/runtimes/go/overlay/${name}`, packageRoot)), 'utf8');
-export { own as overlayFile };
 
 const unsupported = (feature: string): string => `SimUnsupported("${feature}")`;
 
@@ -139,7 +139,7 @@ export function standardOverlay({ root, version }: Toolchain): Overlay {
         new RegExp(`^func (?:\\([^)]*\\) )?${name}\\(.*?\\{`, 'm'),
         (head) => `${head} ${statement};`,
       );
-  edit('runtime/rt0_wasip1_wasm.s', /^TEXT _rt0_wasm_wasip1\(.*/m, () => own('pause.s'));
+  edit('runtime/rt0_wasip1_wasm.s', /^TEXT _rt0_wasm_wasip1\(.*/m, () => overlayFile('pause.s'));
   // One thread needs no barrier, so the compiler may inline these. `Casp1` would bring a write barrier along.
   edit('internal/runtime/atomic/atomic_wasm.go', /^\/\/go:noinline(?=\nfunc (?!Casp1))/gm, () => '//');
   edit('net/fd_fake.go', /netfd = newFD.*/, (line) => `${line}; netfd.simName(fd)`);
@@ -152,13 +152,16 @@ export function standardOverlay({ root, version }: Toolchain): Overlay {
   for (const file of ['net/udp', 'net/names', 'time/time', 'os/user/user', 'os/exec/exec'])
     overlay.set(
       pathOf(`${posix.dirname(file)}/${posix.basename(file)}_${addedName}`),
-      own(`${posix.basename(file)}.go`),
+      overlayFile(`${posix.basename(file)}.go`),
     );
-  overlay.set(pathOf('runtime/netpoll_wasip1.go'), own('netpoll.go'));
+  overlay.set(pathOf('runtime/netpoll_wasip1.go'), overlayFile('netpoll.go'));
   for (const folder of ['runtime', 'syscall', 'net', 'os/signal'])
-    overlay.set(pathOf(`${folder}/${addedName}`), own(`${folder.replace('os/', '')}.go`));
+    overlay.set(pathOf(`${folder}/${addedName}`), overlayFile(`${folder.replace('os/', '')}.go`));
   for (const name of ['sync', 'time'])
-    overlay.set(pathOf(`${name}/${addedName}`), own('point.go').replace('package sync', `package ${name}`));
+    overlay.set(
+      pathOf(`${name}/${addedName}`),
+      overlayFile('point.go').replace('package sync', `package ${name}`),
+    );
   portToLinux({
     read(file) {
       edit(file, /^package /m, (same) => same);

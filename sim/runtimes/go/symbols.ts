@@ -155,10 +155,7 @@ export class Symbols {
     const { memory } = this;
     const offset = memory.uint32(this.table(Header.units) + 4 * (memory.uint32(func + Func.unit) + file));
     if (file < 0 || offset === 0xffffffff) return '<unknown>';
-    const start = this.table(Header.files) + offset;
-    let end = start;
-    while (memory.view.getUint8(end) !== 0) end++;
-    return memory.text(start, end - start);
+    return memory.cString(this.table(Header.files) + offset);
   }
 
   /**
