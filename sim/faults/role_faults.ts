@@ -25,13 +25,13 @@ const electionMsMax = 6000;
 class NoLeader extends Error {}
 
 /** The steps from which the attacks on one group are built. */
-class Moves {
+class AttackSteps {
   /** Its `members` are the group's. */
   readonly nemesis: Nemesis;
   readonly random: RandomStream;
   /** Whether an attack has led to an election. */
   hasElected = false;
-  /** The links whose messages are held across the moves, or null. */
+  /** The links whose messages are held across the steps, or null. */
   private held: { readonly from: readonly number[]; readonly to: number } | null = null;
   /** The members that only other members can reach. */
   private readonly hidden = new Set<number>();
@@ -95,7 +95,7 @@ class Moves {
    * Lets a leader take this many requests, and no more. It cannot replicate them, and meanwhile the others
    * cannot elect another leader.
    */
-  *strand(leader: number, requests: number): Script {
+  *isolateLeader(leader: number, requests: number): Script {
     const { outsiders } = this;
     this.connectOnly([]);
     yield* this.hideOnly();
@@ -154,90 +154,90 @@ class Moves {
 }
 
 /** Isolates the leader until the others have elected another one and have served clients for a while. */
-function* deposeLeader(moves: Moves, leader: number): Script {
-  yield* moves.elect(moves.nemesis.peers(leader));
-  yield* moves.nemesis.sleepBetween(100, 1500);
+function* deposeLeader(steps: AttackSteps, leader: number): Script {
+  yield* steps.elect(steps.nemesis.peers(leader));
+  yield* steps.nemesis.sleepBetween(100, 1500);
 }
 
 /**
  * Isolates one new leader after another, each at once or after its first messages. A new leader may not have
  * applied its log yet, and the logs diverge.
  */
-function* huntLeaders(moves: Moves, first: number): Script {
-  const { random } = moves;
+function* huntLeaders(steps: AttackSteps, first: number): Script {
+  const { random } = steps;
   let [previous, leader] = [0, first];
   for (let left = random.between(2, 8); left > 0; left--) {
     const requests = random.pick([0, 0, 1, 1, 3]);
-    yield* requests === 0 ? moves.hideOnly() : moves.strand(leader, requests);
-    const voters = moves.quorum(previous !== 0 && random.chance(3, 4) ? [previous] : [], leader);
-    [previous, leader] = [leader, yield* moves.elect(voters)];
-    yield* moves.afterMessages(leader, 'receive', random.pick([0, 0, 0, 2, 3, 5, 8]), voters);
+    yield* requests === 0 ? steps.hideOnly() : steps.isolateLeader(leader, requests);
+    const voters = steps.quorum(previous !== 0 && random.chance(3, 4) ? [previous] : [], leader);
+    [previous, leader] = [leader, yield* steps.elect(voters)];
+    yield* steps.afterMessages(leader, 'receive', random.pick([0, 0, 0, 2, 3, 5, 8]), voters);
   }
-  yield* moves.strand(leader, 2);
+  yield* steps.isolateLeader(leader, 2);
 }
 
 /**
  * Holds the responses to a leader until the same member leads in a later term. Meanwhile a rival replaces the
  * entries that they are about:
  *
- *     leader      leads, stranded            leads, replicates               overwritten  leads, stranded
- *     rival                        leads, stranded              leads
+ *     leader      leads, isolated            leads, replicates               overwritten  leads, isolated
+ *     rival                        leads, isolated              leads
  *     followers                                 acknowledge . . . . . . . held . . . . . . . . . . . . -->
  */
-function* holdResponses(moves: Moves, first: number): Script {
-  const { nemesis, random } = moves;
+function* holdResponses(steps: AttackSteps, first: number): Script {
+  const { nemesis, random } = steps;
   const requests = random.between(3, 5);
-  yield* moves.strand(first, requests);
-  const voters = moves.quorum([], first);
-  const rival = yield* moves.elect(voters);
-  yield* moves.strand(rival, 1);
+  yield* steps.isolateLeader(first, requests);
+  const voters = steps.quorum([], first);
+  const rival = yield* steps.elect(voters);
+  yield* steps.isolateLeader(rival, 1);
   const others = [first, ...voters.filter((each) => each !== rival)];
-  const leader = yield* moves.elect(others);
+  const leader = yield* steps.elect(others);
   const followers = others.filter((each) => each !== leader);
   // The first response to a new leader is often a rejection, after which it sends the entries.
-  yield* moves.holdAfter(random.pick([0, 1, 1, 1, 1, 2]), followers, leader);
+  yield* steps.holdAfter(random.pick([0, 1, 1, 1, 1, 2]), followers, leader);
   yield* nemesis.sleepBetween(10, 30);
-  const second = yield* moves.elect([rival, ...followers]);
+  const second = yield* steps.elect([rival, ...followers]);
   const rest = nemesis.peers(...followers);
   // In a group of even size, the held followers are half of the members.
   if (rest.length < nemesis.majority) return;
-  moves.connectOnly(rest);
-  yield* moves.hideOnly(...nemesis.members);
+  steps.connectOnly(rest);
+  yield* steps.hideOnly(...nemesis.members);
   yield* nemesis.sleep(250);
   // The member that hears nothing from the leader is the first to time out.
   nemesis.partitionOneWay([second], [leader]);
   yield* nemesis.untilBoundary({ kind: 'term', machine: leader }, electionMsMax);
-  if ((yield* moves.elect(rest)) !== leader) return;
-  yield* moves.strand(leader, requests);
-  moves.releaseHeld();
+  if ((yield* steps.elect(rest)) !== leader) return;
+  yield* steps.isolateLeader(leader, requests);
+  steps.releaseHeld();
   yield* nemesis.sleep(20);
-  yield* deposeLeader(moves, leader);
+  yield* deposeLeader(steps, leader);
 }
 
 /**
  * Lets some members fall behind until another one renames a file, which is how a snapshot is usually saved.
  * They then hold an election with that member. Returns its winner, and those members.
  */
-function* electWithLaggards(moves: Moves, first: number): Script<[leader: number, laggards: number[]]> {
-  const { nemesis } = moves;
-  const quorum = moves.quorum([first]);
+function* electWithLaggards(steps: AttackSteps, first: number): Script<[leader: number, laggards: number[]]> {
+  const { nemesis } = steps;
+  const quorum = steps.quorum([first]);
   const laggards = nemesis.peers(...quorum);
-  moves.connectOnly(quorum);
+  steps.connectOnly(quorum);
   yield* nemesis.sleep(300);
   const renamed = yield* nemesis.untilBoundary({ kind: 'rename', machine: quorum }, 2000);
-  const voter = renamed?.machine ?? moves.random.pick(quorum);
-  moves.connectOnly([]);
-  yield* moves.hideOnly(voter);
-  const leader = yield* moves.elect(moves.quorum([voter, ...laggards]));
-  yield* moves.hideOnly();
+  const voter = renamed?.machine ?? steps.random.pick(quorum);
+  steps.connectOnly([]);
+  yield* steps.hideOnly(voter);
+  const leader = yield* steps.elect(steps.quorum([voter, ...laggards]));
+  yield* steps.hideOnly();
   return [leader, laggards.filter((each) => each !== leader)];
 }
 
 /** Goes on to delay some of the messages with which the laggards catch up, until they have moved on. */
-function* delayCatchUp(moves: Moves, first: number): Script {
-  const { nemesis, random } = moves;
-  const [leader, laggards] = yield* electWithLaggards(moves, first);
-  yield* moves.afterMessages(leader, 'receive', random.pick([0, 1, 1, 1, 2]), laggards);
+function* delayCatchUp(steps: AttackSteps, first: number): Script {
+  const { nemesis, random } = steps;
+  const [leader, laggards] = yield* electWithLaggards(steps, first);
+  yield* steps.afterMessages(leader, 'receive', random.pick([0, 1, 1, 1, 2]), laggards);
   const delayMinMs = random.between(1000, 3000);
   // A message that may be reordered does not hold up those behind it.
   nemesis.link([leader], laggards, { delayMinMs, reorderPer10k: 10_000 });
@@ -247,55 +247,55 @@ function* delayCatchUp(moves: Moves, first: number): Script {
 }
 
 /** Crashes a deposed leader soon after its successor has replaced the entries that only it had. */
-function* crashDeposed(moves: Moves, leader: number): Script {
-  const { nemesis, random } = moves;
-  yield* moves.strand(leader, random.between(3, 6));
-  yield* moves.strand(yield* moves.elect(nemesis.peers(leader)), 1);
-  yield* moves.hideOnly(...nemesis.members);
-  moves.connectOnly(nemesis.members);
+function* crashDeposed(steps: AttackSteps, leader: number): Script {
+  const { nemesis, random } = steps;
+  yield* steps.isolateLeader(leader, random.between(3, 6));
+  yield* steps.isolateLeader(yield* steps.elect(nemesis.peers(leader)), 1);
+  yield* steps.hideOnly(...nemesis.members);
+  steps.connectOnly(nemesis.members);
   yield* nemesis.untilBoundary({ kind: 'write', machine: leader }, 1000);
   yield* nemesis.sleepBetween(1, random.pick([10, 1000, 1000]));
   yield* powerLosses(nemesis, leader);
 }
 
 /** Holds the votes for a candidate until it campaigns in a later term, and the others have moved on. */
-function* holdVotes(moves: Moves, leader: number): Script {
-  const { nemesis } = moves;
+function* holdVotes(steps: AttackSteps, leader: number): Script {
+  const { nemesis } = steps;
   const voters = nemesis.peers(leader);
-  moves.connectOnly(voters);
+  steps.connectOnly(voters);
   const boundary = yield* nemesis.untilBoundary({ kind: 'term', machine: voters }, electionMsMax);
   if (boundary === null) throw new NoLeader();
   const { machine: candidate } = boundary;
   const others = nemesis.peers(candidate);
   nemesis.hold(others, [candidate]);
   yield* nemesis.sleep(50);
-  yield* moves.elect(others);
+  yield* steps.elect(others);
   yield* nemesis.sleepBetween(300, 1000);
   nemesis.release(others, [candidate]);
   yield* nemesis.sleepBetween(1, 400);
 }
 
 /** Delivers a leader's messages in reverse order to a follower without which it has no majority. */
-function* reverseAppends(moves: Moves, leader: number): Script {
-  const { nemesis, random } = moves;
-  const quorum = moves.quorum([leader]);
+function* reverseAppends(steps: AttackSteps, leader: number): Script {
+  const { nemesis, random } = steps;
+  const quorum = steps.quorum([leader]);
   const follower = quorum.slice(-1);
-  moves.connectOnly(quorum);
+  steps.connectOnly(quorum);
   nemesis.hold([leader], follower);
   for (let left = random.between(2, 8); left > 0; left--) {
     yield* nemesis.sleepBetween(30, 130);
     nemesis.letThrough([leader], follower, { how: 'reversed' });
   }
   yield* nemesis.sleep(10);
-  moves.heal();
-  yield* deposeLeader(moves, leader);
+  steps.heal();
+  yield* deposeLeader(steps, leader);
 }
 
 /** Crashes a member just after its vote, in an election that needs every vote. */
-function* crashVoter(moves: Moves, leader: number): Script {
-  const { nemesis } = moves;
-  const voters = moves.quorum([], leader);
-  moves.connectOnly(voters);
+function* crashVoter(steps: AttackSteps, leader: number): Script {
+  const { nemesis } = steps;
+  const voters = steps.quorum([], leader);
+  steps.connectOnly(voters);
   // Of a program that does not publish its votes, the second member to enter a term is the voter.
   let candidate = 0;
   const boundary = yield* nemesis.untilBoundary(
@@ -307,31 +307,31 @@ function* crashVoter(moves: Moves, leader: number): Script {
     electionMsMax,
   );
   if (boundary === null) throw new NoLeader();
-  yield* moves.afterMessages(boundary.machine, 'send', moves.random.pick([0, 1, 1]), voters);
+  yield* steps.afterMessages(boundary.machine, 'send', steps.random.pick([0, 1, 1]), voters);
   yield* nemesis.sleep(1);
   yield* powerLosses(nemesis, boundary.machine);
 }
 
 /** Crashes a member of a smallest majority as it writes, and has the others elect a leader with it. */
-function* crashReplica(moves: Moves, leader: number): Script {
-  const { nemesis, random } = moves;
-  const quorum = moves.quorum([leader]);
+function* crashReplica(steps: AttackSteps, leader: number): Script {
+  const { nemesis, random } = steps;
+  const quorum = steps.quorum([leader]);
   const victim = random.pick(quorum);
-  moves.connectOnly(quorum);
+  steps.connectOnly(quorum);
   yield* nemesis.untilBoundary({ kind: 'write', machine: victim }, 500);
   yield* nemesis.sleep(random.pick([0.01, 1, 2]));
   nemesis.crash(victim, 'drop');
   yield* nemesis.sleepBetween(5, 20);
   nemesis.restart(victim);
-  yield* moves.elect(moves.quorum([victim, ...nemesis.peers(...quorum)]));
+  yield* steps.elect(steps.quorum([victim, ...nemesis.peers(...quorum)]));
   yield* nemesis.sleepBetween(100, 500);
 }
 
 /** Crashes a deposed leader before it rejoins, so that it has its own entries but no commit index. */
-function* crashStranded(moves: Moves, leader: number): Script {
-  const { nemesis, random } = moves;
-  yield* moves.strand(leader, random.between(1, 3));
-  yield* deposeLeader(moves, leader);
+function* crashIsolated(steps: AttackSteps, leader: number): Script {
+  const { nemesis, random } = steps;
+  yield* steps.isolateLeader(leader, random.between(1, 3));
+  yield* deposeLeader(steps, leader);
   yield* powerLosses(nemesis, leader);
   yield* nemesis.sleepBetween(100, 1500);
 }
@@ -341,7 +341,7 @@ interface Attack {
   readonly families: readonly string[];
   readonly weight: number;
   /** Its faults on links need not be healed. It may throw NoLeader unless a member is down or paused. */
-  readonly run: (moves: Moves, leader: number) => Script;
+  readonly run: (steps: AttackSteps, leader: number) => Script;
 }
 
 const attacks: readonly Attack[] = [
@@ -354,7 +354,7 @@ const attacks: readonly Attack[] = [
   { families: ['crash'], weight: 2, run: crashVoter },
   { families: ['crash'], weight: 2, run: crashReplica },
   { families: ['crash'], weight: 2, run: crashDeposed },
-  { families: ['crash'], weight: 2, run: crashStranded },
+  { families: ['crash'], weight: 2, run: crashIsolated },
   { families: ['pause'], weight: 1, run: ({ nemesis }, leader) => pauseLeader(nemesis, leader) },
 ];
 
@@ -365,8 +365,8 @@ export class RoleFaults {
   private readonly targets: readonly number[];
   private readonly allowed: readonly Attack[];
   /** From 0 to 5. A group is attacked in the seeds with a low number. */
-  private readonly lot: number;
-  private readonly moves = new Map<string, Moves>();
+  private readonly seedBucket: number;
+  private readonly steps = new Map<string, AttackSteps>();
   /** The groups that have failed to elect a leader at their first try. */
   private readonly withoutFailover = new Set<string>();
 
@@ -375,7 +375,7 @@ export class RoleFaults {
     this.nemesis = nemesis;
     this.random = nemesis.random.fork('roles');
     this.targets = targets;
-    this.lot = this.random.below(6);
+    this.seedBucket = this.random.below(6);
     this.allowed = attacks.filter((each) =>
       ['partition', ...each.families].every((family) => families.includes(family)),
     );
@@ -383,7 +383,9 @@ export class RoleFaults {
 
   /** Whether this seed has nothing but attacks now, so that many fit in and no other fault upsets one. */
   get isExclusive(): boolean {
-    return this.lot < 2 && this.groups().some(([, { members }]) => members.length === this.targets.length);
+    return (
+      this.seedBucket < 2 && this.groups().some(([, { members }]) => members.length === this.targets.length)
+    );
   }
 
   /** Returns the groups to attack now. */
@@ -394,7 +396,7 @@ export class RoleFaults {
         allowed.length > 0 &&
         group.members.length > 2 &&
         // A service that runs alongside other programs is seldom the code under test.
-        this.lot < (group.members.length === targets.length ? 4 : 1) &&
+        this.seedBucket < (group.members.length === targets.length ? 4 : 1) &&
         group.members.every((member) => targets.includes(member)) &&
         !this.withoutFailover.has(name) &&
         group.leader() !== 0,
@@ -415,18 +417,19 @@ export class RoleFaults {
     const attack = pickWeighted(random, this.allowed, ({ weight }) => weight);
     if (attack === undefined) return false;
     const [name, group] = random.pick(groups);
-    const moves = this.moves.get(name) ?? new Moves(nemesis.internals.createNemesis(name, `roles/${name}`));
-    this.moves.set(name, moves);
+    const steps =
+      this.steps.get(name) ?? new AttackSteps(nemesis.internals.createNemesis(name, `roles/${name}`));
+    this.steps.set(name, steps);
     try {
-      yield* attack.run(moves, group.leader());
+      yield* attack.run(steps, group.leader());
     } catch (error) {
       if (!(error instanceof NoLeader)) throw error;
       // Without automatic failover, as in Postgres, more attacks would only wait.
-      if (!moves.hasElected) this.withoutFailover.add(name);
+      if (!steps.hasElected) this.withoutFailover.add(name);
     }
     // Leave the last boundary, so that it does not become the trigger of the repair.
     yield* nemesis.sleep(1);
-    moves.heal();
+    steps.heal();
     return true;
   }
 }

@@ -17,7 +17,13 @@ import { msg, type StructuredMessage } from '../../base/message.ts';
 import { dataText } from '../linearizability/model.ts';
 import type { ConsensusProperty } from './guarantees.ts';
 import { isBehind, isEntry, type LogEnd, type LogEntry, PublishedLog } from './published_log.ts';
-import { type Breach, describeTwoVotes, inSnapshot, RaftSafety, type SettledEntry } from './raft_safety.ts';
+import {
+  describeTwoVotes,
+  inSnapshot,
+  RaftSafety,
+  type SafetyViolation,
+  type SettledEntry,
+} from './raft_safety.ts';
 
 /** A member's state. An absent field is unchanged, or unknown. Members are machine numbers. */
 export interface PublishedState {
@@ -215,8 +221,12 @@ export class ConsensusChecker {
     return members.toSorted((a, b) => a - b).map((member) => this.host.nameOf(member));
   }
 
-  private reportBreach(property: ConsensusProperty, breach: Breach | null, rule: StructuredMessage): void {
-    if (breach !== null) this.host.report(property, breach.description, rule);
+  private reportIfAny(
+    property: ConsensusProperty,
+    violation: SafetyViolation | null,
+    rule: StructuredMessage,
+  ): void {
+    if (violation !== null) this.host.report(property, violation.description, rule);
   }
 
   // --- Terms, votes and elections
@@ -280,14 +290,19 @@ export class ConsensusChecker {
   private onElected(replica: Replica): void {
     const { member, term, log } = replica;
     this.host.onChange({ kind: 'lead', member, term });
-    this.reportBreach('electionSafety', this.safety.addLeader(member, term), rules.oneVote);
+    this.reportIfAny('electionSafety', this.safety.addLeader(member, term), rules.oneVote);
     if (replica.hasVote) {
       if (!this.votersFor(member, term).includes(member)) this.addBallot(replica, member);
       this.checkVotes(member, term);
     }
     if (!replica.hasLog) return;
-    const breach = this.safety.checkLeaderHas(member, term, (index) => log.termAt(index), this.lastCommitted);
-    this.reportBreach('leaderCompleteness', breach, rules.restriction);
+    const violation = this.safety.checkLeaderHas(
+      member,
+      term,
+      (index) => log.termAt(index),
+      this.lastCommitted,
+    );
+    this.reportIfAny('leaderCompleteness', violation, rules.restriction);
     if (replica.hasVote) this.checkRestriction(replica);
   }
 
@@ -446,8 +461,8 @@ export class ConsensusChecker {
     for (let index = from; index <= log.lastIndex; index++) {
       const [term, previousTerm] = [log.termAt(index), this.knownTermAt(replica, index - 1)];
       if (term === inSnapshot || previousTerm === undefined) continue;
-      const breach = this.safety.addEntry(member, index, term, previousTerm, log.hashes[index] as number);
-      if (breach !== null) return this.reportBreach('logMatching', breach, rules.consistencyCheck);
+      const violation = this.safety.addEntry(member, index, term, previousTerm, log.hashes[index] as number);
+      if (violation !== null) return this.reportIfAny('logMatching', violation, rules.consistencyCheck);
     }
   }
 

@@ -20,7 +20,7 @@ export type LogReader = (index: number) => number;
 export type SettledEntry = readonly [index: number, term: number, duringTerm: number];
 
 /** A violation, and the members that it is about. */
-export interface Breach {
+export interface SafetyViolation {
   readonly description: StructuredMessage;
   readonly members: readonly number[];
 }
@@ -60,7 +60,7 @@ export class RaftSafety {
   }
 
   /** Records a leader, and checks that its term has had no other. */
-  addLeader(member: number, term: number): Breach | null {
+  addLeader(member: number, term: number): SafetyViolation | null {
     const other = this.leaders.get(term) ?? member;
     this.leaders.set(term, member);
     if (other === member) return null;
@@ -76,7 +76,13 @@ export class RaftSafety {
    * Records an entry that a member appends or reads at startup, and checks log matching. `previousTerm` is
    * the term of the preceding entry, and `hash` is a hash of the entry's content.
    */
-  addEntry(member: number, index: number, term: number, previousTerm: number, hash: number): Breach | null {
+  addEntry(
+    member: number,
+    index: number,
+    term: number,
+    previousTerm: number,
+    hash: number,
+  ): SafetyViolation | null {
     const rival = this.entriesByIndex[index];
     let known = rival;
     while (known !== undefined && known.term !== term) known = known.rival;
@@ -104,7 +110,7 @@ export class RaftSafety {
     termAt: LogReader,
     [index, term, duringTerm]: SettledEntry,
     status?: StructuredMessage,
-  ): Breach | null {
+  ): SafetyViolation | null {
     // Leader completeness covers only entries committed in earlier terms. A candidate can win an old term
     // after a newer term has already committed entries, and need not have those.
     if (index === 0 || duringTerm >= leaderTerm) return null;

@@ -24,10 +24,10 @@ import {
 import { msg, type PendingMessage, type StructuredMessage } from '../../../base/message.ts';
 import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
 import {
-  type Breach,
   inSnapshot,
   type LogReader,
   RaftSafety,
+  type SafetyViolation,
   type SettledEntry,
 } from '../../../checkers/consensus/raft_safety.ts';
 import type { Property } from '../../../trace/violation.ts';
@@ -215,9 +215,9 @@ export class Invariants {
   }
 
   /** Counts a check of `safety`, and records its violation if it has found one. */
-  private record(invariant: InvariantName, breach: Breach | null): void {
+  private record(invariant: InvariantName, violation: SafetyViolation | null): void {
     this.checkCounts[invariant]++;
-    if (breach !== null) this.violate(invariant, breach.description, breach.members);
+    if (violation !== null) this.violate(invariant, violation.description, violation.members);
   }
 
   /** Called when a member becomes leader. `termAt` reads its log. */
