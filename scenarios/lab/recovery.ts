@@ -70,7 +70,7 @@ export class RecoveryChecks {
     for (const member of minority)
       world.addServiceEvent(
         member,
-        msg('lab/partitioned', "is cut off from the majority by the stage's last check"),
+        msg('lab/partitioned', "is partitioned from the majority by the stage's last check"),
       );
     if (this.awaitLeader() && this.awaitResponse()) this.awaitLag();
     this.partitioned = [];
