@@ -33,6 +33,14 @@ it('loads JSON, computed names and missing optional modules', () => {
   expect(logsOf(files)).toEqual(['1 2 true absent']);
 });
 
+it('loads the import and export assignments of CommonJS', () => {
+  const files = {
+    'a.ts': `import b = require('./b'); import { sep } from 'path'; console.log(b, sep);`,
+    'b.ts': `export = 5;`,
+  };
+  expect(logsOf(files)).toEqual(['5 /']);
+});
+
 it('lazily imports a cycle with top-level await', () => {
   const files = {
     'a.ts': `console.log('a'); console.log((await import('./b.ts')).b);`,

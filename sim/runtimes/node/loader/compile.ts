@@ -155,16 +155,22 @@ function compileTypeScript(source: Source): CompiledModule {
 /** A TypeScript file is CommonJS if `tsc` would emit that. Otherwise its syntax decides. */
 function translate(source: Source, options: TsConfigJson.CompilerOptions): Translation {
   const { filename, packageType } = source;
-  const asModule = runSwc(source, options, { type: 'es6' });
+  const asCommonJs = (): Translation => runSwc(source, options, { type: 'commonjs', ignoreDynamic: true });
+  const mayBeCommonJs = filename.endsWith('.cts') || (!filename.endsWith('.mts') && packageType !== 'module');
+  let asModule;
+  try {
+    asModule = runSwc(source, options, { type: 'es6' });
+  } catch (error) {
+    // Only CommonJS has `import x = require()` and `export =`. A syntax error is thrown again.
+    if (mayBeCommonJs) return asCommonJs();
+    throw error;
+  }
   const record = transformEsm(filename, asModule.code);
   const isPlain = record.requests.length === 0 && record.exports.length === 0;
-  const prefersCommonJs =
-    !filename.endsWith('.mts') &&
-    packageType !== 'module' &&
-    (isPlain || /^(?:commonjs|node)/i.test(options.module ?? ''));
+  const prefersCommonJs = mayBeCommonJs && (isPlain || /^(?:commonjs|node)/i.test(options.module ?? ''));
   const isCommonJs = filename.endsWith('.cts') || record.assignsModuleExports || prefersCommonJs;
   if (!isCommonJs || record.hasTopLevelAwait || record.usesImportMeta) return { ...asModule, record };
-  return runSwc(source, options, { type: 'commonjs', ignoreDynamic: true });
+  return asCommonJs();
 }
 
 function runSwc({ filename, text }: Source, options: TsConfigJson.CompilerOptions, module: Swc.ModuleConfig) {
