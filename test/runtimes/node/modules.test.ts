@@ -115,6 +115,10 @@ const cases: Record<string, Files> = {
     'b.json': '0',
     'c.js': '',
   },
+  'a top-level await in a package without a type': {
+    'a.js': `console.log(await 1); await import('./b.js')`,
+    'b.js': `for await (const each of [2]) console.log(each)`,
+  },
   'paths in stack traces': {
     'a.cjs': `console.log(new Error().stack.includes(__filename), require('./b.mjs').at);
       Error.prepareStackTrace = (_, frames) => frames; console.log(new Error().stack[0].getFileName() === __filename);`,

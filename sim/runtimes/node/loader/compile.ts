@@ -117,9 +117,13 @@ function compileJavaScript(source: Source): CompiledModule {
     return { ...traits, run: toFunction(source, text, commonJsParameters) };
   } catch (error) {
     // Like Node, detect the syntax of a file whose package has no `type`.
-    if (isCjs || packageType === 'commonjs' || !/import|export|await|declared/.test(String(error)))
-      throw error;
-    return asModule();
+    if (isCjs || packageType === 'commonjs') throw error;
+    try {
+      return asModule();
+    } catch (moduleError) {
+      // It is invalid in both formats, so report the error of the one that it seems to have.
+      throw /import|export|await|declared/.test(String(error)) ? moduleError : error;
+    }
   }
 }
 
