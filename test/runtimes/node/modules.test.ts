@@ -119,6 +119,9 @@ const cases: Record<string, Files> = {
     'a.js': `console.log(await 1); await import('./b.js')`,
     'b.js': `for await (const each of [2]) console.log(each)`,
   },
+  'minified assignments to an export': {
+    'a.mjs': `export let n=0;function up(){return++n}if(n);else[n]=[5];console.log(up())`,
+  },
   'paths in stack traces': {
     'a.cjs': `console.log(new Error().stack.includes(__filename), require('./b.mjs').at);
       Error.prepareStackTrace = (_, frames) => frames; console.log(new Error().stack[0].getFileName() === __filename);`,

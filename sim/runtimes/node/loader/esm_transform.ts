@@ -180,7 +180,9 @@ export class EsmTransform {
     const reports = changed.map((index) => `$detcd.set(${index},`).join('');
     const closers = ')'.repeat(changed.length);
     if (changed.length > 0 && isLoop) this.insert(node.body.start, `{${reports}0${closers};`);
-    else if (changed.length > 0) this.insert(node.start, reports);
+    // Minified code has no space after a keyword: `return++n`.
+    else if (changed.length > 0)
+      this.insert(node.start, /\w/.test(this.text.charAt((node.start ?? 0) - 1)) ? ` ${reports}` : reports);
     for (const child of this.childrenOf(node)) this.visit(child, inner, isInFunction || isFunction);
     if (changed.length > 0) this.insert(node.end, isLoop ? '}' : closers);
   }
