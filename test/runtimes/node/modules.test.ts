@@ -122,6 +122,10 @@ const cases: Record<string, Files> = {
   'minified assignments to an export': {
     'a.mjs': `export let n=0;function up(){return++n}if(n);else[n]=[5];console.log(up())`,
   },
+  'a file that is written after it was resolved': {
+    'a.cjs': `require('fs').writeFileSync(require.resolve('./b.json'), '1'); console.log(require('./b.json'))`,
+    'b.json': '0',
+  },
   'paths in stack traces': {
     'a.cjs': `console.log(new Error().stack.includes(__filename), require('./b.mjs').at);
       Error.prepareStackTrace = (_, frames) => frames; console.log(new Error().stack[0].getFileName() === __filename);`,

@@ -281,6 +281,8 @@ export class Resolver implements FileView {
     folders: readonly string[] = nodeModulePaths(posix.dirname(from)),
   ): string | null {
     if (isBuiltin(request)) return request;
+    // After `require.resolve`, the program may have changed the file.
+    this.lastPeek = null;
     const key = `${kind}\n${from}\n${request}`;
     const known = this.resolutions.get(key);
     if (known !== undefined) return known;
