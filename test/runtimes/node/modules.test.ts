@@ -126,6 +126,13 @@ const cases: Record<string, Files> = {
     'a.cjs': `require('fs').writeFileSync(require.resolve('./b.json'), '1'); console.log(require('./b.json'))`,
     'b.json': '0',
   },
+  'unusual names': {
+    'a.cjs': `const fs = require('fs');
+      fs.writeFileSync(__dirname + '/node_modules/.made.js', 'console.log(1)');
+      require('.made');
+      import('./b%23c.mjs');`,
+    'b#c.mjs': `console.log(2)`,
+  },
   'paths in stack traces': {
     'a.cjs': `console.log(new Error().stack.includes(__filename), require('./b.mjs').at);
       Error.prepareStackTrace = (_, frames) => frames; console.log(new Error().stack[0].getFileName() === __filename);`,

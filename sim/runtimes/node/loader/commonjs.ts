@@ -156,7 +156,7 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
   const { process, resolver, addOns } = loader;
   const lookupPaths = (request: string, parent: Parent): string[] | null => {
     if (isBuiltin(request)) return null;
-    if (request.startsWith('.')) return [posix.dirname(parent?.filename ?? './x')];
+    if (/^\.\.?(?:\/|$)/.test(request)) return [posix.dirname(parent?.filename ?? './x')];
     return [...(parent?.paths ?? []), ...loader.nodePath()];
   };
   const find = (request: string, from: string, folders?: readonly string[]): string | null =>

@@ -28,7 +28,7 @@ export const importExtensions = ['.js', '.json'];
 export function parseSpecifier(specifier: string): readonly [request: string, suffix: string] {
   const [, path, suffix = ''] = /^((?:\.|\/|file:)[^?#]*)(.*)$/s.exec(specifier) ?? [];
   if (path === undefined) return [specifier, ''];
-  return [path.startsWith('file:') ? fileURLToPath(path) : decodeURI(path), suffix];
+  return [path.startsWith('file:') ? fileURLToPath(path) : decodeURIComponent(path), suffix];
 }
 
 /** Loads the modules of one process. */
