@@ -107,6 +107,15 @@ describe('UDP', () => {
     ]);
   });
 
+  it.each([
+    ['8.8.8.8', '10.0.0.1'],
+    ['127.0.0.5', '127.0.0.1'],
+  ])('a socket that connects to %s has the address %s', (peer, own) => {
+    const source = `const socket = require('dgram').createSocket('udp4');
+      socket.connect(53, '${peer}', () => console.log(socket.address().address))`;
+    expect(simulated({ 'a.js': source }).lines).toEqual([own]);
+  });
+
   it.for([
     [{ lossPer10k: 10_000 }, 0],
     [{ duplicatePer10k: 10_000 }, 2],

@@ -3,13 +3,13 @@
  * a negative error number. Node binds a socket before it sends.
  */
 import { msg } from '../../../base/message.ts';
-
 import {
   ipOf,
   isBroadcast,
   isMulticast,
   isWildcard,
   type SocketAddress,
+  sourceFor,
   udpBufferBytes,
   udpPayloadBytesMax,
 } from '../../../world/ports.ts';
@@ -186,9 +186,8 @@ export class UdpHandle implements ActiveHandle {
     const { local, peer } = this;
     if (local === null) return errno('EBADF');
     // Connecting picks the local address.
-    const ip =
-      peer !== null && isWildcard(ipOf(local)) ? ipOf({ ...peer, machine: local.machine }) : ipOf(local);
-    Object.assign(into, formatAddress({ ...local, ip }, this.isIPv6));
+    const own = peer !== null && isWildcard(ipOf(local)) ? sourceFor(peer, local.machine, local.port) : local;
+    Object.assign(into, formatAddress(own, this.isIPv6));
     return 0;
   }
 
