@@ -119,6 +119,8 @@ abstract class SocketHandle extends StreamHandle implements ActiveHandle {
     options: BindOptions,
     create: () => SocketHandle,
   ): Pick<SocketAddress, 'port'> | Refusal {
+    // A server can take over the handle of another, and then listens on it again.
+    if (this.isListening) return { port };
     const { process } = this;
     const onAccept = process.register(
       process.bound((socket: SocketInfo) => {

@@ -61,6 +61,12 @@ const probes = {
     for (let i = 0; i < 2; i++) net.connect(address).on('error', () => {});
     return (await once(server, 'drop'))[0].remoteAddress;
   },
+  async "listen on another server's handle"() {
+    const first = net.createServer();
+    const address = await open(first);
+    await once(net.createServer((socket) => socket.end('second')).listen(first), 'listening');
+    return text(net.connect(address));
+  },
   async 'headersTimeout and requestTimeout'() {
     const options = { requestTimeout: 200, headersTimeout: 100, connectionsCheckingInterval: 20 };
     const address = await open(http.createServer(options, () => {}));
