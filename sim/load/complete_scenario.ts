@@ -91,7 +91,9 @@ function guardMethods<Holder extends object>(file: string, holder: Holder, names
 
 /** The search takes any value for a state, so a `step` that returns no state would accept every history. */
 function guardModel(file: string, given: HistoryModel): HistoryModel {
-  const model = guardMethods(file, given, ['step', ...Object.keys(given)]);
+  // By name, because a copy of a class's instance lacks its methods.
+  const methods = ['step', 'describe', 'describeState', 'part', 'writes', 'key', 'equal', 'fast'];
+  const model = guardMethods(file, given, methods);
   return {
     ...model,
     step(...args) {

@@ -81,6 +81,20 @@ it('a built-in scenario stays built in as an object, but a modified copy does no
   });
 });
 
+it('a model keeps the methods of its class', () => {
+  class Registers {
+    readonly initial = 0;
+    step(state: number): number {
+      return state;
+    }
+    part({ key }: { key: string }): string {
+      return key;
+    }
+  }
+  const { model } = loader.loadObject({ model: new Registers() }, 'a.test.ts');
+  expect(model?.part?.({ key: 'a' })).toBe('a');
+});
+
 it('a loader has only the scenarios and services that its entry point supplies', () => {
   const bare = new ScenarioLoader({ extendService: (service) => service });
   expect(() => bare.load('calm-days')).toThrow('there is no scenario "calm-days"');
