@@ -22,8 +22,9 @@ import {
 import { findTsconfig } from '../runtimes/node/tsconfig.ts';
 import { isOwnFile } from './user_code.ts';
 
-const importPattern = /(?:\bfrom|\b(?:import|require)\s*\(?)\s*(['"`])([^'"`\n$]+)\1/g;
-const typeImport = /\b(?:import|export)\s+type\b[^;'"=]*['"][^'"\n]*['"]/g;
+const importPattern = /(?:\bfrom|\b(?:import|require)\s*\(?)\s*(['"`])((?:(?!\$\{)[^'"`\n])+)\1/g;
+const typeImport =
+  /\b(?:import|export)\s+type\b\s*(?:\{[^{}]*\}|\*(?:\s*as\s+[\w$]+)?|[\w$]+)\s*from\s*['"][^'"\n]*['"]/g;
 const extensions = ['.ts', '.mts', '.js', '.mjs', '.cjs', '.tsx', '.jsx', '.json'];
 const importsByFile = new HostCache<readonly string[]>();
 

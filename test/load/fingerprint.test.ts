@@ -63,6 +63,17 @@ describe('a fingerprint', () => {
     expect(new FingerprintUnion([before, fingerprintOf(folder)]).conflicts).toEqual([names].flat());
   });
 
+  it.each([
+    ["export type { A }\nexport * from './b.js'", ['b.js']],
+    ["// We import type checks here.\nimport './b.js'", ['b.js']],
+    ["import './$c.js'", ['$c.js']],
+    ["import type { A } from './b.js'; import type B from './b.js'; export type * as C from './b.js'", []],
+  ])('of the scenario file %j covers %j', (text, names) => {
+    const folder = project({ ...files, 'a.test.mjs': text, 'b.js': '', '$c.js': '' });
+    const { fingerprint } = load(folder).origin.code;
+    expect(['b.js', '$c.js'].filter((name) => name in fingerprint)).toEqual(names);
+  });
+
   it("covers the environments of machines and clients, and detcd's build", () => {
     const folder = project(files);
     const { code } = load(folder, { app: { A: '1' }, clients: { A: '1' } }).origin;
