@@ -28,7 +28,7 @@ export function findField(file: string, path: FieldPath): string {
 }
 
 function parseFrame(frame: string): { readonly file: string; readonly position: string } | null {
-  const [, file, position = ''] = /^\s+at (?:.*? \()?(.*):(\d+:\d+)\)?$/.exec(frame) ?? [];
+  const [, file, position = ''] = /^\s+at (?:.*? \((?=.*\)$))?(.*):(\d+:\d+)\)?$/.exec(frame) ?? [];
   return file === undefined
     ? null
     : { file: file.startsWith('file:') ? fileURLToPath(file) : file, position };

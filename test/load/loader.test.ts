@@ -1,13 +1,16 @@
 /** A scenario is identified by its origin, and not by its name. */
 import { join } from 'node:path';
+import { compileFunction } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { loader } from '../../cli/shared/run_selection.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { callback, etcd, replay, run } from '../../sim/api/library.ts';
+import { callback, etcd, node, replay, run } from '../../sim/api/library.ts';
 import { readRunFile } from '../../sim/files/run_files.ts';
 import { ScenarioLoader } from '../../sim/load/loader.ts';
+import { callerOf } from '../../sim/load/user_code.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { isBuiltIn } from '../../sim/run/scenario/origin.ts';
+import { framesOf } from '../../sim/run/world/location.ts';
 import { detcdHere, detcdIn } from '../cli/run_here.ts';
 import { itLong } from '../runs.ts';
 import { project } from '../runtimes/node/project.ts';
@@ -117,6 +120,16 @@ itLong("the trace of a test with the `file` option replays with that file or wit
 it("upstream etcd is available inside a service of the user's", () => {
   const machines = { db: { ...etcd({ version: 'no-such-checkout' }), kind: 'mine' } };
   expect(() => run({ machines })).toThrow('no-such-checkout');
+});
+
+it('finds the calling file in a directory with a parenthesis in its name', () => {
+  const folder = project({ 'a (copy)/app.js': '' });
+  const filename = join(folder, 'a (copy)/a.js');
+  const call = (code: string): unknown =>
+    compileFunction(code, ['node', 'callerOf'], { filename })(node, callerOf);
+  expect(call('const called = () => callerOf(called); return called().file')).toBe(filename);
+  expect(() => call("node('./app.js')")).not.toThrow();
+  expect(framesOf(`    at ${filename}:1:2`)).toMatchObject([{ functionName: '' }]);
 });
 
 it('an import that belongs to detcd/extend says so', () => {

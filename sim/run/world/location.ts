@@ -63,7 +63,7 @@ const asyncMark = 'async ';
 function parseUserFrame(text: string): StackFrame | undefined {
   const call = text.trim().slice('at '.length);
   const isAsync = call.startsWith(asyncMark);
-  const match = /^(?:(.*?) \()?(.*):(\d+):\d+\)?$/.exec(call.slice(isAsync ? asyncMark.length : 0));
+  const match = /^(?:(.*?) \((?=.*\)$))?(.*):(\d+):\d+\)?$/.exec(call.slice(isAsync ? asyncMark.length : 0));
   if (match === null || !isUserFrame(text)) return undefined;
   const [, functionName = '', path = '', line] = match;
   const dependency = /.*node_modules[\\/](.*)/.exec(path)?.[1]?.replaceAll('\\', '/');

@@ -15,7 +15,7 @@ export class HostPaths {
 
   /** `call` names it in errors, and `stack` locates the calling file. */
   constructor(call: string, stack: string | undefined) {
-    const [, caller] = /^at (?:.*? \()?(.*):\d+:\d+\)?$/.exec(userFrames(stack)[0] ?? '') ?? [];
+    const [, caller] = /^at (?:.*? \((?=.*\)$))?(.*):\d+:\d+\)?$/.exec(userFrames(stack)[0] ?? '') ?? [];
     this.call = call;
     this.folder =
       caller === undefined ? '.' : dirname(caller.startsWith('file:') ? fileURLToPath(caller) : caller);
