@@ -154,7 +154,7 @@ const assignment = new RegExp(
 
 /** Whether a function's text assigns to a variable that it does not declare, or to a field of one. */
 function changesOuterVariable(body: Call): boolean {
-  const text = String(body).replaceAll(/(['"`])(?:\\.|(?!\1).)*\1|\/\/.*/g, '0');
+  const text = String(body).replaceAll(/(['"`])(?:\\.|(?!\1)[^\\\n])*\1|\/\/.*/g, '0');
   const declarations = text.match(/\b(?:const|let|var)\b[^=;]*|\([^()]*\)\s*=>|[\w$]+\s*=>/g) ?? [];
   const declared = new Set(['this', ...declarations.join(' ').split(/[^\w$]+/)]);
   return [...text.matchAll(assignment)].some(

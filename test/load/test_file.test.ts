@@ -1,3 +1,4 @@
+import { compileFunction } from 'node:vm';
 import { expect, it } from 'vitest';
 import { activeCollector, collectTests, selectTest } from '../../sim/load/test_file.ts';
 import { substitutesKey } from '../../sim/runtimes/node/bundler_scenario.ts';
@@ -66,6 +67,12 @@ it.each([
     name = 'after';
   });
   expect(test?.name).toBe(expected);
+});
+
+it('collects a file whose ordinary test has many escapes after an unmatched quote', () => {
+  const body = compileFunction(`return /can't${String.raw`\d`.repeat(60)}/`);
+  const [test] = collectTests(() => (globalOf('it')('matches', body), declare('a')));
+  expect(test).toMatchObject({ name: 'a', follows: undefined });
 });
 
 it('refuses a file with an async suite, whose later tests it would miss', () => {
