@@ -106,7 +106,7 @@ export interface EsModuleHost {
   readonly compiled: CompiledModule;
   readonly addOns: AddOnLoader;
   /** Returns the module for one of its requests, without linking or evaluating it. */
-  dependency(specifier: string, line: number): EsModule | ForeignModule;
+  dependency(specifier: string): EsModule | ForeignModule;
   createMeta(): object;
   /** The values of `exports`, `require` and so on, which TypeScript files may use. */
   readonly commonJsScope: readonly unknown[];
@@ -182,7 +182,7 @@ export class EsModule {
   private instantiate(): void {
     if (this.body !== null) return;
     const { host } = this;
-    this.dependencies = this.record.requests.map(({ specifier, line }) => host.dependency(specifier, line));
+    this.dependencies = this.record.requests.map(({ specifier }) => host.dependency(specifier));
     let meta: object | undefined;
     const runtime = {
       link: (getters: (() => unknown)[], setters: Setter[]): void => {
