@@ -140,6 +140,8 @@ export class NodeProcess {
   rejectionMode = 'throw';
   /** Set by `markOver`. */
   isOver = false;
+  /** Whether it is exiting because no handle keeps it alive. */
+  hasRunOutOfWork = false;
   /** Called when the process ends, before its stack unwinds. */
   onOver: (() => void) | null = null;
   /** Set by work that would take an iteration of a real event loop, such as closing a handle. */
@@ -314,8 +316,9 @@ export class NodeProcess {
   /** Exits because no handle keeps the process alive. */
   exitWhenIdle(): void {
     // As in Node, 'beforeExit' is emitted again if its listeners have given the event loop any work.
-    if (this.hasIterated) this.later(() => undefined);
-    else if (this.isLoading)
+    if (this.hasIterated) return void this.later(() => undefined);
+    this.hasRunOutOfWork = true;
+    if (this.isLoading)
       this.exit(13, this.onFatalError === null ? new Error('a top-level await never settled') : undefined);
     else this.exit(Number(this.api.exitCode ?? 0));
   }

@@ -134,3 +134,16 @@ it('rolls back a commit that a kill interrupts between two pages', () => {
   expect(eventsOfKind(trace, 'boot')).toHaveLength(2);
   expect({ lines, violations }).toEqual({ lines: ['committed { rows: 2 }'], violations: [] });
 });
+
+it.for([
+  ['', false],
+  ['process.exit()', true],
+  ["throw new Error('fatal')", true],
+] as const)('a program that ends with `%s` leaves its WAL: %s', ([ending, leavesWal]) => {
+  const { lines } = simulated({
+    'app.cjs': `if (process.argv[2] === 'child') { ${opening('pragma journal_mode = wal')} ${ending} }
+      else require('node:child_process').spawn(process.execPath, [__filename, 'child'], { stdio: 'ignore' })
+        .on('exit', () => console.log('left', require('node:fs').existsSync('/data/app.db-wal')));`,
+  });
+  expect(lines).toContain(`left ${leavesWal}`);
+});

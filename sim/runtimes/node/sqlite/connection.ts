@@ -123,9 +123,12 @@ export class Connection {
     engine.call('busy_timeout', this.handle, busyTimeoutMs);
     // The WebAssembly build has pages of 8 KiB, and native builds of 4 KiB.
     this.setPragma('page_size = 4096');
-    // Node closes a connection when its event loop ends, which checkpoints the WAL. `process.exit` does not.
+    // Node closes a connection when its event loop or its worker thread ends, which checkpoints the WAL. In
+    // a main thread, `process.exit` and an uncaught error do not.
     const { process } = engine;
-    process.atExit.push(() => process.activeHandles.size === 0 && this.close());
+    process.atExit.push(() => {
+      if (process.hasRunOutOfWork || process.spec.child?.thread !== undefined) this.close();
+    });
   }
 
   get isOpen(): boolean {
