@@ -80,6 +80,17 @@ db.aggregate('list', { start: () => [], step: (all, x) => void all.push(x), resu
 db.aggregate('sum2', { start: 0, step: (sum, x) => sum + x, inverse: (sum, x) => sum - x });
 for (const call of ['twice(id)', 'reenters()', 'bad()', 'list(id)', 'sum2(id) over (rows 1 preceding)'])
   show(call, () => db.prepare(`select ${call} from t where id < 4 order by id`).pluck().all());
+let steps = 0;
+db.function('counts', () => ++steps);
+show('run takes one step', () => [db.prepare('select counts() from t').run().changes, steps]);
+db.exec('create table late (t references t deferrable initially deferred)');
+const late = db.prepare('insert into late values (99) returning t');
+show('failed commit in get', () => [late.get(), get('select count(*) as n from late')]);
+show('failed commit in return', () => {
+  const [row] = late.iterate();
+  return [row, late.busy];
+});
+show('failed commit in run', () => late.run());
 
 show('wal', () => [db.pragma('journal_mode = wal'), insert.run('wal'), db.pragma('synchronous')]);
 const logged = [];

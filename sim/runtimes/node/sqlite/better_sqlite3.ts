@@ -199,7 +199,7 @@ class PreparedStatement {
   get(...args: unknown[]): unknown {
     return this.#execute(args, false, () => {
       const row = this.#statement.next();
-      this.#statement.reset();
+      this.#statement.abandon();
       return row === null ? undefined : this.#rowShaper()(row);
     });
   }
@@ -223,7 +223,7 @@ class PreparedStatement {
       if (phase !== 'done') {
         [phase, this.#isIterating] = ['done', false];
         state.iterators--;
-        statement.reset();
+        statement.abandon();
       }
       return { value: undefined, done: true };
     };

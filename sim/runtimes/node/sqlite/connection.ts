@@ -221,7 +221,7 @@ export class Connection {
       for (let next = this.compile(text); next.statement !== null; next = this.compile(next.end)) {
         try {
           before?.(next.statement);
-          next.statement.run();
+          while (next.statement.next() !== null);
         } finally {
           next.statement.finalize();
         }
@@ -401,7 +401,7 @@ export class Statement {
     const execution = (this.execution ??= this.begin());
     const status = engine.call('step', handle);
     if (status !== Status.row) {
-      if (status !== Status.done) this.fail();
+      if (status !== Status.done) throw this.endWithError();
       this.reset();
       return null;
     }
@@ -412,18 +412,29 @@ export class Statement {
     return row;
   }
 
-  /** Runs the statement to its end, and returns the number of rows that it changed. */
+  /** Runs the statement up to its first row, as both APIs do, and returns the number of changed rows. */
   run(): number {
     const before = this.totalChanges();
-    while (this.next() !== null);
+    this.next();
+    this.reset();
     return this.changesSince(before);
   }
 
   /** Ends the execution in progress, if any. Outside a transaction that commits, so it can fail. */
   reset(): void {
     if (this.execution === null) return;
-    if (this.engine.call('reset', this.handle) !== Status.ok) this.fail();
+    if (this.engine.call('reset', this.handle) !== Status.ok) throw this.endWithError();
     this.end();
+  }
+
+  /**
+   * Like `reset`, but only the trace shows a failure. Both APIs ignore it in `get` and when an iterator is
+   * left early, so a program can get the row of an `INSERT ... RETURNING` that is then rolled back.
+   */
+  abandon(): void {
+    if (this.execution === null) return;
+    if (this.engine.call('reset', this.handle) === Status.ok) this.end();
+    else this.endWithError();
   }
 
   readonly finalize = (): void => {
@@ -441,13 +452,13 @@ export class Statement {
     return this.totalChanges() === total ? 0 : this.engine.call('changes', this.connection.handle);
   }
 
-  private fail(): never {
+  private endWithError(): unknown {
     const { connection, engine } = this;
     const code = resultCodeName(engine.call('extended_errcode', connection.handle));
     const error = connection.lastError();
     engine.call('reset', this.handle);
     this.end({ code, message: error instanceof Error ? error.message : '' });
-    throw error;
+    return error;
   }
 
   private begin(): Execution {

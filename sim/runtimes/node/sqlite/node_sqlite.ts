@@ -3,6 +3,7 @@
  * gives the same run on each. Errors have Node's codes.
  */
 import { fileURLToPath } from 'node:url';
+import { isAnyArrayBuffer } from 'node:util/types';
 import { msg } from '../../../base/message.ts';
 import { defineBuiltin } from '../builtins.ts';
 import { codedError } from '../fs/errors.ts';
@@ -148,7 +149,7 @@ class StatementSync {
   get(...args: unknown[]): unknown {
     const statement = this.#start(args);
     const row = statement.next();
-    statement.reset();
+    statement.abandon();
     return row === null ? undefined : this.#rowShaper()(row);
   }
 
@@ -164,7 +165,7 @@ class StatementSync {
     const generation = this.#generation;
     let isDone = false;
     const finish = () => {
-      this.#live().reset();
+      this.#live().abandon();
       isDone = true;
       return withoutPrototype({ done: true, value: null });
     };
@@ -228,7 +229,9 @@ class StatementSync {
     statement.reset();
     statement.clearBindings();
     const bind = (index: number, given: unknown): void => {
-      const value = toSql(typeof given === 'boolean' ? BigInt(given) : given);
+      const value = isAnyArrayBuffer(given)
+        ? new Uint8Array(given)
+        : toSql(typeof given === 'boolean' ? BigInt(given) : given);
       if (value === undefined)
         throw invalidType(`Provided value cannot be bound to SQLite parameter ${index}.`);
       if (isTooBig(value))
@@ -236,7 +239,8 @@ class StatementSync {
       statement.bind(index, value);
     };
     const [first] = args;
-    const hasObject = typeof first === 'object' && first !== null && !ArrayBuffer.isView(first);
+    const hasObject =
+      typeof first === 'object' && first !== null && !ArrayBuffer.isView(first) && !isAnyArrayBuffer(first);
     for (const [key, value] of hasObject ? Object.entries(first) : []) {
       const index = this.#indexOf(names, key);
       if (index > 0) bind(index, value);

@@ -31,6 +31,7 @@ show('too large', () => get('select 9007199254740993'));
 show('too many', () => get('select ?', 1, 2));
 show('too few', () => get('select ? as a, ? as b', 1));
 show('named', () => get('select :a as a, $b as b, ? as c, ?1 as d', { a: 1, $b: 2 }, 3));
+show('array buffer', () => get('select ? as a, ? as b', new ArrayBuffer(1), new SharedArrayBuffer(2)));
 show('unknown name', () => get('select :a', { b: 1 }));
 show('ambiguous name', () => get('select :a, $a', { a: 1 }));
 show('columns', () => db.prepare('select id as n, 1 from t').columns());
@@ -58,6 +59,19 @@ db.aggregate('total2', { start: 0, step: (sum, x) => sum + x, inverse: (sum, x) 
 show('aggregate', () => db.prepare('select total2(id) as v from t group by id % 2').all());
 show('empty aggregate', () => get('select total2(id) as v from t where 0'));
 show('window', () => db.prepare('select total2(id) over (rows 1 preceding) as v from t limit 3').all());
+
+let steps = 0;
+db.function('counts', () => ++steps);
+show('run takes one step', () => [db.prepare('select counts() from t').run().changes, steps]);
+db.exec('create table late (t references t deferrable initially deferred)');
+const late = db.prepare('insert into late values (99) returning t');
+show('failed commit in get', () => [late.get(), get('select count(*) as n from late')]);
+show('failed commit in return', () => {
+  const [row] = late.iterate();
+  return [row, get('select count(*) as n from late')];
+});
+show('failed commit in run', () => late.run());
+show('failed commit in all', () => late.all());
 
 show('transaction', () => [db.isTransaction, db.exec('begin immediate'), db.isTransaction]);
 const other = new DatabaseSync('test.db', { timeout: 10 });
