@@ -140,13 +140,22 @@ function createAccount(client: Client, { user, password, database }: ServerOptio
 function readScripts(path: string): Script[] {
   const paths = isDirectory(path)
     ? pathsBelow(path)
-        .filter((each) => each.endsWith('.sql') && !/(?:^|[\W_])down\.sql$/.test(each))
+        .filter((each, _, all) => each.endsWith('.sql') && !isRollback(each, all))
         .sort(compareNumbered)
         .map((each) => join(path, each))
     : [path];
   if (paths.length === 0)
     throw new UsageError(`postgres(): \`setup\` names ${path}, which has no .sql file.`);
   return paths.map(readScript);
+}
+
+/** A name such as `3_add_thumbs_down.sql` may also belong to a migration that undoes nothing. */
+function isRollback(path: string, all: readonly string[]): boolean {
+  if (/(?:^|[./\\]|\d[\W_])down\.sql$/.test(path)) return true;
+  if (!/[\W_]down\.sql$/.test(path)) return false;
+  return [path.replace(/down\.sql$/, 'up.sql'), path.replace(/.down\.sql$/, '.sql')].some((up) =>
+    all.includes(up),
+  );
 }
 
 const isDirectory = (path: string): boolean => hostFiles.entry(path)?.isDirectory === true;

@@ -101,6 +101,15 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       expect(firstRow({ setup: join(folder, 'sql') }, 'select n from t')).toEqual({ n: 1 });
     });
 
+    it('skips a file that ends with _down.sql only next to its _up.sql', () => {
+      const folder = project({
+        'sql/1_table_up.sql': 'create table t as select 1 as n;',
+        'sql/1_table_down.sql': 'drop table t;',
+        'sql/2_add_thumbs_down.sql': 'alter table t add thumbs_down int default 0;',
+      });
+      expect(firstRow({ setup: join(folder, 'sql') }, 'select * from t')).toEqual({ n: 1, thumbs_down: 0 });
+    });
+
     it('rejects the path of a program', () => {
       const setup = join(project({ 'migrate.ts': 'export {};' }), 'migrate.ts');
       expect(() => firstRow({ setup }, 'select')).toThrow(/pass node\(/);
