@@ -114,7 +114,11 @@ export function postgres(
     recoveryMs: replicas > 0 ? 10_000 : 5000,
     faults: replicas > 0 ? replicationFaults(failover) : [],
     create(context) {
-      const { name, world } = context;
+      const { name, world, members } = context;
+      if (members.length !== 1 + replicas)
+        throw new UsageError(
+          `machines.${name} has ${members.length} machines, but its postgres() is a single server: list it in \`machines\`.`,
+        );
       const { image, obstacles } = recordIn(inputsOf(world), () => prepareImage(name, serverOptions, steps));
       for (const each of obstacles) reportObstacle(world, each);
       const cluster = new Cluster(context, { ...serverOptions, image, lagMs });

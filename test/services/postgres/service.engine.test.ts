@@ -80,6 +80,11 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
     expect(() => postgres({ settings: { log_error_verbosity: 'verbose' } })).toThrow(/detcd sets itself/);
   });
 
+  it('rejects more than one machine in processes()', () => {
+    const box = processes({ db: postgres(), app: inlineProgram('') }, { count: 2 });
+    expect(() => runScenario({ scenario: complete({ machines: { box } }), seed: '1' })).toThrow(UsageError);
+  });
+
   describe('setup', () => {
     it('runs the files of a directory in order, and again when one changes', () => {
       const folder = project({
