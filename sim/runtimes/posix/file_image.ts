@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import { deflateSync, inflateSync } from 'node:zlib';
 import type { VirtualMachine } from '../../run/machines/machine.ts';
-import { withoutWatchdog } from '../../run/machines/process.ts';
+import { type ProcessHost, withoutWatchdog } from '../../run/machines/process.ts';
 import { type FileEntry, inodeOf, lowerBytesOf, type LowerLayer, Tree } from '../../world/disk/inodes.ts';
 import type { Node } from '../../world/disk/names.ts';
 import { cachedOnDisk, ownCodeHash } from '../node/disk_cache.ts';
@@ -25,8 +25,8 @@ const directoryEntry: ImageEntry = { isDirectory: true, size: 0 };
 /** The number of images that a thread keeps in memory. */
 const cachedImagesMax = 8;
 const cachedImages = new Map<string, FileImage>();
-/** The mounted image of each machine that has run a program. */
-const mounted = new WeakMap<VirtualMachine, FileImage>();
+/** The mounted images of each machine, by process name. Postgres and Valkey can share a machine. */
+const mounted = new WeakMap<VirtualMachine, Map<string | undefined, FileImage>>();
 
 /** An immutable tree of files. */
 export class FileImage implements LowerLayer {
@@ -101,9 +101,9 @@ export function isProgram(path: string): boolean {
   return /\/bin\/[^/]+$/.test(path);
 }
 
-/** Remembers the image of a machine, for `captureImage`. */
-export function recordMount(machine: VirtualMachine, image: FileImage): void {
-  mounted.set(machine, image);
+/** Remembers the image of a process, for `captureImage`. */
+export function recordMount({ machine, processName }: ProcessHost, image: FileImage): void {
+  mounted.set(machine, (mounted.get(machine) ?? new Map()).set(processName, image));
 }
 
 /**
@@ -113,7 +113,8 @@ export function recordMount(machine: VirtualMachine, image: FileImage): void {
  */
 export function captureImage(machine: VirtualMachine, root: string): FileImage {
   const tree = new Tree(machine.disk);
-  tree.lower = mounted.get(machine) ?? null;
+  const top = root.replace(/\/$/, '');
+  tree.lower = [...(mounted.get(machine)?.values() ?? [])].find((image) => image.find(top) !== null) ?? null;
   const entries: [string, ImageEntry][] = [];
   const visit = (path: string, node: Node): void => {
     const { type, mode, target } = inodeOf(node);
@@ -126,7 +127,7 @@ export function captureImage(machine: VirtualMachine, root: string): FileImage {
       entries.push([path, { isDirectory: false, size: contents.length, mode, contents }]);
     }
   };
-  visit(root.replace(/\/$/, ''), tree.existing(root, 'open'));
+  visit(top, tree.existing(root, 'open'));
   return new FileImage(entries);
 }
 

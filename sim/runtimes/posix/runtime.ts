@@ -98,7 +98,7 @@ export function bootKernel(
   const { files, findProgram } = load(engine);
   const all = image?.over(files) ?? files;
   host.files.mount(all);
-  recordMount(host.machine, all);
+  recordMount(host, all);
   const createExecutor = (kernel: Kernel): AsyncifyExecutor => new AsyncifyExecutor(kernel, systemCalls);
   return new Kernel({ host, observer, findProgram, createExecutor });
 }

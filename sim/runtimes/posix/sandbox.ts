@@ -189,6 +189,12 @@ export class Sandbox {
     return this.waitForExit();
   }
 
+  /** Steps the wall clock to this many nanoseconds since 1970. */
+  setWallClock(wallNs: bigint): void {
+    const { clock } = this.kernel.host.machine;
+    clock.step(Number(wallNs - clock.wallNs()));
+  }
+
   /** Returns the files below a directory. See `captureImage`. */
   capture(root: string): FileImage {
     return captureImage(this.kernel.host.machine, root);

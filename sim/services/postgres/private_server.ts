@@ -35,6 +35,11 @@ export class PrivateServer {
     return new Client(this.sandbox.connect(postgresPort), parameters);
   }
 
+  /** See `Sandbox.setWallClock`. */
+  setWallClock(wallNs: bigint): void {
+    this.sandbox.setWallClock(wallNs);
+  }
+
   /** Shuts the server down cleanly, and returns its files. */
   stop(): FileImage {
     this.sandbox.stop('SIGINT');

@@ -4,8 +4,11 @@
  *     in `check`        the programs have stopped, so the query goes to the server itself
  *     during the run    it goes to a private server on a copy of the machine's files, which recovers from the
  *                       WAL as after SIGKILL. The copy is kept until the machine next changes a file
+ *
+ * The programs on the server's own machine do not stop, so such a server is always queried through a copy.
  */
 import * as z from 'zod';
+import { nsPerSecond } from '../../../core/limits.ts';
 import { checkInput, UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
 import { BlockingConnection, captureImage, FileImage } from '../../runtimes/posix/posix.ts';
@@ -52,8 +55,8 @@ interface Target {
   readonly clients: Map<string, Client>;
   /** The length of the trace when the copy was last known to be current. */
   checkedEvents: number;
-  /** A property that runs after every event repeats its queries. */
-  readonly results: Map<string, SqlRow[]>;
+  /** A property that runs after every event repeats its queries. A result is valid for one `period`. */
+  readonly results: Map<string, { readonly period: bigint; readonly rows: SqlRow[] }>;
 }
 
 const argumentsSchema = z.object({
@@ -67,6 +70,7 @@ const usageCodes = /^(?:08P01|0A|25006|3[DF]|42)/;
 /** A program may have stopped while it held a lock. */
 const sessionSettings = { ...unlimited, default_transaction_read_only: 'on', lock_timeout: '1s' };
 const lockTimeoutCode = '55P03';
+const clockFunctions = /\b(?:now|age|timeofday|(?:current_|local)time(?:stamp)?|\w+_timestamp)\b/i;
 
 /** Runs the queries of one run. */
 export class Queries {
@@ -106,9 +110,9 @@ export class Queries {
   }
 
   private queryServer(server: Server, database: string, sql: string, parameters: readonly SqlParameter[]) {
-    const { isOver, routes } = this.cluster.world;
-    // A machine that also runs one of the programs has stopped with them.
-    if (isOver && acceptsConnections(server) && routes[server.spawned.number] === undefined) {
+    const { host, machine } = server.spawned;
+    const sharesMachine = host?.processName !== undefined;
+    if (this.cluster.world.isOver && acceptsConnections(server) && !sharesMachine) {
       try {
         return this.clientOf(this.targetOf(server, 'live'), database).query(sql, parameters);
       } catch (error) {
@@ -122,9 +126,17 @@ export class Queries {
     const key = JSON.stringify([database, sql, parameters], (_, value: unknown) =>
       typeof value === 'bigint' ? String(value) : value,
     );
-    const rows = target.results.get(key) ?? this.clientOf(target, database).query(sql, parameters);
-    target.results.set(key, rows);
-    return structuredClone(rows);
+    const wallNs = machine.clock.wallNs();
+    // Any other statement may still read the clock, in a view or a function.
+    const period = clockFunctions.test(sql) ? wallNs : wallNs / BigInt(nsPerSecond);
+    let result = target.results.get(key);
+    if (result?.period !== period) {
+      const client = this.clientOf(target, database);
+      target.copy?.setWallClock(wallNs);
+      result = { period, rows: client.query(sql, parameters) };
+      target.results.set(key, result);
+    }
+    return structuredClone(result.rows);
   }
 
   private targetOf(server: Server, kind: 'live' | 'copy'): Target {

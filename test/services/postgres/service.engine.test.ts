@@ -10,6 +10,7 @@ import { node } from '../../../sim/runtimes/node/node.ts';
 import type { PostgresState } from '../../../sim/services/postgres/queries.ts';
 import { postgres, type PostgresOptions } from '../../../sim/services/postgres/service.ts';
 import type { SetupError } from '../../../sim/services/postgres/setup_error.ts';
+import { redis } from '../../../sim/services/redis/service.ts';
 import { eventsOfKind } from '../../../sim/trace/trace.ts';
 import { canUseEngine } from '../../engines.ts';
 import { explain, outline } from '../../explain/support.ts';
@@ -247,14 +248,48 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       expect(result).toEqual([[{ n: 1 }], [{ n: 52 }]]);
     });
 
-    it('works if the server shares its machine with a program', () => {
+    it('in a check sees one instant although a program on the same machine keeps writing', () => {
       const app = inlineProgram(`await sleep(500);
-        await (await open({ host: 'localhost' })).query('update counter set n = 0');`);
+        const client = await open({ host: 'localhost' });
+        for (;; await sleep(50)) await client.query('update counter set n = n + 1');`);
       const scenario = complete({
         machines: { box: processes({ db: postgres({ setup: counter }), app }) },
-        check: ({ services }) => services.box.db.query('select from counter where n = 0').length === 1,
+        durationMs: 1000,
+        check({ services }) {
+          const read = (seconds: number): number =>
+            services.box.db.query('select n from counter, pg_sleep($1)', [seconds])[0]?.['n'];
+          const first = read(0.2);
+          return first > 52 && read(0) === first;
+        },
       });
       expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+    });
+
+    it.runIf(canUseEngine('valkey'))('works if the server shares its machine with Redis', () => {
+      const scenario = complete({
+        machines: { box: processes({ db: postgres({ setup: counter }), cache: redis() }) },
+        durationMs: 500,
+        eventually: { read: ({ services }) => services.box.db.query('select from counter').length === 1 },
+      });
+      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+    });
+
+    it('in a liveness property sees time pass without any write', () => {
+      const lease = { sql: `create table lease as select timestamptz '2026-01-01 00:00:02Z' as expires_at` };
+      let expiredMs = 0;
+      const scenario = complete({
+        machines: { db: postgres({ setup: lease }) },
+        durationMs: 1000,
+        eventually: {
+          expires({ services, nowMs }) {
+            expiredMs = nowMs;
+            return services.db.query('select from lease where expires_at < now()').length === 1;
+          },
+        },
+      });
+      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+      expect(expiredMs).toBeGreaterThan(1990);
+      expect(expiredMs).toBeLessThan(3000);
     });
 
     it('in an invariant sees each commit, and does not change the run', () => {
