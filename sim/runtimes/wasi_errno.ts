@@ -1,4 +1,4 @@
-/** WASI's error numbers, which the WebAssembly programs of the `posix` runtime expect. */
+/** WASI's error numbers, which SQLite and the programs of the `posix` runtime expect. */
 export const WasiErrno = {
   EACCES: 2,
   EADDRINUSE: 3,

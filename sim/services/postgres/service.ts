@@ -34,7 +34,7 @@ export interface PostgresOptions {
   readonly setup?: SetupStep | readonly SetupStep[];
   /** The name of the superuser (default `postgres`). */
   readonly user?: string;
-  /** The superuser's password. With one, all clients must authenticate with SCRAM (default: none has to). */
+  /** The superuser's password. With one, clients on other machines must use SCRAM (default: none). */
   readonly password?: string;
   /** The database that the setup and `query` use. It is created if necessary (default `postgres`). */
   readonly database?: string;

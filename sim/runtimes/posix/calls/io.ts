@@ -8,7 +8,7 @@ import type { Block, Memory } from '../kernel/memory.ts';
 import type { Blocking } from '../kernel/process.ts';
 
 /** The flags of send(2) and recv(2). */
-export const MessageFlag = { peek: 2, dontWait: 0x40, waitAll: 0x100, noSignal: 0x4000 } as const;
+const MessageFlag = { peek: 2, dontWait: 0x40, waitAll: 0x100, noSignal: 0x4000 } as const;
 
 const FileControl = { dup: 0, getFd: 1, setFd: 2, getFlags: 3, setFlags: 4, dupCloseOnExec: 1030 } as const;
 const IoControl = { readableBytes: 0x541b, setNonBlocking: 0x5421 } as const;
