@@ -114,6 +114,7 @@ describe('detcd import', () => {
   it('does not check an imported key that a call outside the workload reads', () => {
     const reading: EtcdScenario = {
       name: 'reading',
+      description: 'The nemesis reads keys of the source run.',
       machines: { etcd: etcd({ members: 1 }) },
       clients: 1,
       durationMs: 3000,
