@@ -1,10 +1,14 @@
-import { expect, it } from 'vitest';
-import { runScenario } from '../../sim/run/run.ts';
+import { describe, expect, it } from 'vitest';
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
+import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
+import { versions } from '../../sim/run/scenario/deployment.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
+import { decodeRunFile, encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { expectExactReplay, kindsOf, leftAfterShrinking, passed, scenarioWith } from './fault_scenario.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import { hasGo, hostProbe } from '../runtimes/go/support.ts';
+import { scenarioOf } from '../runtimes/node/project.ts';
 
 /** Injects one of every link, clock, client and process fault. */
 function* everything(nemesis: EtcdNemesis): Script {
@@ -96,21 +100,90 @@ const examples = [
 const run = ({ script, members }: (typeof examples)[number]): EtcdScenario =>
   scenarioWith(script, { durationMs: 2800, machines: { etcd: etcd({ members }) } });
 
-it.each(examples)('faults of $what are recorded, replayed exactly and described', (example) => {
-  const scenario = run(example);
-  const file = passed(scenario);
-  expectExactReplay(scenario, decodeRunFile(encodeRunFile(file)));
+function expectParsedAndDescribed(file: RunFile): void {
   const list = JSON.parse(JSON.stringify(file.info.faultSchedule)) as readonly unknown[];
   expect(builtInFaults.parseSchedule(list, file.info.lanes)).toEqual(file.info.faultSchedule);
   for (const action of file.info.faultSchedule) {
     expect(builtInFaults.describe(action, file.info).message).toMatch(/^(?!.*undefined)\S+ .*\S/);
   }
+}
+
+it.each(examples)('faults of $what are recorded, replayed exactly and described', (example) => {
+  const scenario = run(example);
+  const file = passed(scenario);
+  expectExactReplay(scenario, decodeRunFile(encodeRunFile(file)));
+  expectParsedAndDescribed(file);
+});
+
+/**
+ * The faults that are tested on programs, because etcd's members have no sockets, versions or goroutines.
+ * Each is injected alone, so that its effect can be told from that of the others.
+ */
+const programFaults: Readonly<Record<string, (nemesis: Nemesis) => unknown>> = {
+  tcpReset: (nemesis) => nemesis.resetConnections('app', 'server'),
+  tcpStall: (nemesis) => nemesis.stallConnections('app', 'server'),
+  tcpBlackhole: (nemesis) => nemesis.blackholeConnections('app', 'server', 0),
+  tcpForget: (nemesis) => nemesis.forgetConnections('app', 'server', 0),
+  tcpSegmentation: (nemesis) => nemesis.segmentation('app', 'split'),
+  dns: (nemesis) => nemesis.dns('app', 'slow'),
+  upgrade: (nemesis) => nemesis.upgrade('server', 'v2'),
+  extendFaults: (nemesis) => nemesis.extendFaults(1500, 'slow'),
+  preempt: (nemesis) => nemesis.preempt('app-1', { oneIn: 2, stallMs: 50 }),
+};
+
+const programs = {
+  'server.cjs': `require('net').createServer((socket) =>
+    socket.on('error', () => {}).on('data', () => socket.write('version ' + process.argv[2]))).listen(7);`,
+  'app.cjs': `let socket;
+    setInterval(() => {
+      require('dns').lookup('server', () => console.log('resolved'));
+      socket ??= require('net').connect(7, 'server').on('data', (text) => console.log(String(text)))
+        .on('error', ({ code }) => console.log(code)).on('close', () => (socket = undefined));
+      socket.write('which?');
+    }, 100);`,
+};
+
+describe.each(Object.entries(programFaults))('%s', (kind, inject) => {
+  const needsGo = kind === 'preempt';
+
+  it.runIf(hasGo || !needsGo)('affects a program, and is recorded, replayed exactly and described', () => {
+    const scenario = scenarioOf(programs, (program) => ({
+      machines: needsGo
+        ? { app: hostProbe('ticker app-1 app-2', { count: 2 }) }
+        : {
+            server: versions(
+              { v1: program('server.cjs', { args: ['1'] }), v2: program('server.cjs', { args: ['2'] }) },
+              { rollout: 'script' },
+            ),
+            app: program('app.cjs'),
+          },
+      durationMs: 1000,
+      recoveryMs: 500,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(450);
+        inject(nemesis);
+      },
+    }));
+    const simulate = (request: Partial<RunRequest>) => {
+      const opened = openRun({ scenario, seed: '1', ...request });
+      const file = opened.close();
+      return { file, logs: opened.state.logs().map(({ atMs, text }) => `${atMs} ${text}`) };
+    };
+    const { file, logs } = simulate({});
+    expect([kindsOf(file), file.info.verdict.violations]).toEqual([[kind], []]);
+    // A fault without any effect would replay trivially.
+    expect(simulate({ faultSchedule: [] }).logs).not.toEqual(logs);
+    const { digest, faultSchedule } = decodeRunFile(encodeRunFile(file)).info;
+    expect(simulate({ faultSchedule })).toMatchObject({ logs, file: { info: { digest, faultSchedule } } });
+    expectParsedAndDescribed(file);
+  });
 });
 
 it('these scripts cover every fault kind', () => {
-  const found = new Set(
-    examples.flatMap((example) => kindsOf(runScenario({ scenario: run(example), seed: '1' }))),
-  );
+  const found = new Set([
+    ...examples.flatMap((example) => kindsOf(runScenario({ scenario: run(example), seed: '1' }))),
+    ...Object.keys(programFaults),
+  ]);
   expect(builtInFaults.all.map(({ kind }) => kind).filter((kind) => !found.has(kind))).toEqual([]);
 });
 
