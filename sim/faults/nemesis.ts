@@ -654,8 +654,9 @@ export class Nemesis implements VerbHost {
     checkArguments('restartGracefully', { downMs }, { downMs: aDuration });
     if (!this.stop(member)) return false;
     const target = this.target(member, undefined);
+    const isSupervised = this.processes(member).length > 0;
     // Another script may restart it as soon as it has exited, so `isUp` need never be false.
-    const ended = yield* target.isTerminating
+    const ended = yield* isSupervised
       ? until(() => !target.isTerminating, graceMsMax + 1)
       : until(() => !this.isUp(member), stopTimeoutMs);
     yield* sleep(downMs);

@@ -158,6 +158,18 @@ describe('processes()', () => {
   });
 });
 
+it('restartGracefully at an I/O boundary waits for a grace period of more than 10 s', () => {
+  const { starts } = simulate({
+    machines: { app: program('app', exitsAfter(12_000), { graceMs: 20_000 }) },
+    durationMs: 20_000,
+    *nemesis(nemesis) {
+      yield* nemesis.untilLog('tick');
+      yield* nemesis.restartGracefully('app', 2000);
+    },
+  });
+  expect(starts).toEqual(['app@0', 'app@15']);
+});
+
 describe('versions()', () => {
   const store = (options: VersionsOptions) =>
     versions({ v1: program('v1', exitsAfter(300)), v2: program('v2', exitsAfter(300)) }, options);
