@@ -138,6 +138,8 @@ export const usualDisk = { syncMinMs: 0.3, syncMeanMs: 1.7 };
 
 const aCount = wholeNumber(0);
 const repetitions = z.union([aCount, z.literal(Infinity)]);
+/** The upper limit of a random sleep that lasts at least 1 ms. */
+const aSleepLimit = aDuration.min(1, 'at least 1 ms');
 
 const aPattern = z.union([z.string(), z.instanceof(RegExp)]);
 
@@ -460,10 +462,14 @@ export class Nemesis implements VerbHost {
     return sleep(ms);
   }
 
-  /** Sleeps a random whole number of milliseconds from `lowMs` to `highMs`. */
+  /** Sleeps for `lowMs` plus a random whole number of milliseconds, up to `highMs` in all. */
   sleepBetween(lowMs: number, highMs: number): Script {
     checkArguments('sleepBetween', { lowMs, highMs }, { lowMs: aDuration, highMs: aDuration });
-    return sleep(this.random.between(lowMs, highMs));
+    if (highMs < lowMs)
+      throw new UsageError(`sleepBetween: expected \`highMs\` to be at least ${lowMs}, found ${highMs}.`, [
+        'highMs',
+      ]);
+    return sleep(lowMs + this.random.below(Math.floor(highMs - lowMs + 1)));
   }
 
   /** Waits until `condition` holds. Returns false if `timeoutMs` passes first. Call it with `yield*`. */
@@ -621,7 +627,7 @@ export class Nemesis implements VerbHost {
    * Each step takes up to `stepMsMax`.
    */
   *swizzle(members: MachineList, stepMsMax: number): Script {
-    checkArguments('swizzle', { stepMsMax }, { stepMsMax: aDuration });
+    checkArguments('swizzle', { stepMsMax }, { stepMsMax: aSleepLimit });
     for (const member of this.random.shuffle(this.machines(members))) {
       const others = this.others(member);
       if (others.length > 0) this.partition([member], others);
@@ -696,7 +702,7 @@ export class Nemesis implements VerbHost {
    * recovering.
    */
   *killInALoop(member: MachineRef, times: number, upMsMax: number): Script {
-    checkArguments('killInALoop', { times, upMsMax }, { times: repetitions, upMsMax: aDuration });
+    checkArguments('killInALoop', { times, upMsMax }, { times: repetitions, upMsMax: aSleepLimit });
     for (let i = 0; i < times; i++) {
       this.crash(member);
       yield* this.sleepBetween(1, 100);
