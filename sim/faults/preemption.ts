@@ -4,11 +4,11 @@
  */
 import * as z from 'zod';
 import { durationMsMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
-import { wholeNumber } from '../base/input.ts';
+import { checkInput, wholeNumber } from '../base/input.ts';
 import { msg } from '../base/message.ts';
 import { Preemption } from '../world/preemption.ts';
 import { fault, faultLabel, formatShortDuration, namesIn, type VerbHost } from './fault.ts';
-import { aMachine, checkArguments, type MachineRef, millisecondsBetween, nanoseconds } from './fields.ts';
+import { aMachine, type MachineRef, millisecondsBetween, nanoseconds } from './fields.ts';
 
 /** Options of `nemesis.preempt`. */
 export interface PreemptOptions {
@@ -31,6 +31,18 @@ const linesShown = 4;
 /** The shrinker does not split a time that is shorter than this. */
 const forNsMin = 2 * nsPerMs;
 const time = millisecondsBetween(0, durationMsMax);
+
+/** `inject` validates the options that become fields unchanged. */
+const optionsSchema = z
+  .strictObject({
+    forMs: time,
+    oneIn: z.unknown(),
+    stallMs: millisecondsBetween(0, 1000),
+    lines: z.unknown(),
+    afterMs: time,
+    seed: z.unknown(),
+  })
+  .partial();
 
 export const preempt = fault('preempt', {
   member: aMachine,
@@ -113,12 +125,8 @@ export const preempt = fault('preempt', {
   },
   nemesisMethods: {
     preempt(this: VerbHost, member: MachineRef, options: PreemptOptions = {}): void {
+      checkInput(optionsSchema, options, 'preempt');
       const { lines, afterMs, forMs = 1000, oneIn = lines ? 1 : 30, stallMs = 10 } = options;
-      checkArguments(
-        'preempt',
-        { afterMs, forMs, stallMs },
-        { afterMs: time.optional(), forMs: time, stallMs: millisecondsBetween(0, 1000) },
-      );
       this.inject({
         kind: 'preempt',
         member,

@@ -91,6 +91,7 @@ it.for<[keyof EtcdNemesis, string, ...unknown[]]>([
   ['slowDisk', 'syncMinMs', 1, { syncMinMs: '1', syncMeanMs: 2 }],
   ['clockStep', 'ms', 1, '1'],
   ['crash', 'closes', 1, 'drop', 'no'],
+  ['preempt', 'forMS', 1, { forMS: 5 }],
   ['rollingRestart', 'how', 'gracefull', 1],
   ['killInALoop', 'times', 1, { times: 3 }, 10],
   ['killInALoop', 'upMsMax', 1, 3, 0],
