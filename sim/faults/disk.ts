@@ -176,34 +176,27 @@ const disk = fault('disk', {
 
 // --- Faults that are switched on and off through a disk's settings
 
-const settingsSchema: z.ZodType<DiskFaultSettings> = z.strictObject(
-  Object.fromEntries(
-    Object.entries(noDiskFaults()).map(([name, off]) => {
-      const schema =
-        typeof off === 'boolean' ? z.boolean() : typeof off === 'string' ? z.string() : z.number();
-      return [name, schema.optional()];
-    }),
-  ),
-);
-
 const readDelayNsMax = 10 * nsPerSecond;
-const byteLimit = z.union([z.number().min(0), z.literal(Infinity)]);
 
-/**
- * Validates disk fault settings as a nemesis script passes them. There a limit may be Infinity, which means
- * off. Such a setting is left out of the fault schedule.
- */
-const settingsInputSchema = z
-  .strictObject(
+/** Returns the schema of disk fault settings. `limit` returns that of a limit, given its lowest value. */
+function settingsSchemaWith(limit: (min: number) => z.ZodType): z.ZodType<DiskFaultSettings> {
+  const schemaOf = (name: string, off: unknown): z.ZodType => {
+    if (name === 'readDelayNs') return wholeNumber(0, readDelayNsMax);
+    // A sync at 0 bytes per second would never complete, not even after the fault has ended.
+    if (off === Infinity) return limit(name === 'bytesPerSecond' ? 1 : 0);
+    return typeof off === 'number' ? per10k : typeof off === 'string' ? z.string() : z.boolean();
+  };
+  return z.strictObject(
     Object.fromEntries(
-      Object.entries(noDiskFaults()).map(([name, off]) => {
-        if (name === 'readDelayNs') return [name, wholeNumber(0, readDelayNsMax)];
-        if (typeof off === 'number') return [name, off === Infinity ? byteLimit : per10k];
-        return [name, typeof off === 'string' ? z.string() : z.boolean()];
-      }),
+      Object.entries(noDiskFaults()).map(([name, off]) => [name, schemaOf(name, off).optional()]),
     ),
-  )
-  .partial();
+  );
+}
+
+const settingsSchema = settingsSchemaWith((min) => z.number().min(min));
+
+/** In a nemesis script a limit may be Infinity, which means off. It is left out of the fault schedule. */
+const settingsInputSchema = settingsSchemaWith((min) => z.union([z.number().min(min), z.literal(Infinity)]));
 
 /** Returns the kinds of damage that these settings cause, in the fault atlas's terms. */
 function kindsOf(faults: DiskFaultSettings, policy: DiskPolicy): DamageKind[] {
@@ -321,7 +314,10 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchem
     fillDisk(this: VerbHost, member: MachineRef, spareBytes = 0): boolean {
       checkArguments('fillDisk', { spareBytes }, { spareBytes: z.int() });
       const { faults, usedSpaceBytes } = this.disk(member);
-      return setDiskFaults(this, member, { ...faults, fullAtBytes: usedSpaceBytes + spareBytes });
+      return setDiskFaults(this, member, {
+        ...faults,
+        fullAtBytes: Math.max(0, usedSpaceBytes + spareBytes),
+      });
     },
   },
 });

@@ -567,7 +567,8 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
       checkInput(linkChange, change, 'link');
       const { delayMinMs, delayMeanMs, ...rest } = change;
       const settings: LinkSettings = {
-        ...rest,
+        // An undefined value would replace the link's usual one, but not in a replay of the stored schedule.
+        ...Object.fromEntries(Object.entries<unknown>(rest).filter(([, value]) => value !== undefined)),
         ...(delayMinMs === undefined ? {} : { delayMinNs: Math.round(delayMinMs * nsPerMs) }),
         ...(delayMeanMs === undefined ? {} : { delayMeanNs: Math.round(delayMeanMs * nsPerMs) }),
       };

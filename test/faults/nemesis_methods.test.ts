@@ -70,6 +70,24 @@ it("links keeps the scenario's settings", () => {
   ]);
 });
 
+it('link ignores a setting that is undefined, as a stored schedule does', () => {
+  const change = { lossPer10k: 10, reorderPer10k: undefined } as object;
+  const faults = faultsOf({ clients: 1 }, (nemesis) => nemesis.link([1], [2], change));
+  expect(faults).toStrictEqual(JSON.parse(JSON.stringify(faults)));
+});
+
+it('sleepBetween accepts a fractional limit', () => {
+  expect(bootsWith((nemesis) => nemesis.sleepBetween(1, 100 / 3))).toHaveLength(1);
+});
+
+it.for([{ bytesPerSecond: 0 }, { readDelayNs: -1 }, { bitRotPer10k: 10_001 }])(
+  'a fault schedule with the disk settings %o is rejected',
+  (faults) => {
+    const faultSchedule = [{ atNs: 0, kind: 'diskFaults', member: 1, faults } as const];
+    expect(() => runScenario({ ...requestFor({ machines: { app } }), faultSchedule })).toThrow(UsageError);
+  },
+);
+
 it('isolate partitions the only machine from the clients, if there are any', () => {
   expect(faultsOf({}, (nemesis) => nemesis.isolate('app'))).toEqual([]);
   expect(faultsOf({ clients: 1 }, (nemesis) => nemesis.isolate('app'))).toMatchObject([
@@ -86,6 +104,7 @@ it.for<[keyof EtcdNemesis, string, ...unknown[]]>([
   ['clog', 'forMs', [1], [2], '5'],
   ['diskFaults', 'foo', 1, { foo: 1 }],
   ['diskFaults', 'bitRotPer10k', 1, { bitRotPer10k: -1 }],
+  ['diskFaults', 'bytesPerSecond', 1, { bytesPerSecond: 0 }],
   ['fillDisk', 'spareBytes', 1, '1'],
   ['rotDisk', 'pth', 1, { pth: 'x' }],
   ['slowDisk', 'syncMinMs', 1, { syncMinMs: '1', syncMeanMs: 2 }],
