@@ -178,7 +178,10 @@ export function lanesOf(action: Action): number[] {
  * the start of a credential that redaction would then fail to recognize.
  */
 export function abridge(text: string, length: number): string {
-  const line = printable(text.slice(0, 4 * length).replaceAll(/\s+/g, ' ')).trim();
+  const oneLine = (part: string): string => printable(part.replaceAll(/\s+/g, ' ')).trim();
+  // The start of a long text is enough, unless it is mostly indentation.
+  const start = oneLine(text.slice(0, 4 * length));
+  const line = start.length > length || text.length <= 4 * length ? start : oneLine(text);
   if (line.length <= length) return line;
   const words = line.slice(0, length).replace(/[^\s,{(?&]*$/, '');
   return `${words === '' ? line.slice(0, length - 1) : words}\u2026`;

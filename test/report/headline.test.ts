@@ -54,6 +54,11 @@ describe('shortened labels', () => {
     );
   });
 
+  it('do not lose the end of a deeply indented statement', () => {
+    const text = ['', 'DELETE', 'FROM', 'a', 'WHERE', 'id = 1'].join(`\n${' '.repeat(40)}`);
+    expect(abridge(text, 40)).toBe('DELETE FROM a WHERE id = 1');
+  });
+
   it('do not separate a credential from its name', () => {
     const labels = abridgeApart([1, 2].map((id) => `GET /${start}?password=hunter2hunter2&a&b&id=${id}`));
     expect(new Set(labels).size).toBe(2);
