@@ -307,12 +307,23 @@ class HangDiagnoser {
     const last = exchanged.sort((a, b) => a.order - b.order).at(-1);
     const opening = openingOf(connection);
     if (first === undefined) {
-      const time = formatShortTime(last?.request.arrival?.atNs ?? opened.atNs);
-      const label = msg(
-        'hang/silent-connection',
-        '{machine} still holds a connection with {address}{place}, whose last message was delivered at {time}.',
-        { ...fields, place: at(opened.source), time },
+      const lastNs = exchanged.reduce(
+        (ns, { request, response }) => Math.max(ns, (response?.arrival ?? request.arrival)?.atNs ?? 0),
+        opened.atNs,
       );
+      const held = { ...fields, place: at(opened.source), time: formatShortTime(lastNs) };
+      const label =
+        last === undefined
+          ? msg(
+              'hang/unused-connection',
+              '{machine} still holds a connection with {address}{place}, on which no message has been delivered since it was opened at {time}.',
+              held,
+            )
+          : msg(
+              'hang/silent-connection',
+              '{machine} still holds a connection with {address}{place}, whose last message was delivered at {time}.',
+              held,
+            );
       this.add(label, { source: opened.source, actions: [last, opening] });
     } else {
       const call = { ...fields, call: quote(first), time: formatShortTime(first.atNs) };

@@ -60,6 +60,39 @@ describe('a hang', () => {
     expect(decodeRunFile(encodeRunFile(file)).info.explanation?.diagnosis).toEqual(explanation.diagnosis);
   });
 
+  it("counts a response as a dead connection's last message", () => {
+    const files = {
+      'store.cjs': `require('http').createServer((_, response) => setTimeout(() => response.end(), 600)).listen(80);`,
+      'app.cjs': `setTimeout(() => require('net').connect(80, 'store').resume().write('GET / HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n'), 200);`,
+    };
+    const { explanation } = explain(
+      {
+        scenario: scenarioOf(files, stuck),
+        faultSchedule: [{ atNs: 1500e6, kind: 'crash', member: 1, mode: 'drop' }],
+      },
+      quickly,
+    );
+    expect(explanation.diagnosis?.findings[0]?.label).toMatchObject({
+      messageId: 'hang/silent-connection',
+      fields: { time: expect.stringMatching(/^0\.8/) as string },
+    });
+  });
+
+  it('names no last message of a dead connection that had none', () => {
+    const files = {
+      'store.cjs': store,
+      'app.cjs': `setTimeout(() => require('net').connect(7, 'store').resume(), 200);`,
+    };
+    const { explanation } = explain(
+      {
+        scenario: scenarioOf(files, stuck),
+        faultSchedule: [{ atNs: 500e6, kind: 'crash', member: 1, mode: 'drop' }],
+      },
+      quickly,
+    );
+    expect(findingsOf(explanation)[0]).toBe('hang/unused-connection app.cjs:1');
+  });
+
   it("leaves out a library's promise that is older than the dead connection", () => {
     const files = {
       'store.cjs': store,
