@@ -379,13 +379,16 @@ class Selector {
     const { lane, atNs } = last;
     const sinceNs = Math.max(atNs, this.input.passing?.faultGroup.atNs ?? 0);
     const isLater = (action: Action): boolean => action.atNs > sinceNs && action.lane === lane;
-    const hasResponded = this.actions.some(
-      (action) => action.kind === 'message' && action.to === lane && (action.response?.atNs ?? 0) > atNs,
+    // `this.actions` lacks the pings of client libraries.
+    const hasSent = this.run.all.some(
+      (action) =>
+        action.kind === 'message' &&
+        this.isInTime(action) &&
+        ((action.lane === lane && action.atNs > atNs) ||
+          (action.to === lane && (action.response?.atNs ?? 0) > atNs)),
     );
     return (
-      this.endNs - atNs > 20 * inFlightNs &&
-      !hasResponded &&
-      this.input.passing?.run.all.some(isLater) === true
+      this.endNs - atNs > 20 * inFlightNs && !hasSent && this.input.passing?.run.all.some(isLater) === true
     );
   }
 
