@@ -143,11 +143,12 @@ function transferAt(transfers: readonly Transfer[], end: number): Transfer | und
   return transfers[indexAt(transfers, end)];
 }
 
-function indexAt(transfers: readonly Transfer[], end: number): number {
+/** Returns the index of the first transfer whose `end`, or whose `order`, is at least `value`. */
+function indexAt(transfers: readonly Transfer[], value: number, key: 'end' | 'order' = 'end'): number {
   let [low, high] = [0, transfers.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if ((transfers[middle] as Transfer).end < end) low = middle + 1;
+    if ((transfers[middle] as Transfer)[key] < value) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -270,7 +271,7 @@ function legOf(
   const first = transferAt(writes, start + 1) as Transfer;
   const arrival = transferAt(reads, end);
   const pieces = reads.slice(indexAt(reads, start + 1), indexAt(reads, end) + 1);
-  const readBefore = reads.findLast(({ order }) => order < first.order)?.end ?? 0;
+  const readBefore = reads[indexAt(reads, first.order, 'order') - 1]?.end ?? 0;
   const earlier = readBefore < start ? transferAt(writes, readBefore + 1) : undefined;
   const isSplit = pieces.slice(0, -1).some((read) => transferAt(writes, read.end)?.end !== read.end);
   const sizes = pieces.map((read, at) => Math.min(read.end, end) - (pieces[at - 1]?.end ?? start));
