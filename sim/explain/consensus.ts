@@ -62,16 +62,13 @@ export function consensusAccounts(world: World, violation: Violation): (ServiceA
 
 function followElection(changes: readonly Change[], term: unknown): Change[] {
   const own = changes.filter(({ kind, term: each }) => each === term && (kind === 'vote' || kind === 'lead'));
-  const [first] = own;
   const restarts = changes.filter(
     (each) =>
       each.kind === 'term' &&
       each.isRecovery &&
       own.some((earlier) => earlier.member === each.member && earlier.atNs < each.atNs),
   );
-  return first === undefined
-    ? []
-    : [...own.filter(({ kind }) => kind === 'lead'), ...restarts.slice(-2), ...own];
+  return [...own.filter(({ kind }) => kind === 'lead'), ...restarts.slice(-2), ...own];
 }
 
 function followEntry(changes: readonly Change[], index: number): Change[] {

@@ -202,13 +202,13 @@ function comparison(
   faultGroups: readonly FaultGroup[],
 ): PassingRun {
   const { capture } = run;
-  const sourceLess = layOut({ ...layout, capture, endNs: Infinity }, actions, [], faultGroups);
+  const own = layOut({ ...layout, capture, endNs: Infinity }, actions, [], faultGroups);
   // The other faults are at the same times in both runs, but not at the same events.
   const others = failing.filter(
     ({ step }) =>
       step.kind === 'fault' && shown.some((each) => each !== faultGroup && faultGroups[step.fault] === each),
   );
-  const steps = [...sourceLess, ...others].sort((a, b) => a.step.atNs - b.step.atNs || a.order - b.order);
+  const steps = [...own, ...others].sort((a, b) => a.step.atNs - b.step.atNs || a.order - b.order);
   const rows = align(failing, steps);
   const row = rows.findIndex(
     (each) =>

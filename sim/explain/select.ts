@@ -126,8 +126,7 @@ class Selector {
     this.endNs = Math.max(violation.atNs, ...this.cited.map(endOf), ...input.given.map(({ atNs }) => atNs));
     // Leave out what the program goes on to do in the instant of the violation.
     const marks = [...violation.evidence, ...[...this.cited, ...input.given].map(({ order }) => order)];
-    const last = Math.max(...marks.filter((order) => trace.timesNs[Math.floor(order)] === this.endNs));
-    this.endOrder = last;
+    this.endOrder = Math.max(...marks.filter((order) => trace.timesNs[Math.floor(order)] === this.endNs));
     this.actions = run.all.filter((action) => this.isInTime(action) && !isHousekeeping(action));
   }
 

@@ -734,8 +734,7 @@ export class Nemesis implements VerbHost {
     checkInput(latencyChange, change, 'slowLeaderDisk');
     checkArguments('slowLeaderDisk', { forMs }, { forMs: aTimeout });
     let slow = 0;
-    let overMs = 0;
-    for (; overMs < forMs; overMs += leaderPollMs) {
+    for (let overMs = 0; overMs < forMs; overMs += leaderPollMs) {
       const leader = this.leader();
       if (leader !== 0 && leader !== slow) {
         if (slow !== 0) this.slowDisk(slow, usualDisk);

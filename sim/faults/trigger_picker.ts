@@ -5,8 +5,8 @@
  * So the nemesis counts boundaries by site (see `siteOf`) while it waits, and then picks a site instead of an
  * occurrence. A snapshot that is written once a second is then as likely as 100 heartbeats together:
  *
- *     seen        send ping  x 100    write snapshot  x 1    rename snapshot  x 1
- *     chance      1/3                 1/3                    1/3
+ *     seen          send ping  x 100    write snapshot  x 1    rename snapshot  x 1
+ *     probability   1/3                 1/3                    1/3
  *
  * A site that has hardly been seen cannot be planned for, so it may take the fault when it comes up.
  *
