@@ -64,7 +64,14 @@ export class DocsSite {
     const inDocs = (await readdir(at('docs'), { recursive: true })).map(
       (name) => `docs/${name.replaceAll('\\', '/')}`,
     );
-    const written = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'examples/README.md', ...inDocs]
+    const written = [
+      'README.md',
+      'CHANGELOG.md',
+      'CONTRIBUTING.md',
+      'SECURITY.md',
+      'examples/README.md',
+      ...inDocs,
+    ]
       .filter((path) => path.endsWith('.md'))
       .map(async (path) => [path, await read(path)] as const);
     return new DocsSite(

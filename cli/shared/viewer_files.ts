@@ -12,7 +12,7 @@ export function viewerFolder(): string {
   return fileURLToPath(new URL('dist/viz', packageRoot));
 }
 
-const docsPaths = /^\/(?:docs\/|examples\/|(?:overview|CHANGELOG|CONTRIBUTING)\.html$)/;
+const docsPaths = /^\/(?:docs\/|examples\/|(?:overview|CHANGELOG|CONTRIBUTING|SECURITY)\.html$)/;
 
 /** Reads one of the viewer's files, or one of the docs. Returns null if `path` is neither. */
 export async function readViewerFile(path: string): Promise<Buffer | null> {

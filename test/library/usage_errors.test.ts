@@ -166,6 +166,9 @@ const lossyStore = (more: string): string => `const no = Symbol.for('detcd: impo
     *workload(client) { yield* client.sleep(50); yield* client.request(1, { value: 1 }); yield* client.request(1, {}); }, durationMs: 1000,
     ${more} }`;
 
+/** The output folds every violation but the first. */
+const anyHistory = 'model: { initial: null, step: (now) => now }';
+
 const protocolErrors: readonly (readonly [fields: string, message: string])[] = [
   ['', 'FAILED  history/linearizability'],
   [
@@ -176,9 +179,9 @@ const protocolErrors: readonly (readonly [fields: string, message: string])[] = 
   ['model: { initial: null, step: (now, { value }, output) => value ?? output === now }', 'found false'],
   ['model: { initial: null, step: async () => null }', 'found an async function'],
   ["alwyas: { a: () => 'bad' }", 'a.mjs:5: unknown field `alwyas`. Did you mean always?'],
-  ['always: { a: () => 7 }', 'it returned 7'],
-  ['check: () => Promise.resolve()', 'it returned a Promise'],
-  ["check: () => [{ id: 'a', violations: ['bad'] }]", 'scenario/check: '],
+  [`${anyHistory}, always: { a: () => 7 }`, 'it returned 7'],
+  [`${anyHistory}, check: () => Promise.resolve()`, 'it returned a Promise'],
+  [`${anyHistory}, check: () => [{ id: 'a', violations: ['bad'] }]`, 'scenario/check: '],
   ['*workload(client) { yield* client.request(1, {}, { timeout: 5 }); }', 'Did you mean timeoutMs?'],
   [
     "machines: { a: callback(({ disk }) => disk.write('a', { a: 1 })) }",

@@ -89,6 +89,8 @@ describe("a user's scenario", () => {
           encoding: 'utf8',
         },
       ).stdout;
+    // The other tests need no declarations, so the tier does not build them.
+    expect(spawnSync(process.execPath, [join(root, 'tools/build.mjs'), 'types']).status).toBe(0);
     expect(tsc(sound)).toBe('');
     expect(tsc(wrong)).toMatch(/mistyped\.ts.*Property 'explode' does not exist on type 'Nemesis/);
   });

@@ -170,8 +170,13 @@ function findOrCompile(
     patch?.recipe,
   ];
   const settings = runGo(['env', 'GOFLAGS', 'GOEXPERIMENT'], scratch);
+  // A go.work can set `godebug`, which is compiled in.
+  const workspace = local?.workspace ? [contentHash(hostFiles.bytes(local.workspace))] : [];
   const folder = resolve(cacheFolder ?? scratch, 'go');
-  const cached = join(folder, `${contentHash(JSON.stringify([recipe, settings, sources]))}.wasm`);
+  const cached = join(
+    folder,
+    `${contentHash(JSON.stringify([recipe, settings, sources, ...workspace]))}.wasm`,
+  );
   if (isComplete(cached)) return cached;
   const step = (text: string): void => void writeSync(2, `detcd: ${text}\n`);
   const file = makeWritableFolder(folder) ? cached : join(scratch, 'module.wasm');

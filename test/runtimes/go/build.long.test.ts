@@ -163,6 +163,18 @@ function contentsOf(folder: string): string[] {
   );
 }
 
+it.runIf(hasGo)('a program is built again if its go.work changes', () => {
+  const folder = folderWith({
+    'go.work': 'go 1.26\nuse .\n',
+    'go.mod': 'module example.com/app\ngo 1.26\n',
+    'main.go': 'package main\nfunc main() { defer func() { println(recover() == nil) }(); panic(nil) }',
+  });
+  const logged = (): unknown => simulated({ machines: { app: go(folder) } }).state.logs()[0]?.text;
+  expect(logged()).toBe('false');
+  writeFileSync(join(folder, 'go.work'), 'go 1.26\ngodebug panicnil=1\nuse .\n');
+  expect(logged()).toBe('true');
+});
+
 describe.runIf(hasGo)('a workspace with a replaced module and bbolt', () => {
   const linesOf = (folder: string): string[] =>
     simulated({ machines: { app: go(join(folder, 'server')) } })
