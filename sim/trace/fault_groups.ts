@@ -184,7 +184,7 @@ function groupLabel(info: RunInfo, registry: FaultRegistry, group: readonly Inje
       .reduce((earlier, later) => msg('explain/faults', '{earlier}; {later}', { earlier, later }));
   if (!isTwoWayPartition(group))
     return registry.flag(
-      group.map(({ action }) => action),
+      group.map((each) => each.action),
       info,
     ).long;
   const [few = [], many = []] = first.sides

@@ -316,7 +316,7 @@ export class NodeProcess {
   /** Exits because no handle keeps the process alive. */
   exitWhenIdle(): void {
     // As in Node, 'beforeExit' is emitted again if its listeners have given the event loop any work.
-    if (this.hasIterated) return void this.later(() => undefined);
+    if (this.hasIterated) return this.later(() => undefined);
     this.hasRunOutOfWork = true;
     if (this.isLoading)
       this.exit(13, this.onFatalError === null ? new Error('a top-level await never settled') : undefined);
