@@ -5,8 +5,10 @@
 import { installTurns } from '../runtimes/node/process.ts';
 import { installDates, installLocale, installReadlineClock } from '../runtimes/node/determinism/dates.ts';
 import { installTimers } from '../runtimes/node/event_loop.ts';
+import { installLinux } from '../runtimes/node/linux.ts';
 import { installNetwork } from '../runtimes/node/net/bindings.ts';
 
+installLinux();
 installTurns();
 installTimers();
 installDates(globalThis);

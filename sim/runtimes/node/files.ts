@@ -92,9 +92,14 @@ export class Mounts implements LowerLayer {
     let hidden = text;
     for (const [mountPoint, folder] of this.folders) {
       if (folder.endsWith(sep)) continue;
-      // A short real path such as /src also occurs inside others, such as /app/src.
-      hidden = hidden.replaceAll(folder + sep, (real, at: number, all: string) =>
-        /\/[\w.@-]+$/.test(all.slice(Math.max(0, at - 255), at)) ? real : `${mountPoint}/`,
+      const [before = '', ...rests] = hidden.split(folder + sep);
+      hidden = rests.reduce(
+        (done, rest) =>
+          // A short real path such as /src also occurs inside others, such as /app/src.
+          /\/[\w.@-]+$/.test(done.slice(-255))
+            ? done + folder + sep + rest
+            : `${done}${mountPoint}/${rest.replace(/^[^\s'"]*/, (path) => path.replaceAll(sep, '/'))}`,
+        before,
       );
     }
     return hidden;

@@ -17,14 +17,17 @@ const testBinding = requireReal('internal/test/binding') as {
 };
 Object.assign(thread, { emitWarning });
 
+/** The replacements for the host's bindings and modules, by name. See linux.ts. */
+export const substitutes = { bindings: new Map<string, object>(), modules: new Map<string, object>() };
+
 /** Returns one of Node's native bindings, such as `tcp_wrap`. The caller states its type. */
 export function internalBinding(name: string): unknown {
-  return testBinding.internalBinding(name);
+  return substitutes.bindings.get(name) ?? testBinding.internalBinding(name);
 }
 
 /** Returns the thread's instance of one of Node's modules, such as `internal/timers` or `net`. */
 export function requireInternal(id: string): unknown {
-  return requireReal(id.startsWith('internal/') ? id : `node:${id}`);
+  return substitutes.modules.get(id) ?? requireReal(id.startsWith('internal/') ? id : `node:${id}`);
 }
 
 /** The environment of a private instance of one of Node's modules. Each part defaults to the thread's own. */

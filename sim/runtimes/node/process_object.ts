@@ -7,7 +7,6 @@
 import { Console } from 'node:console';
 import { EventEmitter } from 'node:events';
 import type * as NodeFs from 'node:fs';
-import { constants } from 'node:os';
 import thread, { nextTick } from 'node:process';
 import { Readable, Writable } from 'node:stream';
 import { formatWithOptions, parseEnv } from 'node:util';
@@ -18,6 +17,7 @@ import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';
 import { evalFlags, hasFlag, nodeFlagsOf, valuesOf } from './flags.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
+import { errnos, signals } from './linux_constants.ts';
 import {
   type ActiveHandle,
   type Callback,
@@ -38,7 +38,6 @@ const { validateBoolean, validateInteger } = requireInternal('internal/validator
   'validateBoolean' | 'validateInteger',
   Callback
 >;
-const { errno, signals } = constants;
 const { natives } = internalBinding('builtins') as { readonly natives: object };
 
 const execPath = '/usr/bin/node';
@@ -89,10 +88,10 @@ export function handleSignal(process: NodeProcess, number: number): void {
 /** kill(2). Returns 0 or a negative error number. */
 function sendSignal(process: NodeProcess, pid: number, number: number): number {
   const name = signalNameOf(number);
-  if (number !== 0 && name === undefined) return -errno.EINVAL;
+  if (number !== 0 && name === undefined) return -errnos.EINVAL;
   const { api, spec } = process;
   if (pid !== spec.pid || name === undefined || name === 'SIGSTOP' || spec.child?.thread !== undefined)
-    return process.remote<TaskCalls>().call.signal(pid, number) ? 0 : -errno.ESRCH;
+    return process.remote<TaskCalls>().call.signal(pid, number) ? 0 : -errnos.ESRCH;
   // A signal to the process itself takes effect before the call returns.
   if (name !== 'SIGKILL' && api.listenerCount(name) > 0) process.later(() => api.emit(name, name, number), 0);
   else handleSignal(process, number);
@@ -217,7 +216,7 @@ function addProcessState(process: NodeProcess, cwd: string): void {
     typeof id === 'string' && id !== 'node' && !otherUsers.includes(id);
   const deny = (syscall: string): never => {
     throw Object.assign(new Error('EPERM, Operation not permitted'), {
-      errno: errno.EPERM,
+      errno: errnos.EPERM,
       code: 'EPERM',
       syscall,
     });

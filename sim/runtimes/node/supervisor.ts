@@ -1,11 +1,11 @@
 /** Starts and stops a user's Node program, and reports its failures. */
-import { constants } from 'node:os';
 import { formatUserFrames, framesOf, locate } from '../../run/world/location.ts';
 import { noFailure, type Process, type ProcessHost, type Runtime } from '../../run/machines/process.ts';
 import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import type { ServiceContext } from '../../run/scenario/service.ts';
 import { Supervision } from '../supervision.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
+import { signals } from './linux_constants.ts';
 import { Task } from './tasks.ts';
 import { type ChainStep, startChain } from './script_chain.ts';
 import type { RemoteProcess } from './remote_process.ts';
@@ -58,7 +58,7 @@ export class NodeRuntime implements Runtime {
     const { process } = task;
     process.start(step.executable, { ...this.callsOf(task, step), ...createCalls?.(process) });
     return {
-      onTerminate: () => process.turn('signal', constants.signals.SIGTERM),
+      onTerminate: () => process.turn('signal', signals.SIGTERM),
       onGraceExpired: () => process.turn('graceExpired'),
     };
   }

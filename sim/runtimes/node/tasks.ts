@@ -2,12 +2,12 @@
  * The system calls for child processes, worker threads, signals, ports and futexes. They run in the
  * simulation's thread. As in Linux, a task is a process or a thread.
  */
-import { constants } from 'node:os';
 import { nsPerMs } from '../../../core/limits.ts';
 import type { LogLevel } from '../../../core/ports.ts';
 import { ChildProcess } from '../../run/machines/child_process.ts';
 import type { VirtualMachine } from '../../run/machines/machine.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
+import { signals } from './linux_constants.ts';
 import type { CallbackId, ChildSetup, Executable } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
 import { latencyNsMax, type Port, type PortMessage, PortTable } from './task_ports.ts';
@@ -47,7 +47,7 @@ const startNsMin = 15 * nsPerMs;
 const startNsMax = 50 * nsPerMs;
 /** A parent learns of an exit after it has received what the child sent before. */
 const exitNs = 2 * latencyNsMax;
-const { SIGCONT, SIGKILL, SIGSTOP, SIGTERM } = constants.signals;
+const { SIGCONT, SIGKILL, SIGSTOP, SIGTERM } = signals;
 
 /** The Node processes that run on each machine, by pid. */
 const processTables = new WeakMap<VirtualMachine, Map<number, Task>>();

@@ -5,11 +5,11 @@
 import { EventEmitter } from 'node:events';
 import { posix } from 'node:path';
 import { Readable, type Writable } from 'node:stream';
-import { fileURLToPath } from 'node:url';
 import real from 'node:worker_threads';
 import { msg } from '../../../base/message.ts';
 import { defineBuiltin } from '../builtins.ts';
 import { requireInternal } from '../internals.ts';
+import { simulatedPathOfUrl } from '../linux.ts';
 import { reach } from '../isolation.ts';
 import { childProgram } from '../loader/program.ts';
 import {
@@ -74,7 +74,7 @@ function scriptOf(given: unknown, isEval: boolean): { entry: string; source?: st
       entry: posix.resolve('[worker eval].mjs'),
       source: `await import(${JSON.stringify(given.href)});`,
     };
-  if (given instanceof URL) return { entry: fileURLToPath(given) };
+  if (given instanceof URL) return { entry: simulatedPathOfUrl(given) };
   if (typeof given !== 'string') throw new codes.ERR_INVALID_ARG_TYPE('filename', ['string', 'URL'], given);
   if (!/^\.{0,2}\//.test(given)) throw new codes.ERR_WORKER_PATH(given);
   return { entry: posix.resolve(given) };

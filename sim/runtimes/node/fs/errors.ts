@@ -1,7 +1,7 @@
 /** The paths and errors of Node's native `fs` binding. The errors have the same messages and fields. */
 import { isUtf8 } from 'node:buffer';
-import { constants } from 'node:os';
 import { getSystemErrorMap } from 'node:util';
+import { errnos } from '../linux_constants.ts';
 
 /** A path as Node's `fs` passes it to the binding. */
 export type NativePath = string | Uint8Array;
@@ -36,11 +36,11 @@ const descriptions = getSystemErrorMap();
 
 /** Creates the error of a failed system call: `ENOENT: no such file or directory, open '/data/x'`. */
 export function fileError(
-  code: keyof typeof constants.errno,
+  code: keyof typeof errnos,
   syscall: string,
   ...paths: readonly NativePath[]
 ): NodeJS.ErrnoException {
-  const errno = -constants.errno[code];
+  const errno = -errnos[code];
   const [path, dest] = paths.map(textOf);
   const quoted = [path, dest].flatMap((each) => (each === undefined ? [] : [` '${each}'`])).join(' ->');
   return Object.assign(

@@ -3,10 +3,10 @@
  * binding's names and arguments. A request that waits between two system calls is a generator (see
  * thread_pool.ts), and the same code serves the `Sync`, callback and Promise forms.
  */
-import { constants } from 'node:fs';
 import { blockBytes, type FileStatus, type FileSystem } from '../../../world/disk/filesystem.ts';
 import type { FileAttributes, FileType } from '../../../world/disk/inodes.ts';
 import { internalBinding } from '../internals.ts';
+import { fileConstants as constants } from '../linux_constants.ts';
 import type { NodeProcess } from '../process.ts';
 import { createProxy } from '../protocol.ts';
 import { codeOf, encodeName, fileError, type NativePath, orUndefined, textOf } from './errors.ts';

@@ -2,8 +2,8 @@
  * The native handles beneath `fs.watch` (inotify) and `fs.watchFile` (polling with `stat`). Node's own
  * classes sit on top of them, including its recursive watcher for Linux.
  */
-import { constants } from 'node:os';
 import timers from 'node:timers';
+import { errnos } from '../linux_constants.ts';
 import { type ActiveHandle, current } from '../process.ts';
 import { encodeName, type NativePath } from './errors.ts';
 import { FileCalls, packFields, statFields } from './requests.ts';
@@ -26,7 +26,7 @@ export class FSEvent {
     const result = process.system.call.watchFile(new FileCalls(process).absolute(path), callback);
     if ('code' in result) {
       process.unregister(callback);
-      return -constants.errno[result.code];
+      return -errnos[result.code];
     }
     this.#callback = callback;
     this.initialized = true;
@@ -91,7 +91,7 @@ export class StatWatcher {
     if (status !== undefined) this.#known = now;
     const differs = now.some((field, i) => field !== before[i] && !ignoredFields.includes(i));
     if (status === undefined ? existed === false : existed === undefined || (existed && !differs)) return;
-    const errno = status === undefined ? -constants.errno.ENOENT : 0;
+    const errno = status === undefined ? -errnos.ENOENT : 0;
     this.onchange?.(errno, packFields([...now, ...before], this.#bigint));
   }
 

@@ -7,9 +7,9 @@
  */
 import RealModule from 'node:module';
 import { posix } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { msg } from '../../../base/message.ts';
 import { builtinOf, isBuiltin } from '../builtins.ts';
+import { simulatedPathOfUrl } from '../linux.ts';
 import { type Callback, locationOf, type NodeProcess, unavailableError } from '../process.ts';
 import { simulatedAddOnOf } from '../add_ons.ts';
 import type { AddOnLoader } from './add_on_loader.ts';
@@ -215,7 +215,7 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
       return module.exports;
     },
     createRequire(from: string | URL): Callback {
-      const path = String(from).startsWith('file:') ? fileURLToPath(String(from)) : String(from);
+      const path = String(from).startsWith('file:') ? simulatedPathOfUrl(String(from)) : String(from);
       if (!posix.isAbsolute(path))
         throw codedError(
           TypeError,

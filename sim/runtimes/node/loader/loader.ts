@@ -3,12 +3,12 @@
  * one instance however it is loaded.
  */
 import { posix } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
 import { builtinOf, isBuiltin } from '../builtins.ts';
 import { AddOnLoader } from './add_on_loader.ts';
 import { coverageCollector } from './coverage_collector.ts';
 import type { Mounts } from '../files.ts';
 import { reachGlobals } from '../isolation.ts';
+import { simulatedPathOfUrl, urlOfSimulatedPath } from '../linux.ts';
 import type { NodeProcess } from '../process.ts';
 import {
   type CommonJsHost,
@@ -28,7 +28,7 @@ export const importExtensions = ['.js', '.json'];
 export function parseSpecifier(specifier: string): readonly [request: string, suffix: string] {
   const [, path, suffix = ''] = /^((?:\.|\/|file:)[^?#]*)(.*)$/s.exec(specifier) ?? [];
   if (path === undefined) return [specifier, ''];
-  return [path.startsWith('file:') ? fileURLToPath(path) : decodeURIComponent(path), suffix];
+  return [path.startsWith('file:') ? simulatedPathOfUrl(path) : decodeURIComponent(path), suffix];
 }
 
 /** Loads the modules of one process. */
@@ -106,7 +106,7 @@ export class Loader implements CommonJsHost {
 
   /** Like `import`, for the simulated path of an ES module. */
   importFile(filename: string): Promise<object> {
-    return this.import(pathToFileURL(filename).href, filename);
+    return this.import(urlOfSimulatedPath(filename).href, filename);
   }
 
   /** `module.syncBuiltinESMExports`. */
@@ -138,11 +138,11 @@ export class Loader implements CommonJsHost {
   }
 
   private metaOf(filename: string, suffix: string): object {
-    const url = filename.startsWith('data:') ? filename : pathToFileURL(filename).href + suffix;
+    const url = filename.startsWith('data:') ? filename : urlOfSimulatedPath(filename).href + suffix;
     const resolve = (specifier: string): string => {
       if (/^(?:\.{0,2}\/|[a-z]+:)/.test(specifier)) return new URL(specifier, url).href;
       const found = this.resolveImport(specifier, filename);
-      return isBuiltin(found) ? `node:${found.replace(/^node:/, '')}` : pathToFileURL(found).href;
+      return isBuiltin(found) ? `node:${found.replace(/^node:/, '')}` : urlOfSimulatedPath(found).href;
     };
     const dirname = posix.dirname(filename);
     return Object.assign(Object.create(null), {

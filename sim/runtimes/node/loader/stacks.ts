@@ -3,6 +3,7 @@
  * positions, and nothing shows where detcd is installed. Programs send stacks to each other, so a real path
  * would make a run differ between hosts. `realStackOf` (process.ts) restores the real paths for reports.
  */
+import { sep } from 'node:path';
 import { internalBinding, requireInternal } from '../internals.ts';
 import { type Callback, currentOrNone, type NodeProcess, stackPosition } from '../process.ts';
 
@@ -10,7 +11,7 @@ function mapFrame(process: NodeProcess, frame: string): string {
   return frame.replace(stackPosition, (position, path: string, line: string, column: string) => {
     const script = process.scripts.get(path);
     if (script === undefined)
-      return position.replace(/^.*[\\/]dist[\\/]program[\\/]/, '/detcd/dist/program/');
+      return position.replaceAll(sep, '/').replace(/^.*\/dist\/program\//, '/detcd/dist/program/');
     const entry = script.sourceMap?.().findEntry(Number(line) - 1, Number(column) - 1);
     return entry !== undefined && 'originalLine' in entry
       ? `${path}:${entry.originalLine + 1}:${entry.originalColumn + 1}`

@@ -4,10 +4,9 @@ import { ipOf, isLoopback, isWildcard, type SocketAddress } from '../../../world
 import { internalBinding, requireInternal } from '../internals.ts';
 import type { NodeProcess } from '../process.ts';
 
-const uv = internalBinding('uv') as Readonly<Record<string, number>>;
-
 /** Returns libuv's negative number for an error code such as `EPIPE`. */
-export const errno = (code: string): number => uv[`UV_${code}`] as number;
+export const errno = (code: string): number =>
+  Reflect.get(internalBinding('uv') as object, `UV_${code}`) as number;
 
 /**
  * Like `net.isIP`. That module cannot be imported yet, because it must load after its bindings are replaced.

@@ -13,6 +13,7 @@ import thread from 'node:process';
 import { assert } from '../../../../core/base/assert.ts';
 import { startSocketTimer, startTimer } from '../event_loop.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
+import { loadAsOnLinux } from '../linux.ts';
 import { currentOrNone } from '../process.ts';
 import { ChannelHandle, getaddrinfo, getnameinfo } from './dns.ts';
 import { installHttp2Ticks } from './http2_ticks.ts';
@@ -68,6 +69,7 @@ export function installNetwork(): void {
     // Node 24 uses this one.
     utcDateHeader: () => `Date: ${utcDate()}\r\n`,
   });
+  loadAsOnLinux('net');
   installHttpParsers();
   installHttp2Ticks();
   // `net` would load these on first use, during whichever process happens to run.

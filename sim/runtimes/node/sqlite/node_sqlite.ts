@@ -2,12 +2,12 @@
  * `node:sqlite` on the simulated SQLite. It has the API of Node 24 on every version of Node, so that a seed
  * gives the same run on each. Errors have Node's codes.
  */
-import { fileURLToPath } from 'node:url';
 import { isAnyArrayBuffer } from 'node:util/types';
 import { msg } from '../../../base/message.ts';
 import { defineBuiltin } from '../builtins.ts';
 import { codedError } from '../fs/errors.ts';
 import { reach } from '../isolation.ts';
+import { simulatedPathOfUrl } from '../linux.ts';
 import { type Callback, current, notSimulatedStub } from '../process.ts';
 import {
   Backup,
@@ -53,7 +53,7 @@ function option<Type extends keyof OptionTypes>(options: unknown, name: string, 
 function pathOf(path: unknown): string {
   const text =
     path instanceof URL
-      ? fileURLToPath(path)
+      ? simulatedPathOfUrl(path)
       : path instanceof Uint8Array
         ? Buffer.from(path).toString()
         : path;
