@@ -9,7 +9,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, wri
 import { basename, dirname, join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { updateScenarioIndex } from './scenario_index.mjs';
-import { bin, fail, install, requireNode, root, run, shell } from './setup.mjs';
+import { fail, install, requireNode, root, run } from './setup.mjs';
 
 const simulator = ['core', 'sim', 'scenarios'];
 const programConfig = 'tools/program.vite.config.mjs';
@@ -289,7 +289,9 @@ function compileFleet() {
 
 /** Checks the types, and copies the declarations that are reachable from the package's exports to dist/types. */
 function copyTypes() {
-  run(bin('tsc'), ['-b', 'sim/api'], { shell, stdio: ['ignore', 2, 2] });
+  run(process.execPath, [at('node_modules/typescript/bin/tsc'), '-b', 'sim/api'], {
+    stdio: ['ignore', 2, 2],
+  });
   /** @type {{ exports: Record<string, { types?: string }> }} */
   const { exports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   const paths = new Set(

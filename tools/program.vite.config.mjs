@@ -41,7 +41,9 @@ const listedScenarios = {
   name: 'listed-scenarios',
   async load(id) {
     if (!id.endsWith('/cli/shared/listed_scenarios.ts')) return null;
-    const { listedScenarios: listed } = await import(at('dist/cli/shared/listed_scenarios.js'));
+    const { listedScenarios: listed } = await import(
+      new URL('../dist/cli/shared/listed_scenarios.js', import.meta.url).href
+    );
     return `export const listedScenarios = ${JSON.stringify(listed)};`;
   },
 };
