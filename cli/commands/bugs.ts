@@ -2,8 +2,8 @@
  * `detcd bugs`: lists the injectable bugs, reproduces one with its script, or searches for them with random
  * seeds.
  */
-import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
+import { resolve } from 'node:path';
 import { runCampaign } from '../../sim/pool/campaign.ts';
 import type { SwarmResult } from '../../sim/search/swarm.ts';
 import { printError } from '../../core/host/printing.ts';
@@ -17,6 +17,7 @@ import {
   gallery,
   galleryTotals,
 } from '../../scenarios/bugs/gallery.ts';
+import { openInBrowser } from '../shared/browser.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer, outputOptions, parseDurationMs, saveRun } from '../shared/flags.ts';
 import { grouped } from '../../sim/base/format_values.ts';
@@ -167,17 +168,11 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
   return caught ? exitCodes.passed : exitCodes.failed;
 }
 
-const openers: Readonly<Partial<Record<NodeJS.Platform, readonly string[]>>> = {
-  darwin: ['open'],
-  win32: ['cmd', '/c', 'start', ''],
-};
-
 function openReport(report: string | null): void {
   if (report === null) throw new UsageError('--open: no report was written. Remove --no-out.');
-  const [program = 'xdg-open', ...args] = openers[process.platform] ?? ['xdg-open'];
-  const child = spawn(program, [...args, report], { stdio: 'ignore', detached: true });
-  child.on('error', () => printError(`--open: ${program} was not found. Open ${report} in a browser.\n`));
-  child.unref();
+  openInBrowser(resolve(report), (program) =>
+    printError(`--open: ${program} was not found. Open ${report} in a browser.\n`),
+  );
 }
 
 /** Formats a run with an injected bug: the violation, the guarantee, the bug and the script's steps. */

@@ -4,7 +4,6 @@
  * scenario, which is bundled so that the viewer's web worker can simulate it, and bundled again whenever it
  * is saved.
  */
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -13,6 +12,7 @@ import { type AddressInfo, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { basename } from 'node:path';
 import { requireAllowedHost } from '../shared/allowed_hosts.ts';
+import { openInBrowser } from '../shared/browser.ts';
 import { type CliCommand, print } from '../shared/command.ts';
 import { integer } from '../shared/flags.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
@@ -155,14 +155,4 @@ async function liveContent(path: string): Promise<ViewerContent> {
       return /\/run_worker.*\.js$/.test(requestPath) ? `import '/with_own.js';${file.toString()}` : file;
     },
   };
-}
-
-/**
- * Opens the URL in the default browser. Errors are ignored, because the user can still open the printed URL.
- */
-function openInBrowser(link: string): void {
-  const openers: Partial<Record<string, string>> = { darwin: 'open', win32: 'explorer' };
-  spawn(openers[process.platform] ?? 'xdg-open', [link], { stdio: 'ignore', detached: true })
-    .on('error', () => undefined)
-    .unref();
 }
