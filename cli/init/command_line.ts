@@ -1,6 +1,6 @@
 /** Converts between a command of a Dockerfile or a compose file and its words. */
 import { parse } from 'shell-quote';
-import { shellQuote } from '../../core/host/printing.ts';
+import { posixQuote } from '../../core/host/printing.ts';
 
 /** Splits a command that is written as one string. Operators and variables stay, as `&&` and `${NAME}`. */
 export function wordsOf(command: string | readonly string[]): readonly string[] {
@@ -19,5 +19,5 @@ export function wordsOf(command: string | readonly string[]): readonly string[] 
 /** Joins the words of `wordsOf` to a command line. */
 export function lineOf(words: readonly string[]): string {
   const plain = /^(?:(?:[\w@%+=:,./-]|\$\{[\w:-]+\})+|&&|\|\|?|;)$/;
-  return words.map((word) => (plain.test(word) ? word : shellQuote(word))).join(' ');
+  return words.map((word) => (plain.test(word) ? word : posixQuote(word))).join(' ');
 }

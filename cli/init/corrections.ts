@@ -7,7 +7,7 @@
  * If the service still does not listen, the same is tried with the project's other ways to start it.
  */
 import { posix } from 'node:path';
-import { shellQuote } from '../../core/host/printing.ts';
+import { posixQuote } from '../../core/host/printing.ts';
 import { errorLines } from '../../sim/base/usage_text.ts';
 import { equivalents } from '../../sim/runtimes/node/add_ons.ts';
 import { hasEngine } from '../../sim/runtimes/posix/engine.ts';
@@ -469,7 +469,7 @@ const chooseCommand: Rule = (plan, { stage, output }) => {
   if (stage !== 'exited' || command === undefined || args.includes(command)) return undefined;
   const canMigrate = plan.application.runtime === 'node' && script === undefined;
   const migrations = (canMigrate ? ['bootstrap', 'migrate'].filter(lists) : []).map((each) => ({
-    script: `node ${shellQuote(path)} ${each}`,
+    script: `node ${posixQuote(path)} ${each}`,
   }));
   return {
     description: `it needs the command \`${command}\``,
@@ -623,7 +623,7 @@ const migrateAtStart: Rule = ({ migrations, launches: [launch], application }, {
   if (migration === undefined || !/no such table/.test(output)) return undefined;
   const lineOf = ({ path, script }: Launch): string =>
     script === undefined
-      ? `node ${shellQuote(path)}`
+      ? `node ${posixQuote(path)}`
       : script in application.manifest.scripts
         ? `npm run ${script} --`
         : script;

@@ -33,7 +33,7 @@ export class Directory {
 
   /** Returns a path as the user would write it, from the working directory. */
   shown(path = '.'): string {
-    return relative('.', this.resolve(path)) || '.';
+    return relative('.', this.resolve(path)).replaceAll(sep, '/') || '.';
   }
 
   hasFile(path: string): boolean {

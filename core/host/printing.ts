@@ -70,7 +70,18 @@ export function printBytes(stream: NodeJS.WriteStream, bytes: ByteString): void 
   stream.write(stream.isTTY ? escapeForTerminal(toText(bytes)) : toBytes(bytes));
 }
 
-/** Quotes `text` for a POSIX shell, for commands that the user may copy. */
-export function shellQuote(text: string): string {
+/** Quotes `text` for a POSIX shell, such as the one that runs a simulated script. */
+export function posixQuote(text: string): string {
   return /^[\w@%+=:,./][\w@%+=:,./-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+/**
+ * Quotes `text` for commands that the user may copy. cmd.exe knows only double quotes, so Windows gets those,
+ * unless it, PowerShell or Git Bash would expand something inside them.
+ */
+export function shellQuote(text: string): string {
+  const quoted = posixQuote(text);
+  return process.platform !== 'win32' || quoted === text || /["$`%!]|\\(?:\\|$)/.test(text)
+    ? quoted
+    : `"${text}"`;
 }

@@ -2,6 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { wordsOf } from '../../cli/init/command_line.ts';
+import { shellQuote } from '../../core/host/printing.ts';
 import { installIn, writeJavaScript } from '../search/swarm/my_scenario.ts';
 import { detcdHere } from './run_here.ts';
 import { itLong } from '../runs.ts';
@@ -20,8 +22,8 @@ const short = ['--duration', '1s', '--members', '1', '--clients', '1'];
 it("the replay command for a user's scenario names its file, and works", () => {
   const { out } = detcdHere('fork', file, ...short, '--at', '500ms', '--out', join(folder, 'fork'));
   const line = /npx detcd (replay .*)/.exec(out)?.[1] ?? '';
-  expect(line).toContain(`--scenario ${file}`);
-  expect(detcdHere(...line.split(' '))).toMatchObject({ code: 0, err: '' });
+  expect(line).toContain(`--scenario ${shellQuote(file)}`);
+  expect(detcdHere(...wordsOf(line))).toMatchObject({ code: 0, err: '' });
 });
 
 it('a fork reports the injected faults that had no effect', () => {

@@ -47,7 +47,7 @@ it.each(['locks > hold', 'locks hold'])('selects the test "%s"', (name) => {
 });
 
 it.each([
-  ['a.test.ts', "Name one of these:\n  'a.test.ts#locks > hold'"],
+  ['a.test.ts', /Name one of these:\n {2}['"]a\.test\.ts#locks > hold['"]/],
   ['a.test.ts#hold', 'has several simTests'],
   ['a.test.ts#twice', 'has 2 tests named "twice"'],
   ['a.test.ts#other', 'has no simTest named "other"'],

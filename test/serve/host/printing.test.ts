@@ -1,6 +1,12 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { fromBytes, fromText } from '../../../core/base/bytes.ts';
-import { colourCode, printBytes, shellQuote, escapeForTerminal } from '../../../core/host/printing.ts';
+import {
+  colourCode,
+  posixQuote,
+  printBytes,
+  shellQuote,
+  escapeForTerminal,
+} from '../../../core/host/printing.ts';
 
 describe('terminal output', () => {
   it('escapes control characters in untrusted text', () => {
@@ -27,8 +33,15 @@ describe('terminal output', () => {
     expect(written).toEqual([Uint8Array.of(0x1b, 0x5b, 0x41, 0xff), '\\u001b[A\ufffd', 'é']);
   });
 
-  it('quotes file names for the shell', () => {
-    expect(['a/b.db', 'a b', "it's", '-x'].map(shellQuote)).toEqual([
+  it('quotes file names for the shells of Windows', () => {
+    const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('win32');
+    const quoted = ['a/b.db', 'runs\\a b', "it's", '$a'].map(shellQuote);
+    platform.mockRestore();
+    expect(quoted).toEqual(['a/b.db', '"runs\\a b"', `"it's"`, "'$a'"]);
+  });
+
+  it('quotes file names for a POSIX shell', () => {
+    expect(['a/b.db', 'a b', "it's", '-x'].map(posixQuote)).toEqual([
       'a/b.db',
       "'a b'",
       "'it'\\''s'",
