@@ -73,7 +73,11 @@ export class DataLock {
     const { status, error } = spawnSync('flock', ['--exclusive', '--nonblock', '3'], {
       stdio: ['ignore', 'ignore', 'ignore', descriptor],
     });
-    if (error !== undefined || (status !== 0 && status !== heldStatus)) return false;
+    if (error !== undefined || (status !== 0 && status !== heldStatus)) {
+      // On Windows, a snapshot could not replace the database while it is open here.
+      closeSync(this.descriptors.pop() as number);
+      return false;
+    }
     if (status === heldStatus) {
       throw new DataLockHeldError(
         this.root,

@@ -51,6 +51,7 @@ const directoryMode = 0o700;
 const fileMode = 0o600;
 /** Above this many open files, files whose writes are all synced are closed, least recently used first. */
 const openFilesMax = 16;
+const isWindows = process.platform === 'win32';
 
 /**
  * A member's data directory. Writes go straight to the OS page cache, and syncs run in Node's thread pool.
@@ -127,6 +128,10 @@ export class DirectoryDisk implements Disk {
 
   rename(from: string, to: string): void {
     this.changeNames(() => {
+      // Windows neither replaces an open file nor renames a directory that has one.
+      if (isWindows)
+        for (const path of this.files.keys())
+          if (path === to || path.startsWith(`${from}/`)) this.forget(path);
       renameSync(pathInside(this.root, from), pathInside(this.root, to));
       this.forget(to);
       for (const [path, file] of this.files) {
@@ -321,7 +326,8 @@ function directorySync(path: string, calls: SyncCalls): SyncTarget {
       }
       calls.fsync(descriptor, (error) => {
         closeSync(descriptor);
-        done(error === null ? null : diskErrorCode(error));
+        // Windows cannot sync a directory. NTFS journals the changes to one.
+        done(error === null || (isWindows && error.code === 'EPERM') ? null : diskErrorCode(error));
       });
     },
   };
