@@ -8,7 +8,7 @@
  */
 import { execFile, type ExecFileOptions } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { existsSync, mkdtempSync } from 'node:fs';
+import { existsSync, mkdtempSync, realpathSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -64,10 +64,13 @@ function run(
 ): Promise<string> {
   const open = Object.entries(process.env).filter(([name]) => !/^(?:DETCD_DB|DETCD_WEBHOOK|PG)/.test(name));
   const env = { ...Object.fromEntries(open), ...options.env };
+  // On Windows, `npm` is a batch file, which only a shell can run. Node's installer puts its script here.
+  const isBatchFile = command === 'npm' && process.platform === 'win32';
+  const npmScript = join(dirname(process.execPath), 'node_modules/npm/bin/npm-cli.js');
   return new Promise((done, fail) =>
     execFile(
-      command,
-      args,
+      isBatchFile ? process.execPath : command,
+      isBatchFile ? [npmScript, ...args] : args,
       { ...options, env, encoding: 'utf8', maxBuffer: Infinity, killSignal: 'SIGKILL' },
       (error, out, stderr) => {
         if (error === null || (goodCodes.includes(error.code) && out !== '')) return done(out);
@@ -112,7 +115,8 @@ export class BuildWorkspace {
         throw new UsageError(
           `--build: expected a tarball, a folder, a commit or NAME@VERSION, but "${ref}" is none of these.`,
         );
-      const source = isHere ? resolve(ref) : commit === null ? ref : await this.checkOut(ref);
+      // Through a link, such as macOS's /tmp, npm omits the bundled dependencies that are links.
+      const source = isHere ? realpathSync(ref) : commit === null ? ref : await this.checkOut(ref);
       if (isHere || commit !== null) directory = source;
       const scripts = isHere && (await isInstalledDetcd(source)) ? ['--ignore-scripts'] : [];
       await run('npm', ['pack', '--loglevel=error', ...scripts, source], { cwd });
