@@ -6,11 +6,12 @@
  * after an edit. So this module searches the text for imports. A match in a comment only adds a file.
  */
 import { createRequire, isBuiltin } from 'node:module';
-import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
+import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { createPathsMatcher } from 'get-tsconfig';
 import { UsageError } from '../base/usage_error.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import {
+  currentInput,
   findChanged,
   HostCache,
   hostFiles,
@@ -33,12 +34,18 @@ export function readSources(...files: readonly string[]): HostInput[] {
   const log: InputLog = new Set();
   lookAgain();
   recordIn(log, () => {
-    const paths = new Set(files.flatMap((file) => findFile(resolve(file)) ?? []));
+    const paths = new Set(files.flatMap((file) => findFile(inRealDirectory(file)) ?? []));
     for (const path of paths)
       for (const each of importsByFile.get(path, () => importsOf(path)))
         if (!isOwnFile(each)) paths.add(each);
   });
   return [...log];
+}
+
+/** A link above the project, such as macOS's /tmp, must not appear in the names of a fingerprint. */
+function inRealDirectory(file: string): string {
+  const { value } = currentInput('link', dirname(resolve(file)));
+  return value === 'missing' ? resolve(file) : join(value, basename(file));
 }
 
 /** Calls `build`, which reads the same files again. Throws UsageError if one has changed meanwhile. */

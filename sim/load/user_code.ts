@@ -1,6 +1,6 @@
 /** Finds the place in the user's files that an error is about. */
 import { existsSync, readFileSync } from 'node:fs';
-import { isAbsolute, relative, resolve } from 'node:path';
+import { isAbsolute, normalize, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { describeValue } from '../base/input.ts';
@@ -59,7 +59,8 @@ const ownFolders = ['dist/', 'core/', 'sim/', 'scenarios/', 'cli/', 'bin/'].map(
 
 /** Whether a file is a part of detcd itself. */
 export function isOwnFile(path: string): boolean {
-  return ownFolders.some((folder) => path.startsWith(folder));
+  // On Windows, vitest's paths have forward slashes.
+  return ownFolders.some((folder) => normalize(path).startsWith(folder));
 }
 
 /**
@@ -77,7 +78,7 @@ export function withUserLine(path: string, error: unknown): unknown {
   const place =
     frame === undefined
       ? path
-      : `${frame.file === resolve(path) ? path : relative('.', frame.file)}:${frame.position}`;
+      : `${normalize(frame.file) === resolve(path) ? path : relative('.', frame.file)}:${frame.position}`;
   if (isMisuse(error)) {
     const located = new UsageError(`${place}: ${message}`, error instanceof UsageError ? error.path : []);
     return Object.assign(located, { stack });

@@ -7,7 +7,7 @@
  * state is not as expected, the test runs without workers.
  */
 import { isBuiltin } from 'node:module';
-import { isAbsolute, relative } from 'node:path';
+import { isAbsolute, normalize, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { compileFunction } from 'node:vm';
 import { UsageError } from '../base/usage_error.ts';
@@ -94,7 +94,8 @@ function graphOf({ evaluatedModules: modules }: VitestState, entries: readonly s
 
 function pathOf({ file, meta }: ModuleNode): string {
   const path = meta?.externalize ?? file;
-  return path.startsWith('file:') ? fileURLToPath(path) : path;
+  // On Windows, vitest's paths have forward slashes.
+  return path.startsWith('file:') ? fileURLToPath(path) : isAbsolute(path) ? normalize(path) : path;
 }
 
 /** Returns a module's code, and its source map as base64. */

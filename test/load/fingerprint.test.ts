@@ -1,5 +1,5 @@
 /** The fingerprint of the tested code, and the verdicts that depend on it. */
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { loader } from '../../cli/shared/run_selection.ts';
@@ -43,6 +43,12 @@ describe('a fingerprint', () => {
     const first = fingerprintOf(one);
     expect(JSON.stringify(fingerprintOf(one))).toBe(JSON.stringify(first));
     expect(fingerprintOf(other)).toEqual(first);
+  });
+
+  it('is the same through a link to the project', () => {
+    const [folder, link] = [project(files), join(project({}), 'link')];
+    symlinkSync(folder, link, 'junction');
+    expect(fingerprintOf(link)).toEqual(fingerprintOf(folder));
   });
 
   it.each([
