@@ -1,7 +1,13 @@
+import { realpathSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { withCompiled } from './test/compiled.ts';
 // Looks for etcd before the workers start, so that a missing binary is reported only once.
 import './test/etcd_process.ts';
 import { patientExpect } from './test/timeouts.ts';
+
+// Tests compare paths with real ones. The temporary directory is behind a link on macOS, and may have a short
+// name such as RUNNER~1 on Windows.
+process.env[process.platform === 'win32' ? 'TEMP' : 'TMPDIR'] = realpathSync.native(tmpdir());
 
 // Most tests end before V8's optimizing compiler pays off, so raise its threshold. That saves 10 to 25 %
 // of the CPU time. Later versions of Node do not have this flag.

@@ -26,3 +26,17 @@ jobs:
           go-version: '1.26'
           cache: false
       - run: bash .ci/run
+  platforms:
+    timeout-minutes: 40
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest]
+    runs-on: ${{ matrix.os }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - run: npm start
+      - run: npm test

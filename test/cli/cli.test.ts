@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { type CliResult, bin, detcdHere, detcdIn } from './run_here.ts';
@@ -190,7 +190,7 @@ describe('detcd', () => {
     for (const [name, bytes, message] of cases) {
       writeFileSync(join(folder, name), bytes);
       const { code, err } = detcdHere('replay', join(folder, name));
-      expect(err.replace(`${folder}/`, '')).toMatch(message);
+      expect(err.replace(folder + sep, '')).toMatch(message);
       expect(code).toBe(2);
     }
   });
@@ -198,7 +198,7 @@ describe('detcd', () => {
   it('reports why it cannot write its output', () => {
     writeFileSync(join(folder, 'in-the-way'), '');
     const { code, err } = detcdHere('run', 'split-vote', ...short, '--out', join(folder, 'in-the-way'));
-    expect(err.replace(`${folder}/`, '')).toMatch(/^--out in-the-way: can't write there: /);
+    expect(err.replace(folder + sep, '')).toMatch(/^--out in-the-way: can't write there: /);
     expect(code).toBe(2);
   });
 });

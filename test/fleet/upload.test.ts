@@ -20,6 +20,9 @@ function pack(ref: string, include: string[] = []) {
   return workspace.pack(ref, include);
 }
 
+/** On Windows, only privileged users can create symbolic links. */
+const hasLinks = process.platform !== 'win32';
+
 /**
  * Creates a package tarball with exactly these files, plus a symlink. Unlike `npm pack`, it filters out
  * nothing.
@@ -27,7 +30,7 @@ function pack(ref: string, include: string[] = []) {
 function createTarball(files: Record<string, string>): string {
   const cwd = project({});
   write(join(cwd, 'package'), files);
-  symlinkSync('/etc/passwd', join(cwd, 'package/link'));
+  if (hasLinks) symlinkSync('/etc/passwd', join(cwd, 'package/link'));
   create({ cwd, file: join(cwd, 'build.tgz'), gzip: true, sync: true }, ['package']);
   return join(cwd, 'build.tgz');
 }
@@ -56,11 +59,13 @@ it('removes secrets and run output at any depth, and keeps source code with simi
   };
   const { files, excluded, tarball } = await pack(createTarball({ ...kept, ...removed }));
   expect(files).toEqual(Object.keys(kept).sort());
-  expect(excluded.map(({ path }) => path)).toEqual([...Object.keys(removed), 'link'].sort());
+  expect(excluded.map(({ path }) => path)).toEqual(
+    [...Object.keys(removed), ...(hasLinks ? ['link'] : [])].sort(),
+  );
   expect(gunzipSync(tarball).includes(marker)).toBe(false);
 });
 
-it('is not bypassed by "files" or symbolic links', async () => {
+it.runIf(hasLinks)('is not bypassed by "files" or symbolic links', async () => {
   const files = ['.env', 'settings', 'cloud/config'];
   const folder = project({
     'package.json': manifest({ files, dependencies: { linked: '*' }, bundleDependencies: ['linked'] }),

@@ -206,7 +206,9 @@ const edits: [input: string, files: Files, edit: Files][] = [
   ],
 ];
 
-it.for(sample(edits, 4))('a run is repeated only after a change to %s', ([, files, change]) => {
+it.for(sample(edits, 4))('a run is repeated only after a change to %s', ([, files, change], { skip }) => {
+  // On Windows, only privileged users can create symbolic links.
+  skip(process.platform === 'win32' && Object.values(files).some((text) => text.startsWith('-> ')));
   const { folder, cached, runs } = cachedProgram({});
   edit(folder, files);
   expect(cached().result).toBe('1');

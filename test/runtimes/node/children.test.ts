@@ -8,7 +8,7 @@ import { runScenario } from '../../../sim/run/run.ts';
 import { scenarioOf, simulated } from './project.ts';
 import { itLong, sample } from '../../runs.ts';
 
-it.each(sample(['children.cjs', 'cluster.cjs', 'threads.cjs'], 3))(
+it.runIf(process.platform === 'linux').each(sample(['children.cjs', 'cluster.cjs', 'threads.cjs'], 3))(
   '%s prints what it prints in the real Node',
   (name) => {
     const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));

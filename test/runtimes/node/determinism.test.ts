@@ -10,7 +10,9 @@ import { itLong } from '../../runs.ts';
 
 const testdata = (name: string): string => fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
 
-it.for([{}, { TZ: 'America/New_York' }, { TZ: 'Asia/Kathmandu', LANG: 'en_IN.UTF-8' }])(
+it
+  .runIf(process.platform === 'linux')
+  .for([{}, { TZ: 'America/New_York' }, { TZ: 'Asia/Kathmandu', LANG: 'en_IN.UTF-8' }])(
   'dates and locales match real Node with %j',
   (env) => {
     const file = testdata('dates.cjs');
@@ -53,8 +55,10 @@ it('memory, ids, measurements and new contexts are the same in every run of a se
   expect([first.violations, first.lines]).toEqual([[], repeated.lines]);
 });
 
-it('Node’s modules use the machine’s clock and environment, as in real Node', () => {
-  const program = `const [os, util, { PassThrough }] = ['os', 'util', 'stream'].map((name) => require(name));
+it.skipIf(process.platform === 'win32')(
+  'Node’s modules use the machine’s clock and environment, as in real Node',
+  () => {
+    const program = `const [os, util, { PassThrough }] = ['os', 'util', 'stream'].map((name) => require(name));
     console.log(os.homedir(), os.tmpdir(), \`\${os.platform}\`.length > 20, require('sys') === util);
     console.log(util.debuglog('mine').enabled, util.debuglog('other').enabled);
     console.log(require('tty').WriteStream.prototype.getColorDepth());
@@ -65,17 +69,18 @@ it('Node’s modules use the machine’s clock and environment, as in real Node'
     require('readline').createInterface({ input }).on('line', (line) => console.log(JSON.stringify(line)));
     input.write('a\\r');
     setTimeout(() => input.end('\\nb\\n'), 500);`;
-  const env = {
-    HOME: '/data',
-    TMPDIR: '/data/tmp/',
-    NODE_DEBUG: 'mine',
-    FORCE_COLOR: '2',
-    NODE_NO_WARNINGS: '1',
-  };
-  const { lines } = simulated({ 'a.js': program }, (node) => ({ machines: { a: node('a.js', { env }) } }));
-  const real = execFileSync(process.execPath, ['--eval', program], { encoding: 'utf8', env });
-  expect(lines).toEqual(stripVTControlCharacters(real).trimEnd().split('\n'));
-});
+    const env = {
+      HOME: '/data',
+      TMPDIR: '/data/tmp/',
+      NODE_DEBUG: 'mine',
+      FORCE_COLOR: '2',
+      NODE_NO_WARNINGS: '1',
+    };
+    const { lines } = simulated({ 'a.js': program }, (node) => ({ machines: { a: node('a.js', { env }) } }));
+    const real = execFileSync(process.execPath, ['--eval', program], { encoding: 'utf8', env });
+    expect(lines).toEqual(stripVTControlCharacters(real).trimEnd().split('\n'));
+  },
+);
 
 it('a PerformanceObserver receives measures in virtual time', () => {
   const program = `new PerformanceObserver((list) => console.log(Math.round(list.getEntries()[0].duration / 1000))).observe({ type: 'measure' });

@@ -1,6 +1,6 @@
 /** Nothing that a program changes reaches another machine, a restart or a later run, or the host. */
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import { expect, it } from 'vitest';
 import { project, simulated } from './project.ts';
 
@@ -92,7 +92,8 @@ it('a change to a class that the program never names ends with the run', () => {
 });
 
 it('no way of loading `fs` reaches the real disk', () => {
-  const file = join(project({}), 'escaped');
+  // With backslashes, a machine would take it for the name of a file in /app.
+  const file = join(project({}), 'escaped').replaceAll(sep, '/');
   const routes = [
     `Module._load('fs')`,
     `Module.Module.createRequire(__filename)('fs')`,

@@ -14,7 +14,9 @@ import { TcpStream } from '../../../sim/world/tcp_stream.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
 import { sample } from '../../runs.ts';
 
-it.each(sample(['fs_objects.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'], (name) => name.endsWith('.cjs')))(
+it
+  .runIf(process.platform === 'linux')
+  .each(sample(['fs_objects.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'], (name) => name.endsWith('.cjs')))(
   '%s prints what it prints in the real Node',
   (name) => {
     const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));

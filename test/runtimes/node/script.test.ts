@@ -1,5 +1,5 @@
 /** The translation of npm scripts into Node commands. launch.test.ts runs them. */
-import { mkdirSync, realpathSync, symlinkSync } from 'node:fs';
+import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type NodeCommand, planScript, type ScriptOptions } from '../../../sim/runtimes/node/script.ts';
@@ -28,7 +28,10 @@ function plan(start: string | undefined, options: ScriptOptions = {}, files: Str
   const manifest = JSON.stringify({ scripts: { start, ...others }, dependencies: { 'sequelize-cli': '6' } });
   const folder = realpathSync(project({ ...base, 'package.json': manifest, ...files }));
   mkdirSync(join(folder, 'node_modules/.bin'), { recursive: true });
-  symlinkSync('../knex/cli', join(folder, 'node_modules/.bin/knex'));
+  const knex = join(folder, 'node_modules/.bin/knex');
+  // npm installs a link or, on Windows, a shim.
+  if (process.platform === 'win32') writeFileSync(knex, 'exec node  "$basedir/../knex/cli" "$@"');
+  else symlinkSync('../knex/cli', knex);
   const envFile = options.envFile?.map((name) => join(folder, name));
   return planScript(folder, { ...options, envFile });
 }

@@ -6,7 +6,7 @@ import { packageUnderTest } from '../../tidy/sources.ts';
 /** Installs detcd in a directory, as a symlink. */
 export function installIn(folder: string): void {
   mkdirSync(join(folder, 'node_modules'), { recursive: true });
-  symlinkSync(packageUnderTest, join(folder, 'node_modules', 'detcd'), 'dir');
+  symlinkSync(packageUnderTest, join(folder, 'node_modules', 'detcd'), 'junction');
 }
 
 const body = (nemesis: string): string => `

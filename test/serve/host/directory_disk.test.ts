@@ -98,12 +98,15 @@ describe('DirectoryDisk', () => {
     expect(completed).toEqual([[1, null]]);
   });
 
-  it('creates files and directories that only the owner can access', () => {
-    disk.makeDirectory('member');
-    disk.write('member/db', 0, bytes('x'));
-    expect(statSync(join(root, 'member')).mode & 0o777).toBe(0o700);
-    expect(statSync(join(root, 'member', 'db')).mode & 0o777).toBe(0o600);
-  });
+  it.skipIf(process.platform === 'win32')(
+    'creates files and directories that only the owner can access',
+    () => {
+      disk.makeDirectory('member');
+      disk.write('member/db', 0, bytes('x'));
+      expect(statSync(join(root, 'member')).mode & 0o777).toBe(0o700);
+      expect(statSync(join(root, 'member', 'db')).mode & 0o777).toBe(0o600);
+    },
+  );
 
   it('rejects paths that escape the directory', () => {
     for (const path of ['../x', '/etc/passwd', 'a/../../x', 'a\0b']) {
