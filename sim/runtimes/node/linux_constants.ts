@@ -3,7 +3,7 @@
  * Linux on x86-64. Node takes its own from the host, where some differ or are missing.
  */
 import { constants as hostFiles } from 'node:fs';
-import { constants as host } from 'node:os';
+import type { constants as host } from 'node:os';
 
 /** Parses lines of a first number and the names that count up from it. `A=B` are two names of one number. */
 function numbered(lines: string): Record<string, number> {
