@@ -9,8 +9,8 @@ Measures the viewer with a trace of EVENTS events (default 1000000). \`stage\` m
 \`experiments\` measures the CPU time in which each lesson's experiment responds to its controls.`;
 
 /**
- * `npm run bench -- page [EVENTS | stage | experiments]` compares the viewer's performance with its targets. Vite loads the
- * benchmark, because it imports viewer sources that need a bundler.
+ * `npm run bench -- page [EVENTS | stage | experiments]` compares the viewer's performance with its targets.
+ * Vite loads the benchmark, because it imports viewer sources that need a bundler.
  */
 async function main(): Promise<void> {
   const [, , argument = 'stage'] = process.argv;
