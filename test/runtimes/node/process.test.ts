@@ -65,6 +65,20 @@ it('a child that runs the code of --eval can fork a module', () => {
   expect(outputOf(program)).toEqual([expect.stringMatching(/^forked/)]);
 });
 
+it("the callback of a message to a child does not depend on the thread's previous write", () => {
+  // Node's own HTTP/2 and TLS code leaves the result of its last write in a shared array.
+  const program = `if (process.send) process.on('message', () => process.disconnect());
+    else {
+      const http2 = require('http2');
+      http2.createServer().on('stream', (stream) => stream.resume()).listen(80);
+      http2.connect('http://localhost').on('connect', function () {
+        this.request({ ':method': 'POST' }).write('x');
+        require('child_process').fork(__filename).send(1, () => console.log('sent'));
+      });
+    }`;
+  expect(outputOf(program)).toEqual(['sent']);
+});
+
 it('an optional argument may be undefined', () => {
   const program = `process.argv.push('--port=1');
     console.log(require('util').parseArgs({ args: undefined, strict: false }).values.port);

@@ -193,8 +193,9 @@ export abstract class StreamHandle extends JSStream {
     const request = given ?? { writeStatus: null };
     const status = this.write(bytes, this.completionOf(request));
     streamBaseState[kBytesWritten] = bytes.length;
-    if (kLastWriteErr === undefined) streamBaseState[kLastWriteWasAsync] = Number(status === null);
-    else streamBaseState[kLastWriteErr] = 0;
+    // The IPC channel keeps the older convention in every version.
+    streamBaseState[kLastWriteWasAsync] = Number(status === null);
+    if (kLastWriteErr !== undefined) streamBaseState[kLastWriteErr] = 0;
     return status ?? (given === null ? request : 0);
   }
 
