@@ -106,12 +106,13 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run bench -- work --calibrate': 'takes minutes',
   'npm run bench -- cluster': 'takes over a minute, and test/bench/cluster.oracle.test.ts runs a short one',
   'npm run bench -- lab': 'takes minutes, and test/lab/solutions.long.test.ts runs its cases',
+  'npm run bench -- page experiments':
+    'takes a minute, and test/browser/experiments.test.ts uses the controls',
   'npm run bench -- regressions': 'it takes twenty CPU minutes',
   'npm run bench -- verdict': 'takes hours, and test/bench/verdict.test.ts tests how it measures',
   'npm run bench -- verdict --against REF': 'takes hours, like `npm run bench -- verdict`',
   'npm run engines': 'takes minutes, and tools/test_full.mjs runs it',
   'npm run engines -- valkey': 'takes minutes, like `npm run engines`',
-  'npm install --save-dev ./detcd-postgres-0.1.0.tgz': 'packed.engine.test.ts installs the packed engines',
   'detcd swarm --etcd ../etcd --stop-on-failure': 'needs a checkout of etcd',
   'detcd swarm snapshot-storm --seeds 40 --etcd ../etcd': 'needs a checkout of etcd',
   'npm run scoreboard':
