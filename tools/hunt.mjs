@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { formatRecord, mergeHuntResults, recordPath } from './hunt_record.mjs';
+import { measuredCommit } from './records/commit.mjs';
 import { bin, fail, root, run, shell } from './setup.mjs';
 
 const usage = `usage: npm run bench -- hunt [ID...] [--seeds N] [--jobs J] [--run-limit T]
@@ -28,6 +29,7 @@ if (values.help) {
   process.stdout.write(`${usage}\n`);
   process.exit(0);
 }
+const commit = measuredCommit();
 const flags = Object.entries({ seeds: '2000', ...values }).map(([name, value]) => `--${name}=${value}`);
 // The command reports each bug on stderr as soon as its search ends.
 const { status, stdout } = spawnSync(
@@ -43,7 +45,9 @@ const report = JSON.parse(stdout);
 const { hunted } = await import(new URL('../dist/scenarios/bugs/hunted.js', import.meta.url).href);
 writeFileSync(
   recordPath,
-  await formatRecord(ids.length === 0 ? report : mergeHuntResults(hunted, report.findings)),
+  await formatRecord(
+    ids.length === 0 ? { commits: [commit], ...report } : mergeHuntResults(hunted, report.findings, commit),
+  ),
 );
 const foundCount = report.findings.filter(({ found }) => found !== null).length;
 process.stdout.write(`found ${foundCount} of ${report.findings.length}, recorded in ${recordPath}\n`);

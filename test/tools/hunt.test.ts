@@ -12,9 +12,15 @@ const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: roo
 describe('a hunt', () => {
   it('of some bugs keeps the results of the others', () => {
     const after = (runs: number, bug: string): HuntResult => ({ bug, runs, found: null, wallMs: 1 });
-    const last = { date: '2026-01-02', command: 'all', findings: [after(1, 'a'), after(2, 'b')] };
-    expect(mergeHuntResults(last, [after(3, 'c'), after(4, 'a')])).toEqual({
+    const last = {
+      date: '2026-01-02',
+      command: 'all',
+      commits: ['1'],
+      findings: [after(1, 'a'), after(2, 'b')],
+    };
+    expect(mergeHuntResults(last, [after(3, 'c'), after(4, 'a')], '2')).toEqual({
       ...last,
+      commits: ['1', '2'],
       findings: [after(4, 'a'), after(2, 'b'), after(3, 'c')],
     });
   });

@@ -8,6 +8,7 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
+import { measuredCommit } from '../records/commit.mjs';
 import { fail, install, root } from '../setup.mjs';
 import { applications, applicationsNodeMajor, testApplication } from './applications.mjs';
 
@@ -113,6 +114,7 @@ if (cases.length + chosen.length === 0)
   fail(`no package matches "${pattern.source}": see cases.mjs and applications.mjs in tools/compatibility.`);
 
 const updates = process.env.DETCD_UPDATE === '1';
+const commit = updates ? measuredCommit() : '';
 const resultsPath = join(here, 'results.json');
 const documentPath = join(root, 'docs/reference/compatibility.md');
 /** @type {Results} */
@@ -134,7 +136,7 @@ for (const each of cases) {
   print(
     `${name.padEnd(26)}${result.outcome}${result.reason === undefined ? '' : `: ${result.reason}`}${note}`,
   );
-  if (updates) recorded[name] = result;
+  if (updates) recorded[name] = { ...result, commit };
 }
 
 const applicationsPath = join(here, 'applications.json');
@@ -147,11 +149,11 @@ for (const application of chosen) {
     continue;
   }
   const result = testApplication(application);
-  const isAsRecorded = isDeepStrictEqual(applicationResults[name], result);
+  const isAsRecorded = isDeepStrictEqual({ ...applicationResults[name], commit }, { ...result, commit });
   if (!isAsRecorded) differences++;
   const note = isAsRecorded ? '' : `  (recorded: ${applicationResults[name]?.verdict ?? 'nothing'})`;
   print(`${name.padEnd(26)}${result.verdict ?? 'does not boot'}${note}`);
-  if (updates) applicationResults[name] = result;
+  if (updates) applicationResults[name] = { ...result, commit };
 }
 
 const { packages: locked } = readJson(join(here, 'package-lock.json'));

@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { go, UsageError } from 'detcd';
+import { measuredCommit } from '../records/commit.mjs';
 import { fail, root } from '../setup.mjs';
 import { formatGoDocument } from '../compatibility/document.mjs';
 import { env, groups } from './cases.mjs';
@@ -69,6 +70,7 @@ const cases = Object.values(groups)
 if (cases.length === 0) fail(`no case matches "${pattern.source}": see tools/go_compatibility/cases.mjs.`);
 
 const updates = process.env.DETCD_UPDATE === '1';
+const commit = updates ? measuredCommit() : '';
 const resultsPath = join(here, 'results.json');
 const documentPath = join(root, 'docs/reference/go-compatibility.md');
 /** @type {Record<string, Result>} */
@@ -85,7 +87,7 @@ for (const each of cases) {
     `${program.padEnd(12)}${result.outcome}${result.reason === undefined ? '' : `: ${result.reason}`}${note}`,
   );
   if (!updates) continue;
-  results[program] = result;
+  results[program] = { ...result, commit };
   // At once, because the builds take minutes and may be interrupted.
   writeFileSync(resultsPath, `${JSON.stringify(results, null, 2)}\n`);
 }

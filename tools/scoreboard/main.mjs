@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { etcd, run } from 'detcd';
 import { findScenario } from 'detcd/scenario';
 import { print } from '../case_outcome.mjs';
+import { measuredCommit } from '../records/commit.mjs';
 import { fail, root } from '../setup.mjs';
 import { writeCheckout } from './checkout.mjs';
 import { documentPath, formatScoreboard, resultsPath } from './document.mjs';
@@ -15,6 +16,8 @@ import { rows } from './rows.mjs';
 /** @import { Result } from './document.mjs' */
 /** @import { Row } from './rows.mjs' */
 
+const updates = process.env.DETCD_UPDATE === '1';
+const commit = updates ? measuredCommit() : '';
 const cpuSecondsMax = 600;
 /** A fix that is tried on one seed shows little, even if that seed has found the bug. */
 const fixedRunsMin = 3;
@@ -60,7 +63,7 @@ function search({ name, affected, fixed, scenario, messageId, revert }) {
     else print(`  ${fixed} seed ${seed} fails: ${violations[0]?.message}`);
   }
   return {
-    commit: outputOf('git', 'rev-parse', '--short', 'HEAD'),
+    commit,
     go: outputOf('go', 'env', 'GOVERSION'),
     runs,
     cpuSeconds: spentSeconds,
@@ -83,7 +86,7 @@ for (const row of chosen) {
   );
   if (violation !== null) print(`  ${violation.message}`);
   if (violation === null || fixedPasses < fixedRuns) process.exitCode = 1;
-  if (process.env.DETCD_UPDATE !== '1') continue;
+  if (!updates) continue;
   // At once, because a row takes minutes, and other rows may be running in another process.
   const results = { ...JSON.parse(readFileSync(resultsPath, 'utf8')), [row.name]: result };
   writeFileSync(resultsPath, `${JSON.stringify(results, null, 2)}\n`);

@@ -1,0 +1,77 @@
+// Writes the records into the docs.
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { format, resolveConfig } from 'prettier';
+import { root } from '../setup.mjs';
+import { measurements } from './measurements.mjs';
+
+/**
+ * @typedef {object} MeasurementRecord
+ * @property {string} command
+ * @property {string} commit
+ * @property {string} date YYYY-MM-DD.
+ * @property {string} node The version of Node.
+ * @property {number} cores
+ * @property {string[]} output The lines of the command's stdout.
+ */
+
+/** Matches a generated block. Its group is the measurement's name. */
+export const recordBlock = /^<!-- record: (\S+) -->$[^]*?^<!-- end of record -->$/gm;
+
+/** @param {string} name */
+export const recordPathOf = (name) => join(root, `tools/records/results/${name}.json`);
+
+/** @type {(name: string) => MeasurementRecord} */
+export const readRecord = (name) => JSON.parse(readFileSync(recordPathOf(name), 'utf8'));
+
+/** @type {(text: string, path: string) => Promise<string>} */
+export const formatted = async (text, path) =>
+  format(text, { ...(await resolveConfig(path)), filepath: path });
+
+/** Returns the paths of the pages that have a generated block. */
+export function pagesWithRecords() {
+  return readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
+    .map((name) => join(root, 'docs', name))
+    .filter((path) => path.endsWith('.md') && readFileSync(path, 'utf8').includes('<!-- record:'));
+}
+
+/** @param {string[]} cells */
+const tableRow = (cells) => `| ${cells.join(' | ')} |`;
+
+/**
+ * Returns the Markdown of a record. Throws if the output lacks the figures, as it does if a benchmark was
+ * skipped.
+ * @param {string} name
+ * @param {MeasurementRecord} record
+ */
+export function formatRecord(name, { command, commit, date, node, cores, output }) {
+  const { table, lines } = measurements[name] ?? {};
+  /** @param {RegExp} pattern */
+  const matchesOf = (pattern) => {
+    const matches = [...output.join('\n').matchAll(pattern)];
+    if (matches.length === 0)
+      throw new Error(`the output of \`${command}\` has nothing that matches ${pattern}.`);
+    return matches;
+  };
+  const parts = [];
+  if (table !== undefined) {
+    const alignment = table.columns.map((_, at) => (at === 0 ? '-' : '-:'));
+    const rows = matchesOf(table.row).map((match) => match.slice(1));
+    parts.push([table.columns, alignment, ...rows].map(tableRow).join('\n'));
+  }
+  if (lines !== undefined)
+    parts.push(['```text', ...matchesOf(lines).map(([line]) => line), '```'].join('\n'));
+  parts.push(`_From \`${command}\` at commit ${commit}, on ${date}, with Node ${node} and ${cores} cores._`);
+  return parts.join('\n\n');
+}
+
+/**
+ * Returns a page's text with each block generated from its record.
+ * @param {string} path
+ */
+export function withRecords(path, text = readFileSync(path, 'utf8')) {
+  /** @type {(block: string, name: string) => string} */
+  const generate = (_, name) =>
+    `<!-- record: ${name} -->\n\n${formatRecord(name, readRecord(name))}\n\n<!-- end of record -->`;
+  return formatted(text.replaceAll(recordBlock, generate), path);
+}

@@ -1,0 +1,69 @@
+// `npm run record -- NAME...`: runs the commands of measurements.mjs, stores their output in results/, and
+// writes the figures into the docs.
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { dirname } from 'node:path';
+import { build } from '../build_targets.mjs';
+import { fail, install, root } from '../setup.mjs';
+import { measuredCommit } from './commit.mjs';
+import { measurements } from './measurements.mjs';
+
+const usage = `usage: npm run record -- NAME... | all | docs
+
+Runs each measurement, and updates its record and the docs. Use an idle machine. \`all\` takes
+hours. \`docs\` measures nothing, and only writes the existing records into the docs.
+
+${Object.entries(measurements)
+  .map(([name, { command }]) => `  ${name.padEnd(22)}${command}`)
+  .join('\n')}`;
+
+const given = process.argv.slice(2);
+if (given.includes('--help')) {
+  process.stdout.write(`${usage}\n`);
+  process.exit(0);
+}
+if (given.length === 0) fail(usage);
+const names = given.flatMap((name) =>
+  name === 'all' ? Object.keys(measurements) : name === 'docs' ? [] : name,
+);
+const unknown = names.find((name) => !Object.hasOwn(measurements, name));
+if (unknown !== undefined) fail(`there is no measurement "${unknown}".\n\n${usage}`);
+
+install();
+const { formatRecord, formatted, pagesWithRecords, recordPathOf, withRecords } =
+  await import('./documents.mjs');
+
+for (const name of names) {
+  const commit = measuredCommit();
+  await build('program', 'report');
+  const { command } = /** @type {import('./measurements.mjs').Measurement} */ (measurements[name]);
+  process.stdout.write(`=== ${name}: ${command}\n`);
+  const { status, stdout } = spawnSync(command, {
+    cwd: root,
+    shell: true,
+    env: { ...process.env, NO_COLOR: '1', npm_config_loglevel: 'silent' },
+    stdio: ['ignore', 'pipe', 'inherit'],
+    encoding: 'utf8',
+    maxBuffer: Infinity,
+  });
+  process.stdout.write(stdout);
+  if (status !== 0) fail(`${name} is not recorded, because its command has failed.`);
+  const record = {
+    command,
+    commit,
+    date: new Date().toISOString().slice(0, 10),
+    node: process.versions.node,
+    cores: availableParallelism(),
+    output: stdout.replaceAll(root, '.').trimEnd().split('\n'),
+  };
+  try {
+    formatRecord(name, record);
+  } catch (error) {
+    fail(`${name} is not recorded: ${/** @type {Error} */ (error).message}`);
+  }
+  const path = recordPathOf(name);
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, await formatted(JSON.stringify(record, null, 2), path));
+}
+for (const path of pagesWithRecords()) writeFileSync(path, await withRecords(path));
