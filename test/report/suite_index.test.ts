@@ -33,7 +33,11 @@ simTest('holds', { ...base, check: ({ logs }) => logs('up').length > 0 });
 simTest('reads nothing', { ...base, check: ({ logs }) => logs('down').length === 0 });
 simTest('breaks', { ...base, check: () => false });`,
   });
-  await expect(node(folder, 'a.test.mjs')).rejects.toThrow();
+  await expect(node(folder, 'a.test.mjs')).rejects.toMatchObject({
+    code: 1,
+    signal: null,
+    stdout: expect.stringMatching(/\bfail 2$/m) as string,
+  });
   expect(listed(folder)).toEqual([
     'failed breaks',
     'inconclusive reads nothing',
