@@ -72,6 +72,13 @@ const cases: Record<string, Files> = {
     'c.mjs': `import { absent } from './d.mjs'`,
     'd.mjs': `export {}`,
   },
+  'a top-level await that rejects after a sibling has failed': {
+    'a.cjs': `const load = (name) => import(name).catch((error) => console.log(error.message));
+      load('./b.mjs').then(() => setTimeout(load, 50, './c.mjs'));`,
+    'b.mjs': `import './c.mjs'; import './d.mjs';`,
+    'c.mjs': `await new Promise((go) => setTimeout(go, 5)); throw new Error('c')`,
+    'd.mjs': `throw new Error('d')`,
+  },
   'packages and their conditions': {
     'a.js': `import { createRequire } from 'node:module'; import p, { named } from 'p'; import own from '#own'; import json from './b.json' with { type: 'json' };
       const require = createRequire(import.meta.url);

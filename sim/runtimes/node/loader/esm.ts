@@ -291,12 +291,18 @@ export class EsModule {
       this.failure = { error };
       throw error;
     };
+    const waits: Promise<void>[] = [];
     try {
-      const waits = this.dependencies.flatMap((module) => module.evaluate() ?? []);
+      for (const module of this.dependencies) {
+        const wait = module.evaluate();
+        if (wait !== undefined) waits.push(wait);
+      }
       return (this.pending = (
         waits.length === 0 ? this.run() : Promise.all(waits).then(() => this.run())
       )?.catch(fail));
     } catch (error) {
+      // The earlier dependencies keep running. If one fails too, only its other importers get that error.
+      for (const wait of waits) wait.catch(() => undefined);
       return fail(error);
     }
   }
