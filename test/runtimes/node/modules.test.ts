@@ -129,6 +129,24 @@ const cases: Record<string, Files> = {
   'minified assignments to an export': {
     'a.mjs': `export let n=0;function up(){return++n}if(n);else[n]=[5];console.log(up())`,
   },
+  'assignments to an export without semicolons': {
+    'a.mjs': `export let n = 0
+      n++
+      [n].forEach((each) => console.log(each))
+      function down() {
+        const before = n--
+        (console.log)(before, n)
+        return n++
+        [0]
+      }
+      class Fields { a = n++
+        ['b'] = down() }
+      for (let at = n++; at < 3; at++) if (at) n++
+      else n--
+      console.log(new Fields(), n)
+      n = () => {}
+      /a/.test(console.log(n.name))`,
+  },
   'a file that is written after it was resolved': {
     'a.cjs': `require('fs').writeFileSync(require.resolve('./b.json'), '1'); console.log(require('./b.json'))`,
     'b.json': '0',

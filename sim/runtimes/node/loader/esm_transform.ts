@@ -72,6 +72,7 @@ export class EsmTransform {
     const lexical = this.hasDefaultExpression ? [this.sourceOf('$detcd$default') as number] : [];
     for (const statement of program.body) {
       this.visit(statement, this.variables, false);
+      this.endStatement(statement);
       // A module in a cycle may read the variable before this module has finished.
       const declared = this.declaredBy(statement).flatMap((name) => this.variables.get(name) ?? []);
       const declaration = ('declaration' in statement && statement.declaration) || statement;
@@ -183,8 +184,25 @@ export class EsmTransform {
     // Minified code has no space after a keyword: `return++n`.
     else if (changed.length > 0)
       this.insert(node.start, /\w/.test(this.text.charAt((node.start ?? 0) - 1)) ? ` ${reports}` : reports);
-    for (const child of this.childrenOf(node)) this.visit(child, inner, isInFunction || isFunction);
+    for (const child of this.childrenOf(node)) {
+      this.visit(child, inner, isInFunction || isFunction);
+      if (node.type !== 'ForStatement' || child !== node.init) this.endStatement(child);
+    }
     if (changed.length > 0) this.insert(node.end, isLoop ? '}' : closers);
+  }
+
+  /**
+   * Adds a semicolon to a statement or a class field that now ends with an inserted `)`. A next line that
+   * starts with `(` or `[` cannot continue `n++`, but it would continue `$detcd.set(0,n++)`.
+   */
+  private endStatement({ type, end }: Node): void {
+    const [at, , text] = this.edits.at(-1) ?? [];
+    if (
+      at === end &&
+      text?.startsWith(')') === true &&
+      /(?:Statement|^VariableDeclaration|^Class\w*Property)$/.test(type)
+    )
+      this.insert(end, ';');
   }
 
   private isModuleExports(node: Node): boolean {
