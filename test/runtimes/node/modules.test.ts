@@ -92,6 +92,15 @@ const cases: Record<string, Files> = {
     'node_modules/p/named.cjs': `exports.named = 'named'`,
     'node_modules/p/hidden.cjs': `module.exports = 'required'`,
   },
+  'a CommonJS module that fails': {
+    'a.cjs': `const load = (name) => import(name).catch((error) => console.log(error.message));
+      (async () => {
+        for (const name of ['./b.cjs', './b.cjs', './b.cjs?again', './b.cjs?again']) await load(name);
+        try { require('./b.cjs') } catch (error) { console.log(error.message) }
+        await load('./b.cjs');
+      })()`,
+    'b.cjs': `globalThis.count ??= 0; throw new Error('evaluation ' + ++count)`,
+  },
   'the hooks of Module': {
     'a.cjs': `const Module = require('module'), seen = [];
       for (const [holder, name] of [[Module.prototype, 'require'], [Module, '_load'], [Module, '_resolveFilename'], [Module._extensions, '.js'], [Module.prototype, '_compile']]) {

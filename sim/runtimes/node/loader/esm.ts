@@ -58,6 +58,8 @@ export class ForeignModule {
   readonly namespace = createNamespace();
   readonly ownNamespace = new Binding(() => this.namespace);
   private loaded: { readonly exports: Namespace | null | undefined } | null = null;
+  /** As in Node, every later import gets the same error. Only `require` evaluates the module again. */
+  private failure: { readonly error: unknown } | null = null;
 
   /** With `usesDefaultExport`, the default export of compiled ESM is its `default`, as in a bundler. */
   constructor(load: () => unknown, usesDefaultExport: boolean) {
@@ -83,8 +85,14 @@ export class ForeignModule {
   }
 
   evaluate(): undefined {
+    if (this.failure !== null) throw this.failure.error;
     if (this.loaded !== null) return;
-    this.loaded = { exports: this.load() as Namespace };
+    try {
+      this.loaded = { exports: this.load() as Namespace };
+    } catch (error) {
+      this.failure = { error };
+      throw error;
+    }
     defineExports(this.namespace, ['default', ...this.names], (name) => () => this.read(name));
     Object.preventExtensions(this.namespace);
     this.publish();

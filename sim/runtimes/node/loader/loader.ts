@@ -184,7 +184,7 @@ export class Loader implements CommonJsHost {
       const compiled = this.compile(source);
       if (compiled.record !== undefined) return this.createEsModule(source, compiled, suffix);
     }
-    return this.foreignModule(filename, this.isForBundler(from), () => this.Module._load(filename));
+    return this.foreignModule(filename + suffix, this.isForBundler(from), () => this.Module._load(filename));
   }
 
   /** Whether a file is TypeScript that Node would not take for an ES module by its name or its package. */
