@@ -2,26 +2,33 @@
  * The entry point of the worker thread that runs Node programs. It replaces timers, clocks and sockets before
  * loading anything else, so that no module captures the real ones.
  */
+import { workerData } from 'node:worker_threads';
+import { Channel } from '../runtimes/node/channel.ts';
 import { installTurns } from '../runtimes/node/process.ts';
 import { installDates, installLocale, installReadlineClock } from '../runtimes/node/determinism/dates.ts';
 import { installTimers } from '../runtimes/node/event_loop.ts';
 import { installLinux } from '../runtimes/node/linux.ts';
 import { installNetwork } from '../runtimes/node/net/bindings.ts';
 
-installLinux();
-installTurns();
-installTimers();
-installDates(globalThis);
-installLocale(globalThis);
-installReadlineClock();
-installNetwork();
-const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
-useProjectPaths();
-const { installFs } = await import('../runtimes/node/fs/module.ts');
-installFs();
-const { serveTurns } = await import('../runtimes/node/worker/thread.ts');
-const { describeEtcdCall, startEtcdGateway } = await import('../services/etcd/gateway/endpoints.ts');
-await serveTurns({
-  builtIn: { etcdGateway: startEtcdGateway },
-  describeGrpc: describeEtcdCall,
-});
+try {
+  installLinux();
+  installTurns();
+  installTimers();
+  installDates(globalThis);
+  installLocale(globalThis);
+  installReadlineClock();
+  installNetwork();
+  const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
+  useProjectPaths();
+  const { installFs } = await import('../runtimes/node/fs/module.ts');
+  installFs();
+  const { serveTurns } = await import('../runtimes/node/worker/thread.ts');
+  const { describeEtcdCall, startEtcdGateway } = await import('../services/etcd/gateway/endpoints.ts');
+  await serveTurns({
+    builtIn: { etcdGateway: startEtcdGateway },
+    describeGrpc: describeEtcdCall,
+  });
+} catch (error) {
+  // The simulation's thread is blocked in its first call, so it would not receive an 'error' event.
+  new Channel(workerData).fail(error);
+}

@@ -7,7 +7,8 @@
  * A program's own worker threads can block, so each borrows a further real thread while it runs.
  */
 import { Session as InspectorSession } from 'node:inspector';
-import { MessageChannel, type Worker } from 'node:worker_threads';
+import { inspect } from 'node:util';
+import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads';
 import { startThread } from '../../../core/host/threads.ts';
 import { printError } from '../../../core/host/printing.ts';
 import { UsageError } from '../../base/input.ts';
@@ -44,14 +45,18 @@ class WorkerThread {
   private readonly inspectPort = process.env['DETCD_INSPECT'];
   private timeoutMs = prepareMsMax;
   private inspector: InspectorSession | null = null;
+  /** A port that closes if the worker, which holds its other end, ends. Null after the startup. */
+  private startupPort: MessagePort | null;
 
   constructor(hasCoverage: boolean, isDebugged = false) {
     this.hasCoverage = hasCoverage;
     const { port1, port2 } = new MessageChannel();
     const shared = new Int32Array(new SharedArrayBuffer(12));
+    const startup = new MessageChannel();
+    this.startupPort = startup.port1;
     this.worker = startThread('program', {
-      workerData: { port: port2, shared },
-      transferList: [port2],
+      workerData: { port: port2, shared, startupPort: startup.port2 },
+      transferList: [port2, startup.port2],
       // Node's own report would have the offsets of transformed code, and the runs that are not counted. Its
       // debug output would go to the stderr of the program that is running.
       env: { NODE_V8_COVERAGE: '', NODE_DEBUG: '' },
@@ -62,18 +67,50 @@ class WorkerThread {
       resourceLimits: { maxYoungGenerationSizeMb: 192 },
     });
     // Ignore 'error' events. This thread is blocked during calls and would not receive them, so it detects
-    // the worker's death by its missing heartbeats.
+    // the worker's death by `startupPort`, and later by its missing heartbeats.
     this.worker.on('error', () => undefined).unref();
     this.channel = new Channel({ port: port1, shared }, (ms, isCompiling) =>
       this.onSilence(ms, Math.max(this.timeoutMs, isCompiling ? prepareMsMax : 0)),
     );
+    this.awaitStartup();
     this.call(prepareMsMax, (worker) => {
-      // This empty call blocks until the worker is ready, so that the worker's startup does not count against
-      // the first program's time limit.
-      worker.release([]);
       if (hasCoverage) worker.startCoverage();
       if (isDebugged && this.inspectPort !== undefined) awaitDebugger(worker, this.inspectPort);
     });
+  }
+
+  /**
+   * Blocks until the worker is ready, so that its startup does not count against the first program's time
+   * limit. Throws UsageError if the startup fails.
+   */
+  private awaitStartup(): void {
+    try {
+      this.call(prepareMsMax, (worker) => worker.release([]));
+      this.startupPort = null;
+    } catch (error) {
+      this.retire();
+      throw new UsageError(`the worker thread for Node programs did not start: ${(error as Error).message}`);
+    }
+  }
+
+  /** Throws if the worker has ended without reporting an error, or if its startup has taken too long. */
+  private checkStartup(port: MessagePort, isOverdue: boolean): void {
+    if (isOverdue) throw new Error(`it has not responded for ${prepareMsMax / 1000} s.`);
+    // A blocked thread gets no 'close' event. But a port notices the end when it is read, and then it can no
+    // longer be transferred.
+    receiveMessageOnPort(port);
+    try {
+      this.startupPort = structuredClone(port, { transfer: [port] });
+    } catch (error) {
+      // A test runner's sandbox may lack `structuredClone`.
+      if ((error as Error).name !== 'DataCloneError') return;
+      // The worker's own error arrives only when this thread's event loop runs again.
+      this.worker.on('error', (cause) => printError(`${inspect(cause)}\n`));
+      throw new Error(
+        'it crashed while loading. Check the modules that NODE_OPTIONS preloads, or reinstall detcd.',
+        { cause: error },
+      );
+    }
   }
 
   /**
@@ -145,6 +182,7 @@ class WorkerThread {
    * line.
    */
   private onSilence(ms: number, timeoutMs: number): void {
+    if (this.startupPort !== null) return this.checkStartup(this.startupPort, ms > timeoutMs);
     if (ms > timeoutMs + 1000)
       throw Object.assign(new Error('a program is out of memory, or'), { name: 'Stuck' });
     if (ms < timeoutMs || this.inspector !== null) return;
