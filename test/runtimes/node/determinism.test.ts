@@ -1,5 +1,6 @@
 /** Checks that a program's observations depend on the seed, and not on the host or on earlier runs. */
 import { execFileSync } from 'node:child_process';
+import crypto from 'node:crypto';
 import fs, { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { stripVTControlCharacters } from 'node:util';
@@ -96,6 +97,37 @@ it('a call that cannot be seeded gets a warning, which a divergence lists', () =
     { messageId: 'node/unseeded', fields: { api: 'crypto.generateKeyPair' } },
   ]);
   expect(differenceLines(run, run).slice(3)).toEqual([expect.stringContaining('a.js:1')]);
+});
+
+it('`diffieHellman` calls back in virtual time, if this version of Node takes a callback', () => {
+  const program = `const crypto = require('crypto'), start = process.hrtime.bigint();
+    const done = (error, secret) => console.log(error, secret.length, process.hrtime.bigint() > start);
+    console.log(crypto.diffieHellman(crypto.generateKeyPairSync('x25519'), done)?.length);`;
+  const real = execFileSync(process.execPath, ['-e', `{${program}}`], { encoding: 'utf8', env: {} });
+  expect(simulated({ 'a.js': program }).lines).toEqual(real.trimEnd().split('\n'));
+});
+
+it.runIf('encapsulate' in crypto)('key encapsulation completes in virtual time, and gets a warning', () => {
+  const program = `import crypto from 'node:crypto'; import { promisify } from 'node:util';
+    async function timed(work, ...args) {
+      const start = process.hrtime.bigint(), result = await work(...args);
+      console.log(process.hrtime.bigint() > start);
+      return result;
+    }
+    const pair = crypto.generateKeyPairSync('x25519'), { subtle } = crypto, name = 'ML-KEM-768';
+    const { sharedKey, ciphertext } = await timed(promisify(crypto.encapsulate), pair.publicKey);
+    console.log(sharedKey.equals(await timed(promisify(crypto.decapsulate), pair.privateKey, ciphertext)));
+    const { publicKey } = await subtle.generateKey(name, false, ['encapsulateBits', 'encapsulateKey', 'decapsulateBits']);
+    await timed(() => subtle.encapsulateBits(name, publicKey));
+    await timed(() => subtle.encapsulateKey(name, publicKey, 'AES-GCM', false, ['encrypt']));`;
+  const { lines, violations, info } = simulated({ 'a.mjs': program });
+  expect([lines, violations]).toEqual([Array(5).fill('true'), []]);
+  expect(info.warnings).toMatchObject(
+    ['encapsulate', 'subtle.generateKey', 'subtle.encapsulateBits', 'subtle.encapsulateKey'].map((name) => ({
+      messageId: 'node/unseeded',
+      fields: { api: `crypto.${name}` },
+    })),
+  );
 });
 
 it("a program can read its project's files although the host's `fs` is patched, as by graceful-fs", () => {

@@ -146,13 +146,16 @@ function installContexts(): void {
 }
 
 function installThreadPool(): void {
-  for (const name of ['pbkdf2', 'scrypt', 'hkdf', 'argon2', 'verify', 'checkPrime']) {
+  const keyAgreements = ['diffieHellman', 'encapsulate', 'decapsulate'];
+  for (const name of ['pbkdf2', 'scrypt', 'hkdf', 'argon2', 'verify', 'checkPrime', ...keyAgreements]) {
     if (!(name in crypto)) continue;
     replace(crypto, name, (real) => (...args: unknown[]) => {
       if (typeof args.at(-1) !== 'function') return real(...args);
       let done: (results: unknown[]) => void;
       const result = new Promise<unknown[]>((resolve) => (done = resolve));
-      real(...args.slice(0, -1), (...results: unknown[]) => done(results));
+      const returned = real(...args.slice(0, -1), (...results: unknown[]) => done(results));
+      // In older versions of Node, `diffieHellman` ignores a callback.
+      if (returned !== undefined) return returned;
       // An error in the callback must not become a rejection.
       return void awaitRealWork(result).then((results) =>
         current().attempt(() => (args.at(-1) as Callback)(...results)),

@@ -331,6 +331,23 @@ function installWebCrypto(): void {
   );
 }
 
+/** OpenSSL chooses the secret of a key encapsulation. Older versions of Node lack these functions. */
+function installEncapsulation(): void {
+  for (const [holder, prefix, name] of [
+    [crypto, 'crypto', 'encapsulate'],
+    [subtle, 'crypto.subtle', 'encapsulateBits'],
+    [subtle, 'crypto.subtle', 'encapsulateKey'],
+  ] as const)
+    if (name in holder)
+      replace(
+        holder,
+        name,
+        (real) =>
+          (...args: unknown[]) =>
+            orUnseeded(`${prefix}.${name}`, null, () => real.apply(holder, args)),
+      );
+}
+
 /** Copies Web Crypto's data, which the caller may change at once. Node's function rejects anything else. */
 function copyOf(data: unknown): Buffer {
   return ArrayBuffer.isView(data) || types.isAnyArrayBuffer(data) ? bytesOf(data) : Buffer.alloc(0);
@@ -342,4 +359,5 @@ export function installSeededCrypto(): void {
   installKeyAgreement();
   installSignatures();
   installWebCrypto();
+  installEncapsulation();
 }
