@@ -319,12 +319,11 @@ class Planner implements Translator {
     // The indexes of the first Node commands of the current `&&` list, and of its latest part.
     let [scope, first, latest] = [outer, this.commands.length, this.commands.length];
     const ignoreFailures = (end = this.commands.length): void => {
-      for (const each of this.commands.slice(first, end)) {
-        each.onFailure ??= this.commands.length;
-        this.piped.delete(each);
-      }
+      this.continueAfter(this.commands.slice(first, end));
       first = this.commands.length;
     };
+    // The commands whose failure ends this shell with success.
+    const exiting: NodeCommand[] = [];
     const last = commands.findLast(({ operator }) => operator === '&&' || operator === ';');
     for (const command of commands) {
       const { operator, words } = command;
@@ -335,9 +334,11 @@ class Planner implements Translator {
           throw new Rejection('several-programs', `\`&\` starts several programs at once. ${useProcesses}`);
         if (operator === '|' && tools.logFormatter.test(part))
           return shell.options.has('pipefail') ? undefined : this.pipe(this.commands.slice(latest));
-        if (operator === '||' && /^exit(?: [1-9]\d*)?$/.test(part))
+        if (operator === '||' && /^exit(?: 0| [1-9]\d*)?$/.test(part)) {
+          if (part === 'exit 0') exiting.push(...this.commands.slice(first));
           return void (first = this.commands.length);
-        if (operator === '||' && (part === 'exit 0' || tools.idleCommand.test(part))) return ignoreFailures();
+        }
+        if (operator === '||' && tools.idleCommand.test(part)) return ignoreFailures();
         if (operator === '|' || operator === '||') throw needsShell(operator);
         // `set -e` applies only to the last part of an `&&` list.
         if (operator === ';') ignoreFailures(shell.options.has('e') ? latest : undefined);
@@ -353,6 +354,15 @@ class Planner implements Translator {
         return this.runInShell(here, shell, command === last ? [...expanded, ...args] : expanded);
       };
       scope = this.attempt(here, run) ?? scope;
+    }
+    this.continueAfter(exiting);
+  }
+
+  /** Makes a failure of these commands continue with the next command that is added. */
+  private continueAfter(commands: readonly NodeCommand[]): void {
+    for (const each of commands) {
+      each.onFailure ??= this.commands.length;
+      this.piped.delete(each);
     }
   }
 

@@ -178,6 +178,10 @@ describe('as in sh,', () => {
     ['set -e; node a; node b', [undefined, undefined]],
     ['set -o errexit; node a && node a; node b', [2, undefined, undefined]],
     ['node a || exit 1; node b', [undefined, undefined]],
+    ['node a || exit 0; node b', [2, undefined]],
+    ['node a && node a || exit 0 && node b; node b', [4, 4, 3, undefined]],
+    ['node a | tee log || exit 0; node b', [1, undefined]],
+    [`sh -c 'node a || exit 0; node b' && node b`, [2, undefined, undefined]],
     ['node a && node a | tee log && node b | tee log', [undefined, 2, undefined]],
     ['set -euo pipefail; node a | tee log && node b', [undefined, undefined]],
   ] as const)('%j continues after a failure, or ends', ([line, next]) => {
