@@ -59,7 +59,12 @@ class WorkerThread {
       transferList: [port2, startup.port2],
       // Node's own report would have the offsets of transformed code, and the runs that are not counted. Its
       // debug output would go to the stderr of the program that is running.
-      env: { NODE_V8_COVERAGE: '', NODE_DEBUG: '' },
+      env: {
+        NODE_V8_COVERAGE: '',
+        NODE_DEBUG: '',
+        // The thread cannot see that coverage is on, which turns the code cache off (code_cache.ts).
+        ...(process.env['NODE_V8_COVERAGE'] && { NODE_DISABLE_COMPILE_CACHE: '1' }),
+      },
       // See internals.ts.
       execArgv: ['--expose-internals'],
       // Use a large young generation. Otherwise GC would promote the short-lived objects of pending calls to

@@ -49,10 +49,7 @@ itLong('code that V8 rejects is replaced', () => {
 itLong("the cache is off under Node's coverage, or if Node's compile cache is disabled", () => {
   const { folder, run, entries } = cachingProject();
   expect(run({ NODE_V8_COVERAGE: join(folder, 'coverage') })).toBe(run({ NODE_DISABLE_COMPILE_CACHE: '1' }));
-  // The cache also has what detcd has found in the program's sources.
-  expect(entries().filter(({ path }) => /runScenario|serveTurns/.test(readFileSync(path, 'latin1')))).toEqual(
-    [],
-  );
+  expect(entries()).toEqual([]);
 });
 
 it('an edit that keeps the length of a chunk takes effect, although V8 compares only the length', () => {
