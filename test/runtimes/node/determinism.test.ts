@@ -107,6 +107,15 @@ it('`diffieHellman` calls back in virtual time, if this version of Node takes a 
   expect(simulated({ 'a.js': program }).lines).toEqual(real.trimEnd().split('\n'));
 });
 
+it.runIf('randomUUIDv7' in crypto)('a UUID of version 7 has the virtual time, and seeded bytes', () => {
+  const files = {
+    'a.js': `console.log(require('crypto').randomUUIDv7(), Date.now().toString(16).padStart(12, '0'));`,
+  };
+  const { lines } = simulated(files);
+  expect(lines[0]).toMatch(/^(\w{8})-(\w{4})-7\w{3}-[89ab]\w{3}-\w{12} \1\2$/);
+  expect(simulated(files).lines).toEqual(lines);
+});
+
 it.runIf('encapsulate' in crypto)('key encapsulation completes in virtual time, and gets a warning', () => {
   const program = `import crypto from 'node:crypto'; import { promisify } from 'node:util';
     async function timed(work, ...args) {

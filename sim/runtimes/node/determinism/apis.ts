@@ -54,10 +54,11 @@ function fill<Target extends ArrayBuffer | ArrayBufferView>(
   return target;
 }
 
-/** Returns a version 4 UUID (RFC 9562) made from seeded random bytes. */
-function uuid(): string {
+/** Returns a UUID (RFC 9562) made from seeded random bytes. Version 7 starts with the virtual time. */
+function uuid(version: 4 | 7): string {
   const bytes = fill(Buffer.alloc(16));
-  bytes[6] = (bytes.readUInt8(6) & 0x0f) | 0x40;
+  if (version === 7) bytes.writeUIntBE(Date.now(), 0, 6);
+  bytes[6] = (bytes.readUInt8(6) & 0x0f) | (version << 4);
   bytes[8] = (bytes.readUInt8(8) & 0x3f) | 0x80;
   return bytes.toString('hex').replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }
@@ -94,7 +95,8 @@ function installRandom(): void {
     }),
   );
   const webCrypto = Object.getPrototypeOf(crypto.webcrypto) as object;
-  for (const holder of [crypto, webCrypto]) replace(holder, 'randomUUID', () => uuid);
+  for (const holder of [crypto, webCrypto]) replace(holder, 'randomUUID', () => () => uuid(4));
+  if ('randomUUIDv7' in crypto) replace(crypto, 'randomUUIDv7', () => () => uuid(7));
   replace(
     webCrypto,
     'getRandomValues',
@@ -106,7 +108,7 @@ function installRandom(): void {
     getRandomValues: crypto.webcrypto.getRandomValues.bind(crypto.webcrypto),
   }));
   // `URL.createObjectURL` calls this one.
-  replace(requireInternal('internal/crypto/random') as object, 'randomUUID', () => uuid);
+  replace(requireInternal('internal/crypto/random') as object, 'randomUUID', () => () => uuid(4));
 }
 
 /** Gives a `vm` context the simulated clock and randomness before its first script runs. */
