@@ -449,7 +449,6 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
     ];
     return faultLabel(msg('fault/links', 'links: {settings}', { settings }), settings[0]);
   },
-  repairs: (action) => action.lossPer10k === 0 && action.duplicatePer10k === 0,
   /** Returns shrink candidates that each reset one link parameter to its default. */
   shrink(action) {
     const names = ['lossPer10k', 'duplicatePer10k', 'reorderPer10k', 'delayMinNs', 'delayMeanNs'] as const;

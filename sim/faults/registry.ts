@@ -231,7 +231,10 @@ export class FaultRegistry {
     );
   }
 
-  /** Whether this fault ends another fault, as a restart ends a crash. */
+  /**
+   * Whether this fault ends another fault, as a restart ends a crash. It is false for `links` and `disk`,
+   * which heal by setting the usual parameters. `isRepair` in classify.ts covers those too.
+   */
   isRepair(action: FaultAction): boolean {
     return this.find(action)?.repairs?.(action) ?? false;
   }

@@ -189,7 +189,7 @@ function passesFor(
     { name: 'knobs', run: resetKnobs },
     // Remove members early, while the run has enough activity for the violation to recur at another time.
     { name: 'members', run: (search) => removeMembers(search, machines) },
-    { name: 'faultSchedule', run: (search) => keepOneTriggered(search, faults) },
+    { name: 'faultSchedule', run: (search) => keepOneTriggered(search, request, faults) },
     { name: 'faultSchedule', run: (search) => removeEntries(search, () => true, { mayExtend: true }) },
     { name: 'lines', run: removeStalledLines },
     { name: 'input', run: (search) => shrinkInput(search, request, true) },
@@ -350,15 +350,15 @@ const triggeredTriedMax = 8;
  * after its fault, every removal of an earlier fault draws that luck again. It is then faster to remove them
  * all.
  */
-function keepOneTriggered(search: Search, faults: FaultRegistry): void {
+function keepOneTriggered(search: Search, { scenario }: RunRequest, faults: FaultRegistry): void {
   const { current } = search;
   const { faultSchedule: all } = current;
-  const triggered = all.filter((each) => each.trigger !== undefined && !faults.isRepair(each));
+  const triggered = all.filter((each) => each.trigger !== undefined && !isRepair(each, faults, scenario));
   const times = [...new Set(triggered.map(({ atNs }) => atNs))].slice(-triggeredTriedMax).reverse();
   if (times.length < 3) return;
   search.attemptFirst(
     times.map((timeNs) => {
-      const repairNs = all.find((each) => each.atNs > timeNs && faults.isRepair(each))?.atNs;
+      const repairNs = all.find((each) => each.atNs > timeNs && isRepair(each, faults, scenario))?.atNs;
       return { ...current, faultSchedule: all.filter(({ atNs }) => atNs === timeNs || atNs === repairNs) };
     }),
   );

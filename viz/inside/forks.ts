@@ -3,6 +3,7 @@
  * the faults up to that step, adds its own, and is then recorded again from the same start. The run itself
  * never changes.
  */
+import { isRepair } from '../../sim/faults/classify.ts';
 import type { FaultAction, ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
@@ -31,7 +32,9 @@ function fork(
 ): RecordRequest {
   const { atNs } = recording.steps[index] as MemberStep;
   // Later repairs stay, or a member that was down at this step would never come back.
-  const kept = recording.faultSchedule.filter((fault) => fault.atNs <= atNs || builtInFaults.isRepair(fault));
+  const kept = recording.faultSchedule.filter(
+    (fault) => fault.atNs <= atNs || isRepair(fault, builtInFaults, recording),
+  );
   const { spec } = request;
   const toNs = atNs + forkNs;
   return {

@@ -5,6 +5,7 @@
  * small.
  */
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
 
 /** Response to a `RecordRequest`. */
 export interface MemberRecording {
@@ -19,6 +20,8 @@ export interface MemberRecording {
   readonly isTruncated: boolean;
   /** The faults that the replay has applied. */
   readonly faultSchedule: readonly ScheduledFault[];
+  /** The network while no fault is active. */
+  readonly links: RunInfo['links'];
   /** The `prefixHash` of the trace at the first step, for verifying that the replay matches a given run. */
   readonly sum: number;
 }

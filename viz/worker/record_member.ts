@@ -83,6 +83,7 @@ export function recordMember({ spec, member, fromNs, toNs, stepsMax }: RecordReq
     steps,
     isTruncated: steps.length >= stepsMax,
     faultSchedule: [...run.faultSchedule],
+    links: run.world.links,
     sum,
   };
 }

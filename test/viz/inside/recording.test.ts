@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { openRun, runScenario } from '../../../sim/run/run.ts';
 import { clusterOf } from '../../../sim/services/etcd/service.ts';
+import { defaultDiskLatency } from '../../../sim/world/disk/faults.ts';
+import { defaultLinks } from '../../../sim/world/network.ts';
 import { captionOf } from '../../../viz/inside/captions.ts';
 import { type RecordedMember, withPowerLoss, withRequest } from '../../../viz/inside/forks.ts';
 import { linkedRecording, positionLink, tour } from '../../../viz/inside/member_link.ts';
@@ -77,6 +79,20 @@ describe('the recording of a member', () => {
   it('rejects a member that the run does not have', () => {
     expect(() => recordMember({ ...tour, member: 4 })).toThrow(/from 1 to 3, got 4/);
   });
+});
+
+it("a fork keeps the later repairs of the scenario's links and disks, but no later delay", () => {
+  const links = { kind: 'links', ...defaultLinks, ...requestOf(tour.spec).scenario.links } as const;
+  const disk = { kind: 'disk', member: 1, lyingSync: false, ...defaultDiskLatency } as const;
+  const atNs = tour.fromNs + 1e6;
+  const faults = [
+    { atNs, ...links, delayMinNs: 90e6 },
+    { atNs, ...disk, syncMinNs: 90e6 },
+  ];
+  const repairs = [links, disk].map((action) => ({ atNs: atNs + 1e6, ...action }));
+  const spec = { ...tour.spec, faultSchedule: [...faults, ...repairs] };
+  const fork = withRequest(recorded({ ...tour, spec, toNs: atNs + 10e6 }), 0, { kind: 'get', key: 'k' });
+  expect(fork.spec.faultSchedule?.filter(({ kind }) => kind !== 'call')).toEqual(repairs);
 });
 
 describe('cutting the power', () => {
