@@ -37,7 +37,8 @@ export interface SimTestOptions extends RunOverrides {
   readonly file?: string;
   /**
    * The wall-time limit for the whole test (default: 10 s per seed plus 100 s, `timeMs` plus 10 min, or 30
-   * min with `crashPoints`). Each stored failure of the file adds 100 s to the default.
+   * min with `crashPoints`). Each stored failure of the file adds 100 s to the default. It must be at
+   * least 1. Infinity means no limit.
    */
   readonly timeoutMs?: number;
   /**
@@ -65,7 +66,9 @@ export const optionsSchema = overridesSchema.extend({
   from: wholeNumber(0).optional(),
   goals: z.boolean().optional(),
   file: z.string().optional(),
-  timeoutMs: z.number().min(0).or(z.literal(Infinity)).optional(),
+  timeoutMs: z
+    .custom((ms) => typeof ms === 'number' && ms >= 1, 'a number from 1, or Infinity for no limit')
+    .optional(),
   shrinkAttempts: wholeNumber(0).or(z.literal(Infinity)).optional(),
   crashPoints: z.union([z.boolean(), crashPointOptionsSchema]).optional(),
   finds: z

@@ -224,6 +224,9 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 1 })).toMatch(/store\.seeds\.json(?::\d+)?: expected JSON/);
     expect(() => simTest('x', { seeds: 1 }, { ...picky, clients: -1 })).toThrow(/expected `clients`/);
     expect(() => simTest('x', { seeds: 1.5 }, picky)).toThrow(/expected `seeds` to be a whole number/);
+    expect(() => simTest('x', { seeds: 1, timeoutMs: 0 }, picky)).toThrow(
+      /expected `timeoutMs` to be a number from 1, or Infinity/,
+    );
   });
 });
 
