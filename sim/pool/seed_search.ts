@@ -29,6 +29,8 @@ export interface SeedSearch<Failure> {
   readonly timeoutMs?: number;
   /** Called as soon as a seed has passed anywhere, or has failed in the test's thread. */
   readonly onResult: (result: SwarmResult) => void;
+  /** Called with the seeds that have passed only in workers, once those are distrusted. They run again. */
+  readonly onRetracted?: (seeds: ReadonlySet<string>) => void;
   /** Called for each seed that has a result, once all earlier seeds have passed. */
   readonly onDecided?: (seed: string) => void;
 }
@@ -48,7 +50,7 @@ interface Entry<Failure> {
   here?: SeedOutcome<Failure>;
   /** Null if the worker died. */
   inWorker?: SwarmResult | null;
-  isReported?: true;
+  isReported?: boolean;
 }
 
 /** Runs the search to its end. */
@@ -106,6 +108,9 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
   const choose = (): Entry<Failure> | undefined => {
     if (trustsWorkers && !workers.isUsable) {
       // The passes that the workers have delivered cannot be trusted either.
+      const retracted = entries.filter(({ here, isReported }) => here === undefined && isReported === true);
+      for (const each of retracted) each.isReported = false;
+      if (retracted.length > 0) search.onRetracted?.(new Set(retracted.map(({ seed }) => seed)));
       for (const each of entries) each.inWorker = null;
       [passed, trustsWorkers] = [0, false];
     }

@@ -209,6 +209,10 @@ class RunningTest {
       timeoutMs: this.context.timeoutMs,
       resumed: this.results?.resumed ?? new Map(),
       onResult: (result) => this.onResult(result),
+      onRetracted: (retracted) => {
+        this.results?.remove(retracted);
+        this.finishedCount -= retracted.size;
+      },
       onDecided: (seed) => this.coverage?.count(seed),
     });
     if (this.coverage !== undefined) await this.context.reportCoverage?.(this.coverage.total);

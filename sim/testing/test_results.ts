@@ -35,7 +35,7 @@ export class TestResults {
   /** The passes that were taken over, by seed. */
   readonly resumed = new Map<string, SwarmResult>();
   private readonly options: TestResultsOptions;
-  private readonly unwritten: SwarmResult[] = [];
+  private unwritten: SwarmResult[] = [];
   /** Null if the file is closed or cannot be written, which must not change the test's verdict. */
   private file:
     { readonly path: string; readonly name: string; readonly writer: ResultsWriter } | null | undefined;
@@ -66,6 +66,24 @@ export class TestResults {
       if (!(error instanceof UsageError)) throw error;
       this.close();
     }
+  }
+
+  /** Removes the results of these seeds, so that a later run does not skip them. */
+  remove(seeds: ReadonlySet<string>): void {
+    const isKept = ({ seed }: SwarmResult): boolean => !seeds.has(seed);
+    this.unwritten = this.unwritten.filter(isKept);
+    if (!this.file) return;
+    const { path, name } = this.file;
+    this.close();
+    ignoringErrors(() => {
+      const written = readResults(path);
+      // A line has only the new part of its fingerprint, so the other lines may rely on a removed one.
+      const fingerprints = { [name]: fingerprintsIn([written]).get(name)?.fingerprint ?? {} };
+      const session = { ...(written.sessions[0] as SessionLine), fingerprints };
+      this.file = { path, name, writer: new ResultsWriter(path, session, 0) };
+      this.unwritten = written.results.filter(isKept);
+    });
+    this.keep();
   }
 
   close(): void {

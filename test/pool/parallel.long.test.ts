@@ -213,6 +213,18 @@ if (!new Error().stack.includes(import.meta.filename)) throw new Error();`;
     expect(status).toBe(0);
   });
 
+  it('leave no passes for DETCD_RESUME once they are dropped', () => {
+    // A worker repeats the first seed, passes two and fails the next. The test dies as it repeats a pass.
+    const check = `const inWorkers = [...readFileSync('threads.log', 'utf8').matchAll(/worker (\\d+)/g)];
+      if (!isWorker && seed === Number(inWorkers[1]?.[1])) process.exit(9);
+      return !isWorker || inWorkers.length < 4`;
+    const folder = project({ check, options: 'seeds: 500' });
+    mkdirSync(join(folder, 'runs/a.test.mjs/counts'), { recursive: true });
+    const { status, inWorkers } = runIn(folder, { DETCD_JOBS: '2', WAIT_MS: '500' });
+    const kept = resultsOf(folder).map(({ seed }) => Number(seed));
+    expect([status, kept.filter((seed) => inWorkers.slice(0, 3).includes(seed))]).toEqual([9, [1]]);
+  });
+
   it('leave the shrinker unharmed if they die', () => {
     const [one, two] = ['1', '2'].map((jobs) => {
       const check =

@@ -13,7 +13,7 @@ import { TestResults } from '../../sim/testing/test_results.ts';
 import { jobsOfEnvironment, seedsOfTest } from '../../sim/testing/test_seeds.ts';
 import type { SwarmResult } from '../../sim/search/swarm.ts';
 import { TestedCode } from '../../sim/load/fingerprint.ts';
-import { resultsVersion } from '../../sim/search/swarm_results.ts';
+import { fingerprintsIn, resultsVersion } from '../../sim/search/swarm_results.ts';
 import { failing, result } from '../search/swarm/results.ts';
 
 afterEach(() => {
@@ -81,6 +81,7 @@ async function search(
       },
     },
     onResult: ({ seed }) => reported.push(seed),
+    onRetracted: (seeds) => seeds.forEach((seed) => reported.splice(reported.indexOf(seed), 1)),
     ...more,
   });
   return { passes: passes.map(({ seed }) => seed), failure, here, reported, isTrusted };
@@ -123,6 +124,15 @@ describe('the search for a failing seed', () => {
     const [same, fails] = [{ ticks: 0, does: 'the same' } as const, { ticks: 0, does: 'fails' } as const];
     const { here, isTrusted } = await search([], 2, [same, same, same, fails]);
     expect([here.length, isTrusted]).toEqual([30, false]);
+  });
+
+  it('retracts those passes, and reports their seeds again', async () => {
+    const [same, fails] = [{ ticks: 0, does: 'the same' } as const, { ticks: 0, does: 'fails' } as const];
+    const retracted: string[] = [];
+    const onRetracted = (seeds: ReadonlySet<string>): void => void retracted.push(...seeds);
+    const { reported } = await search([], 2, [same, same, same, fails], { onRetracted });
+    expect(retracted.length).toBeGreaterThan(0);
+    expect(reported.toSorted()).toEqual([...range(30), ...retracted].toSorted());
   });
 
   it('skips the seeds that have passed in an earlier run', async () => {
@@ -258,6 +268,20 @@ describe('the results of a test', () => {
     const { results } = readResults(join(written(), 'results.jsonl'));
     expect(results.map(({ scenario, seed }) => `${scenario} ${seed}`)).toEqual(['s-test 1', 's-test 2']);
     expect(JSON.stringify(results)).not.toContain('secret');
+  });
+
+  it.each([true, false])('can be removed, but their fingerprint stays (written before: %s)', (isWritten) => {
+    const directory = join(temporaryFolder(), 'test');
+    const results = open(directory);
+    for (const seed of range(2)) results.add({ ...resultAt(seed, false), fingerprint: { 'lazy.ts': 'x' } });
+    if (isWritten) results.keep();
+    results.remove(new Set(['1']));
+    results.add(resultAt('3', false));
+    results.keep();
+    results.close();
+    const file = readResults(join(directory, 'results.jsonl'));
+    expect(file.results.map(({ seed }) => seed)).toEqual(['2', '3']);
+    expect(fingerprintsIn([file]).get('s-test')?.fingerprint).toMatchObject({ 'lazy.ts': 'x' });
   });
 
   it.each([
