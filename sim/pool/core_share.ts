@@ -4,7 +4,7 @@
  * shared directory, and takes an equal share. When the other test files have finished, the last one gets all
  * cores.
  */
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { lstatSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { threadId } from 'node:worker_threads';
@@ -24,16 +24,20 @@ export function usableCores(): number {
 /** One running test's claim. If the directory cannot be used, the test gets all cores. */
 export class CoreShare {
   private readonly cores: number;
-  private readonly folder: string;
+  /** Undefined if the directory cannot be used. */
+  private readonly folder: string | undefined;
   private readonly name = `${process.pid}-${threadId}-${++claimCount}`;
   private known = { jobs: 1, atMs: -Infinity };
 
   constructor(cores = usableCores(), folder = join(tmpdir(), `detcd-cores-${process.getuid?.() ?? 0}`)) {
     this.cores = cores;
-    this.folder = folder;
-    ignoringErrors(() => {
+    this.folder = ignoringErrors(() => {
       mkdirSync(folder, { recursive: true, mode: 0o700 });
+      // The name is predictable, so another user may have put a directory or a symbolic link there.
+      const stats = lstatSync(folder);
+      if (!stats.isDirectory() || stats.uid !== (process.getuid?.() ?? stats.uid)) return undefined;
       writeFileSync(join(folder, this.name), '', { flag: 'wx' });
+      return folder;
     });
   }
 
@@ -50,16 +54,19 @@ export class CoreShare {
 
   /** Gives the cores to the other tests. */
   release(): void {
-    ignoringErrors(() => rmSync(join(this.folder, this.name)));
+    const { folder } = this;
+    if (folder !== undefined) ignoringErrors(() => rmSync(join(folder, this.name)));
   }
 
   /** Lists the claims, and deletes those of processes that were killed. */
   private liveClaims(): string[] {
-    return readdirSync(this.folder).filter((name) => {
+    const { folder } = this;
+    if (folder === undefined) return [];
+    return readdirSync(folder).filter((name) => {
       const pid = /^([1-9]\d*)-\d+-\d+$/.exec(name)?.[1];
       if (pid === undefined) return false;
       if (isRunning(Number(pid))) return true;
-      rmSync(join(this.folder, name), { force: true });
+      rmSync(join(folder, name), { force: true });
       return false;
     });
   }

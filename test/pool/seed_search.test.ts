@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { spawnSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -203,6 +203,29 @@ it('running tests share the cores, and get back those of a test that has ended o
   expect(shares[0]?.jobs(1000)).toBe(8);
   expect(readdirSync(folder)).toHaveLength(1);
   expect(new CoreShare(1, folder).jobs()).toBe(1);
+});
+
+describe('a test leaves the directory of the claims alone, and gets all cores,', () => {
+  function expectUntouched(folder: string, path: string): void {
+    const names = [`${process.pid}-99-1`, `${spawnSync(process.execPath, ['--version']).pid}-0-1`];
+    for (const name of names) writeFileSync(join(folder, name), '');
+    const share = new CoreShare(8, path);
+    expect([share.jobs(), readdirSync(folder).toSorted()]).toEqual([8, names.toSorted()]);
+  }
+
+  it('if it is a symbolic link', () => {
+    const [folder, link] = [temporaryFolder(), join(temporaryFolder(), 'link')];
+    symlinkSync(folder, link, 'junction');
+    expectUntouched(folder, link);
+  });
+
+  it.skipIf(process.platform === 'win32')('if another user owns it', () => {
+    const user = process as { getuid(): number };
+    const other = user.getuid() + 1;
+    vi.spyOn(user, 'getuid').mockReturnValue(other);
+    const folder = temporaryFolder();
+    expectUntouched(folder, folder);
+  });
 });
 
 it('a test is silent at first, and then prints its progress less and less often', () => {
