@@ -6,7 +6,7 @@
  *     report    print, shrink and explain it, or summarize the pass     sim/report
  */
 import { basename, join, relative } from 'node:path';
-import { printOut } from '../../core/host/printing.ts';
+import { posixQuote, printOut } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { SimTestOptions } from './options.ts';
 import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
@@ -313,8 +313,8 @@ class RunningTest {
     const { name, scenario, context } = this;
     const { seed, file, problem } = failure;
     // Test runners treat the name filter as a regular expression.
-    const pattern = quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
-    const reproduce = `DETCD_SEED=${seed} ${commandOf[context.runner](quoted(this.relativePath), pattern)}`;
+    const pattern = posixQuote(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
+    const reproduce = `DETCD_SEED=${seed} ${commandOf[context.runner](posixQuote(this.relativePath), pattern)}`;
     try {
       return this.reportFailure(failure, reproduce);
     } catch (error) {
@@ -475,10 +475,6 @@ function directoryFor(testPath: string, name: string, seed: string): string {
   const key = JSON.stringify([testPath, name, seed]);
   const preferred = join(runsDirectory, basename(testPath), `${slugOf(name)}-${seed}`);
   return claimDirectory(preferred, [key, increment(failureCounts, key)]);
-}
-
-function quoted(word: string): string {
-  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 /** Increments a counter, and returns its new value. */
