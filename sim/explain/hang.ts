@@ -105,7 +105,8 @@ class HangDiagnoser {
       const other = this.programs().find((lane) => !this.visited.has(lane) && this.severityOf(lane) >= 2);
       if (!isExplained && other !== undefined) this.visit(other);
     }
-    const findings = this.findings.slice(0, findingsMax);
+    // A part of a cycle would not be one.
+    const findings = cycle.length > 0 ? this.findings : this.findings.slice(0, findingsMax);
     if (findings.length === 0) return undefined;
     const shown = findings.flatMap(({ actions = [] }) =>
       actions.flatMap((each) => (each ? lanesOf(each) : [])),

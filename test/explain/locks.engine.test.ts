@@ -41,6 +41,20 @@ describe.runIf(canUseEngine('postgres'))('a hang in a database client', () => {
     expect(diagnosed({ app })).toEqual(['hang/deadlock', 'hang/lock 6', 'hang/holder 5']);
   });
 
+  it('shows every step of a long deadlock', () => {
+    const app = `const holders = [await open(), await open(), await open(), await open()];
+      await Promise.all(holders.map(async (holder, key) => {
+        const other = await open();
+        await sleep(100);
+        await holder.query('select pg_advisory_lock(' + key + ')');
+        await other.query('select pg_sleep(0.5), pg_advisory_lock(' + ((key + 1) % 4) + ')');
+      }));`;
+    expect(diagnosed({ app })).toEqual([
+      'hang/deadlock',
+      ...[1, 2, 3, 4].flatMap(() => ['hang/lock 8', 'hang/holder 7']),
+    ]);
+  });
+
   it('names the last use of a connection that was never released', () => {
     const app = `${pool(1)} setTimeout(async () => void (await pool.connect()), 2000);
       const client = await pool.connect();
