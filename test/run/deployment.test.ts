@@ -9,6 +9,8 @@ import { openRun, type RunRequest } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import type { Service } from '../../sim/run/scenario/service.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
+import { postgres } from '../../sim/services/postgres/service.ts';
+import { redis } from '../../sim/services/redis/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 
 /** A program that logs `start NAME`, and then `tick` every second. */
@@ -153,6 +155,8 @@ describe('processes()', () => {
     [() => processes({ api: program('api') }), /at least two/],
     [() => versions({ 1: program('a'), 2: program('b') }), /`1` is not a valid name/],
     [() => versions({ v1: machines.app, v2: machines.app }), /nest/],
+    [() => versions({ v1: redis(), v2: redis() }), /`v1` is redis, which cannot be upgraded/],
+    [() => versions({ v1: program('a'), v2: postgres() }), /`v2` is postgres, which cannot be upgraded/],
   ])('rejects bad input: %#', (work, message) => {
     expect(work).toThrow(message);
   });

@@ -78,7 +78,7 @@ export function processes<Of extends Parts>(parts: Of, options: ProcessesOptions
  * injected. An upgrade is SIGTERM followed by a start of the new version on the same disk. It is a fault like
  * any other, so it is recorded, replayed and shrunk.
  *
- * Throws UsageError for an invalid option, or for a part that has faults or parts of its own.
+ * Throws UsageError for an invalid option, for a database, or for a part that has faults or parts of its own.
  *
  * @example
  * import { node, scenario, versions } from 'detcd';
@@ -116,6 +116,9 @@ export function withoutCombinations(services: Parts): AnyService[] {
   );
 }
 
+/** These services check that their own server recovers, which a version that is not installed never does. */
+const databaseKinds: ReadonlySet<string> = new Set(['postgres', 'redis']);
+
 function describe(
   kind: 'processes' | 'versions',
   parts: Parts,
@@ -132,6 +135,8 @@ function describe(
     if (!/^[a-z][\w.-]*$/i.test(name)) reject('is not a valid name: use a word such as `v2` or `worker`.');
     if (part.numberedFirst === true || (part.faults ?? []).length > 0 || part.spares !== undefined)
       reject(`is ${part.kind}, which needs machines of its own: list it in \`machines\`.`);
+    if (kind === 'versions' && databaseKinds.has(part.kind))
+      reject(`is ${part.kind}, which cannot be upgraded: list it in \`machines\` or in processes().`);
     if (part.parts !== undefined && (kind === 'versions' || part.kind === kind))
       reject(`is ${part.kind}(): the only way to nest them is versions() inside processes().`);
     if (part.members !== 1 && part.members !== members)
