@@ -10,7 +10,7 @@ import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
 import type { Cluster } from './cluster.ts';
 import { convergenceTimeoutMs, unguaranteedTimeoutMs } from '../state/limits.ts';
 import { unreadableIn } from '../invariants/ordering_invariants.ts';
-import { describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
+import { convergenceStartNs, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
 
 /** Waits for the members to converge. Returns null if they do, and otherwise the difference. */
 export function awaitConvergence(cluster: Cluster): StructuredMessage | null {
@@ -77,7 +77,7 @@ function whileWatchersCatchUp(cluster: Cluster, wait: (untilNs: number) => void)
   if (cluster.copies.safetyLostNs >= 0)
     return wait(cluster.world.scheduler.nowNs + unguaranteedTimeoutMs * nsPerMs);
   for (let before = Infinity; ;) {
-    wait(cluster.world.scheduler.nowNs + convergenceTimeoutMs * nsPerMs);
+    wait(convergenceStartNs(cluster) + convergenceTimeoutMs * nsPerMs);
     let behind = 0;
     for (const { member } of runningMembers(cluster)) {
       for (const { state, minRevision } of member.state?.watches.watchers() ?? [])

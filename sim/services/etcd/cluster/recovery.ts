@@ -42,6 +42,14 @@ export interface RecoveryChecks {
   explainNoProgress(): StructuredMessage[];
 }
 
+/**
+ * Returns the time from which the members' convergence is measured. A sync that a slow disk has started keeps
+ * its latency when the fault is healed, and its member cannot catch up before it completes.
+ */
+export function convergenceStartNs({ world, processes }: BaseCluster): number {
+  return Math.max(world.scheduler.nowNs, ...processes.map(({ disk }) => disk.busyUntilNs));
+}
+
 /** How often `probeWithReads` sends each member a read. */
 const readEveryMs = 500;
 

@@ -20,7 +20,7 @@ import { UsageError } from '../../../base/usage_error.ts';
 import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
 import type { ClusterInspector } from '../cluster/instance.ts';
 import { convergenceTimeoutMs, unguaranteedTimeoutMs } from '../state/limits.ts';
-import { describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
+import { convergenceStartNs, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
 import { needsCredentials, type UpstreamCluster } from './cluster.ts';
 import type { IssueFilter } from './issue_filter.ts';
 import type { UpstreamMachine } from './machine.ts';
@@ -154,7 +154,7 @@ export class UpstreamInspector implements ClusterInspector {
     const { cluster } = this;
     const { scheduler, invariants } = cluster.world;
     const timeoutMs = cluster.copies.safetyLostNs >= 0 ? unguaranteedTimeoutMs : convergenceTimeoutMs;
-    let endNs = scheduler.nowNs + timeoutMs * nsPerMs;
+    let endNs = convergenceStartNs(cluster) + timeoutMs * nsPerMs;
     let difference = this.findDifference();
     while (difference !== null && scheduler.nowNs < endNs) {
       const { position } = difference;
