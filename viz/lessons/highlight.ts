@@ -20,6 +20,12 @@ const changeKinds: ReadonlySet<number | undefined> = new Set([
   Kind.resume,
 ]);
 
+/**
+ * A step often ends at the next fault, or when the last of several machines applies an entry. It is not about
+ * the machine of such an event, unless its answer names that machine.
+ */
+const incidentalKinds: ReadonlySet<number | undefined> = new Set([Kind.fault, Kind.apply]);
+
 /** A lesson's step, with its events located and its text rendered. */
 export interface StepContent {
   readonly run: RunModel;
@@ -44,8 +50,11 @@ export function highlightOf(step: StepContent, isOpen: boolean): Highlight {
   const asked = step.stopsBefore ? [] : actorsOf(run, at);
   const known = [...asked, ...named];
   const answered = actorsOf(run, shown);
-  const involved = [...known, ...answered, ...namedIn(step.answer), ...participants(run, at, shown)];
-  if (!isOpen) return { marked: answered.length > 0 ? answered : known, lit: involved };
+  const explained = namedIn(step.answer);
+  const involved = [...known, ...answered, ...explained, ...participants(run, at, shown)];
+  const isIncidental = incidentalKinds.has(run.trace.kinds[shown]);
+  const subjects = isIncidental ? answered.filter((id) => explained.includes(id)) : answered;
+  if (!isOpen) return { marked: subjects.length > 0 ? subjects : known, lit: involved };
   // If the answer brings in another machine, dimming any machine would narrow down the choices.
   const isComplete = run.machines.every(({ id }) => known.includes(id) || !involved.includes(id));
   const machines = isComplete ? [] : run.machines.map(({ id }) => id);

@@ -27,6 +27,13 @@ describe("a step's highlight", () => {
     expect(highlight(crash, elected, false).marked).toEqual([laneOf(run, elected)]);
   });
 
+  it('marks the machine that applies an entry only if the answer names it', () => {
+    const applied = event('apply')(run, elected);
+    const lane = laneOf(run, applied);
+    expect(highlight(crash, applied, false).marked).toEqual([1]);
+    expect(highlight(crash, applied, false, { answer: `n${lane} has it.` }).marked).toEqual([lane]);
+  });
+
   it('does not hint at the answer to an open question', () => {
     expect(highlight(crash, elected, true)).toEqual({ marked: [1], lit: [1, 2, 3, 4, 5] });
     expect(highlight(elected, elected, true, { stopsBefore: true }).marked).toEqual([]);
