@@ -56,6 +56,8 @@ export function closeProcessRoutes({ api }: NodeProcess, loadAddOn: (filename: s
     binding,
     report: { getReport, ...unavailable('process.report', ['writeReport'], realDisk) },
     dlopen(module: { exports: unknown }, filename: string) {
+      if (module.exports === undefined || module.exports === null)
+        throw new TypeError('Cannot convert undefined or null to object');
       module.exports = loadAddOn(filename);
     },
   });

@@ -121,6 +121,11 @@ it('the pure bindings work without a warning', () => {
   expect([lines, info.warnings]).toEqual([['true false true'], undefined]);
 });
 
+it("process.dlopen rejects a module without exports, like Node's", () => {
+  const { violations } = simulated({ 'a.js': `process.dlopen({ exports: undefined }, '/x.node')` });
+  expect(violations[0]?.message).toContain('Cannot convert undefined or null to object');
+});
+
 it('a route to the host throws an error that names it, and the run gets a warning', () => {
   const calls = {
     "process.binding('fs')": `process.binding('fs')`,

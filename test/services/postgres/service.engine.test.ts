@@ -177,7 +177,7 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
 
     it('shows the error, the obstacles and the whole log of a program that fails', () => {
       const setup = inlineProgram(`for (let line = 0; line < 40; line++) console.log('step', line);
-        process.dlopen({}, '/fast.node');
+        process.dlopen({ exports: {} }, '/fast.node');
         await fetch('https://schemas.example').catch(() => console.error('no schema'));
         process.exit(2);`);
       let error: SetupError | undefined;
@@ -194,7 +194,7 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
     });
 
     it('lists the obstacles of a program that succeeds, also from the cache', () => {
-      const db = postgres({ setup: inlineProgram(`process.dlopen({}, '/fast.node');`) });
+      const db = postgres({ setup: inlineProgram(`process.dlopen({ exports: {} }, '/fast.node');`) });
       for (const seed of ['1', '2']) {
         const { obstacles } = runScenario({
           scenario: complete({ machines: { db }, durationMs: 100 }),
