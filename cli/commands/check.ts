@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:buffer';
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
@@ -43,6 +43,7 @@ import {
   runFlagNames,
   type RunFlags,
   runOptions,
+  writeOutput,
 } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
@@ -162,7 +163,7 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
     inconclusive: count('inconclusive'),
     refused: refused.length,
   };
-  if (page !== undefined) writePage(page, checked, refused);
+  if (page !== undefined) writeOutput('--html', page, checkPage(checked, refused));
   // A file that could not be read was not checked, so the overall verdict cannot be a pass.
   const verdict =
     total.failed > 0 ? 'failed' : total.inconclusive + total.refused > 0 ? 'inconclusive' : 'passed';
@@ -332,14 +333,6 @@ function readReports(path: string): ParsedHistory {
 
 // --- HTML output
 
-function writePage(path: string, checked: readonly CheckedFile[], refused: readonly InvalidFile[]): void {
-  try {
-    writeFileSync(path, checkPage(checked, refused));
-  } catch (error) {
-    throw new UsageError(`--html ${path}: can't write there: ${failureReason(error)}`);
-  }
-}
-
 /**
  * Writes a history's timeline next to the HTML summary (`verdicts.html` gets `verdicts.1.html`), and returns
  * the timeline's file name. Returns null if the history has no operations to draw, or if the viewer has not
@@ -354,7 +347,7 @@ function writeTimeline(
   const html = run === null ? null : reportPage(gzipSync(encodeRunFile(run)));
   if (html === null) return null;
   const path = page.replace(/(?:\.html)?$/, `.${number}.html`);
-  writeFileSync(path, html);
+  writeOutput('--html', path, html);
   return basename(path);
 }
 

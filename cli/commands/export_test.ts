@@ -14,7 +14,7 @@ import { fieldsOf, literal } from '../../sim/base/literal.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
-import { createExclusively } from '../../sim/files/run_files.ts';
+import { createExclusively, inFileName } from '../../sim/files/run_files.ts';
 import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/load/test_file.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -154,7 +154,7 @@ function usesVitest(path: string): boolean {
 }
 
 function defaultPath({ address, base, stored }: FailureSource): string {
-  const suffix = `seed-${stored.seed}`;
+  const suffix = `seed-${inFileName(stored.seed)}`;
   if (address === undefined)
     return `${base.scenario.name}.${suffix}.test.${usesVitest('package.json') ? 'ts' : 'mjs'}`;
   const { file } = parseTestPath(address);

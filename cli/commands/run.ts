@@ -2,7 +2,6 @@
  * `detcd run`, and the steps shared by all commands that run a scenario once: run it with a progress line,
  * print the verdict, and write the files.
  */
-import { writeFileSync } from 'node:fs';
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import { etcdHistoryOf } from '../../sim/services/etcd/clients/call_history.ts';
 import { withVacuityCheck } from '../../sim/run/verdict/vacuity.ts';
@@ -20,11 +19,11 @@ import {
   saveRun,
   type VerboseFlags,
   verboseOption,
+  writeOutput,
 } from '../shared/flags.ts';
 import { prepareRuns, scenarioRequest } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { Progress, styleFor } from '../../sim/report/format.ts';
-import { failureReason } from '../../sim/files/errors.ts';
 import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter, formatRow, printOpening } from '../shared/run_report.ts';
@@ -164,9 +163,5 @@ export function writeHistory(path: string, request: RunRequest): void {
   run.dispose();
   const { fastestPpm: fastPpm, slowestPpm: slowPpm } = run.injector.clocks;
   const history = { ...etcdHistoryOf(cluster.history), clocks: { fastPpm, slowPpm } };
-  try {
-    writeFileSync(path, writeJsonLines(history));
-  } catch (error) {
-    throw new UsageError(`--history ${path}: can't write there: ${failureReason(error)}`);
-  }
+  writeOutput('--history', path, writeJsonLines(history));
 }

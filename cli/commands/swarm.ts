@@ -5,7 +5,7 @@
  * done or a stop condition holds. Each result is appended to a file immediately, so that an interrupted swarm
  * can be resumed and the shards of several machines can be merged.
  */
-import { existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { printError, rewriteLine } from '../../core/host/printing.ts';
@@ -27,11 +27,17 @@ import {
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { Option } from 'commander';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { integer, knownFailuresOption, parseDurationMs, type RunFlags, runOptions } from '../shared/flags.ts';
+import {
+  integer,
+  knownFailuresOption,
+  parseDurationMs,
+  type RunFlags,
+  runOptions,
+  writeOutput,
+} from '../shared/flags.ts';
 import { loader, prepareRuns, runChoice, withAllTests } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { formatElapsed, plural, styleFor } from '../../sim/report/format.ts';
-import { failureReason } from '../../sim/files/errors.ts';
 import { addCoverage, formatLcov, nodeCoverageReporter } from '../../sim/files/coverage_files.ts';
 import type { Coverage } from '../../sim/runtimes/node/code_coverage/counts.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -60,7 +66,7 @@ import {
 } from '../../sim/search/swarm_results.ts';
 import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import type { RunSettings } from '../../sim/pool/worker_pool.ts';
-import { createExclusively, writeRunFiles } from '../../sim/files/run_files.ts';
+import { createExclusively, inFileName, writeRunFiles } from '../../sim/files/run_files.ts';
 import { type Campaign, type CampaignState, isRealFailure, runCampaign } from '../../sim/pool/campaign.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
@@ -161,7 +167,7 @@ async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
 
 /** The directory for the trace and the report of a failed run, next to the results. */
 function directoryOf({ scenario, seed }: SwarmResult, options: SwarmOptions): string {
-  return join(dirname(options.file), `${scenario}-${seed}`);
+  return join(dirname(options.file), inFileName(`${scenario}-${seed}`));
 }
 
 /** Explains a failed run, and writes its files. The run is repeated unless it is among the `confirmed`. */
@@ -227,7 +233,7 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   prepareRuns(scenarios, flags.etcd);
   const settings: RunSettings = { ...sizes, bugs };
   // Fail now if the file cannot be written, and not after the last run.
-  if (flags.coverage !== undefined) write('--coverage', flags.coverage, '');
+  if (flags.coverage !== undefined) writeOutput('--coverage', flags.coverage, '');
   const timeMs = flags.time ?? Infinity;
   const runs = flags.seeds ?? (timeMs === Infinity ? seedsDefault : Infinity);
   const {
@@ -386,7 +392,7 @@ async function runSession(
     writer.close();
     await Promise.all(runners.map((runner) => runner.stop()));
   }
-  if (lcovPath !== undefined) write('--coverage', lcovPath, formatLcov(coverage));
+  if (lcovPath !== undefined) writeOutput('--coverage', lcovPath, formatLcov(coverage));
   await reportToNode?.(coverage);
   return { interrupted: stop.requested, confirmed: [...reported.values()] };
 }
@@ -528,20 +534,11 @@ function reportSwarm(path: string, flags: JsonFlags & { readonly html?: string }
     allShards: statSync(path).isDirectory(),
   });
   const page = flags.html;
-  if (page !== undefined) write('--html', page, swarmPage(collected));
+  if (page !== undefined) writeOutput('--html', page, swarmPage(collected));
   if (flags.json === true) printJson(reportJson(collected));
   else {
     print(formatSwarmReport(collected, styleFor(process.stdout)));
     if (page !== undefined) print(`  report      ${page}`);
   }
   return exitCodeOf(collected);
-}
-
-function write(flag: string, path: string, text: string): void {
-  try {
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, text);
-  } catch (error) {
-    throw new UsageError(`${flag} ${path}: can't write there: ${failureReason(error)}`);
-  }
 }

@@ -1,9 +1,10 @@
 /** The flags that several commands share, and parsers for their values. A parser throws UsageError. */
-import { basename, join, resolve } from 'node:path';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
 import { Option } from 'commander';
 import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
 import { clientsMax, durationMsMax, membersMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
-import { claimDirectory, writeRunFiles, type WrittenFiles } from '../../sim/files/run_files.ts';
+import { claimDirectory, inFileName, writeRunFiles, type WrittenFiles } from '../../sim/files/run_files.ts';
 import { durationMsMin } from '../../sim/load/run_overrides.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -11,6 +12,7 @@ import type { RunFile } from '../../sim/trace/codec.ts';
 import type { JsonFlags } from './command.ts';
 import { durationText } from '../../sim/base/format_values.ts';
 import { checkInput } from '../../sim/base/input.ts';
+import { failureReason } from '../../sim/files/errors.ts';
 import { readOpened } from '../../sim/files/opened_file.ts';
 import { type KnownFailure, knownFailuresSchema } from '../../sim/trace/known_failure.ts';
 
@@ -209,6 +211,16 @@ export function saveRun(
   return directory === null ? null : writeRunFiles(directory, file);
 }
 
+/** Writes the file that `flag` names, and creates its directory. Throws UsageError if it cannot. */
+export function writeOutput(flag: string, path: string, text: string): void {
+  try {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text);
+  } catch (error) {
+    throw new UsageError(`${flag} ${path}: can't write there: ${failureReason(error)}`);
+  }
+}
+
 /** Claims and returns the directory to which `saveRun` writes. Returns null with `--no-out`. */
 export function directoryOfRun(
   file: RunFile,
@@ -220,5 +232,5 @@ export function directoryOfRun(
   const { etcd } = file.info.options;
   const folder = [...name, ...(etcd === undefined ? [] : [basename(resolve(etcd))])].join('-');
   const owner = [name, file.info.options.source && resolve(path ?? '')];
-  return out ?? claimDirectory(join('runs', folder), owner);
+  return out ?? claimDirectory(join('runs', inFileName(folder)), owner);
 }

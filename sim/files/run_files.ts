@@ -101,6 +101,14 @@ export function reportIn(directory: string): string | undefined {
 }
 
 /**
+ * Makes text safe for use in a file name. A seed can be any string, and that of a trace is untrusted, so it
+ * must not be able to name another directory.
+ */
+export function inFileName(text: string): string {
+  return text.replaceAll(/[/\\:]/g, '_');
+}
+
+/**
  * Returns a directory that belongs to `owner` alone: the first of `preferred`, `preferred.2`, ... that is
  * free or already the owner's. Repeating a run thus replaces its own files, and never those of another
  * scenario with the same name. The claim is atomic, so parallel processes cannot get the same directory.

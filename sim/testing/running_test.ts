@@ -26,7 +26,7 @@ import { summarizePass } from '../report/pass_summary.ts';
 import { warningLines } from '../report/warnings.ts';
 import { FailureStore } from './stored_failures.ts';
 import { hasSameWorkload, stepsBudget } from '../search/anchor_failure.ts';
-import { claimDirectory, reportIn, textWithoutCredentials } from '../files/run_files.ts';
+import { claimDirectory, inFileName, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
 import type { CoverageReporter } from '../files/coverage_files.ts';
 import { SeedCoverage } from '../pool/seed_coverage.ts';
@@ -473,7 +473,7 @@ const failureCounts = new Map<string, number>();
 /** Claims the directory for a failing seed: `runs/TESTFILE/TEST-NAME-SEED`. */
 function directoryFor(testPath: string, name: string, seed: string): string {
   const key = JSON.stringify([testPath, name, seed]);
-  const preferred = join(runsDirectory, basename(testPath), `${slugOf(name)}-${seed}`);
+  const preferred = join(runsDirectory, basename(testPath), `${slugOf(name)}-${inFileName(seed)}`);
   return claimDirectory(preferred, [key, increment(failureCounts, key)]);
 }
 

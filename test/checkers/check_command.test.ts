@@ -150,11 +150,11 @@ describe('detcd check FILE...', () => {
   });
 
   it('explains a violation, prints JSON and writes an HTML report', () => {
-    const { out } = detcdHere('check', file('bad.jsonl'), '--explain', '--html', file('page.html'));
+    const { out } = detcdHere('check', file('bad.jsonl'), '--explain', '--html', file('new/page.html'));
     expect(out).toContain('The smallest contradiction has 2 operations:');
-    expect(readFileSync(file('page.html'), 'utf8')).toContain('both got revision 2');
-    expect(readFileSync(file('page.html'), 'utf8')).toContain('href="page.1.html"');
-    expect(existsSync(file('page.1.html'))).toBe(true);
+    expect(readFileSync(file('new/page.html'), 'utf8')).toContain('both got revision 2');
+    expect(readFileSync(file('new/page.html'), 'utf8')).toContain('href="page.1.html"');
+    expect(existsSync(file('new/page.1.html'))).toBe(true);
     const json = JSON.parse(detcdHere('check', file('bad.jsonl'), file('good.jsonl'), '--json').out) as {
       files: { verdict: string; violations: { data: { contradiction: number[] } }[] }[];
       total: unknown;

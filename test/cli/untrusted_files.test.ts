@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -13,7 +13,7 @@ import { jsonLines } from '../../sim/trace/json_lines.ts';
 import type { DiskImage } from '../../sim/world/disk/image.ts';
 import { runs } from '../runs.ts';
 import { memberDirectory } from './member_directory.ts';
-import { detcdHere, type CliResult } from './run_here.ts';
+import { detcdHere, detcdIn, type CliResult } from './run_here.ts';
 
 const run = runScenario({
   scenario: findScenario('leader-isolated') as EtcdScenario,
@@ -123,6 +123,16 @@ describe('an untrusted file', () => {
       }),
       { numRuns: runs(25, 1000) },
     );
+  });
+
+  it('cannot name an output directory through its seed', () => {
+    const cwd = at('project');
+    mkdirSync(cwd);
+    const scenario = findScenario('leader-isolated') as EtcdScenario;
+    const crafted = runScenario({ scenario, seed: '1/../../x', members: 3, clients: 1, durationMs: 200 });
+    writeFileSync(at('x.detcd'), encodeRunFile(crafted));
+    expect(detcdIn(cwd, 'fork', at('x.detcd'), '--at', '100ms').code).toBe(0);
+    expect(readdirSync(cwd)).toEqual(['runs']);
   });
 
   it('cannot forge a verdict line', () => {
