@@ -149,8 +149,8 @@ const methodsAllowed = 'POST, GET, OPTIONS, PUT, DELETE';
  * Enforces the CORS and Host allowlists, which keep web pages from using the API.
  *
  * A browser lets any web page POST to any address, including a member on localhost, and identifies the page
- * in the Origin header. Other clients send no Origin. DNS rebinding does not bypass the Origin check, because
- * the header still names the page.
+ * in the Origin header. Other clients send no Origin. After DNS rebinding, the header still names the page in
+ * a POST. A GET to the page's own host name has no Origin, so only the Host allowlist stops that.
  */
 export class OriginPolicy {
   private readonly allowed: ReadonlySet<string>;
