@@ -14,7 +14,7 @@ import { fail, install, requireNode, root, run } from './setup.mjs';
 const simulator = ['core', 'sim', 'scenarios'];
 const programConfig = 'tools/program.vite.config.mjs';
 const program = {
-  sources: [...simulator, 'cli', programConfig, 'tools/cached_chunks.mjs'],
+  sources: [...simulator, 'cli', programConfig, 'tools/cached_chunks.mjs', 'tools/license_texts.mjs'],
   outputs: ['dist/program'],
 };
 const viewerConfig = 'viz/vite.config.ts';
@@ -47,14 +47,14 @@ const targets = {
   },
   report: {
     label: "the report's viewer",
-    sources: [...simulator, 'viz'],
+    sources: [...simulator, 'viz', 'tools/license_texts.mjs'],
     outputs: ['dist/viz/standalone.html'],
     build: () => bundle(viewerConfig, 'standalone'),
   },
   viewer: {
     label: 'the viewer with its simulator',
     needs: ['report'],
-    sources: [...simulator, 'viz'],
+    sources: [...simulator, 'viz', 'tools/license_texts.mjs'],
     outputs: [
       'dist/viz/index.html',
       'dist/viz/assets',

@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { build, defineConfig } from 'vite';
 import { cachedChunks } from './cached_chunks.mjs';
+import { licenseTexts } from './license_texts.mjs';
 
 /** @import { Plugin, PluginOption, Rolldown, UserConfig } from 'vite' */
 
@@ -219,6 +220,7 @@ function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, pl
       zodWithoutLocales,
       requireOnlyInNode,
       mapsWithoutSources,
+      licenseTexts,
       ...plugins,
     ],
     ssr: { noExternal: bundled },
@@ -305,6 +307,7 @@ const openApiLibraries = {
       configFile: false,
       logLevel: 'warn',
       publicDir: false,
+      plugins: [licenseTexts],
       ssr: { noExternal: true },
       build: {
         ssr: at('sim/services/http_workload/libraries_main.ts'),

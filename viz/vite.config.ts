@@ -12,6 +12,7 @@ import { fileURLToPath } from 'node:url';
 import MessageFormat from '@messageformat/core';
 import compileModule from '@messageformat/core/lib/compile-module.js';
 import { defineConfig, type Plugin, type UserConfig } from 'vite';
+import { licenseTexts } from '../tools/license_texts.mjs';
 
 type Texts = Record<string, string>;
 
@@ -33,6 +34,9 @@ function standalonePage(): Plugin {
           if (file.type === 'chunk' && file.isEntry) text = inlineScript(text, name, file.code);
           else if (file.type === 'asset' && name.endsWith('.css'))
             text = inlineStyle(text, name, String(file.source));
+          // A report is passed on by itself, so it carries the licences of its code.
+          else if (file.type === 'asset' && name === 'LICENSES.md')
+            text += `<!--\n${String(file.source).replaceAll('-->', '--')}-->\n`;
           delete bundle[name];
         }
         const place = `<script type="application/octet-stream" id="detcd-trace">${tracePlaceholder}</script>`;
@@ -147,18 +151,19 @@ const output = { outDir: '../dist/viz', emptyOutDir: false, target: 'es2023' };
 
 const standalone: UserConfig = {
   ...common,
-  plugins: [standaloneWorkers(), catalogues(), standalonePage()],
+  plugins: [standaloneWorkers(), catalogues(), licenseTexts, standalonePage()],
   worker: { format: 'es', rolldownOptions: { output: { codeSplitting: false } } },
   build: {
     ...output,
     modulePreload: false,
+    license: { fileName: 'LICENSES.md' },
     rolldownOptions: { checks: { pluginTimings: false }, output: { codeSplitting: false } },
   },
 };
 
 const viewer: UserConfig = {
   ...common,
-  plugins: [catalogues()],
+  plugins: [catalogues(), licenseTexts],
   worker: { format: 'es' },
   build: {
     ...output,
@@ -177,6 +182,7 @@ const viewer: UserConfig = {
 
 const docs: UserConfig = {
   ...common,
+  plugins: [licenseTexts],
   build: {
     ...output,
     license: { fileName: 'assets/docs-LICENSES.md' },

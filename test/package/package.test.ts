@@ -15,6 +15,9 @@ describe('installed alone', () => {
     expect(readFileSync(join(alone(), 'package-lock.json'), 'utf8')).not.toContain('hasInstallScript');
     expect(installed('dist/program/LICENSES.md')).toMatch(/## @grpc\/grpc-js .*Apache-2.0/);
     expect(installed('dist/viz/LICENSES.md')).toMatch(/## d3-zoom .*ISC/);
+    expect(installed('dist/program/LICENSES.md')).toMatch(/## seedrandom .*\n\nCopyright/);
+    expect(installed('dist/viz/LICENSES.md')).toMatch(/## omggif .*\n\n\(c\) /);
+    expect(installed('dist/viz/standalone.html')).toMatch(/## d3-zoom .*\n\nCopyright/);
   });
 
   it('brings no native add-on', () => {
