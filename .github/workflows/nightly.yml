@@ -2,6 +2,7 @@ name: nightly
 on:
   schedule:
     - cron: '17 2 * * *'
+  workflow_call:
   workflow_dispatch:
     inputs:
       seed:
@@ -60,9 +61,17 @@ jobs:
           DETCD_REQUIRE_ENGINES: ${{ matrix.needsEngines && '1' || '' }}
           DETCD_REQUIRE_ORACLES: 1
           DETCD_TEST_SEED: ${{ inputs.seed }}
+      - if: matrix.name == 'release'
+        uses: actions/upload-artifact@v4
+        with:
+          name: packages
+          path: runs/release.tar
+          if-no-files-found: error
+          overwrite: true
       - if: always()
         uses: actions/upload-artifact@v4
         with:
           name: runs-${{ matrix.name }}
           path: ${{ job.status == 'success' && 'runs/test-full' || 'runs' }}
           if-no-files-found: ignore
+          overwrite: true

@@ -4,24 +4,33 @@ on:
     tags: ['v*']
 permissions:
   contents: read
-  id-token: write # for the provenance
 jobs:
-  publish:
-    timeout-minutes: 180
+  # Every test, including lint, the package tests and the rehearsal, which uploads the packages.
+  test:
+    uses: ./.github/workflows/nightly.yml
+  audit:
+    timeout-minutes: 10
     runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - run: npm audit # of all packages: those that are bundled stand among the devDependencies
+  # Only this job has credentials, and it installs nothing.
+  publish:
+    needs: [test, audit]
+    timeout-minutes: 20
+    runs-on: ubuntu-latest
+    permissions:
+      contents: read
+      id-token: write # for the provenance
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
           node-version: 24
-      - run: npm test
-      - run: npm run lint
-      - run: npm audit # of all packages: those that are bundled stand among the devDependencies
-      - uses: ./.github/actions/engines
-      - run: npm run test:engines && npm run test:package
-        env:
-          DETCD_REQUIRE_ENGINES: 1
-      # This rehearses the release on a local registry first.
-      - run: npm run release -- --publish
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+          path: runs
+      - run: node tools/release/publish.mjs
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}

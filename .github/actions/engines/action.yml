@@ -12,8 +12,15 @@ runs:
         init-shell: none
     - run: micromamba create -qy -p "$RUNNER_TEMP/emscripten" -c conda-forge emscripten=4.0.9
       shell: bash
-    # Emscripten's directory comes last, because it has a Node of its own.
-    - run: echo "PATH=$PATH:$RUNNER_TEMP/emscripten/bin" >>"$GITHUB_ENV"
+    # GITHUB_PATH prepends a directory, and Emscripten's has a Node of its own. So only these programs are added.
+    - run: |
+        mkdir "$RUNNER_TEMP/bin"
+        for name in em-config embuilder; do
+          printf '#!/bin/sh\nPATH="$PATH:%s" exec "%s" "$@"\n' \
+            "$RUNNER_TEMP/emscripten/bin" "$RUNNER_TEMP/emscripten/bin/$name" >"$RUNNER_TEMP/bin/$name"
+          chmod +x "$RUNNER_TEMP/bin/$name"
+        done
+        echo "$RUNNER_TEMP/bin" >>"$GITHUB_PATH"
       shell: bash
     # The build skips each stage that the cache has.
     - uses: actions/cache@v4
