@@ -6,7 +6,7 @@ const given = process.env['DETCD_RUNS'];
 
 /**
  * Whether the thorough test suite is running. test/long/vitest.config.ts sets the variable, and includes
- * every test file that imports this module.
+ * every test file that uses this module. `npm run test:full` also sets it for the oracle tests.
  */
 export const isThorough = process.env['DETCD_THOROUGH'] === '1';
 

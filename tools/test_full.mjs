@@ -10,9 +10,10 @@ import { join } from 'node:path';
 import { fail, requireNode, root } from './setup.mjs';
 
 requireNode();
-const seed = process.env.DETCD_TEST_SEED || String(randomInt(2, 1e9));
-if (!/^\d{1,9}$/.test(seed))
-  fail(`DETCD_TEST_SEED=${seed}: expected a whole number of up to 9 digits. Unset it for a fresh seed.`);
+const givenSeed = process.env.DETCD_TEST_SEED || undefined;
+const freshSeed = String(randomInt(2, 1e9));
+if (!/^\d{1,9}$/.test(givenSeed ?? freshSeed))
+  fail(`DETCD_TEST_SEED=${givenSeed}: expected a whole number of up to 9 digits. Unset it for a fresh seed.`);
 
 /**
  * The parts, by name:
@@ -27,20 +28,21 @@ const parts = {
   unit: { command: 'npm test --', shards: 1 },
   node24: { command: 'npx --yes -p node@24 npm test --', shards: 1 },
   lint: { command: 'npm run build && npm run lint' },
-  oracle: { command: 'npm run test:oracle --', shards: 1 },
+  oracle: { command: 'DETCD_THOROUGH=1 npm run test:oracle --', shards: 1 },
   browser: { command: 'npm run test:browser --', shards: 2 },
   engines: { command: 'npm run engines && npm run test:engines --', shards: 1, needsEngines: true },
   examples: { command: 'npm run test:examples --', shards: 2, needsEngines: true },
   // Several of the packages require Node 22 or later. Node 24 goes first, so that it builds their apps.
   compatibility: {
-    command: 'npx --yes -p node@24 npm run compatibility && npm run compatibility',
+    command:
+      'npx --yes -p node@24 npm run compatibility && npx --yes -p node@22 npm run compatibility && npm run compatibility',
     needsEngines: true,
   },
   compatibility_go: { command: 'npm run compatibility:go', needsEngines: true },
   package: { command: 'npm run test:package --', shards: 1, needsEngines: true },
   release: { command: 'npm run release --', shards: 1, needsEngines: true },
   node_suite: { command: 'npm run node-suite && npm run node-suite -- --separate' },
-  fuzz: { command: `npm run fuzz -- --time 60s --seed ${seed}` },
+  fuzz: { command: 'npm run fuzz -- --time 60s --seed $DETCD_TEST_SEED' },
   long: { command: 'npm run test:long --', shards: 4, needsEngines: true },
   bench: { command: 'npm run bench -- raft wal backend server watch sizes' },
 };
@@ -59,15 +61,16 @@ const usage = `usage: npm run test:full [-- PART... OPTIONS]
 
 Runs all parts, or the given parts and shards, on a fresh seed. DETCD_TEST_SEED=N repeats an earlier run.
 
-  --resume   skip the shards that have passed on exactly this code
+  --resume   skip the shards that have passed on exactly this code, and repeat a failed one with its seed
   --list     print the shards as JSON, and run nothing
 
-${shards.map(({ name, command }) => `  ${name.padEnd(18)}${command.replace(`--seed ${seed}`, '--seed N')}`).join('\n')}`;
+${shards.map(({ name, command }) => `  ${name.padEnd(18)}${command}`).join('\n')}`;
 
 /**
  * @typedef {object} Result
  * @property {string} code The commit, followed by a hash of the uncommitted changes if there are any.
  * @property {string} seed
+ * @property {string} required The DETCD_REQUIRE variables, which turn a skipped test into a failure.
  * @property {boolean} passed
  * @property {number} wallSeconds
  * @property {number} cpuSeconds It leaves out a process that outlives its parent, as Chromium's do.
@@ -77,6 +80,10 @@ ${shards.map(({ name, command }) => `  ${name.padEnd(18)}${command.replace(`--se
 /** @param {string} line */
 const print = (line) => process.stdout.write(`${line}\n`);
 const folder = join(root, 'runs/test-full');
+const required = Object.keys(process.env)
+  .filter((name) => name.startsWith('DETCD_REQUIRE_') && process.env[name])
+  .sort()
+  .join(' ');
 
 function codeId() {
   /** @param {string[]} args */
@@ -105,9 +112,10 @@ function skippedIn(path) {
 /**
  * @param {(typeof shards)[number]} shard
  * @param {string} code
+ * @param {string} seed
  * @returns {Result}
  */
-function runShard({ name, command, isVitest }, code) {
+function runShard({ name, command, isVitest }, code, seed) {
   print(`\n=== ${name}: DETCD_TEST_SEED=${seed} ${command}`);
   const report = join(folder, `${name}.vitest.json`);
   const options = isVitest ? ' --reporter=default --reporter=json --outputFile.json="$1"' : '';
@@ -123,6 +131,7 @@ function runShard({ name, command, isVitest }, code) {
   return {
     code,
     seed,
+    required,
     passed: status === 0,
     wallSeconds: Math.round((performance.now() - startMs) / 1000),
     cpuSeconds: Math.round(times.reduce((sum, [, min, s]) => sum + 60 * Number(min) + Number(s), 0)),
@@ -159,16 +168,22 @@ const results = chosen.map((shard) => {
   const path = join(folder, `${shard.name}.json`);
   /** @type {Result | null} */
   const last = given.includes('--resume') && existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : null;
-  const result = last?.passed && last.code === code && code !== 'unknown' ? last : runShard(shard, code);
+  const resumed = last?.code === code && code !== 'unknown' ? last : null;
+  // Another seed could pass, and hide the failure.
+  const seed = givenSeed ?? resumed?.seed ?? freshSeed;
+  const isDone = resumed?.passed && resumed.seed === seed && resumed.required === required;
+  const result = isDone ? resumed : runShard(shard, code, seed);
   writeFileSync(path, `${JSON.stringify(result, null, 2)}\n`);
   print(`=== ${describe(shard.name, result)}`);
   return { name: shard.name, result };
 });
-const failed = results.flatMap(({ name, result }) => (result.passed ? [] : name));
+const failed = results.filter(({ result }) => !result.passed);
 print(`\n${results.map(({ name, result }) => describe(name, result)).join('\n')}`);
 print('runs/test-full has these results, with the names of the skipped tests.');
-print(
-  `\nreproduce: DETCD_TEST_SEED=${seed} npm run test:full ${(failed.length > 0 ? failed : names).join(' ')}`.trimEnd(),
-);
+print('');
+for (const seed of new Set(failed.map(({ result }) => result.seed))) {
+  const withSeed = failed.filter(({ result }) => result.seed === seed).map(({ name }) => name);
+  print(`reproduce: DETCD_TEST_SEED=${seed} npm run test:full ${withSeed.join(' ')}`);
+}
 print(`${chosen.length - failed.length} passed, ${failed.length} failed`);
 process.exitCode = failed.length > 0 ? 1 : 0;

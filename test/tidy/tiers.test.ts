@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { longTests } from '../long/files.ts';
 import { root, sources } from './sources.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -57,8 +58,8 @@ describe.skipIf(process.platform === 'win32')('npm run test:full', () => {
    * Runs the script behind `npm run test:full` with a fake `npm`, which prints its seed and fails only for
    * the oracle suite.
    */
-  function testFull(args: readonly string[], seed = '', cwd = checkout()) {
-    const env = { PATH: `${cwd}:${process.env['PATH']}`, DETCD_TEST_SEED: seed };
+  function testFull(args: readonly string[], seed = '', cwd = checkout(), more = {}) {
+    const env = { PATH: `${cwd}:${process.env['PATH']}`, DETCD_TEST_SEED: seed, ...more };
     return spawnSync(process.execPath, ['tools/test_full.mjs', ...args], { cwd, env, encoding: 'utf8' });
   }
 
@@ -75,7 +76,7 @@ describe.skipIf(process.platform === 'win32')('npm run test:full', () => {
 
   it('draws a fresh seed and prints it', () => {
     const seeds = [1, 2].map(
-      () => /ran with (\d+)[^]*DETCD_TEST_SEED=\1 /.exec(testFull(['unit']).stdout)?.[1],
+      () => /DETCD_TEST_SEED=(\d+) [^]*ran with \1:/.exec(testFull(['unit']).stdout)?.[1],
     );
     expect(seeds[0]).not.toBe(seeds[1]);
   });
@@ -107,12 +108,15 @@ describe.skipIf(process.platform === 'win32')('npm run test:full', () => {
       const commit =
         'git init -q && git add . && git -c user.name=a -c user.email=a@b.c commit -qm a --no-gpg-sign';
       execSync(commit, { cwd });
-      const resumed = (): unknown =>
-        testFull(['unit', 'oracle', '--resume'], '', cwd).stdout.match(/(?<=^=== )\w+(?=:)/gm);
-      expect(resumed()).toEqual(['unit', 'oracle']);
-      expect(resumed()).toEqual(['oracle']);
+      const resumed = (seed = '', more = {}): unknown =>
+        testFull(['unit', 'oracle', '--resume'], seed, cwd, more).stdout.match(/(?<=^=== )\w+: \S+/gm);
+      const both = (seed: string) => ['unit', 'oracle'].map((name) => `${name}: DETCD_TEST_SEED=${seed}`);
+      expect(resumed('5')).toEqual(both('5'));
+      expect(resumed()).toEqual(['oracle: DETCD_TEST_SEED=5']);
+      expect(resumed('6')).toEqual(both('6'));
+      expect(resumed('', { DETCD_REQUIRE_ORACLES: '1' })).toEqual(both('6'));
       writeFileSync(join(cwd, 'new.ts'), 'changed');
-      expect(resumed()).toEqual(['unit', 'oracle']);
+      expect(resumed('6', { DETCD_REQUIRE_ORACLES: '1' })).toEqual(both('6'));
     },
   );
 
@@ -124,10 +128,15 @@ describe.skipIf(process.platform === 'win32')('npm run test:full', () => {
   });
 });
 
-it('`npm run release` refuses to publish outside its workflow', () => {
-  const args = ['tools/release/main.mjs', '--publish'];
-  expect(spawnSync(process.execPath, args, { cwd: root, env: {}, encoding: 'utf8' })).toMatchObject({
-    status: 2,
-    stderr: expect.stringContaining('release.yml'),
-  });
+it('the long tier has the tests that use runs.ts through a helper', () => {
+  expect(longTests).toContain('test/etcd/clock_faults.test.ts');
+});
+
+it.each([
+  [{}, 'release.yml'],
+  [{ GITHUB_REF_NAME: 'v99.0.0', NPM_TOKEN: 'x' }, 'expected the tag'],
+])('nothing is published with the environment %j', (env, problem) => {
+  expect(
+    spawnSync(process.execPath, ['tools/release/publish.mjs'], { cwd: root, env, encoding: 'utf8' }),
+  ).toMatchObject({ status: 2, stderr: expect.stringContaining(problem) });
 });
