@@ -45,3 +45,11 @@ it('an invalid call throws a descriptive error', () => {
   expect(() => run({ ...mine, clients: 0.5 })).toThrow('expected `clients` to be');
   expect(() => simTest('a', { seeds: 1 }, mine)).toThrow("import simTest from 'detcd/vitest'");
 });
+
+it('the replay of a shrunk run leads with the violation that was kept', () => {
+  const [folder, check] = [project({}), 'raft/durable-state'];
+  const failed = run('bug-respond-before-fsync', { seed: 1, bugs: ['respond-before-fsync'] });
+  expect(failed.violations[0]?.id).not.toBe(check);
+  detcdHere('shrink', failed.save(folder).trace, '--check', check, '--attempts', '1', '--out', folder);
+  expect(replay(folder).violations[0]?.id).toBe(check);
+});
