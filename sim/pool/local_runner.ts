@@ -115,7 +115,7 @@ export class LocalRunner {
 /** `problem` explains why the seed has no valid verdict: it threw, or it is nondeterministic. */
 type CheckedRun =
   | { readonly file: RunFile; readonly problem: null }
-  | { readonly file: RunFile | null; readonly problem: readonly string[] };
+  | { readonly file: RunFile | null; readonly problem: readonly string[]; readonly isUsageError?: true };
 
 /**
  * Returns a function that runs one seed of a test. The scenario's closures cannot be copied, so state may
@@ -146,7 +146,8 @@ function checkedRunner(
       return problem === null ? { file, problem: null } : { file, problem };
     } catch (error) {
       const redact = redactorOf(request.scenario);
-      if (error instanceof UsageError) return { file: null, problem: [redact(error.message)] };
+      if (error instanceof UsageError)
+        return { file: null, problem: [redact(error.message)], isUsageError: true };
       const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
       return { file: null, problem: ['the run threw', ...redact(stack).split('\n')] };
     }

@@ -329,12 +329,12 @@ class RunningTest {
   }
 
   /** Saves, shrinks and explains a failing seed. */
-  private reportFailure(
-    { seed, request, search, file, problem }: FailedSeed,
-    reproduce: string,
-  ): SimTestError {
+  private reportFailure(failure: FailedSeed, reproduce: string): SimTestError {
+    const { seed, request, search, file, problem } = failure;
     const { name, scenario, stored, context } = this;
-    if (search === null) stored.addUnshrunk(seed, request, file);
+    // A mistake in the test, such as a missing package, is not a regression to guard against.
+    const isStored = search === null && !('isUsageError' in failure);
+    if (isStored) stored.addUnshrunk(seed, request, file);
     let smallest = file;
     const directory = problem === null ? directoryFor(this.testPath, name, seed) : '';
     if (problem === null) context.onProgress(`seed ${seed} failed, and its trace is in ${directory}`);
@@ -370,7 +370,7 @@ class RunningTest {
       const info = redactedInfo(scenario, file);
       lines.push(...warningLines(info), ...suggestKnownFailure(info.verdict));
     }
-    if (search === null) lines.push(`stored:    ${relative('.', stored.path)}`);
+    if (isStored) lines.push(`stored:    ${relative('.', stored.path)}`);
     lines.push(`reproduce: ${reproduce}`);
     const named = this.scenarioFile ?? (isBuiltIn(scenario) ? scenario.name : null);
     // The command would lack the faults of a stored failure, and the test's own known failures.

@@ -7,7 +7,7 @@ import { failuresPathOf, readFailures, seedOf, updateFailures } from '../../sim/
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import type { SimTestOptions } from '../../sim/testing/options.ts';
 import { simTest } from '../../sim/api/vitest.ts';
-import { callback, type Scenario, scenario } from '../../sim/api/library.ts';
+import { callback, node, type Scenario, scenario } from '../../sim/api/library.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
 import { hideFailureNotices } from './quiet_notices.ts';
 
@@ -176,6 +176,14 @@ describe('simTest', () => {
     process.env['DETCD_SEED'] = '3,4';
     expect(await failureOf({ seeds: 1 })).toContain('DETCD_SEED: expected a whole number, got "3,4"');
     expect(existsSync(failuresPathOf(testPath))).toBe(false);
+  });
+
+  it('does not store a seed that has failed with a usage error', async () => {
+    writeFileSync(join(folder, 'a.mjs'), `import 'missing-package';`);
+    const machines = { a: node(join(folder, 'a.mjs')) };
+    const message = await failureOf({ seeds: 1 }, { ...picky, machines, sometimes: {}, check: () => null });
+    expect(message).toContain('missing-package');
+    expect([message.includes('stored:'), existsSync(failuresPathOf(testPath))]).toEqual([false, false]);
   });
 
   it.each(['testdata', 'runs'])('reports a failure although it cannot write to %s', async (name) => {

@@ -60,7 +60,7 @@ export function hasEngine(name: EngineName): boolean {
 export function loadEngine(name: EngineName): InstalledEngine {
   const known = loaded.get(name);
   if (known !== undefined) return known;
-  const fix = `Build it with \`npm run engines -- ${name}\` in a clone of detcd, or install its package, detcd-${name}-${version}.tgz.`;
+  const fix = `Install it with \`npm install --save-dev ./detcd-${name}-${version}.tgz\`, or build it with \`npm run engines -- ${name}\` in a clone of detcd.`;
   const path = findManifest(name);
   if (path === undefined) throw new UsageError(`The ${name} engine is not installed. ${fix}`);
   const manifest = JSON.parse(readFileSync(path, 'utf8')) as Manifest;

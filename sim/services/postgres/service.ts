@@ -22,6 +22,7 @@ import {
 } from './faults.ts';
 import { type PostgresState, Queries } from './queries.ts';
 import { type PostgresSettings, replicationSettings, reservedSettings } from './server.ts';
+import { loadEngine } from '../../runtimes/posix/engine.ts';
 import { prepareImage, type SetupStep } from './setup.ts';
 
 /** Options of `postgres`. */
@@ -113,6 +114,7 @@ export function postgres(
     hasRoles: replicas > 0,
     recoveryMs: replicas > 0 ? 10_000 : 5000,
     faults: replicas > 0 ? replicationFaults(failover) : [],
+    prepare: () => void loadEngine('postgres'),
     create(context) {
       const { name, world, members } = context;
       if (members.length !== 1 + replicas)

@@ -7,6 +7,7 @@
  *     queries.ts       sends the commands of a check
  */
 import type { Service } from '../../run/scenario/service.ts';
+import { loadEngine } from '../../runtimes/posix/engine.ts';
 import { type RedisOptions, settingsOf } from './config.ts';
 import { Deployment } from './deployment.ts';
 import { type RedisState, stateOf } from './queries.ts';
@@ -39,6 +40,7 @@ export function redis(options: RedisOptions = {}): Service<RedisState> {
     collapsed: true,
     hasRoles: replicas > 0,
     ...(sentinels > 0 && { recoveryMs: failoverRecoveryMs }),
+    prepare: () => void loadEngine('valkey'),
     create(context) {
       const deployment = new Deployment(context, settings);
       return {
