@@ -123,7 +123,7 @@ function skippedRoutesOf({ plan: { requests, skippedRoutes }, boot }: Attempt): 
       [...dropped((status) => status === 400 || status === 422), ...skippedRoutes.withParameters],
       'These need parameters, from `paths` or `openApi`',
     ],
-    [skippedRoutes.withBody, 'These need a body, from `openApi`'],
+    [skippedRoutes.withBody, 'These write, so they need an OpenAPI document in `openApi`'],
   ] as const;
   return groups
     .filter(([routes]) => routes.length > 0)

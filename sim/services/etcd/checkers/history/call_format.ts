@@ -109,7 +109,7 @@ export function responseText(request: EtcdRequest, response: EtcdResponse): stri
     case 'error':
       return ` = error ${response.error}`;
     case 'lease_keep_alive':
-      return ` = ${response.lease_keep_alive.TTL} s`;
+      return ` = renewed for ${response.lease_keep_alive.TTL} s`;
     default:
       return '';
   }
