@@ -24,7 +24,7 @@ module as the table describes, and a replay of the run has the same digest. Othe
 
 /** @param {{ commit?: string }[]} results */
 const provenance = (results) =>
-  `The outcomes were recorded at commit ${[...new Set(results.map(({ commit }) => commit))].join(', ')}. \`npm run test:full\` fails if one has changed.`;
+  `The outcomes were recorded at commit ${[...new Set(results.map(({ commit }) => commit))].join(' or ')}. \`npm run test:full\` fails if one has changed.`;
 
 /** @type {(name: string, reason: string) => string} */
 const failure = (name, reason) => `- \`${name}\` fails: \`\` ${reason.replaceAll(/\s+/g, ' ')} \`\``;
