@@ -71,6 +71,7 @@ describe.runIf(canBuild)('C programs', () => {
     expect(violations.map(({ messageId, details }) => [messageId, details[0]?.message])).toEqual([
       ['posix/not-simulated', expect.stringContaining('main')],
       ['posix/crashed', 'at corrupt'],
+      ['posix/crashed', 'at recurse'],
     ]);
   });
 });
