@@ -238,7 +238,7 @@ const toFollow = documents
 const inTurn = [inClone, toFollow.filter(serves)];
 
 for (const group of inTurn)
-  it.concurrent(group.join(', '), { timeout: 600_000 }, async () => {
+  it.concurrent(group.join(', '), async () => {
     for (const path of group.filter(canFollow)) await runDocument(path);
   });
 it.concurrent.for(toFollow.filter((path) => !inTurn.flat().includes(path)))('%s', (path, { skip }) =>

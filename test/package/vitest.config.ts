@@ -7,7 +7,8 @@ export default defineConfig({
   test: {
     include: ['test/package/*.test.ts'],
     globalSetup: ['test/package/installed.ts'],
-    testTimeout: 400_000,
+    // This only ends a hang. A document runs up to sixty commands, beside another one.
+    testTimeout: 1_200_000,
     fileParallelism: false,
     maxConcurrency: 2,
   },
