@@ -39,7 +39,8 @@ run(process.execPath, [...vitest, ...options], {
   env: { ...process.env, DETCD_INSTALLED: folder, npm_config_registry: local },
 });
 
-if (options.length === 0) {
+// `npm run test:full` passes these options. Any other may have left out some tests.
+if (options.every((option) => /^--(?:reporter|outputFile\.json)=/.test(option))) {
   mkdirSync(dirname(rehearsedArchive), { recursive: true });
   run('tar', ['-cf', rehearsedArchive, '.'], { cwd: packages });
 }
