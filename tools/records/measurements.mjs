@@ -87,7 +87,7 @@ export const measurements = {
     table: aligned('Directory', 'Found', 'Unseen', 'No difference', 'Never reached', 'Score'),
   },
   soak: {
-    command: 'npx detcd swarm --seeds 5000 --from 730001 --jobs 1',
+    command: 'npx detcd swarm --seeds 5000 --from 740001 --jobs 1',
     lines: /^(?: {2}(?:goals|canary) |PASSED ).*/gm,
   },
   guided: {

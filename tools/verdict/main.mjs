@@ -1,4 +1,4 @@
-// The time-to-verdict benchmark: `npm run bench -- verdict`. docs/concepts/benchmarks.md has its results.
+// The time-to-verdict benchmark: `npm run bench -- verdict`. docs/concepts/performance.md has its results.
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';

@@ -8,7 +8,7 @@
  * client disconnects. After that the handler gets no more requests, and its responses are dropped. Error
  * messages match Go's gRPC server, because etcd clients depend on them.
  *
- * This server is used instead of grpc-js's because it handles 20% more puts (docs/concepts/performance.md).
+ * This server is used instead of grpc-js's because it takes less CPU time for each request.
  */
 import http2, { type IncomingHttpHeaders, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';

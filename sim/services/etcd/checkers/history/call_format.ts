@@ -108,8 +108,10 @@ export function responseText(request: EtcdRequest, response: EtcdResponse): stri
       return ` = ${response.txn.succeeded ? 'succeeded' : 'did not succeed'}`;
     case 'error':
       return ` = error ${response.error}`;
-    case 'lease_keep_alive':
-      return ` = renewed for ${response.lease_keep_alive.TTL} s`;
+    case 'lease_keep_alive': {
+      const { TTL } = response.lease_keep_alive;
+      return TTL > 0 ? ` = renewed for ${TTL} s` : ' = lease not found';
+    }
     default:
       return '';
   }
