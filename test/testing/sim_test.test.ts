@@ -1,13 +1,13 @@
 import { existsSync, linkSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { failuresPathOf, readFailures, seedOf, updateFailures } from '../../sim/testing/failures_file.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import type { SimTestOptions } from '../../sim/testing/options.ts';
 import { simTest } from '../../sim/api/vitest.ts';
-import { callback, node, type Scenario, scenario } from '../../sim/api/library.ts';
+import { callback, node, postgres, redis, type Scenario, scenario } from '../../sim/api/library.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
 import { hideFailureNotices } from './quiet_notices.ts';
 
@@ -184,6 +184,20 @@ describe('simTest', () => {
     const message = await failureOf({ seeds: 1 }, { ...picky, machines, sometimes: {}, check: () => null });
     expect(message).toContain('missing-package');
     expect([message.includes('stored:'), existsSync(failuresPathOf(testPath))]).toEqual([false, false]);
+  });
+
+  it.each([
+    ['postgres', postgres],
+    ['valkey', redis],
+  ])('reports a missing %s engine before its first seed', async (engine, database) => {
+    vi.stubEnv('DETCD_CACHE_DIR', folder);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const message = await failureOf(
+      { seeds: 2 },
+      { ...picky, machines: { ...picky.machines, db: database() } },
+    );
+    expect(message).toMatch(new RegExp(`^The ${engine} engine is not installed`));
+    expect(started).toEqual([]);
   });
 
   it.each(['testdata', 'runs'])('reports a failure although it cannot write to %s', async (name) => {
