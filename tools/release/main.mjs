@@ -1,7 +1,7 @@
 // `npm run release [-- OPTIONS]`: rehearses a release. It publishes the packages to a registry on loopback, and
 // runs test/release against that. Other options go to vitest.
 //
-// After a whole rehearsal, runs/release.tar has the packages, for publish.mjs.
+// If the tests pass, runs/release.tar has the packages. The release workflow gives it to publish.mjs.
 import { execSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -39,9 +39,6 @@ run(process.execPath, [...vitest, ...options], {
   env: { ...process.env, DETCD_INSTALLED: folder, npm_config_registry: local },
 });
 
-// `npm run test:full` passes these options. Any other may have left out some tests.
-if (options.every((option) => /^--(?:reporter|outputFile\.json)=/.test(option))) {
-  mkdirSync(dirname(rehearsedArchive), { recursive: true });
-  run('tar', ['-cf', rehearsedArchive, '.'], { cwd: packages });
-}
+mkdirSync(dirname(rehearsedArchive), { recursive: true });
+run('tar', ['-cf', rehearsedArchive, '.'], { cwd: packages });
 process.stdout.write('The rehearsal has passed. Nothing was published.\n');
