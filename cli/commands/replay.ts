@@ -2,7 +2,7 @@
 import { version } from '../../core/version.ts';
 import { changesBetween } from '../../sim/load/recorded_run.ts';
 import { describeNames } from '../../sim/trace/fingerprint.ts';
-import { asRecorded } from '../../sim/run/verdict/vacuity.ts';
+import { asRecorded } from '../../sim/run/verdict/as_recorded.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import { type TraceFlags, traceOptions, type VerboseFlags, verboseOption } from '../shared/flags.ts';

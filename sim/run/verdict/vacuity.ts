@@ -18,7 +18,7 @@ import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { Activity, KindOutcomes, NearMatch, PropertyRead } from '../../trace/activity.ts';
 import type { RunFile } from '../../trace/codec.ts';
-import { type Verdict, verdictNameOf } from '../../trace/run_info.ts';
+import type { Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property } from '../../trace/violation.ts';
 import { attemptsTelling } from './operation_kinds.ts';
 import { checkId } from './reads.ts';
@@ -97,21 +97,6 @@ export function withVacuityCheck(file: RunFile): RunFile {
     }));
   const checked = { ...verdict, passed: reasons.length === 0, checks: [...added, ...checks] };
   return { ...file, info: { ...file.info, verdict: checked } };
-}
-
-/**
- * Returns `replayed`, with its verdict in the form of the recorded one. If that was inconclusive, it applies
- * `withVacuityCheck`, so that the replay does not pass instead. If that leads with the violation that a
- * shrink has kept, so does the result, because the recorded explanation is about that violation.
- */
-export function asRecorded(recorded: RunFile, replayed: RunFile): RunFile {
-  if (verdictNameOf(recorded.info.verdict) === 'inconclusive') return withVacuityCheck(replayed);
-  const [first] = recorded.info.verdict.violations;
-  const { verdict } = replayed.info;
-  const same = verdict.violations.find(({ id, atNs }) => id === first?.id && atNs === first.atNs);
-  if (same === undefined) return replayed;
-  const violations = [...new Set([same, ...verdict.violations])];
-  return { ...replayed, info: { ...replayed.info, verdict: { ...verdict, violations } } };
 }
 
 /**
