@@ -77,7 +77,7 @@ export const readIndex: Lesson = {
       when: injected('partition'),
       camera: { beforeMs: 15, afterMs: 8 },
       terms: [
-        'A read is *linearizable* if it sees every write that was acknowledged before it began.',
+        'A *linearizable* read sees every write that was acknowledged before it began.',
         'Each value of x names its writer and counts that client’s writes: c1.7 is write 7 of c1.',
       ],
       text: 'The program has an injected bug (local-reads): a member serves reads from its local state. Three clients write x, and three read it. Now a follower is partitioned from the other members, but not from its clients.',
@@ -188,7 +188,7 @@ export const readIndex: Lesson = {
       },
     },
   ],
-  end: 'A linearizable read must involve a quorum, not just one member.',
+  end: 'In etcd, a linearizable read involves a quorum, not just one member.',
 };
 
 // --- Lesson: a lease expires
@@ -230,7 +230,7 @@ export const leaseExpiry: Lesson = {
       ],
       text: 'c1 is granted a lease of 2 s. It takes a lock with a transaction, which puts the key “lock” with that lease only if the key does not exist. The key exists as long as the lease does.',
       question: {
-        prompt: 'How often does its client library renew a lease of 2 s?',
+        prompt: 'How often does c1 renew a lease of 2 s?',
         choices: [
           'Once, just before the 2 s are over',
           'Three times in those 2 s',

@@ -77,7 +77,7 @@ export const snapshotInstall: Lesson = {
       reveal: leaderSaves,
       outcome: ({ run, shown }) => t`Entries up to ${compactedUpTo(run, shown)} are discarded`,
       answer: ({ run, shown }) =>
-        t`A log that only grows eventually fills the disk. Here a member takes a snapshot after more than ${snapshotCount} new entries, and keeps the last ${kept} in its log (etcd 3.5’s defaults are 100,000 and 5,000). The next snapshot is at ${savedAt(run, shown)}: the entries up to ${compactedUpTo(run, shown)} are then discarded. etcd need not copy its keys for this, because its database file already has them.`,
+        t`A log that only grows eventually fills memory and disk. Here a member takes a snapshot after more than ${snapshotCount} new entries, and keeps the last ${kept} in memory (etcd 3.6’s defaults are 10,000 and 5,000). The next snapshot is at ${savedAt(run, shown)}: the entries up to ${compactedUpTo(run, shown)} are then discarded. etcd need not copy its keys for this, because its database file already has them.`,
       assert: {
         claim: () => t`The snapshots are ${snapshotCount + 1} entries apart.`,
         holds: ({ run, at, shown }) => savedAt(run, shown) - savedAt(run, at) === snapshotCount + 1,

@@ -209,7 +209,7 @@ const zookeeper: Lesson = {
       },
     },
   ],
-  end: 'ZooKeeper’s default read is local and fast, but can be stale. A sync makes a stale read unlikely. etcd’s default read is slower, and is guaranteed to be current.',
+  end: 'ZooKeeper’s default read is local and fast, but can be stale. A sync makes a stale read unlikely. etcd’s default read needs a round trip to a majority, and is guaranteed to be current.',
 };
 
 const manyGroups: Lesson = {
@@ -317,7 +317,7 @@ const manyGroups: Lesson = {
       },
     },
   ],
-  end: 'Many Raft groups can spread their writes over more machines than one. The cost is that a transaction across ranges takes several rounds, where etcd needs one entry: see “npx detcd compare capacity”.',
+  end: 'Many Raft groups can spread their writes over more machines than one. The cost is that a transaction across ranges needs entries in several logs, where etcd needs one entry: see “npx detcd compare capacity”.',
 };
 
 const gossip: Lesson = {
@@ -379,7 +379,7 @@ const gossip: Lesson = {
       outcome: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} declares ${laneNameAt(run, event('crash')(run, -1))} dead`,
       answer: ({ run, at, shown }) =>
-        t`${laneNameAt(run, shown)} does, ${between(run, at, shown)} later. Each further machine that suspected it has shortened the wait. There is no vote, so this works without a majority. For the same reason, the two halves of a partitioned network each declare the other dead.`,
+        t`${laneNameAt(run, shown)} does, ${between(run, at, shown)} later. The other machines’ suspicions have shortened the wait. There is no vote, so this works without a majority. For the same reason, the two halves of a partitioned network each declare the other dead.`,
       assert: { claim: 'No machine was ever a leader.', holds: ({ run }) => becomes('leader')(run, -1) < 0 },
     },
     {
@@ -420,7 +420,7 @@ const gossip: Lesson = {
       },
     },
   ],
-  end: 'Gossip spreads news of a failure quickly, but machines can disagree. An etcd lease gives every client the same view, but needs a majority: “npx detcd compare detection” shows both.',
+  end: 'Gossip spreads news of a failure quickly, but machines can disagree. With an etcd lease, the cluster decides once for all clients, but needs a majority: “npx detcd compare detection” shows both.',
 };
 
 export const otherSystems: readonly Lesson[] = [sameFault, zookeeper, manyGroups, gossip];

@@ -810,8 +810,8 @@ const snapshot: StatementChecks[] = [
     '{} is partitioned.': (w, away) => w.cutOff() === away,
     '{} has just saved a snapshot of its whole state as of entry {}.': (w, it, index) =>
       w.is(w.at, `${it} snapshotSaved index=${index}`),
-    'A log that only grows eventually fills the disk.': general,
-    'Here a member takes a snapshot after more than 20 new entries, and keeps the last 5 in its log (etcd 3.5’s defaults are 100,000 and 5,000).':
+    'A log that only grows eventually fills memory and disk.': general,
+    'Here a member takes a snapshot after more than 20 new entries, and keeps the last 5 in memory (etcd 3.6’s defaults are 10,000 and 5,000).':
       (w) => [savedAt(w, w.shown) - savedAt(w, w.at) === 21, kept(w) === 5],
     'The next snapshot is at {}: the entries up to {} are then discarded.': (w, index, gone) => [
       savedAt(w, w.shown) === number(index),
@@ -999,7 +999,7 @@ const readIndex: StatementChecks[] = [
     'A member that can’t reach a majority gives up availability to stay consistent.': general,
     'A client that accepts stale values can request a serializable read instead.': general,
   },
-  { 'A linearizable read must involve a quorum, not just one member.': general },
+  { 'In etcd, a linearizable read involves a quorum, not just one member.': general },
 ];
 
 const renew = /^renew lease/;
@@ -1431,7 +1431,7 @@ const zookeeper: StatementChecks[] = [
   {
     'ZooKeeper’s default read is local and fast, but can be stale.': general,
     'A sync makes a stale read unlikely.': general,
-    'etcd’s default read is slower, and is guaranteed to be current.': general,
+    'etcd’s default read needs a round trip to a majority, and is guaranteed to be current.': general,
   },
 ];
 
@@ -1481,7 +1481,7 @@ const multiraft: StatementChecks[] = [
   },
   {
     'Many Raft groups can spread their writes over more machines than one.': general,
-    'The cost is that a transaction across ranges takes several rounds, where etcd needs one entry: see “npx detcd compare capacity”.':
+    'The cost is that a transaction across ranges needs entries in several logs, where etcd needs one entry: see “npx detcd compare capacity”.':
       general,
   },
 ];
@@ -1522,7 +1522,7 @@ const gossip: StatementChecks[] = [
       w.is(w.shown, `${it} log`, new RegExp(`is dead, according to ${it}`)),
       w.time() === time,
     ],
-    'Each further machine that suspected it has shortened the wait.': (w) => {
+    'The other machines’ suspicions have shortened the wait.': (w) => {
       const endsMs = (event: number): number =>
         w.view(w.laneName(w.shown), event).suspicions?.[0]?.timer?.endMs ?? Number.NaN;
       return endsMs(w.last(`${w.laneName(w.shown)} deliver`, undefined, w.shown)) < endsMs(w.at);
@@ -1545,7 +1545,7 @@ const gossip: StatementChecks[] = [
   },
   {
     'Gossip spreads news of a failure quickly, but machines can disagree.': general,
-    'An etcd lease gives every client the same view, but needs a majority: “npx detcd compare detection” shows both.':
+    'With an etcd lease, the cluster decides once for all clients, but needs a majority: “npx detcd compare detection” shows both.':
       general,
   },
 ];
