@@ -18,7 +18,7 @@ const localReads: InjectedBug = {
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'history/linearizability',
   missed: 'All members converge eventually, and every read returns a value that was once written.',
-  lesson: 'A linearizable read must involve a quorum, not just one member.',
+  lesson: 'In etcd, a linearizable read involves a quorum, not just one member.',
   script: {
     schedule: ['A follower is partitioned from the other members, but not from its client.'],
     scenario: {
