@@ -77,6 +77,12 @@ describePage('the picture of a lesson', (stage) => {
             texts.some((label) => (each.includes('.') ? label.includes(each) : label === each));
           const unseen = text.match(/\b[nc]\d(?:\.\d+)?\b/g)?.filter((each) => !isDrawn(each)) ?? [];
           expect.soft([...problems, ...unseen.map((each) => `not drawn: ${each}`)], name).toEqual([]);
+          expect
+            .soft(
+              texts.filter((label) => /[^\u2013]…$/.test(label)),
+              `cut off in ${name}`,
+            )
+            .toEqual([]);
           seen[at]?.push(texts.join('|'));
           if (folder !== undefined) await page.screenshot({ path: join(folder, `${name}.jpg`), quality: 85 });
         }

@@ -61,7 +61,8 @@ export function shortResponse(operation: Operation, plain: BeginnerLevel | null)
   // etcd rejects requests in these words until its first leader has set the cluster's version.
   if (result.endsWith('not capable')) return t`not ready`;
   if (result.endsWith('raft proposal dropped')) return t`request dropped`;
-  // An error of etcd's ends with its cause: "etcdserver: mvcc: database space exceeded".
+  if (result.endsWith('database space exceeded')) return t`out of space`;
+  // An error of etcd's ends with its cause: "etcdserver: request timed out".
   if (status !== Status.ok) return translated(result.split(': ').at(-1) ?? '');
   if (operation.method === 'leaseKeepAlive' && response['ttl'] === 0) return t`not found`;
   if (result === 'null') return t`not found`;

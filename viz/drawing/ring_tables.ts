@@ -172,7 +172,7 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
   const termShift = Number(machines.some(({ lane }) => lane.hasTerms));
   const overflow = plain === null ? 2.4 * size : 0;
   const gridOf = ({ width }: Box): { indexes: number[]; slots: number; pitch: number } => {
-    const wanted = !hasCommands ? 3 * size : plain !== null ? 6 * size : isSmall ? 76 : 104;
+    const wanted = !hasCommands ? 3 * size : plain !== null ? 6 * size : 104;
     const slots = Math.max(1, Math.min(16, Math.floor((width - overflow) / wanted)));
     const indexes =
       markedEntry === undefined

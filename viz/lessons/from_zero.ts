@@ -95,7 +95,7 @@ const agree: Lesson = {
       waits: 'a number to be stored',
       when: requests('put x = 1'),
       camera,
-      text: 'The circles n1 to n3 are computers, or *machines*. They keep one number, x. The box c1 is a *client*: it uses them. It asks one machine to store, or *put*, x = 1.',
+      text: 'The circles n1, n2 and n3 are computers, or *machines*. They keep one number, x. The box c1 is a *client*: it uses them. It asks one machine to store, or *put*, x = 1.',
       question: {
         prompt: 'Which machines will have it?',
         choices: ['Only the one asked', 'All three', 'Any two of them'],

@@ -38,7 +38,7 @@ const isSameScenario = (w: RunQuery, bug: string): Condition[] => {
 
 const agree: StatementChecks[] = [
   {
-    'The circles n1 to n3 are computers, or *machines*.': (w) =>
+    'The circles n1, n2 and n3 are computers, or *machines*.': (w) =>
       w.run.machines.map(({ name }) => name).join() === 'n1,n2,n3',
     'They keep one number, x.': (w) => w.during('invoke') === 0 && w.before('invoke', / x /) === 1,
     'The box c1 is a *client*: it uses them.': (w) => w.run.clients[0]?.name === 'c1',
