@@ -103,7 +103,7 @@ export const election: Lesson = {
         'These members run *etcd*, a program that stores values under names, or *keys*.',
       ],
       text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} has crashed. Its heartbeats (small and grey) stop. The *setup* entries in the logs describe the cluster itself.`,
+        t`${laneNameAt(run, at)} has crashed. Its heartbeats (small and grey) stop. Older entries, called *setup*, describe the cluster itself.`,
       question: {
         prompt: 'When do the others act?',
         choices: [

@@ -323,7 +323,7 @@ const election: StatementChecks[] = [
       w.before('send MsgHeartbeat'),
       !w.during('send MsgHeartbeat'),
     ],
-    'The *setup* entries in the logs describe the cluster itself.': (w) => {
+    'Older entries, called *setup*, describe the cluster itself.': (w) => {
       const { entries = [] } = w.view(w.leader(w.at - 2), w.at - 2).log ?? {};
       return entries.some(({ command }) => command === 'setup');
     },
