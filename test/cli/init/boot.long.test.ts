@@ -226,7 +226,7 @@ it('the report lists the routes, the database and the values that the test leave
     /without any fault.*GET \/a \(500\)/,
     /credentials.*GET \/b/,
     /parameters.*GET \/c\/:id/,
-    /body.*POST \/d/,
+    /write.*`openApi`: POST \/d/,
     /no request reached a database/,
     /dummies for A_PW\./,
   ])
