@@ -81,7 +81,7 @@ export function posixQuote(text: string): string {
  */
 export function shellQuote(text: string): string {
   const quoted = posixQuote(text);
-  return process.platform !== 'win32' || quoted === text || /["$`%!]|\\(?:\\|$)/.test(text)
-    ? quoted
-    : `"${text}"`;
+  // The viewer calls this in a browser, which has no `process`.
+  const isWindows = typeof process === 'object' && process.platform === 'win32';
+  return !isWindows || quoted === text || /["$`%!]|\\(?:\\|$)/.test(text) ? quoted : `"${text}"`;
 }

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { readResults } from '../../../sim/files/results_files.ts';
 import { isResults, sourceOf } from '../../../viz/model/run_source.ts';
 import { translatedMessage } from '../../../viz/model/text.ts';
@@ -23,6 +23,16 @@ describe('the report of a swarm', () => {
       expect(parseResults(path, text)).toEqual(readResults(path));
     } finally {
       rmSync(folder, { recursive: true, force: true });
+    }
+  });
+
+  it('needs no `process`, which a browser lacks', () => {
+    const files = [{ name: 'r.jsonl', text: resultsText() }];
+    vi.stubGlobal('process', undefined);
+    try {
+      expect(swarmReport({ type: 'swarm', files })).toEqual(report);
+    } finally {
+      vi.unstubAllGlobals();
     }
   });
 
