@@ -159,7 +159,7 @@ function swarmParts(report: SwarmReport): Child[] {
     h(
       'div',
       { class: `swarm-verdict ${passed ? 'passed' : 'failed'}`, role: 'status' },
-      h('strong', {}, passed ? t`\u2713 Passed: no violation in ${count(report.runs)} runs` : notPassed),
+      h('strong', {}, passed ? t`\u2713 Passed: no violation in ${report.runs} runs` : notPassed),
       passed ? null : h('ul', {}, ...reasons.map((reason) => h('li', {}, reason))),
     ),
     figures(report),
