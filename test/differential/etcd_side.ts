@@ -22,6 +22,8 @@ const args = [
   `--election-timeout=${memberTimes.electionMs}`,
 ];
 
+const currentSecond = (): number => Math.floor(Date.now() / 1000);
+
 export class EtcdSide implements Side {
   readonly name = 'etcd 3.4';
   /** This member's entry in the member list. */
@@ -29,6 +31,7 @@ export class EtcdSide implements Side {
   private readonly etcd: EtcdProcess;
   private readonly agent = new Agent({ keepAlive: true, maxSockets: 1 });
   private session: ClientHttp2Session | null = null;
+  private removedInSecond: number | null = null;
 
   private constructor(etcd: EtcdProcess) {
     this.etcd = etcd;
@@ -59,6 +62,16 @@ export class EtcdSide implements Side {
   }
 
   async call(request: ClientRequest, token?: ByteString): Promise<ClientResponse> {
+    // etcd derives a member's id from its URLs and the current second, and rejects the id of a removed member.
+    if (request.kind === 'member_add')
+      while (currentSecond() === this.removedInSecond)
+        await new Promise((resolve) => setTimeout(resolve, 20));
+    const response = await this.send(request, token);
+    if (response.kind === 'member_remove') this.removedInSecond = currentSecond();
+    return response;
+  }
+
+  private async send(request: ClientRequest, token: ByteString | undefined): Promise<ClientResponse> {
     const { kind } = request;
     const [path] = rpcs[kind].httpPaths;
     if (path === undefined) return this.callByGrpc(request, token);
