@@ -108,6 +108,11 @@ export const differences: readonly Difference[] = [
     skipsWatch: (request) => request.kind === 'create' && (request.create.start_revision ?? 0) < 0,
   },
   {
+    name: 'a delete at the compact revision',
+    skipsWatch: (request, names) =>
+      request.kind === 'create' && names.mayBeCompactedDelete(request.create.start_revision ?? 0),
+  },
+  {
     name: 'progress with a future watcher',
     skipsWatch: (request, names) => request.kind === 'progress' && names.watchesFuture,
   },

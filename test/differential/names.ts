@@ -27,6 +27,7 @@ export class Names implements Referents {
   private readonly chosenLeases = new Set<bigint>();
   private current = 1;
   private compacted = 0;
+  private readonly putRevisions = new Set<number>();
   authIsOn = false;
   /** The active alarms, keyed by member and type. */
   private readonly alarms = new Map<string, AlarmType>();
@@ -78,9 +79,15 @@ export class Names implements Referents {
     return this.members.indexOf(id) > 0;
   }
 
+  /** Whether this is the compact revision, and a request other than a put has created it. */
+  mayBeCompactedDelete(revision: number): boolean {
+    return revision > 1 && revision === this.compacted && !this.putRevisions.has(revision);
+  }
+
   learn(request: ClientRequest, response: ClientResponse): void {
     if (response.kind === 'error') return;
     this.current = Math.max(this.current, revisionOf(response));
+    if (response.kind === 'put') this.putRevisions.add(this.current);
     if (mentions(request, this.chosenLeases) && (request.kind === 'put' || request.kind === 'txn')) {
       this.holdsChosenIds = true;
     }

@@ -17,7 +17,7 @@ export const rangeEnd = fc.oneof(
 );
 export const value = fc.constantFrom(...(['', '0', '1', 'xy', '\x80\xfe', 'v'.repeat(200)] as ByteString[]));
 
-const near = (base: RevisionRef['base'], min: number, max: number): fc.Arbitrary<RevisionRef> =>
+export const near = (base: RevisionRef['base'], min: number, max: number): fc.Arbitrary<RevisionRef> =>
   fc.integer({ min, max }).map((plus): RevisionRef => ({ ref: 'revision', base, plus }));
 
 /** Current, old, compacted, future, zero and negative revisions. */

@@ -2,14 +2,14 @@ import * as fc from 'fast-check';
 import type { WatchRequest } from '../../../core/api/watch.ts';
 import type { WatchFilter } from '../../../core/store/watch/messages.ts';
 import type { Symbolic } from '../symbolic.ts';
-import { anyKey, rangeEnd, revision, yes } from './values.ts';
+import { anyKey, near, rangeEnd, revision, yes } from './values.ts';
 
 const create = fc
   .record(
     {
       key: anyKey,
       range_end: rangeEnd,
-      start_revision: fc.oneof(fc.constant(0), revision),
+      start_revision: fc.oneof(fc.constant(0), revision, revision, near('compacted', 0, 0)),
       filters: fc.constantFrom(['NOPUT'], ['NODELETE'], ['NOPUT', 'NODELETE']) as fc.Arbitrary<WatchFilter[]>,
       prev_kv: yes,
       progress_notify: yes,
