@@ -1,6 +1,7 @@
 /** The start of the worker thread that runs Node programs. */
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
+import { waitMsMax } from '../../timeouts.ts';
 import { project } from './project.ts';
 
 /** Runs a simulation in a new process, whose program thread first runs `preload`. */
@@ -13,7 +14,7 @@ function runWithPreload(preload: string) {
       catch (error) { console.log(String(error)) }`,
   });
   const env = { ...process.env, NODE_OPTIONS: '--require ./preload.cjs' };
-  return spawnSync(process.execPath, ['main.mjs'], { cwd, env, encoding: 'utf8', timeout: 30_000 });
+  return spawnSync(process.execPath, ['main.mjs'], { cwd, env, encoding: 'utf8', timeout: waitMsMax });
 }
 
 it('an error in the setup of the thread is thrown to the caller', () => {
