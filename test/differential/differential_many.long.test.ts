@@ -24,7 +24,13 @@ describe.runIf(hasEtcd)('the same calls to detcd and to a real etcd', () => {
     );
     process.stderr.write(`documented differences:\n${tally.differences.lines.join('\n')}\n`);
     expect(tally.calls).toBeGreaterThanOrEqual(callsMin);
-    expect(tally.differences.unused, 'an unused rule could hide a real difference').toEqual([]);
+    // A rare rule can miss one round by chance. An obsolete rule misses all of them.
+    let { unused } = tally.differences;
+    for (let round = 1; round < 3 && unused.length > 0; round++) {
+      const { differences } = await runDifferential({ ...amount, seed: seed + round });
+      unused = unused.filter((name) => differences.unused.includes(name));
+    }
+    expect(unused, 'an unused rule could hide a real difference').toEqual([]);
   });
 
   it('detect a member that misreports a deletion, and report a minimal sequence', async () => {

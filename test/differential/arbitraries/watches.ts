@@ -9,7 +9,7 @@ const create = fc
     {
       key: anyKey,
       range_end: rangeEnd,
-      start_revision: fc.oneof(fc.constant(0), revision, revision, near('compacted', 0, 0)),
+      start_revision: fc.oneof(fc.constant(0), { weight: 2, arbitrary: revision }, near('compacted', 0, 0)),
       filters: fc.constantFrom(['NOPUT'], ['NODELETE'], ['NOPUT', 'NODELETE']) as fc.Arbitrary<WatchFilter[]>,
       prev_kv: yes,
       progress_notify: yes,
