@@ -27,24 +27,25 @@ interface Watch {
   readonly deliveries: readonly Delivery[];
 }
 
-function owedTo({ request, created }: Omit<Watch, 'deliveries'>, store: TinyEtcd): WatchEvent[] {
-  const { key: from, rangeEnd = `${from}\0`, startRevision, noPut, noDelete, prevKv } = request;
+function startOf({ request, created }: Omit<Watch, 'deliveries'>): number {
+  return request.startRevision || created + 1;
+}
+
+function owedTo(watch: Omit<Watch, 'deliveries'>, store: TinyEtcd): WatchEvent[] {
+  const { key: from, rangeEnd = `${from}\0`, noPut, noDelete, prevKv } = watch.request;
   return (store.events ?? [])
-    .filter(
-      ({ key, modRevision }) =>
-        key >= from && key < rangeEnd && modRevision >= (startRevision || created + 1),
-    )
+    .filter(({ key, modRevision }) => key >= from && key < rangeEnd && modRevision >= startOf(watch))
     .filter(({ type }) => (type === 'put' ? noPut : noDelete) !== true)
     .map(({ prevKv: before = null, ...event }) => (prevKv === true ? { ...event, prevKv: before } : event));
 }
 
 /**
  * Whether the watch received a prefix of its changes, in whole revisions, with no progress notification ahead
- * of a pending event.
+ * of a pending event or behind the watch's start.
  */
 function isTrue(watch: Watch, store: TinyEtcd): boolean {
   const left = owedTo(watch, store);
-  let progress = 0;
+  let progress = startOf(watch) - 1;
   return watch.deliveries.every(({ revision, events, fragment }) => {
     if (!isDeepStrictEqual(events, left.splice(0, events.length))) return false;
     const [last, next] = [events.at(-1)?.modRevision, left[0]?.modRevision ?? Infinity];
