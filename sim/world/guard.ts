@@ -46,9 +46,22 @@ export function withoutGuard<Result>(work: () => Result): Result {
   }
 }
 
+/**
+ * Exempts `fs.closeSync`, which Node's `readFileSync` and `writeFileSync` call. graceful-fs, which Jest,
+ * Playwright and fs-extra load, replaces it with a function that reads the clock. Returns the undo.
+ */
+function exemptClosing(): () => void {
+  const host = holderOf('process') as { getBuiltinModule?(name: string): Holder } | undefined;
+  const fs = host?.getBuiltinModule?.('node:fs');
+  if (fs === undefined) return () => undefined;
+  const close = fs['closeSync'] as (descriptor: number) => void;
+  fs['closeSync'] = (descriptor: number) => withoutGuard(() => close(descriptor));
+  return () => void (fs['closeSync'] = close);
+}
+
 /** Runs `work` with the forbidden functions replaced by ones that throw, and restores them afterwards. */
 export function deterministic<Result>(work: () => Result): Result {
-  const replaced: (() => void)[] = [];
+  const replaced = [exemptClosing()];
   for (const [holderName, name] of forbidden) {
     const holder = holderOf(holderName);
     const original = holder[name];

@@ -18,7 +18,6 @@ import real from 'node:fs';
 import { dirname, join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import thread from 'node:process';
-import { withoutGuard } from '../../world/guard.ts';
 
 const buildKinds = ['go', 'patched', 'engine'] as const;
 type BuildKind = (typeof buildKinds)[number];
@@ -77,8 +76,7 @@ const { timeOrigin } = performance;
 
 const hashOf = (data: string | Uint8Array): string => digestOf('sha256', data);
 
-// graceful-fs, which Jest and Playwright load, reads the clock whenever a file is closed.
-const readBytes = (path: string): Uint8Array => withoutGuard(() => real.readFileSync(path));
+const readBytes = (path: string): Uint8Array => real.readFileSync(path);
 
 /** Equals the hash of the file's bytes, which only invalid UTF-8 makes necessary to read. */
 const hashOfText = (text: string, path: string): string =>

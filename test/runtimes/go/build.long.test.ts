@@ -1,7 +1,8 @@
 /** Builds programs with the installed Go. One test downloads bbolt from the Go module proxy. */
-import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import fs, { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { loader } from '../../../cli/shared/run_selection.ts';
 import { UsageError } from '../../../sim/base/usage_error.ts';
 import { processes } from '../../../sim/run/scenario/deployment.ts';
@@ -47,6 +48,19 @@ describe.runIf(hasGo)('a build error', () => {
     const test = runSimTest(loader, 'broken', { seeds: 2 }, scenario, join(broken(), 'app.test.ts'));
     await expect(test).rejects.toBeInstanceOf(UsageError);
   });
+});
+
+it.runIf(hasGo)("a program compiles although the host's `fs` is patched, as by graceful-fs", () => {
+  const { closeSync } = fs;
+  const patched = vi.spyOn(fs, 'closeSync').mockImplementation((file) => (Date.now(), closeSync(file)));
+  onTestFinished(() => patched.mockRestore());
+  // No cache has this source.
+  const text = randomUUID();
+  const folder = folderWith({
+    'go.mod': goMod,
+    'main.go': `package main\nfunc main() { println("${text}") }`,
+  });
+  expect(simulated({ machines: { app: go(folder) } }).state.logs()).toMatchObject([{ text }]);
 });
 
 describe.runIf(hasGo)('the files of a package', () => {
