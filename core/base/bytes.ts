@@ -18,12 +18,26 @@ function isAscii(text: string): boolean {
   return true;
 }
 
+/** Builds a string from many small pieces. With `+=` alone, V8 would keep a node of 32 bytes for each. */
+class StringBuilder {
+  private text = '';
+  private readonly pieces: string[] = [];
+
+  add(piece: string): void {
+    if (this.pieces.push(piece) === 1024) this.text += this.pieces.splice(0).join('');
+  }
+
+  finish(): string {
+    return this.text + this.pieces.join('');
+  }
+}
+
 /** UTF-8 encodes text. A lone surrogate becomes U+FFFD, as in the WHATWG encoder. */
 export function fromText(text: string): ByteString {
   if (isAscii(text)) return text as ByteString;
-  let out = '';
-  for (const character of text) out += encodeCodePoint(character.codePointAt(0) ?? 0xfffd);
-  return out as ByteString;
+  const out = new StringBuilder();
+  for (const character of text) out.add(encodeCodePoint(character.codePointAt(0) ?? 0xfffd));
+  return out.finish() as ByteString;
 }
 
 function encodeCodePoint(codePoint: number): string {
@@ -44,16 +58,16 @@ function encodeCodePoint(codePoint: number): string {
 /** Decodes UTF-8 for display. The conversion is lossy: a malformed byte becomes U+FFFD. */
 export function toText(bytes: ByteString): string {
   if (isAscii(bytes)) return bytes;
-  let out = '';
+  const out = new StringBuilder();
   let at = 0;
   while (at < bytes.length) {
     const first = bytes.charCodeAt(at);
     const length = first < 0x80 ? 1 : first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : first >= 0xc2 ? 2 : 0;
     const point = length === 0 ? -1 : decodeCodePoint(bytes, at, first, length);
-    out += point < 0 ? '\ufffd' : String.fromCodePoint(point);
+    out.add(point < 0 ? '\ufffd' : String.fromCodePoint(point));
     at += point < 0 ? 1 : length;
   }
-  return out;
+  return out.finish();
 }
 
 const smallestPoint = [0, 0, 0x80, 0x800, 0x10000] as const;

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { copyBytes, fromText, sortFew, toText } from '../../core/base/bytes.ts';
+import { type ByteString, copyBytes, fromText, sortFew, toText } from '../../core/base/bytes.ts';
 import { runs } from '../runs.ts';
 
 it('text round-trips through UTF-8, with and without non-ASCII characters', () => {
@@ -11,6 +11,20 @@ it('text round-trips through UTF-8, with and without non-ASCII characters', () =
     }),
     { numRuns: runs(50, 2000) },
   );
+});
+
+const longText = `é${'x'.repeat(6_000_000)}`;
+const longBytes = Buffer.from(longText).toString('latin1') as ByteString;
+
+it.each([
+  ['fromText', () => fromText(longText), longBytes],
+  ['toText', () => toText(longBytes), longText],
+] as const)('%s needs only a few bytes for each character of a long text', (_, convert, expected) => {
+  const before = process.memoryUsage().heapUsed;
+  const result = convert();
+  // The limit leaves room for the garbage in V8's young generation.
+  expect(process.memoryUsage().heapUsed - before).toBeLessThan(20 * longText.length);
+  expect(result === expected).toBe(true);
 });
 
 it('copyBytes copies exactly the requested range, short or long', () => {
