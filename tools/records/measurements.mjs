@@ -25,7 +25,7 @@ function aligned(...columns) {
 /** @type {Record<string, Measurement>} */
 export const measurements = {
   'first-failure': {
-    command: 'npm run bench -- verdict programs known',
+    command: 'npm run bench -- verdict programs known --lanes 2',
     table: {
       columns: ['Set', 'Bugs', 'Budget in CPU seconds', 'Found', 'Median CPU seconds'],
       row: /^([A-Z]+) *$[^]*?^found of (\d+), in (\d+) CPU s each +(\d+)\nmedian.* (\S+)$/gm,
@@ -87,7 +87,7 @@ export const measurements = {
     table: aligned('Directory', 'Found', 'Unseen', 'No difference', 'Never reached', 'Score'),
   },
   soak: {
-    command: 'npx detcd swarm --seeds 5000 --from 740001 --jobs 1',
+    command: 'npx detcd swarm --seeds 5000 --from 910001 --jobs 1',
     lines: /^(?: {2}(?:goals|canary) |PASSED ).*/gm,
   },
   guided: {
