@@ -94,8 +94,7 @@ function firstRuns(count: number, prefix?: string): Run[] {
 }
 
 /** The possible results for a mutant. `unseen` means that it changed a run's trace, but no check failed. */
-const outcomes = ['found', 'unseen', 'no difference', 'never reached', 'not found'] as const;
-type MutantOutcome = (typeof outcomes)[number];
+type MutantOutcome = 'found' | 'unseen' | 'no difference' | 'never reached' | 'not found';
 
 const results: { readonly directory: string; readonly outcome: MutantOutcome }[] = [];
 
@@ -134,14 +133,29 @@ interface Campaign {
   readonly jobs: number;
 }
 
+/** Throws if a run fails, because that false positive would count as finding every mutant. */
+async function runUnmutated(program: string, runs: readonly Run[]): Promise<MutantRunResult[]> {
+  const ran = await new Runner(program, -1).runAll(runs);
+  const [check, last] = [ran.at(-1)?.check ?? null, runs[ran.length - 1]];
+  if (check !== null)
+    throw new UsageError(`${last?.scenario} ${last?.seed} fails without any mutant: ${check}`);
+  return ran;
+}
+
 async function tryByHand(mutants: readonly Mutant[], campaign: Campaign): Promise<void> {
+  const failedRuns = new Map<string, Run>();
   await inParallel(mutants, campaign.jobs, async (mutant) => {
     const change = (file: string, source: string): string =>
       file === mutant.file ? source.replace(mutant.original, () => mutant.mutated) : source;
     const program = await buildProgram(join(campaign.folder, mutant.name), change);
     const runs = firstRuns(campaign.runs, mutant.scenarioPrefix);
-    report(mutant, runs, await new Runner(program, -1).runAll(runs), 'not found');
+    const ran = await new Runner(program, -1).runAll(runs);
+    report(mutant, runs, ran, 'not found');
+    const last = runs[ran.length - 1] as Run;
+    if (ran.at(-1)?.check !== null) failedRuns.set(`${last.scenario} ${last.seed}`, last);
   });
+  const unmutated = await buildProgram(join(campaign.folder, 'unmutated'), (_, source) => source);
+  await runUnmutated(unmutated, [...failedRuns.values()]);
 }
 
 async function trySample(
@@ -151,16 +165,11 @@ async function trySample(
 ): Promise<void> {
   const program = await buildProgram(campaign.folder, (file, source) => withSwitches(file, source, drawn));
   const all = firstRuns(campaign.runs);
-  const survey = (await new Runner(program, -1).runAll(all)).map((ran, at) => ({
+  const survey = (await runUnmutated(program, all)).map((ran, at) => ({
     ...ran,
     run: all[at] as Run,
     times: new Map(ran.differed),
   }));
-  const failing = survey.find(({ check }) => check !== null);
-  if (failing !== undefined)
-    throw new UsageError(
-      `${failing.run.scenario} ${failing.run.seed} fails without any mutant: ${failing.check}`,
-    );
   await inParallel(drawn, campaign.jobs, async (mutant, id) => {
     const sure = survey.filter(({ surely }) => surely.includes(id));
     // Choose `tries` of the runs that reach the mutant, spread evenly from those that reach it most often to
@@ -198,10 +207,8 @@ async function pack(drawn: Awaited<ReturnType<typeof draw>>, folder: string): Pr
   writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest));
 }
 
-function printScore(): void {
-  const columns = outcomes.filter(
-    (each) => each === 'found' || results.some(({ outcome }) => outcome === each),
-  );
+function printScore(misses: readonly MutantOutcome[]): void {
+  const columns = ['found', ...misses];
   const line = (name: string, cells: readonly (string | number)[]): void =>
     print(name.padEnd(22) + cells.map((cell) => String(cell).padStart(15)).join(''));
   print('');
@@ -235,7 +242,7 @@ async function main(folder: string): Promise<void> {
       campaign,
     );
   else await trySample(await sample(), flags.tries, campaign);
-  printScore();
+  printScore(flags.byHand === true ? ['not found'] : ['unseen', 'no difference', 'never reached']);
 }
 
 const programs = mkdtempSync(join(tmpdir(), 'detcd-mutants-'));

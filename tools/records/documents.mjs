@@ -39,16 +39,19 @@ export function pagesWithRecords() {
 const tableRow = (cells) => `| ${cells.join(' | ')} |`;
 
 /**
- * Returns the Markdown of a record. Throws if the output lacks the figures, as it does if a benchmark was
+ * Returns the Markdown of a record. Throws if the output lacks the figures, or if a part of the benchmark was
  * skipped.
  * @param {string} name
  * @param {MeasurementRecord} record
  */
 export function formatRecord(name, { command, commit, date, node, cores, output }) {
-  const { table, lines } = measurements[name] ?? {};
+  const { table, lines = [], caveats } = measurements[name] ?? {};
+  const text = output.join('\n');
+  const skipped = output.find((line) => line.includes(': skipped: '));
+  if (skipped !== undefined) throw new Error(`the output of \`${command}\` is incomplete: ${skipped}`);
   /** @param {RegExp} pattern */
   const matchesOf = (pattern) => {
-    const matches = [...output.join('\n').matchAll(pattern)];
+    const matches = [...text.matchAll(pattern)];
     if (matches.length === 0)
       throw new Error(`the output of \`${command}\` has nothing that matches ${pattern}.`);
     return matches;
@@ -59,8 +62,8 @@ export function formatRecord(name, { command, commit, date, node, cores, output 
     const rows = matchesOf(table.row).map((match) => match.slice(1));
     parts.push([table.columns, alignment, ...rows].map(tableRow).join('\n'));
   }
-  if (lines !== undefined)
-    parts.push(['```text', ...matchesOf(lines).map(([line]) => line), '```'].join('\n'));
+  const shown = [...lines.flatMap(matchesOf), ...(caveats ? text.matchAll(caveats) : [])];
+  if (shown.length > 0) parts.push(['```text', ...shown.map(([line]) => line), '```'].join('\n'));
   parts.push(`_From \`${command}\` at commit ${commit}, on ${date}, with Node ${node} and ${cores} cores._`);
   return parts.join('\n\n');
 }

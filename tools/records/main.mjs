@@ -36,6 +36,7 @@ const { formatRecord, formatted, pagesWithRecords, recordPathOf, withRecords } =
 
 for (const name of names) {
   const commit = measuredCommit();
+  if (commit === 'uncommitted') fail(`${name} is not measured. Commit or stash your changes first.`);
   await build('program', 'report');
   const { command } = /** @type {import('./measurements.mjs').Measurement} */ (measurements[name]);
   process.stdout.write(`=== ${name}: ${command}\n`);

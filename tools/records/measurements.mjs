@@ -6,7 +6,9 @@
  * @property {string} command A shell command, which runs in the repository's root.
  * @property {{ columns: string[], row: RegExp }} [table] Each match in the output is a row, with a cell for each
  *   group.
- * @property {RegExp} [lines] The matches in the output are shown as they are, after the table.
+ * @property {RegExp[]} [lines] The matches in the output are shown as they are, after the table. Each pattern must
+ *   match.
+ * @property {RegExp} [caveats] Like `lines`, but the output need not have any.
  */
 
 /**
@@ -64,11 +66,14 @@ export const measurements = {
     command: 'node tools/run.mjs test/serve/server/blocking.ts',
     table: { columns: ['Operation', 'Longest delay'], row: /^(.+?) +longest +(\d+ ms)/gm },
   },
-  fleet: { command: 'npm run bench -- fleet', lines: /^(?:\d+ workers: |waiting for |\d+ bytes ).*/gm },
+  fleet: {
+    command: 'npm run bench -- fleet',
+    lines: [/^\d+ workers: .*/gm, /^waiting for .*/gm, /^\d+ bytes .*/gm],
+  },
   programs: {
     command: 'npm run bench -- bugs --seeds 200 --twins 10',
     table: { columns: ['Case', 'Seeds to the first failure'], row: /^(\w+\/\S+) +(\S+) /gm },
-    lines: /^(?:found \d|\d+ false positives).*/gm,
+    lines: [/^found \d.*/gm, /^\d+ false positives.*/gm],
   },
   'stored-failures': {
     command: 'npm run bench -- regressions',
@@ -76,11 +81,12 @@ export const measurements = {
       columns: ['Stored failures that', 'Log', 'Random', 'Request', 'Delay', 'Rename'],
       row: /^(still fail.*?) +(\S+) +(\S+) +(\S+) +(\S+) +(\S+)$/gm,
     },
+    caveats: /^\S+ +NOT STORED/gm,
   },
   'hand-written-mutants': {
     command: 'npm run bench -- mutants --by-hand --runs 200',
     table: aligned('Directory', 'Found', 'Not found', 'Score'),
-    lines: /^not found +\S+/gm,
+    caveats: /^not found +\S+/gm,
   },
   'random-mutants': {
     command: 'npm run bench -- mutants --sample 150 --seed 7 --runs 150 --tries 10',
@@ -88,15 +94,19 @@ export const measurements = {
   },
   soak: {
     command: 'npx detcd swarm --seeds 5000 --from 910001 --jobs 1',
-    lines: /^(?: {2}(?:goals|canary) |PASSED ).*/gm,
+    lines: [/^ {2}goals .*/gm, /^ {2}canary .*/gm, /^PASSED .*/gm],
   },
   guided: {
     command: 'npx detcd explore --guided everything-at-once --runs 150 --members 3 --clients 2 --duration 6s',
-    lines: /^ *(?:guided|new seeds) .*/gm,
+    lines: [/^ *guided .*/gm, /^ *new seeds .*/gm],
   },
-  capacity: { command: 'npx detcd compare capacity', lines: /^(?: +one group|\d+ stores).*/gm },
-  detection: { command: 'npx detcd compare detection', lines: /^(?: +machines|gossip|etcd,) .*/gm },
-  memberlist: { command: 'cd examples/memberlist && node detection.js', lines: /^.+/gm },
+  capacity: { command: 'npx detcd compare capacity', lines: [/^ +one group.*(?:\n.+)+/gm] },
+  detection: { command: 'npx detcd compare detection', lines: [/^ +machines .*(?:\n.+)+/gm] },
+  failover: { command: 'npx detcd compare failover', lines: [/^ +acknowledged .*(?:\n.+)+/gm] },
+  memberlist: {
+    command: 'cd examples/memberlist && node detection.js',
+    lines: [/^first detection .*/gm, /^false positives, .*/gm],
+  },
   'node-suite': {
     command: 'npm run node-suite',
     table: { columns: ['Module', 'Passing'], row: /^(\w+) +(\d+ of \d+)/gm },

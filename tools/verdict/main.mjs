@@ -207,15 +207,16 @@ async function printRates(name, folder, args) {
   const { runs, cpuSeconds, wallSeconds, peakMegabytes, output } = await measureSwarm(root, args, {
     cwd: join(root, folder),
   });
-  const passed = runs.filter((each) => each.passed);
-  if (passed.length === 0) {
-    print(`${name}: skipped: ${runs[0]?.failures[0]?.message ?? output.trim()}`);
+  // A failing run ends early, which would raise the rates.
+  const failed = runs.find(({ passed }) => !passed);
+  if (runs.length === 0 || failed !== undefined) {
+    print(`${name}: skipped: ${failed?.failures[0]?.message ?? output.trim()}`);
     return null;
   }
   const rates = {
     seedsPerSecond: runs.length / wallSeconds,
     seedsPerCpuSecond: runs.length / cpuSeconds,
-    virtualSecondsPerSeed: passed.reduce((sum, { virtualNs }) => sum + virtualNs / 1e9, 0) / passed.length,
+    virtualSecondsPerSeed: runs.reduce((sum, { virtualNs }) => sum + virtualNs / 1e9, 0) / runs.length,
     peakMegabytes,
   };
   printRow(

@@ -3,6 +3,7 @@
  * test/serve/server/blocking.ts`.
  */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
@@ -30,16 +31,18 @@ async function measured(name: string, work: () => Promise<unknown>): Promise<voi
   );
 }
 
-function etcdctl(detcd: InProcessDetcd, line: string, until: RegExp | number = /$^/): Promise<void> {
+/** Runs etcdctl until it exits or has printed `linesMax` lines. Rejects if it fails. */
+async function etcdctl(detcd: InProcessDetcd, line: string, linesMax?: number): Promise<void> {
   const args = [`--endpoints=${detcd.url}`, '--command-timeout=60s', ...line.split(' ')];
   const child = spawn('etcdctl', args, { env: { ...process.env, ETCDCTL_API: '3' } });
   let lines = 0;
   child.stdout.on('data', (text: Buffer) => {
-    if (typeof until !== 'number') return;
+    if (linesMax === undefined) return;
     for (const byte of text) if (byte === 10) lines++;
-    if (lines >= until) child.kill('SIGINT');
+    if (lines >= linesMax) child.kill('SIGINT');
   });
-  return new Promise((resolve) => child.once('close', () => resolve()));
+  await once(child, 'close');
+  if (child.exitCode !== 0 && !child.killed) throw new Error(`etcdctl ${line} has failed`);
 }
 
 async function fill(detcd: InProcessDetcd, prefix: string, count: number, bytes: number): Promise<void> {
@@ -88,7 +91,7 @@ async function main(): Promise<void> {
     await fill(detcd, 'b', 50_000, valueBytes);
     await measured('defragmentation of 100 MB', () => etcdctl(detcd, 'defrag'));
     await detcd.stop();
-    const { sizeBytes } = { sizeBytes: detcd.served.host.state?.backend.sizeBytes ?? 0 };
+    const sizeBytes = detcd.served.host.state?.backend.sizeBytes ?? 0;
     await measured(`boot with ${(sizeBytes / mebibyte).toFixed(0)} MiB`, async () => {
       detcd = await InProcessDetcd.start({ directory });
     });
