@@ -93,7 +93,7 @@ export const measurements = {
     table: aligned('Directory', 'Found', 'Unseen', 'No difference', 'Never reached', 'Score'),
   },
   soak: {
-    command: 'npx detcd swarm --seeds 5000 --from 910001 --jobs 1',
+    command: 'npx detcd swarm --seeds 5000 --from 910001',
     lines: [/^ {2}goals .*/gm, /^ {2}canary .*/gm, /^PASSED .*/gm],
   },
   guided: {
