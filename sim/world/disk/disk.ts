@@ -586,6 +586,14 @@ export class VirtualDisk implements Disk {
     return file !== null && (file.hasUnsynced() || this.syncs.some((sync) => sync.file === file));
   }
 
+  /**
+   * Whether a `write` has failed, and no sync has reported that yet.
+   * @internal
+   */
+  hasUnreportedError(): boolean {
+    return [...this.syncs, ...this.names.files()].some(({ writeError }) => writeError !== null);
+  }
+
   /** Whether a crash now could lose anything. */
   hasUnsynced(): boolean {
     return (

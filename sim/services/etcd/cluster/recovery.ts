@@ -214,6 +214,8 @@ function heal(
     if (!only.includes(member)) continue;
     failpoints.disarm();
     injector.restoreMachine(member);
+    // The member would stop at its next sync, when nothing restarts it any more.
+    if (disk.hasUnreportedError()) powerOff(cluster, member);
     if (cluster.isPaused(member)) injector.applyUnrecorded({ kind: 'resume', member });
     if (cluster.processes[member - 1]?.member?.isStopping === true) stopping.push(member);
     // A wiped member must not rejoin under its old id (etcd: "already been bootstrapped").
