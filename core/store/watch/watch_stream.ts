@@ -48,6 +48,11 @@ export class WatchStream implements WatcherOutput {
   private isClosed = false;
   private readonly progressIntervalNs: number;
   private nextProgressNs: number;
+  /**
+   * The watchers whose periodic progress notification waits for a slot in the channel, oldest first. etcd drops
+   * such a notification, but visits the watchers in random order. In a fixed order, the last ones would starve.
+   */
+  private readonly progressDue = new Set<Watcher>();
 
   constructor(host: WatchHost, nowNs: number, random: Random) {
     this.host = host;
@@ -195,13 +200,21 @@ export class WatchStream implements WatcherOutput {
   }
 
   tickProgress(nowNs: number): void {
-    if (nowNs < this.nextProgressNs) return;
+    if (nowNs >= this.nextProgressNs) this.endProgressInterval(nowNs);
+    for (const watcher of this.progressDue) {
+      if (this.channelUsed >= this.host.limits.channelSlots) return;
+      this.progressDue.delete(watcher);
+      if (this.watchers.get(watcher.id) === watcher) this.offerProgress([watcher], watcher.id);
+    }
+  }
+
+  private endProgressInterval(nowNs: number): void {
     // If the tick is late, skip the missed intervals.
     this.nextProgressNs += this.progressIntervalNs;
     if (this.nextProgressNs <= nowNs) this.nextProgressNs = nowNs + this.progressIntervalNs;
     for (const watcher of this.watchers.values()) {
       if (!watcher.progressNotify) continue;
-      if (watcher.silent) this.offerProgress([watcher], watcher.id);
+      if (watcher.silent) this.progressDue.add(watcher);
       watcher.silent = true;
     }
   }
@@ -245,6 +258,7 @@ export class WatchStream implements WatcherOutput {
         continue;
       }
       watcher.silent = false;
+      this.progressDue.delete(watcher);
       const whole = watcher.prevKv ? this.withPrevious(response) : response;
       if (watcher.fragment) {
         this.fragments = fragmentsOf(whole, this.host.limits.responseBytesMax);

@@ -92,6 +92,38 @@ describe('periodic progress notifications', () => {
     expect(take(stream)).toEqual(['#0 @2']);
   });
 
+  describe('for more watchers than the channel has slots', () => {
+    const last = watchChannelSlots;
+    function overflowed() {
+      const bench = new WatchBench();
+      const stream = bench.stream();
+      for (let id = 0; id <= last; id++) {
+        stream.create({ key: text(id === last ? 'last' : 'a'), progress_notify: true });
+        take(stream);
+      }
+      const tick = (intervals: number) => (bench.watch.tickProgress(afterInterval(intervals)), take(stream));
+      expect(tick(1)).toHaveLength(watchChannelSlots);
+      return { bench, stream, tick };
+    }
+
+    it('the rest follow at the next tick', () => {
+      const { tick } = overflowed();
+      expect([tick(1), tick(1)]).toEqual([[`#${last} @1`], []]);
+    });
+
+    it('the rest go first if that tick starts the next interval', () => {
+      expect(overflowed().tick(2)[0]).toBe(`#${last} @1`);
+    });
+
+    it.each(['was canceled', 'received an event'])('a watcher that %s meanwhile gets none', (what) => {
+      const { bench, stream, tick } = overflowed();
+      if (what === 'was canceled') stream.cancel(last);
+      else bench.put('last');
+      take(stream);
+      expect(tick(1)).toEqual([]);
+    });
+  });
+
   it('an interval is skipped if events were sent in it', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
