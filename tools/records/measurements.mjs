@@ -68,7 +68,7 @@ export const measurements = {
   },
   fleet: {
     command: 'npm run bench -- fleet',
-    lines: [/^\d+ workers: .*/gm, /^waiting for .*/gm, /^\d+ bytes .*/gm],
+    lines: [/^\d+ workers: \S+ ms a batch/gm, /^waiting for .*/gm, /^\d+ bytes .*/gm],
   },
   programs: {
     command: 'npm run bench -- bugs --seeds 200 --twins 10',
@@ -93,7 +93,7 @@ export const measurements = {
     table: aligned('Directory', 'Found', 'Unseen', 'No difference', 'Never reached', 'Score'),
   },
   soak: {
-    command: 'npx detcd swarm --seeds 5000 --from 910001',
+    command: 'npx detcd swarm --seeds 5000 --from 920001',
     lines: [/^ {2}goals .*/gm, /^ {2}canary .*/gm, /^PASSED .*/gm],
   },
   guided: {
