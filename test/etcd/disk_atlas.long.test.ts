@@ -118,6 +118,31 @@ describe('the verdict on damaged disks', () => {
     expect(statusOf(verdict, 'etcd/progress')).toBe('passed');
   });
 
+  it('restarts a member whose sync has failed while it was paused', () => {
+    const { cluster, wait, end } = loaded(3);
+    const { scheduler } = cluster.world;
+    cluster.run(scheduler.nowNs + 1000 * nsPerMs, () => cluster.disk(1).busyUntilNs > scheduler.nowNs);
+    cluster.injector.apply({ kind: 'pause', member: 1 });
+    cluster.injector.apply(failing(1));
+    wait(100);
+    expect([cluster.isUp(1), cluster.disk(1).hidesLoss]).toEqual([true, true]);
+    cluster.injector.apply(good(1));
+    // After a membership request, no quorum is healed first, so a second healing cannot hide the stop.
+    cluster.injector.apply({ kind: 'admin', via: 2, request: 'promoteMember', member: 3 });
+    expect(statusOf(end().verdict, 'etcd/convergence')).toBe('passed');
+  });
+
+  it('a power loss clears a failed write, even if the member is down and nothing else is unsynced', () => {
+    const { cluster } = loaded(3);
+    const disk = cluster.disk(1);
+    cluster.injector.apply(crash(1));
+    cluster.injector.apply({ kind: 'diskFaults', member: 1, faults: { writeErrorPer10k: 10_000 } });
+    disk.write('member/snap/db', 0, new Uint8Array(1));
+    expect(disk.hasUnreportedError()).toBe(true);
+    cluster.injector.apply(crash(1));
+    expect(disk.hasUnreportedError()).toBe(false);
+  });
+
   it('within the atlas, reports only the durability of a forgetful member as not guaranteed', () => {
     const { cluster, wait, end } = loaded(4);
     const liar = cluster.members.find((member) => member !== cluster.leader()) ?? 0;

@@ -298,6 +298,16 @@ export abstract class VirtualMachine implements Endpoint {
     if (!this.defer(WorldEvent.syncCallback, cause, 0, completion)) this.onSyncComplete(completion, cause);
   }
 
+  /**
+   * Whether a write or sync has failed, and the process has yet to receive the error.
+   * @internal
+   */
+  hasPendingDiskError(): boolean {
+    const isFailedSync = ({ kind, payload }: Deferred): boolean =>
+      kind === WorldEvent.syncCallback && (payload as SyncCompletion).error !== null;
+    return this.disk.hasUnreportedError() || this.backlog.some(isFailedSync);
+  }
+
   /** @internal */
   onSyncComplete(completion: SyncCompletion, cause: number): void {
     if (completion.token < 0) this.callBack(completion.token, completion.error, cause);

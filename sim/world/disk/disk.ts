@@ -594,12 +594,12 @@ export class VirtualDisk implements Disk {
     return [...this.syncs, ...this.names.files()].some(({ writeError }) => writeError !== null);
   }
 
-  /** Whether a crash now could lose anything. */
+  /** Whether a crash now could lose anything, including the error of a failed `write`. */
   hasUnsynced(): boolean {
     return (
       this.syncs.length > 0 ||
       this.names.hasUnsynced() ||
-      this.names.files().some((file) => file.hasUnsynced())
+      this.names.files().some((file) => file.hasUnsynced() || file.writeError !== null)
     );
   }
 

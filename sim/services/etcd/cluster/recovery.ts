@@ -210,14 +210,15 @@ function heal(
     injector.applyUnrecorded({ kind: 'diskSwap', members });
   }
   const stopping: number[] = [];
-  for (const { number: member, disk, failpoints } of cluster.processes) {
+  for (const machine of cluster.processes) {
+    const { number: member, disk, failpoints } = machine;
     if (!only.includes(member)) continue;
     failpoints.disarm();
     injector.restoreMachine(member);
-    // The member would stop at its next sync, when nothing restarts it any more.
-    if (disk.hasUnreportedError()) powerOff(cluster, member);
+    // The member would stop at that error, when nothing restarts it any more.
+    if (machine.hasPendingDiskError()) powerOff(cluster, member);
     if (cluster.isPaused(member)) injector.applyUnrecorded({ kind: 'resume', member });
-    if (cluster.processes[member - 1]?.member?.isStopping === true) stopping.push(member);
+    if (machine.member?.isStopping === true) stopping.push(member);
     // A wiped member must not rejoin under its old id (etcd: "already been bootstrapped").
     if (cluster.isUp(member) || cluster.copies.isWiped(member)) continue;
     // Do not start a machine that was removed or never added.
