@@ -71,9 +71,9 @@ export const measurements = {
     lines: [/^\d+ workers: \S+ ms a batch/gm, /^waiting for .*/gm, /^\d+ bytes .*/gm],
   },
   programs: {
-    command: 'npm run bench -- bugs --seeds 200 --twins 10',
+    command: 'npm run bench -- bugs --seeds 50',
     table: { columns: ['Case', 'Seeds to the first failure'], row: /^(\w+\/\S+) +(\S+) /gm },
-    lines: [/^found \d.*/gm, /^\d+ false positives.*/gm],
+    lines: [/^found \d.*/gm],
   },
   'stored-failures': {
     command: 'npm run bench -- regressions',
@@ -82,11 +82,6 @@ export const measurements = {
       row: /^(still fail.*?) +(\S+) +(\S+) +(\S+) +(\S+) +(\S+)$/gm,
     },
     caveats: /^\S+ +NOT STORED/gm,
-  },
-  'hand-written-mutants': {
-    command: 'npm run bench -- mutants --by-hand --runs 200',
-    table: aligned('Directory', 'Found', 'Not found', 'Score'),
-    caveats: /^not found +\S+/gm,
   },
   'random-mutants': {
     command: 'npm run bench -- mutants --sample 150 --seed 7 --runs 150 --tries 10',
