@@ -120,13 +120,21 @@ for (const edit of ${JSON.stringify(applied)}) {
 simTest('fixed', { seeds: 0, shrinkAttempts: 0 }, await load('original', true));
 `;
 
+/** @param {string} stem */
+const failuresOf = (stem) => join(work, 'testdata', `${stem}.seeds.json`);
+
+/** @type {(stem: string) => CaseResult['stored']} */
+const firstFailureOf = (stem) =>
+  existsSync(failuresOf(stem))
+    ? Object.values(JSON.parse(readFileSync(failuresOf(stem), 'utf8')))[0]?.[0]
+    : undefined;
+
 /**
  * @param {string} name
  * @returns {Promise<CaseResult>}
  */
 async function measure(name) {
   const stem = name.replace('/', '-');
-  const failuresOf = (/** @type {string} */ file) => join(work, 'testdata', `${file}.seeds.json`);
   writeFileSync(
     join(work, `${stem}.test.mjs`),
     `import { simTest } from 'detcd';
@@ -136,9 +144,7 @@ simTest('${name}', { ...variant(process.env.FIXED === '1'), seeds: ${seedsMax}, 
 `,
   );
   await node([`${stem}.test.mjs`]);
-  const [stored] = existsSync(failuresOf(stem))
-    ? JSON.parse(readFileSync(failuresOf(stem), 'utf8'))[name]
-    : [];
+  const stored = firstFailureOf(stem);
   if (stored?.steps === undefined) return { name, edits: {} };
 
   // Some cases share the program of another directory.
@@ -171,8 +177,9 @@ async function checkExport(stem, violation) {
   if (!existsSync(join(work, file))) return 'NOT WRITTEN';
   // The twin comes first, because a failure would be stored for it.
   if (!(await node([file], { FIXED: '1' })).passed) return 'FAILS TWIN';
-  const { passed, output } = await node([file], {}, /^FAILED/m);
-  return !passed && output.includes(`: ${violation}`) ? 'ok' : 'MISSES BUG';
+  // A test stores its failure before it prints it.
+  await node([file], {}, /^FAILED/m);
+  return firstFailureOf(`${stem}-exported`)?.violation === violation ? 'ok' : 'MISSES BUG';
 }
 
 /** @type {(name: string, cells: (string | number | undefined)[]) => void} */

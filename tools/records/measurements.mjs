@@ -76,7 +76,7 @@ export const measurements = {
     lines: [/^found \d.*/gm],
   },
   'stored-failures': {
-    command: 'npm run bench -- regressions',
+    command: 'npm run bench -- regressions unseen',
     table: {
       columns: ['Stored failures that', 'Log', 'Random', 'Request', 'Delay', 'Rename'],
       row: /^(still fail.*?) +(\S+) +(\S+) +(\S+) +(\S+) +(\S+)$/gm,
