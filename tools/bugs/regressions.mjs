@@ -87,16 +87,15 @@ function copyCases(directory, edit) {
 }
 
 /**
- * Runs Node in the work directory. It is stopped as soon as it prints `until` to stderr.
- * @type {(args: string[], env?: object, until?: RegExp) => Promise<{ passed: boolean, output: string }>}
+ * Runs Node in the work directory.
+ * @type {(args: string[], env?: object) => Promise<{ passed: boolean, output: string }>}
  */
-const node = (args, env, until) =>
+const node = (args, env) =>
   new Promise((resolve) => {
     const options = { cwd: work, env: { ...process.env, DETCD_JOBS: '1', ...env }, maxBuffer: 1 << 28 };
-    const child = execFile(process.execPath, args, options, (error, stdout, stderr) =>
+    execFile(process.execPath, args, options, (error, stdout, stderr) =>
       resolve({ passed: error === null, output: stdout + stderr }),
     );
-    child.stderr?.on('data', (text) => until?.test(text) && child.kill());
   });
 
 /**
@@ -177,8 +176,7 @@ async function checkExport(stem, violation) {
   if (!existsSync(join(work, file))) return 'NOT WRITTEN';
   // The twin comes first, because a failure would be stored for it.
   if (!(await node([file], { FIXED: '1' })).passed) return 'FAILS TWIN';
-  // A test stores its failure before it prints it.
-  await node([file], {}, /^FAILED/m);
+  await node([file]);
   return firstFailureOf(`${stem}-exported`)?.violation === violation ? 'ok' : 'MISSES BUG';
 }
 
