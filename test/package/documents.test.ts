@@ -14,6 +14,7 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
+import { recordBlock } from '../../tools/records/documents.mjs';
 import { missingBrowser } from '../browser/chromium.ts';
 import { canUseEngine } from '../engines.ts';
 import { hasEtcd } from '../etcd_process.ts';
@@ -46,7 +47,10 @@ const tierCommands = [
 ];
 
 function mentionsOf(path: string): string[] {
-  const text = read(path).replaceAll(/^```[^]*?^```$/gm, '');
+  // A record's command has run: the record is its output.
+  const text = read(path)
+    .replaceAll(recordBlock, '')
+    .replaceAll(/^```[^]*?^```$/gm, '');
   const spans = [...text.matchAll(/`([^`]+)`/g)].map(([, span = '']) => span.replaceAll('\n', ' '));
   return [
     ...new Set(
@@ -56,7 +60,7 @@ function mentionsOf(path: string): string[] {
 }
 
 const isWhole = (mention: string): boolean =>
-  mention.startsWith('npx detcd ') && !/ [A-Z]+\b(?!\d)|\.\.\.| fleet | hunt |--inspect/.test(mention);
+  mention.startsWith('npx detcd ') && !/ [A-Z]+\b(?!\d)|\.\.\.| fleet | hunt\b|--inspect/.test(mention);
 
 function shortened({ line, code, expectedOutput }: Command): string {
   if (expectedOutput.length > 0) return line;

@@ -19,15 +19,15 @@ const picturesOf = (page: string): { readonly alt: string; readonly path: string
     }),
   );
 
-/** These pages are tables of measurements, and no committed record has their figures. */
-const withoutPicture = new Set(['docs/concepts/benchmarks.md', 'docs/concepts/performance.md']);
+/** This page consists of tables of measurements. */
+const withoutPicture = 'docs/concepts/performance.md';
 /** test/browser/tour.test.ts follows this tutorial, and takes its pictures on the way. */
 const tour = 'docs/tutorials/read-a-timeline.md';
 
 const pages = [...filesIn('docs/tutorials'), ...filesIn('docs/concepts')];
 const inTable = new Set(Object.keys(docPictures).map((name) => `docs/pictures/${name}.png`));
 
-it.each(pages.filter((page) => !withoutPicture.has(page)))('%s has a picture with a description', (page) => {
+it.each(pages.filter((page) => page !== withoutPicture))('%s has a picture with a description', (page) => {
   expect(picturesOf(page)).not.toEqual([]);
   expect(picturesOf(page).filter(({ alt }) => alt.split(' ').length < 6)).toEqual([]);
 });

@@ -45,7 +45,7 @@ const tableRow = (cells) => `| ${cells.join(' | ')} |`;
  * @param {MeasurementRecord} record
  */
 export function formatRecord(name, { command, commit, date, node, cores, output }) {
-  const { table, lines = [], caveats } = measurements[name] ?? {};
+  const { table, lines = [] } = measurements[name] ?? {};
   const text = output.join('\n');
   const skipped = output.find((line) => line.includes(': skipped: '));
   if (skipped !== undefined) throw new Error(`the output of \`${command}\` is incomplete: ${skipped}`);
@@ -62,7 +62,7 @@ export function formatRecord(name, { command, commit, date, node, cores, output 
     const rows = matchesOf(table.row).map((match) => match.slice(1));
     parts.push([table.columns, alignment, ...rows].map(tableRow).join('\n'));
   }
-  const shown = [...lines.flatMap(matchesOf), ...(caveats ? text.matchAll(caveats) : [])];
+  const shown = lines.flatMap(matchesOf);
   if (shown.length > 0) parts.push(['```text', ...shown.map(([line]) => line), '```'].join('\n'));
   parts.push(`_From \`${command}\` at commit ${commit}, on ${date}, with Node ${node} and ${cores} cores._`);
   return parts.join('\n\n');

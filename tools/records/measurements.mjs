@@ -8,7 +8,6 @@
  *   group.
  * @property {RegExp[]} [lines] The matches in the output are shown as they are, after the table. Each pattern must
  *   match.
- * @property {RegExp} [caveats] Like `lines`, but the output need not have any.
  */
 
 /**
@@ -74,14 +73,6 @@ export const measurements = {
     command: 'npm run bench -- bugs --seeds 50',
     table: { columns: ['Case', 'Seeds to the first failure'], row: /^(\w+\/\S+) +(\S+) /gm },
     lines: [/^found \d.*/gm],
-  },
-  'stored-failures': {
-    command: 'npm run bench -- regressions unseen',
-    table: {
-      columns: ['Stored failures that', 'Log', 'Random', 'Request', 'Delay', 'Rename'],
-      row: /^(still fail.*?) +(\S+) +(\S+) +(\S+) +(\S+) +(\S+)$/gm,
-    },
-    caveats: /^\S+ +NOT STORED/gm,
   },
   'random-mutants': {
     command: 'npm run bench -- mutants --sample 150 --seed 7 --runs 150 --tries 10',

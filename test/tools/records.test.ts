@@ -1,0 +1,84 @@
+/** The figures in the docs equal their committed records (tools/records). */
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join, relative } from 'node:path';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { measuredCommit } from '../../tools/records/commit.mjs';
+import {
+  formatRecord,
+  pagesWithRecords,
+  readRecord,
+  recordBlock,
+  withRecords,
+} from '../../tools/records/documents.mjs';
+import { measurements } from '../../tools/records/measurements.mjs';
+import { itLong } from '../runs.ts';
+import { root } from '../tidy/sources.ts';
+
+const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+const pages = pagesWithRecords().map((path) => relative(root, path));
+const names = Object.keys(measurements);
+
+it.each(pages)('%s shows its records', async (page) => {
+  expect(read(page).replaceAll(recordBlock, ''), 'a malformed block').not.toMatch(/<!--.*record/);
+  expect(read(page), 'run `npm run record -- docs`').toBe(await withRecords(join(root, page)));
+});
+
+it('each measurement has one record, and one block in the docs', () => {
+  const shown = pages.flatMap((page) => [...read(page).matchAll(recordBlock)].map(([, name = '']) => name));
+  const recorded = readdirSync(join(root, 'tools/records/results')).map((file) => basename(file, '.json'));
+  expect(shown.toSorted()).toEqual(names.toSorted());
+  expect(recorded.toSorted()).toEqual(names.toSorted());
+});
+
+it.each(names)('the record of %s names a commit and the current command', (name) => {
+  expect(readRecord(name), `commit the code, and run \`npm run record -- ${name}\``).toMatchObject({
+    command: measurements[name]?.command,
+    commit: expect.stringMatching(/^[\da-f]{8,}$/),
+  });
+});
+
+it.each(['known-bugs', 'compatibility', 'go-compatibility', 'upstream-scoreboard'])(
+  'the generated page %s comes from committed code',
+  (name) => {
+    const text = read(`docs/reference/${name}.md`);
+    expect(text).toMatch(/ at (?:commit )?[\da-f]{8}/);
+    expect(text).not.toMatch(/ at (?:commit )?(?:[\da-f]{8,}\W+(?:or |and )?)*uncommitted/);
+  },
+);
+
+it('an edited figure is replaced by the recorded one', async () => {
+  const page = 'docs/reference/node.md';
+  const edited = read(page).replace(/(?<=\| dgram +\| +)\d+/, '999');
+  expect(edited).not.toBe(read(page));
+  expect(await withRecords(join(root, page), edited)).toBe(read(page));
+});
+
+it.each(names)('%s is not published if its benchmark was skipped', (name) => {
+  const output = ['skipped: a program is not installed'];
+  expect(() => formatRecord(name, { ...readRecord(name), output })).toThrow('has nothing that matches');
+});
+
+it('a benchmark is not published if one of its rows was skipped', () => {
+  const record = readRecord('runtimes');
+  const output = record.output.map((line) => line.replace(/^go .*/, 'go: skipped: Go is not installed'));
+  expect(() => formatRecord('runtimes', { ...record, output })).toThrow('is incomplete: go: skipped');
+});
+
+// It needs git, which `npm test` must not.
+itLong('a record names the commit only if the code equals it', () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'detcd-records-'));
+  const warn = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  onTestFinished(() => {
+    warn.mockRestore();
+    rmSync(cwd, { recursive: true });
+  });
+  const git = (line: string) => execFileSync('git', line.split(' '), { cwd, encoding: 'utf8' });
+  git('init --quiet');
+  git('-c user.name=a -c user.email=a@example.com commit --allow-empty --message a');
+  writeFileSync(join(cwd, 'README.md'), '');
+  expect(measuredCommit(cwd)).toBe(git('rev-parse HEAD').slice(0, 8));
+  writeFileSync(join(cwd, 'code.ts'), '');
+  expect(measuredCommit(cwd)).toBe('uncommitted');
+});
