@@ -49,8 +49,8 @@ export class WatchStream implements WatcherOutput {
   private readonly progressIntervalNs: number;
   private nextProgressNs: number;
   /**
-   * The watchers whose periodic progress notification waits for a slot in the channel, oldest first. etcd drops
-   * such a notification, but visits the watchers in random order. In a fixed order, the last ones would starve.
+   * The watchers whose periodic progress notification waits for a slot in the channel, oldest first. If it
+   * were dropped instead, the same watchers would miss theirs in every interval.
    */
   private readonly progressDue = new Set<Watcher>();
 
