@@ -215,7 +215,7 @@ function heal(
     if (!only.includes(member)) continue;
     failpoints.disarm();
     injector.restoreMachine(member);
-    // The member would stop at that error, when nothing restarts it any more.
+    // A write that failed before the disk was healed stops the member at its next sync, after recovery.
     if (machine.hasPendingDiskError()) powerOff(cluster, member);
     if (cluster.isPaused(member)) injector.applyUnrecorded({ kind: 'resume', member });
     if (machine.member?.isStopping === true) stopping.push(member);
