@@ -56,11 +56,15 @@ export class LeaseRequests {
       this.forwardToLeader(invocation);
       return;
     }
-    const appliesAll =
-      context.applier.appliedIndex >= node.commitIndex || context.config.bugs.has('renews-before-apply');
-    // If the leader was paused or has unapplied entries, its lease state may be stale. In that case it waits
-    // for a ReadIndex before serving the request.
-    if (appliesAll && context.isConfirmedLeader()) this.serveOnLeader(invocation);
+    const call = callOf(invocation);
+    // An unknown lease may have been granted by a successor that this leader has not heard of. etcd responds
+    // at once that it does not exist, which ends the client's session.
+    const isKnown = call !== null && context.state.lessor.has(call.ID);
+    const isCurrent =
+      (isKnown && context.applier.appliedIndex >= node.commitIndex) ||
+      context.config.bugs.has('renews-before-apply');
+    // If the leader's lease state may be stale, or it was paused, it waits for a ReadIndex first.
+    if (isCurrent && context.isConfirmedLeader()) this.serveOnLeader(invocation);
     else reads.add(invocation, ports.clock.nowNs());
   }
 
@@ -176,7 +180,7 @@ export class LeaseRequests {
   }
 }
 
-function callOf({ request }: Invocation): PeerCall | null {
+function callOf({ request }: Invocation): Extract<PeerCall, { kind: `lease_${string}` }> | null {
   if (request.kind === 'lease_keep_alive') {
     return { kind: 'lease_keep_alive', ID: request.lease_keep_alive.ID };
   }

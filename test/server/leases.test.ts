@@ -122,6 +122,28 @@ describe('a stalled leader', () => {
   });
 });
 
+describe('a deposed leader that has not noticed', () => {
+  it.each([
+    ['a keep-alive', keepAlive(8n), { lease_keep_alive: { TTL: 30 } }],
+    ['a time-to-live request', timeToLive(8n), { lease_time_to_live: { grantedTTL: 30 } }],
+  ])('does not deny a lease of its successor in response to %s', (_, request, expected) => {
+    const { cluster, leader } = withLease(30);
+    const others = cluster.followers();
+    leader.isolated = true;
+    // The others' clocks run fast, so they elect a leader before the old one checks its quorum.
+    for (let tick = 0; tick < 60; tick++) {
+      for (const { member } of others) member.onTimer(0);
+      cluster.run(5);
+    }
+    expect(cluster.call(others[0] as LocalMember, grant(8n, 30)).kind).toBe('lease_grant');
+    const id = leader.request(request);
+    cluster.run(100);
+    leader.isolated = false;
+    cluster.run(3000);
+    expect(leader.responses.get(id)).toMatchObject(expected);
+  });
+});
+
 describe('lease requests at any member', () => {
   it('followers forward keep-alives to the leader', () => {
     const { cluster } = withLease(3);

@@ -80,7 +80,7 @@ export function followLease(account: Account, lease: LeaseId): void {
       applied < index
         ? msg(
             'etcd-step/lease-unapplied',
-            'responds that the lease does not exist. It has committed entry {commit} but applied only {applied}, and the grant is entry {index}',
+            'responds that the lease does not exist. It has committed entry {commit} and applied entry {applied}, but the grant is entry {index}',
             { commit, applied, index },
           )
         : msg('etcd-step/lease-unknown', 'responds that the lease does not exist'),
