@@ -200,12 +200,13 @@ describe('the invariants detect a latent bug', () => {
         *workload(client) {
           const { etcd, number } = client;
           const ID = BigInt(number);
+          // Each member has a client, so a renewal is waiting when the leader resumes.
+          const options = { endpoint: nodeId(number) };
+          const grant = { kind: 'lease_grant', lease_grant: { ID, TTL: 60 } } as const;
+          while ((yield* etcd.call(grant, options)).status !== 'ok') yield* client.sleep(50);
           for (;;) {
-            yield* etcd.call({ kind: 'lease_grant', lease_grant: { ID, TTL: 60 } });
-            for (let i = 0; i < 5; i++) {
-              yield* etcd.call({ kind: 'lease_keep_alive', lease_keep_alive: { ID } });
-              yield* client.sleep(200);
-            }
+            yield* etcd.call({ kind: 'lease_keep_alive', lease_keep_alive: { ID } }, options);
+            yield* client.sleep(200);
           }
         },
         durationMs: 4000,
