@@ -57,8 +57,8 @@ export class LeaseRequests {
       return;
     }
     const call = callOf(invocation);
-    // An unknown lease may have been granted by a successor that this leader has not heard of. etcd responds
-    // at once that it does not exist, which ends the client's session.
+    // An unknown lease may have been granted by a successor that this leader has not heard of. Denying it
+    // would end the client's session.
     const isKnown = call !== null && context.state.lessor.has(call.ID);
     const isCurrent =
       (isKnown && context.applier.appliedIndex >= node.commitIndex) ||

@@ -136,11 +136,18 @@ describe('a deposed leader that has not noticed', () => {
       cluster.run(5);
     }
     expect(cluster.call(others[0] as LocalMember, grant(8n, 30)).kind).toBe('lease_grant');
+    expect(leader.member.role).toBe('leader');
     const id = leader.request(request);
     cluster.run(100);
     leader.isolated = false;
     cluster.run(3000);
     expect(leader.responses.get(id)).toMatchObject(expected);
+  });
+
+  it('lets a keep-alive of an unknown lease time out while it has no quorum', () => {
+    const { cluster, leader } = withLease(30);
+    leader.isolated = true;
+    expect(cluster.call(leader, keepAlive(8n)).kind).toBe('error');
   });
 });
 
