@@ -85,15 +85,19 @@ describe('one directed link', () => {
 });
 
 describe('a flipped bit', () => {
-  const corrupting = scenarioWith(function* (nemesis) {
-    nemesis.link(nemesis.members, nemesis.members, { corruptPer10k: 800, delayMeanMs: 20 });
-    yield* nemesis.sleep(1200);
-    nemesis.link(nemesis.members, nemesis.members, {});
-    const client = nemesis.members.length + 1;
-    nemesis.link([client, client + 1], nemesis.members, { corruptPer10k: 2000 });
-    nemesis.link(nemesis.members, [client, client + 1], { corruptPer10k: 2000 });
-    yield* nemesis.sleep(1200);
-  });
+  const corrupting = scenarioWith(
+    function* (nemesis) {
+      nemesis.link(nemesis.members, nemesis.members, { corruptPer10k: 800, delayMeanMs: 20 });
+      yield* nemesis.sleep(1200);
+      nemesis.link(nemesis.members, nemesis.members, {});
+      const client = nemesis.members.length + 1;
+      nemesis.link([client, client + 1], nemesis.members, { corruptPer10k: 2000 });
+      nemesis.link(nemesis.members, [client, client + 1], { corruptPer10k: 2000 });
+      // Outlast the request timeout: a client whose proposal was lost above sends nothing until then.
+      yield* nemesis.sleep(9000);
+    },
+    { durationMs: 12_000 },
+  );
 
   it.each(['1', '5'])('is detected and resets the connection (seed %s)', (seed) => {
     const file = passed(corrupting, seed);
