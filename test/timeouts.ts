@@ -6,7 +6,10 @@
 /** The limit for one wait: a process start, a request, a browser action or a polled condition. */
 export const waitMsMax = 180_000;
 
-/** The limit for one browser or oracle test. It exceeds `waitMsMax`, whose errors are more precise. */
+/**
+ * The limit for one browser or oracle test, or one command that searches or shrinks. It exceeds `waitMsMax`,
+ * whose errors are more precise.
+ */
 export const testMsMax = 600_000;
 
 /** Vitest's `expect` option. Without it, `expect.poll` gives up after one second. */

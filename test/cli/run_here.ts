@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { expect, vi } from 'vitest';
 import { commands, runLoaded } from '../../cli/command_line.ts';
 import { packageUnderTest } from '../tidy/sources.ts';
+import { testMsMax } from '../timeouts.ts';
 
 export interface CliResult {
   readonly code: number | null;
@@ -23,7 +24,7 @@ export function detcdIn(folder: string, ...args: string[]): CliResult {
     encoding: 'utf8',
     maxBuffer: 2 ** 28,
     // Vitest's own timeout cannot interrupt spawnSync.
-    timeout: 180_000,
+    timeout: testMsMax,
     killSignal: 'SIGKILL',
   });
   return { code: child.status, out: child.stdout, err: child.stderr };

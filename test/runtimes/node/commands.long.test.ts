@@ -10,6 +10,7 @@ import { node } from '../../../sim/runtimes/node/node.ts';
 import { binaryOf, engines } from '../../../tools/js_engines.mjs';
 import { detcdIn } from '../../cli/run_here.ts';
 import { root } from '../../tidy/sources.ts';
+import { testMsMax } from '../../timeouts.ts';
 import { project, simulated } from './project.ts';
 import { loader } from '../../../cli/shared/run_selection.ts';
 
@@ -18,7 +19,7 @@ const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), '
 );
 const documented = Object.fromEntries([...blocks].map(([, name, text]) => [name, text]));
 const bin = join(root, 'bin/detcd.mjs');
-const limits = { encoding: 'utf8', timeout: 180_000, env: {} } as const;
+const limits = { encoding: 'utf8', timeout: testMsMax, env: {} } as const;
 const nodes = engines.filter(({ name }) => /node/i.test(name));
 const alone = (program: string) => ({
   'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('${program}') }, *nemesis() {} }`,
