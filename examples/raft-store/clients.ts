@@ -10,7 +10,7 @@ export default async function (client: AsyncClient) {
       const request = { method: value ? 'PUT' : 'GET', body: value, signal };
       const response = await fetch(`http://store-${member}/${key}`, request);
       const body = await response.text();
-      if (response.status === 421) return client.refused;
+      if (response.status === 409) return client.refused;
       if (!response.ok) throw new Error(body); // A write may still take effect.
       return body;
     };

@@ -1,4 +1,4 @@
-// A key-value store on hashicorp/raft. Only the leader serves requests, and the others respond with 421.
+// A key-value store on hashicorp/raft. Only the leader serves requests, and the others respond with 409.
 //
 //	PUT /KEY   stores the request's body
 //	GET /KEY   returns the value, or an empty body
@@ -39,7 +39,8 @@ func main() {
 
 	http.HandleFunc("/{key}", func(w http.ResponseWriter, r *http.Request) {
 		if node.State() != raft.Leader {
-			http.Error(w, "not the leader", http.StatusMisdirectedRequest)
+			// Not 421, after which Node's fetch can repeat a PUT with an empty body.
+			http.Error(w, "not the leader", http.StatusConflict)
 			return
 		}
 		var err error

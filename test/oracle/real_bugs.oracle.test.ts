@@ -20,3 +20,7 @@ it.for([
   const { stdout, status } = node(`tools/bugs/libraries/${name}/real.mjs`);
   expect({ status, actual: /^actual: +(.*)/m.exec(stdout)?.[1] }).toEqual({ status: 0, actual });
 });
+
+it("Node's fetch repeats a write with an empty body", () => {
+  expect(node('tools/bugs/empty_retry.mjs').stdout).toContain('actual:   "value", ""');
+});

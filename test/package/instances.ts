@@ -101,6 +101,7 @@ const realBugCommands = Object.entries({
 export const notRunHere: Readonly<Record<string, string>> = {
   'npm run translations': 'the long suite runs the same file',
   ...Object.fromEntries(realBugCommands),
+  'node tools/bugs/empty_retry.mjs': 'test/oracle/real_bugs.oracle.test.ts runs it',
   'npm run bench -- bugs': 'takes long, and test/long/bug_benchmark.test.ts runs its cases',
   'npm run bench -- work --update REASON': 'rewrites the committed record',
   'npm run bench -- work --calibrate': 'takes minutes',

@@ -1,0 +1,19 @@
+// Node's fetch retries a request after status 421. If that response's body has not ended, the retry is empty.
+import { createServer } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { conclude, listen } from './confirm.mjs';
+
+/** @type {string[]} */
+const bodies = [];
+const server = createServer((request, response) => {
+  void text(request).then((body) => {
+    bodies.push(JSON.stringify(body));
+    if (bodies.length === 2) conclude('"value", "value"', bodies.join(', '));
+    return response.writeHead(421).write('not the');
+  });
+});
+// The call is rejected, but only after it has sent the second request.
+await fetch(`http://127.0.0.1:${await listen(server)}`, { method: 'PUT', body: 'value' }).then(
+  () => conclude('no empty retry', 'no empty retry'),
+  () => undefined,
+);
