@@ -39,10 +39,11 @@ it.each(scripted)('the explanation of $id has the step that causes it', ({ id, s
   expect(steps.length).toBeLessThanOrEqual(17);
 });
 
+// This is the README's first failure. If its seed no longer loses a write, choose another one for both.
 it('follows a lost write from its commit to its loss, and shows both attempts of the read', () => {
   const scenario = findScenario('power-failure') as CompleteScenario;
   const bugs: BugId[] = ['respond-before-fsync'];
-  const { explanation } = explain({ scenario, seed: '7', bugs }, { replays: 0 });
+  const { explanation } = explain({ scenario, seed: '6', bugs }, { replays: 0 });
   const { steps, columns, figures = [] } = explanation;
   const ofEntry = steps.filter(({ label }) => partsOf(label).some(({ fields }) => 'index' in fields));
   expect(
@@ -53,7 +54,7 @@ it('follows a lost write from its commit to its loss, and shows both attempts of
     /^appends (?:acknowledges-early )+commits (?:starts-without )+elected-without$/,
   );
   const attempts = steps.filter(({ label }) => label.messageId === 'explain/attempt');
-  expect(attempts.map((step) => step.kind === 'message' && columns[step.to]?.name)).toEqual(['n5', 'n1']);
-  expect(columns.map(({ name }) => name)).toEqual(['c3', 'c5', 'n1', 'n2', 'n3', 'n5']);
+  expect(attempts.map((step) => step.kind === 'message' && columns[step.to]?.name)).toEqual(['n4', 'n5']);
+  expect(columns.map(({ name }) => name)).toEqual(['c2', 'c5', 'n2', 'n3', 'n4', 'n5']);
   expect(figures.map(({ kind }) => kind)).toEqual(['bars', 'table']);
 });
