@@ -7,8 +7,8 @@
 export const waitMsMax = 180_000;
 
 /**
- * The limit for one browser or oracle test, or one command that searches or shrinks. It exceeds `waitMsMax`,
- * whose errors are more precise.
+ * The limit for one browser or oracle test, or one detcd command, which may search and shrink. It exceeds
+ * `waitMsMax`, whose errors are more precise.
  */
 export const testMsMax = 600_000;
 

@@ -147,7 +147,7 @@ describe('a deposed leader that has not noticed', () => {
   it('lets a keep-alive of an unknown lease time out while it has no quorum', () => {
     const { cluster, leader } = withLease(30);
     leader.isolated = true;
-    expect(cluster.call(leader, keepAlive(8n)).kind).toBe('error');
+    expect(cluster.call(leader, keepAlive(8n))).toEqual(errors.timeout);
   });
 });
 

@@ -1,6 +1,7 @@
 // Node's fetch retries a request after status 421. If that response's body has not ended, the retry is empty.
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { conclude, listen } from './confirm.mjs';
 
 /** @type {string[]} */
@@ -12,8 +13,8 @@ const server = createServer((request, response) => {
     return response.writeHead(421).write('not the');
   });
 });
-// The call is rejected, but only after it has sent the second request.
-await fetch(`http://127.0.0.1:${await listen(server)}`, { method: 'PUT', body: 'value' }).then(
-  () => conclude('no empty retry', 'no empty retry'),
-  () => undefined,
+// The call is rejected, but the second request is then still on its way.
+await fetch(`http://127.0.0.1:${await listen(server)}`, { method: 'PUT', body: 'value' }).catch(() =>
+  sleep(10_000),
 );
+conclude('no empty retry', 'no empty retry');
