@@ -1,3 +1,4 @@
+import { afterOutput } from '../core/host/printing.ts';
 import { runCommandLine } from './command_line.ts';
 
 // The reader of a pipe may exit early, as `| head` does. That is not an error.
@@ -6,3 +7,7 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   process.exit();
 });
 process.exitCode = await runCommandLine(process.argv.slice(2));
+
+// A scenario file may import a module that listens or sets an interval, which would keep this process alive.
+const exitDelayMs = 1000;
+setTimeout(() => afterOutput(() => process.exit()), exitDelayMs).unref();

@@ -60,6 +60,11 @@ export function printUnbuffered(text: string): void {
   if (written < bytes.length) printError(bytes.subarray(written).toString());
 }
 
+/** Calls `done` once all that was printed has left the process, however slow the reader of a pipe is. */
+export function afterOutput(done: () => void): void {
+  process.stdout.write('', () => process.stderr.write('', done));
+}
+
 /** Overwrites the last line of stderr, which must be a terminal. An empty string clears the line. */
 export function rewriteLine(text: string): void {
   process.stderr.write(`\r\u001b[2K${printable(text)}`);

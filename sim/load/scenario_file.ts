@@ -112,7 +112,7 @@ function defaultExport(path: string, exports: Exports): unknown {
   const [name] = Object.keys(exports);
   throw new UsageError(
     name === undefined
-      ? `${path}: exports nothing: write \`export default\` before the scenario.`
+      ? `${path}: exports nothing: write \`export default\` before the scenario. If this file is your service, \`detcd init\` writes a test for it.`
       : `${findLine(path, /^export\b/)}: expected a default export, found only named ones: add \`export default ${name};\`.`,
   );
 }

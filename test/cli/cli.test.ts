@@ -7,6 +7,7 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { type CliResult, bin, detcdHere, detcdIn } from './run_here.ts';
 import { commands } from '../../cli/command_line.ts';
 import { itLong } from '../runs.ts';
+import { project } from '../runtimes/node/project.ts';
 
 let folder = '';
 
@@ -115,6 +116,26 @@ describe('detcd', () => {
     const line = `"${process.execPath}" "${bin}" bugs --json | head -c 1`;
     const { stdout, stderr } = spawnSync('sh', ['-c', line], { encoding: 'utf8' });
     expect({ stdout, stderr }).toEqual({ stdout: '{', stderr: '' });
+  });
+
+  itLong('waits for a slow reader of its output', () => {
+    const line = `"${process.execPath}" "${bin}" bugs --json | (read first; sleep 3; echo "$first"; cat)`;
+    expect(spawnSync('sh', ['-c', line], { encoding: 'utf8' }).stdout).toBe(detcdHere('bugs', '--json').out);
+  });
+
+  itLong.each([
+    ['a service', '', 2, 'detcd init'],
+    [
+      'a scenario',
+      "import { etcd } from 'detcd'; export default { machines: { etcd: etcd() }, durationMs: 100 };",
+      0,
+      'PASSED',
+    ],
+  ])('exits after it has loaded %s that leaves a server listening', (_, rest, code, text) => {
+    const listen = "import net from 'node:net'; net.createServer().listen(0, '127.0.0.1');";
+    const result = detcdIn(project({ 'listens.mjs': listen + rest }), 'run', './listens.mjs');
+    expect(result.out + result.err).toContain(text);
+    expect(result.code).toBe(code);
   });
 
   it.each([
