@@ -74,7 +74,7 @@ export function findApplication(path: string): Application {
   const problem = isGo
     ? 'has no main package of Go'
     : directory.hasFile('package.json')
-      ? 'has nothing to start: its package.json has no `start` script, `bin` or `main`'
+      ? 'has nothing to start: its package.json has no `start` script, and no `bin` or `main` that names an existing file'
       : 'has no package.json or go.mod';
   throw new UsageError(
     `${directory.path} ${problem}. Run \`detcd init\` in the directory of your service${nested.length === 0 ? '.' : `:${choices(directory, nested)}`}`,

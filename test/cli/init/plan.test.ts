@@ -448,6 +448,7 @@ describe('nothing is written for', () => {
   it.each<[string, Files, RegExp]>([
     ['an empty directory', {}, /has no package\.json or go\.mod/],
     ['a library', { 'package.json': {} }, /has nothing to start/],
+    ['a missing main file', { 'package.json': { main: 'index.js' } }, /`main` that names an existing file/],
     ['a malformed package.json', { 'package.json': '{' }, /package\.json is not valid JSON/],
     [
       'a compose file of the wrong shape',
