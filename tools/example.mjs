@@ -26,6 +26,6 @@ mkdirSync(folder, { recursive: true });
 for (const [name, text] of files)
   if (!existsSync(join(folder, name))) writeFileSync(join(folder, name), text);
 process.stdout.write(
-  `This program has a bug, so its test is expected to fail.\nTo edit it, or to use the commands and paths below, first run: cd ${relative(root, folder)}\n`,
+  `This program has a bug, so its test is expected to fail.\nTo edit it, or to use the commands and the trace below, first run: cd ${relative(root, folder)}\n`,
 );
 run(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], { cwd: folder });
