@@ -434,9 +434,8 @@ function digestInNewProcess(args: readonly string[]): string {
     encoding: 'utf8',
     maxBuffer: 1024 * 1024 * 1024,
   });
-  try {
-    return String((JSON.parse(child.stdout) as { digest: unknown }).digest);
-  } catch {
-    throw new Error(`the run in a new process failed: ${child.stderr}`);
-  }
+  // The scenario file, or a package such as dotenv, may print around the JSON.
+  const digest = /^ {2}"digest": "(\w+)"/m.exec(child.stdout)?.[1];
+  if (digest === undefined) throw new Error(`the run in a new process failed: ${child.stderr}`);
+  return digest;
 }

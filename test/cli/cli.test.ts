@@ -20,6 +20,8 @@ function detcd(...args: string[]): CliResult {
   return detcdIn(folder, ...args);
 }
 
+const idleScenario =
+  "import { etcd } from 'detcd'; export default { machines: { etcd: etcd() }, durationMs: 100 };";
 const short = ['--members', '3', '--clients', '2', '--duration', '3s'];
 
 describe('detcd', () => {
@@ -110,6 +112,11 @@ describe('detcd', () => {
     expect(new Set(Object.values(digests)).size).toBe(1);
   });
 
+  itLong('checks the determinism of a scenario whose file prints', () => {
+    const own = project({ 'prints.mjs': `console.log('loaded'); ${idleScenario}` });
+    expect(detcdIn(own, 'check', '--determinism', './prints.mjs')).toMatchObject({ code: 0, err: '' });
+  });
+
   itLong('exits quietly when the reader of its output closes the pipe', () => {
     // The output must exceed a pipe's buffer, so that the command is still writing when `head` exits.
     expect(detcdHere('bugs', '--json').out.length).toBeGreaterThan(70_000);
@@ -125,12 +132,7 @@ describe('detcd', () => {
 
   itLong.each([
     ['a service', '', 2, 'detcd init'],
-    [
-      'a scenario',
-      "import { etcd } from 'detcd'; export default { machines: { etcd: etcd() }, durationMs: 100 };",
-      0,
-      'PASSED',
-    ],
+    ['a scenario', idleScenario, 0, 'PASSED'],
   ])('exits after it has loaded %s that leaves a server listening', (_, rest, code, text) => {
     const listen = "import net from 'node:net'; net.createServer().listen(0, '127.0.0.1');";
     const result = detcdIn(project({ 'listens.mjs': listen + rest }), 'run', './listens.mjs');
