@@ -8,8 +8,16 @@ const etcd = new Etcd3({
   defaultCallOptions: () => ({ deadline: Date.now() + 5000 }),
 });
 
+// A write that has timed out can still arrive later. The condition keeps it from replacing a newer value.
+async function set(key, value) {
+  const { kvs } = await etcd.get(key).exec();
+  const unchanged = etcd.if(key, 'Mod', '==', kvs[0]?.mod_revision ?? 0);
+  const { succeeded } = await unchanged.then(etcd.put(key).value(value)).commit();
+  if (!succeeded) await set(key, value);
+}
+
 for (const port of [80, 'eighty', 81, 81, 82, '', 83]) {
-  await etcd.put('/app/port').value(port);
+  await set('/app/port', port);
   await sleep(1500);
 }
 etcd.close();
