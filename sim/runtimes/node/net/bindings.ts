@@ -11,7 +11,7 @@
  */
 import thread from 'node:process';
 import { assert } from '../../../../core/base/assert.ts';
-import { startSocketTimer, startTimer } from '../event_loop.ts';
+import { startSocketTimer } from '../event_loop.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
 import { loadAsOnLinux } from '../linux.ts';
 import { currentOrNone } from '../process.ts';
@@ -60,7 +60,7 @@ export function installNetwork(): void {
       callback: (owner: unknown) => void,
       delayMs: number,
       owner: unknown,
-    ) => startTimer(() => callback(owner), delayMs).unref(),
+    ) => startSocketTimer(() => callback(owner), delayMs),
   });
   // The `date` header, which Node would cache for the whole thread.
   const utcDate = (): string => new Date(currentOrNone()?.wallMs ?? 0).toUTCString();
