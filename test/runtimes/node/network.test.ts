@@ -45,6 +45,24 @@ it("keep-alive notices a server's power loss ten seconds after its delay", () =>
   expect(logs.map(({ text, atMs }) => [text, Math.floor(atMs / 1000)])).toEqual([['ETIMEDOUT', 13]]);
 });
 
+describe("a socket on a file descriptor does not depend on the host's descriptors", () => {
+  it.each([0, 1, 2])('%i is no socket', (fd) => {
+    const { lines, violations } = simulated({
+      'a.js': `require('net').createServer().listen({ fd: ${fd} }).on('error', ({ code }) => console.log(code))`,
+    });
+    expect([lines, violations]).toEqual([['EINVAL'], []]);
+  });
+
+  it.each([
+    "require('net').createServer().listen({ fd: 900 })",
+    "new (require('net').Socket)({ fd: 900 })",
+    "require('dgram').createSocket('udp4').bind({ fd: 900 })",
+  ])('%s is refused', (code) => {
+    const { violations } = simulated({ 'a.js': code });
+    expect(violations[0]?.message).toContain('a socket on a file descriptor is not simulated');
+  });
+});
+
 it('a killed process leaves its Unix socket behind', () => {
   const server = `require('net').createServer().listen('/tmp/s', () => console.log('up')).on('error', ({ code }) => console.log(code))`;
   const { lines } = simulated({ 'a.js': server }, { nemesis: after(1000, (nemesis) => nemesis.kill('a')) });

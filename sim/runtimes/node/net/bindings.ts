@@ -11,16 +11,22 @@
  */
 import thread from 'node:process';
 import { assert } from '../../../../core/base/assert.ts';
+import { msg } from '../../../base/message.ts';
 import { startSocketTimer } from '../event_loop.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
 import { loadAsOnLinux } from '../linux.ts';
-import { currentOrNone } from '../process.ts';
+import { currentOrNone, notSimulatedStub } from '../process.ts';
 import { ChannelHandle, getaddrinfo, getnameinfo } from './dns.ts';
 import { installHttp2Ticks } from './http2_ticks.ts';
 import { installHttpParsers } from './http_parsers.ts';
 import { PipeHandle, TcpHandle } from './socket_handles.ts';
 import { ignoreOtherMethods, SecureContext, TlsHandle } from './tls_handle.ts';
 import { UdpHandle } from './udp_handle.ts';
+
+const refuseDescriptor = notSimulatedStub(
+  'a socket on a file descriptor',
+  msg('node/advice-port', 'listen on a port or a path, or connect to one'),
+);
 
 /** Replaces members of a native binding, and returns the originals. */
 function replaceIn<Members extends object>(
@@ -52,6 +58,10 @@ export function installNetwork(): void {
     replaceIn('tls_wrap', { wrap, TLSWrap: TlsHandle }).TLSWrap.prototype,
   );
   ignoreOtherMethods(SecureContext.prototype, replaceIn('crypto', { SecureContext }).SecureContext.prototype);
+  // Node would ask about the host's descriptor of that number. A program's standard streams are no sockets.
+  Object.assign(requireInternal('internal/util') as object, {
+    guessHandleType: (descriptor: number) => (descriptor <= 2 ? 'FILE' : refuseDescriptor()),
+  });
   // The idle timeouts of sockets and of HTTP/2 sessions and streams. Node 24 uses the second function.
   Object.assign(requireInternal('internal/timers') as object, {
     setUnrefTimeout: startSocketTimer,

@@ -9,22 +9,13 @@
  */
 import type * as fs from 'node:fs';
 import { posix } from 'node:path';
-import { msg } from '../../../base/message.ts';
 import { isFormerAddress } from '../../../world/dns.ts';
 import { type BindOptions, ipOf, isLoopback, isWildcard, type SocketAddress } from '../../../world/ports.ts';
 import type { KeepAlive } from '../../../world/tcp_segment.ts';
 import { defaultKeepAlive, tcpBufferBytes, type TcpErrorCode } from '../../../world/tcp_socket.ts';
 import { builtinOf } from '../builtins.ts';
 import { loopOf } from '../event_loop.ts';
-import {
-  type ActiveHandle,
-  captureStack,
-  Exit,
-  locationOf,
-  markActivity,
-  notSimulatedStub,
-  soon,
-} from '../process.ts';
+import { type ActiveHandle, captureStack, Exit, locationOf, markActivity, soon } from '../process.ts';
 import { destinationOf, errno, formatAddress, isIP, isOwnAddress, normalize } from './addresses.ts';
 import { type Completion, ownerOf, type Request, StreamHandle } from './stream_handle.ts';
 import type { Refusal, SocketEvent, SocketInfo } from '../network_calls.ts';
@@ -38,11 +29,6 @@ interface Owner {
 
 /** The constructor argument of an accepted socket's handle. Node passes its own constants otherwise. */
 const accepted = -1;
-
-const refuseDescriptor = notSimulatedStub(
-  'a socket on a file descriptor',
-  msg('node/advice-port', 'listen on a port or a path, or connect to one'),
-);
 
 abstract class SocketHandle extends StreamHandle implements ActiveHandle {
   readonly createdAt: Error | undefined;
@@ -79,10 +65,6 @@ abstract class SocketHandle extends StreamHandle implements ActiveHandle {
 
   protected get owner(): Owner {
     return (ownerOf(this) ?? {}) as Owner;
-  }
-
-  open(): never {
-    return refuseDescriptor();
   }
 
   setBlocking(): number {

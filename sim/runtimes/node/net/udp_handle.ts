@@ -26,11 +26,6 @@ const uv = internalBinding('uv') as { getErrorMap(): Map<number, [code: string, 
 const ipv6Only = 1;
 const reuseAddressOrPort = 4 | 256;
 
-const refuseDescriptor = notSimulatedStub(
-  'a socket on a file descriptor',
-  msg('node/advice-port', 'listen on a port or a path, or connect to one'),
-);
-
 const inRange = (value: number, min: number, max: number): number =>
   value >= min && value <= max ? 0 : errno('EINVAL');
 
@@ -57,10 +52,6 @@ export class UdpHandle implements ActiveHandle {
 
   getAsyncId(): number {
     return this.asyncId;
-  }
-
-  open(): never {
-    return refuseDescriptor();
   }
 
   bind(address: string, port: number, flags: number): number {
