@@ -46,7 +46,7 @@ it("keep-alive notices a server's power loss ten seconds after its delay", () =>
 });
 
 describe("a socket on a file descriptor does not depend on the host's descriptors", () => {
-  it.each([0, 1, 2])('%i is no socket', (fd) => {
+  it.each([0, 1, 2])('%i is not a socket', (fd) => {
     const { lines, violations } = simulated({
       'a.js': `require('net').createServer().listen({ fd: ${fd} }).on('error', ({ code }) => console.log(code))`,
     });
@@ -59,7 +59,10 @@ describe("a socket on a file descriptor does not depend on the host's descriptor
     "require('dgram').createSocket('udp4').bind({ fd: 900 })",
   ])('%s is refused', (code) => {
     const { violations } = simulated({ 'a.js': code });
-    expect(violations[0]?.message).toContain('a socket on a file descriptor is not simulated');
+    expect(violations[0]).toMatchObject({
+      id: 'process/fully-simulated',
+      message: expect.stringContaining('a socket on a file descriptor is not simulated'),
+    });
   });
 });
 

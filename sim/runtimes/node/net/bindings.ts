@@ -58,7 +58,7 @@ export function installNetwork(): void {
     replaceIn('tls_wrap', { wrap, TLSWrap: TlsHandle }).TLSWrap.prototype,
   );
   ignoreOtherMethods(SecureContext.prototype, replaceIn('crypto', { SecureContext }).SecureContext.prototype);
-  // Node would ask about the host's descriptor of that number. A program's standard streams are no sockets.
+  // Node would ask about the host's descriptor of that number. A program's standard streams are not sockets.
   Object.assign(requireInternal('internal/util') as object, {
     guessHandleType: (descriptor: number) => (descriptor <= 2 ? 'FILE' : refuseDescriptor()),
   });
