@@ -48,17 +48,30 @@ const fsCall = fc.oneof(
   call('utimes lutimes', path, one(1), one(2, 3.5)),
 );
 
-it.runIf(process.platform === 'linux')('random calls give the results and errors of the real Node', () => {
+function expectSameAsRealNode(calls: readonly unknown[]): void {
   const file = fileURLToPath(new URL('testdata/fs_calls.cjs', import.meta.url));
   const files = { 'calls.cjs': readFileSync(file, 'utf8') };
-  const property = fc.property(fc.array(fsCall, { minLength: 1, maxLength: 300, size: 'max' }), (calls) => {
-    const args = [JSON.stringify(calls)];
-    const { lines } = simulated(files, (program) => ({ machines: { a: program('calls.cjs', { args }) } }));
-    const real = execFileSync(process.execPath, [file, ...args], { encoding: 'utf8', env: {} });
-    const expected = real.trimEnd().split('\n');
-    for (const [i, line] of expected.entries()) expect(lines[i]).toBe(line);
-  });
-  fc.assert(property, { numRuns: runs(2, 8), endOnFailure: true });
+  const args = [JSON.stringify(calls)];
+  const { lines } = simulated(files, (program) => ({ machines: { a: program('calls.cjs', { args }) } }));
+  const real = execFileSync(process.execPath, [file, ...args], { encoding: 'utf8', env: {} });
+  for (const [i, line] of real.trimEnd().split('\n').entries()) expect(lines[i]).toBe(line);
+}
+
+it.runIf(process.platform === 'linux')('random calls give the results and errors of the real Node', () => {
+  const calls = fc.array(fsCall, { minLength: 1, maxLength: 300, size: 'max' });
+  fc.assert(fc.property(calls, expectSameAsRealNode), { numRuns: runs(2, 8), endOnFailure: true });
+});
+
+it.runIf(process.platform === 'linux')('each form of a recursive mkdir fails as in the real Node', () => {
+  const paths = ['dangling', 'loop', 'a', 'd/new'].flatMap((top) => [top, `${top}/`, `${top}/x/y`]);
+  expectSameAsRealNode([
+    ['sync', 'symlink', 'none', 'dangling'],
+    ['sync', 'symlink', 'loop', 'loop'],
+    ['sync', 'chmod', 'd', 0o500],
+    ...['sync', 'callback', 'promise'].flatMap((form) =>
+      paths.map((each) => [form, 'mkdir', each, { recursive: true }]),
+    ),
+  ]);
 });
 
 /** Runs `body` as an async function with `fs` and `sleep`, on one machine that is never restarted. */

@@ -315,13 +315,17 @@ export class Requests {
 
   // --- Names
 
-  /** With `recursive`, returns the first directory that it created. */
-  mkdir(path: NativePath, mode: number, recursive: boolean): string | undefined {
+  /**
+   * With `recursive`, returns the first directory that it created. Only asynchronous calls pass `request`.
+   * As in Node, their errors name the ancestor that failed, and are ENOTDIR if that is a dangling link.
+   */
+  mkdir(path: NativePath, mode: number, recursive: boolean, request?: unknown): string | undefined {
     const calls = this.#calls;
-    const files = calls.as('mkdir', path);
     let first: string | undefined;
     for (const missing = [textOf(path)]; missing.length > 0;) {
       const next = missing.pop() as string;
+      const namesAncestor = request !== undefined && missing.length > 0;
+      const files = calls.as('mkdir', namesAncestor ? next : path);
       try {
         files.mkdir(calls.absolute(next), this.#masked(mode) & 0o1777);
         first ??= next;
@@ -330,6 +334,8 @@ export class Requests {
         const parent = next.slice(0, Math.max(0, next.lastIndexOf('/')));
         if (recursive && code === 'ENOENT' && parent !== '') missing.push(next, parent);
         else if (!recursive || code !== 'EEXIST') throw error;
+        else if (namesAncestor && calls.find(next)?.type !== 'directory')
+          throw fileError('ENOTDIR', 'mkdir', next);
         else if (files.stat(calls.absolute(next)).type !== 'directory')
           throw missing.length > 0 ? fileError('ENOTDIR', 'mkdir', path) : error;
       }
