@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { drawQuorum } from '../../sim/services/etcd/cluster/recovery.ts';
+import { RecoveryDeadline } from '../../sim/services/etcd/cluster/recovery_deadline.ts';
 import { explainNoProgress } from '../../sim/services/etcd/builtin/liveness.ts';
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
 import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
@@ -190,6 +191,79 @@ describe('the recovery phase', () => {
       }
     },
   };
+
+  describe('with one entry per round trip', () => {
+    const slow: EtcdScenario = {
+      ...calm,
+      machines: { etcd: etcd({ members: 3, messageBytesMax: 1, inflightMessagesMax: 1 }) },
+      links: { delayMinNs: 60e6, delayMeanNs: 1e6 },
+      durationMs: 5000,
+    };
+
+    it('waits for the leader to commit its backlog', () => {
+      const scenario: EtcdScenario = {
+        ...slow,
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(4000);
+          nemesis.flood(nemesis.leader(), 400);
+        },
+      };
+      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+    });
+
+    // Depending on the quorum that the seed draws, the follower delays the probe or the convergence.
+    it.each([0, 1000])('waits for a follower to catch up, with windDownMs %i', (windDownMs) => {
+      const scenario: EtcdScenario = {
+        ...slow,
+        durationMs: 45_000,
+        windDownMs,
+        *workload() {},
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(4000);
+          const leader = nemesis.leader();
+          nemesis.crash(nemesis.random.pick(nemesis.others(leader)));
+          nemesis.flood(leader, 300);
+          yield* nemesis.sleep(40_000);
+          nemesis.crash(leader);
+        },
+      };
+      for (const seed of ['1', '2', '3', '4'])
+        expect(runScenario({ scenario, seed }).info.verdict.violations).toEqual([]);
+    });
+
+    it('does not wait for entries that are appended during recovery', () => {
+      const run = openRun({ scenario: { ...slow, durationMs: 60_000 }, seed: '1' });
+      run.runUntil(5 * seconds);
+      const cluster = clusterOf(run);
+      const before = cluster.commitIndex(cluster.leader());
+      new RecoveryDeadline(cluster, 10_000).runUntil(() => false);
+      expect(cluster.commitIndex(cluster.leader())).toBeGreaterThan(before + 10);
+      expect(cluster.world.scheduler.nowNs / seconds).toBeCloseTo(15, 0);
+    });
+
+    it('does not wait forever for a member that keeps restarting', () => {
+      const run = openRun({ scenario: { ...slow, durationMs: 60_000 }, seed: '1' });
+      run.runUntil(5 * seconds);
+      const deadline = new RecoveryDeadline(clusterOf(run), 10_000);
+      let nowS = 5;
+      for (; nowS < 50 && !deadline.hasPassed(); run.runUntil(++nowS * seconds))
+        run.injector.apply(
+          nowS % 2 ? { kind: 'crash', member: 1, mode: 'drop' } : { kind: 'restart', member: 1 },
+        );
+      expect(nowS).toBeLessThan(30);
+    });
+
+    it('does not wait for a backlog that does not shrink', () => {
+      const run = openRun({ scenario: { ...slow, durationMs: 60_000 }, seed: '1' });
+      run.runUntil(5 * seconds);
+      const cluster = clusterOf(run);
+      run.injector.apply({ kind: 'flood', member: cluster.leader(), count: 400 });
+      run.runUntil(6 * seconds);
+      for (const member of [1, 2]) run.injector.apply({ kind: 'pause', member });
+      new RecoveryDeadline(cluster, 10_000).runUntil(() => false);
+      expect(cluster.world.scheduler.nowNs / seconds).toBeCloseTo(16, 0);
+    });
+  });
 
   it('first heals only a random quorum, which differs between seeds', () => {
     const quorums = new Set<string>();

@@ -1,4 +1,5 @@
 /** A cluster of detcd's own etcd, and the routing of its events. */
+import { lastIndex } from '../../../../core/raft/log.ts';
 import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
 import type { Endpoint, World as SharedWorld } from '../../../run/world/world.ts';
 import { BaseCluster } from '../cluster/base_cluster.ts';
@@ -37,6 +38,11 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
     for (const { number } of processes) shared.routes[number] = this;
     for (const { endpoint } of this.clients) shared.routes[endpoint] = this;
     shared.observe(() => this.check());
+  }
+
+  lastIndex(member: number): number {
+    const log = this.process(member).member?.raft?.raftLog;
+    return log === undefined ? 0 : lastIndex(log);
   }
 
   sendRead(via: number, key: string): number {

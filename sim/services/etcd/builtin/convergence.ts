@@ -11,14 +11,13 @@ import type { Cluster } from './cluster.ts';
 import { convergenceTimeoutMs, unguaranteedTimeoutMs } from '../state/limits.ts';
 import { unreadableIn } from '../invariants/ordering_invariants.ts';
 import { convergenceStartNs, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
+import { RecoveryDeadline } from '../cluster/recovery_deadline.ts';
 
 /** Waits for the members to converge. Returns null if they do, and otherwise the difference. */
 export function awaitConvergence(cluster: Cluster): StructuredMessage | null {
   const difference = (): StructuredMessage | null =>
     cluster.disagreement(cluster.copies.lostMembers()) ?? laggingWatchers(cluster);
-  whileWatchersCatchUp(cluster, (untilNs) => {
-    if (difference() !== null) cluster.run(untilNs, () => difference() === null);
-  });
+  whileWatchersCatchUp(cluster, (deadline) => deadline.runUntil(() => difference() === null));
   const diverged = difference() ?? differentHashes(cluster) ?? silentWatch(cluster);
   if (diverged === null) auditAll(cluster);
   return diverged;
@@ -73,11 +72,10 @@ export function laggingWatchers(cluster: Cluster): StructuredMessage | null {
  * Calls `wait` with a deadline one convergence timeout away, and repeats that as long as lagging watchers
  * keep making progress. With some knob values, watchers catch up by only one revision per second.
  */
-function whileWatchersCatchUp(cluster: Cluster, wait: (untilNs: number) => void): void {
-  if (cluster.copies.safetyLostNs >= 0)
-    return wait(cluster.world.scheduler.nowNs + unguaranteedTimeoutMs * nsPerMs);
+function whileWatchersCatchUp(cluster: Cluster, wait: (deadline: RecoveryDeadline) => void): void {
+  if (cluster.copies.safetyLostNs >= 0) return wait(new RecoveryDeadline(cluster, unguaranteedTimeoutMs));
   for (let before = Infinity; ;) {
-    wait(convergenceStartNs(cluster) + convergenceTimeoutMs * nsPerMs);
+    wait(new RecoveryDeadline(cluster, convergenceTimeoutMs, convergenceStartNs(cluster)));
     let behind = 0;
     for (const { member } of runningMembers(cluster)) {
       for (const { state, minRevision } of member.state?.watches.watchers() ?? [])
@@ -101,8 +99,8 @@ function silentWatch(cluster: Cluster): StructuredMessage | null {
     cluster.clients
       .flatMap(({ openWatches }) => openWatches)
       .find((watch) => missingRevision(cluster, watch) > 0);
-  whileWatchersCatchUp(cluster, (untilNs) => {
-    while (scheduler.nowNs < untilNs && silent() !== undefined)
+  whileWatchersCatchUp(cluster, (deadline) => {
+    while (!deadline.hasPassed() && silent() !== undefined)
       cluster.run(scheduler.nowNs + watchPollMs * nsPerMs);
   });
   const watch = silent();

@@ -73,6 +73,9 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
    */
   abstract sendRead(via: number, key: string): number;
 
+  /** Returns the index of the last entry in a member's log, or 0 if it is not known. */
+  abstract lastIndex(member: number): number;
+
   /** Runs the simulation until `untilNs`, or until `stop` returns true. See `World.run`. */
   run(untilNs: number, stop: (() => boolean) | null = null): void {
     this.world.shared.run(untilNs, stop);

@@ -13,6 +13,7 @@ import { finalKey } from '../../../run/workload/partial_workload.ts';
 import type { Script } from '../../../world/script.ts';
 import type { RecordedWatch } from '../clients/call_history.ts';
 import type { BaseCluster } from './base_cluster.ts';
+import { RecoveryDeadline } from './recovery_deadline.ts';
 import { brokenTimeoutMs, clientTimeoutMs, livenessTimeoutMs } from '../state/limits.ts';
 import type { WorkloadClient } from '../workload/scenario.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
@@ -182,7 +183,8 @@ function probeWithReads(
   const { admin, scheduler } = cluster.world;
   const calls: number[] = [];
   const succeeded = (): boolean => calls.some((call) => admin.resultOf(call) === 'ok');
-  for (let passedMs = 0; passedMs < livenessTimeoutMs; passedMs += readEveryMs) {
+  const deadline = new RecoveryDeadline(cluster, livenessTimeoutMs);
+  while (!deadline.hasPassed()) {
     calls.push(...quorum.map((member) => cluster.sendRead(member, finalKey)));
     cluster.run(scheduler.nowNs + readEveryMs * nsPerMs, succeeded);
     if (succeeded()) return null;
@@ -266,12 +268,11 @@ function probeWithClient(
 ): StructuredMessage | null {
   const [client] = cluster.clients;
   if (client === undefined) return msg('progress/no-client', 'there is no client');
-  const { scheduler } = cluster.world;
   // Use at least the default client timeout. Some knob values are shorter than a write takes on slow links.
   client.textOptions = { timeoutMs: Math.max(clientTimeoutMs, cluster.world.knob('clientTimeoutMs')) };
   client.start(finalScript(client.workloadClient, keys));
   const timeoutMs = cluster.isBroken ? brokenTimeoutMs : livenessTimeoutMs;
-  cluster.run(scheduler.nowNs + timeoutMs * nsPerMs, () => client.finished);
+  new RecoveryDeadline(cluster, timeoutMs).runUntil(() => client.finished);
   if (client.finished) return null;
   client.stop();
   const what =

@@ -193,6 +193,10 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     this.process(via).channel.request(via, this.membership.withIds(request), { deadlineNs, cause }, respond);
   }
 
+  lastIndex(member: number): number {
+    return this.traffic.lastIndexOf(member);
+  }
+
   sendRead(via: number, key: string): number {
     if (!this.process(via).serves) return 0;
     const { admin, shared } = this.world;

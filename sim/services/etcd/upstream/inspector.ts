@@ -21,6 +21,7 @@ import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
 import type { ClusterInspector } from '../cluster/instance.ts';
 import { convergenceTimeoutMs, unguaranteedTimeoutMs } from '../state/limits.ts';
 import { convergenceStartNs, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
+import { RecoveryDeadline } from '../cluster/recovery_deadline.ts';
 import { needsCredentials, type UpstreamCluster } from './cluster.ts';
 import type { IssueFilter } from './issue_filter.ts';
 import type { UpstreamMachine } from './machine.ts';
@@ -154,15 +155,14 @@ export class UpstreamInspector implements ClusterInspector {
     const { cluster } = this;
     const { scheduler, invariants } = cluster.world;
     const timeoutMs = cluster.copies.safetyLostNs >= 0 ? unguaranteedTimeoutMs : convergenceTimeoutMs;
-    let endNs = convergenceStartNs(cluster) + timeoutMs * nsPerMs;
+    const deadline = new RecoveryDeadline(cluster, timeoutMs, convergenceStartNs(cluster));
     let difference = this.findDifference();
-    while (difference !== null && scheduler.nowNs < endNs) {
+    while (difference !== null && !deadline.hasPassed()) {
       const { position } = difference;
       cluster.run(scheduler.nowNs + pollNs);
       difference = this.findDifference();
       // With small batches, a watch may catch up by only ten revisions a second.
-      if (position !== undefined && (difference?.position ?? position) !== position)
-        endNs = scheduler.nowNs + timeoutMs * nsPerMs;
+      if (position !== undefined && (difference?.position ?? position) !== position) deadline.restart();
     }
     if (difference?.isCorruption !== true) return difference?.description ?? null;
     invariants.violate('equalHashes', difference.description, cluster.members);

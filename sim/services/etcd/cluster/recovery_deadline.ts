@@ -1,0 +1,74 @@
+import { nsPerMs } from '../../../../core/limits.ts';
+import type { BaseCluster } from './base_cluster.ts';
+
+/**
+ * The deadline of a step of the recovery phase. It restarts whenever the backlog shrinks. The backlog is
+ * the entries that were in some log when the step began, and that a member has yet to append or apply.
+ *
+ * No fixed time is enough for a backlog: with some knob values, the leader replicates one entry per round
+ * trip. Later entries do not count, so a cluster that is busy without recovering still misses the deadline.
+ */
+export class RecoveryDeadline {
+  private readonly cluster: BaseCluster;
+  private readonly timeoutNs: number;
+  private readonly lastIndex: number;
+  private lastBacklog: number;
+  /**
+   * By how much more the backlog may shrink. It grows again if a member restarts or truncates its log, and a
+   * member that does so forever must not postpone the deadline forever.
+   */
+  private allowance: number;
+  private endNs: number;
+
+  constructor(cluster: BaseCluster, timeoutMs: number, startNs = cluster.world.scheduler.nowNs) {
+    this.cluster = cluster;
+    this.timeoutNs = timeoutMs * nsPerMs;
+    this.endNs = startNs + this.timeoutNs;
+    // A cluster that is not required to recover gets no extra time.
+    const mustRecover = !cluster.isBroken && cluster.copies.safetyLostNs < 0;
+    this.lastIndex = mustRecover ? Math.max(0, ...cluster.members.map((each) => cluster.lastIndex(each))) : 0;
+    this.lastBacklog = this.backlog();
+    this.allowance = 2 * this.lastIndex * cluster.members.length;
+  }
+
+  /** Whether the time is up, for a step that polls. */
+  hasPassed(): boolean {
+    this.observeBacklog();
+    return this.cluster.world.scheduler.nowNs >= this.endNs;
+  }
+
+  /** Allows at least the whole timeout from now. */
+  restart(): void {
+    this.endNs = Math.max(this.endNs, this.cluster.world.scheduler.nowNs + this.timeoutNs);
+  }
+
+  /** Runs the simulation until `isDone` returns true, or the time is up. */
+  runUntil(isDone: () => boolean): void {
+    // With a stop condition, the clock stays at the last event, so it may never reach the deadline itself.
+    while (!isDone() && this.cluster.world.scheduler.nextNs <= this.endNs)
+      this.cluster.run(this.endNs, () => {
+        this.observeBacklog();
+        return isDone();
+      });
+  }
+
+  private observeBacklog(): void {
+    const backlog = this.backlog();
+    if (backlog < this.lastBacklog && this.allowance > 0) {
+      this.allowance -= this.lastBacklog - backlog;
+      this.restart();
+    }
+    this.lastBacklog = backlog;
+  }
+
+  /** Counts the appends and the applies that are left, over all members. */
+  private backlog(): number {
+    const { cluster, lastIndex } = this;
+    let count = 0;
+    for (const { member, number } of cluster.processes) {
+      count += Math.max(0, lastIndex - cluster.lastIndex(number));
+      count += Math.max(0, lastIndex - (member?.appliedIndex ?? 0));
+    }
+    return count;
+  }
+}
