@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { drawQuorum } from '../../sim/services/etcd/cluster/recovery.ts';
+import { drawQuorum, Recovery } from '../../sim/services/etcd/cluster/recovery.ts';
 import { RecoveryDeadline } from '../../sim/services/etcd/cluster/recovery_deadline.ts';
 import { explainNoProgress } from '../../sim/services/etcd/builtin/liveness.ts';
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
@@ -263,6 +263,24 @@ describe('the recovery phase', () => {
       new RecoveryDeadline(cluster, 10_000).runUntil(() => false);
       expect(cluster.world.scheduler.nowNs / seconds).toBeCloseTo(16, 0);
     });
+  });
+
+  it('stops probing with reads if no member can start', () => {
+    const scenario: EtcdScenario = {
+      ...calm,
+      clients: 0,
+      durationMs: 3000,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(2000);
+        for (const member of [1, 2, 3]) nemesis.crash(member);
+      },
+    };
+    const run = openRun({ scenario, seed: '1' });
+    run.runUntil(3 * seconds);
+    const checks = { awaitConvergence: () => null, explainNoProgress: () => [] };
+    const recovery = new Recovery(clusterOf(run), checks);
+    recovery.finalReads();
+    expect(recovery.result?.stalled).toMatchObject({ messageId: 'progress/no-read' });
   });
 
   it('first heals only a random quorum, which differs between seeds', () => {

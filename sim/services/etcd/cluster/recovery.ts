@@ -186,8 +186,11 @@ function probeWithReads(
   const deadline = new RecoveryDeadline(cluster, livenessTimeoutMs);
   while (!deadline.hasPassed()) {
     calls.push(...quorum.map((member) => cluster.sendRead(member, finalKey)));
-    cluster.run(scheduler.nowNs + readEveryMs * nsPerMs, succeeded);
+    const { nowNs } = scheduler;
+    cluster.run(nowNs + readEveryMs * nsPerMs, succeeded);
     if (succeeded()) return null;
+    // With a stop condition, only events advance the clock. There are none if every member is down.
+    if (scheduler.nowNs === nowNs) cluster.run(nowNs + readEveryMs * nsPerMs);
   }
   return msg('progress/no-read', 'no member could serve a read {within} {when}; {leadership}', {
     within,
