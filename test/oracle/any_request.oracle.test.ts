@@ -149,8 +149,8 @@ async function responseTo(session: GrpcSession, kind: RequestKind, bytes: Uint8A
   if (status !== 0) return status === 13 ? 'unreadable' : `${status} ${message}`;
   return JSON.stringify(decodeResponse(kind, body), (name, value: unknown) => {
     if (name === 'header') return { revision: (value as { readonly revision: number }).revision };
-    // Sort the alarms, because etcd lists them in the random order of a Go map.
-    if (name === 'alarms')
+    // Sort the alarms and a lease's keys, because etcd lists them in the random order of a Go map.
+    if (name === 'alarms' || name === 'keys')
       return (value as readonly unknown[]).map((each) => JSON.stringify(each, plain)).toSorted();
     return name === 'TTL' ? 'seconds' : plain(name, value);
   });
