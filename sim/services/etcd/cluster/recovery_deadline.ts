@@ -14,8 +14,8 @@ export class RecoveryDeadline {
   private readonly lastIndex: number;
   private lastBacklog: number;
   /**
-   * By how much more the backlog may shrink. It grows again if a member restarts or truncates its log, and a
-   * member that does so forever must not postpone the deadline forever.
+   * How many more appends and applies may restart the deadline. The backlog grows again if a member restarts
+   * or truncates its log, and a member that does so forever must not postpone the deadline forever.
    */
   private allowance: number;
   private endNs: number;
