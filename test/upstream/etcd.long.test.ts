@@ -76,6 +76,30 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(repairs).toBeGreaterThan(0);
   });
 
+  it('gets the time to commit a backlog at one entry per round trip', () => {
+    const scenario: EtcdScenario = {
+      name: 'backlog',
+      description: 'The leader is flooded a second before the recovery phase.',
+      machines: { etcd: etcd({ members: 3, version: '3.6', messageBytesMax: 1, inflightMessagesMax: 1 }) },
+      links: { delayMinNs: 60e6, delayMeanNs: 1e6 },
+      clients: 1,
+      durationMs: 17_000,
+      *workload(client) {
+        for (let n = 0; !client.over; n++) {
+          yield* client.put('key', `${n}`);
+          yield* client.sleep(20);
+        }
+      },
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(16_000 - nemesis.nowNs / 1e6);
+        nemesis.flood(nemesis.leader(), 400);
+      },
+    };
+    expect(
+      violatedIn(runScenario({ scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' }).info),
+    ).toEqual([]);
+  });
+
   it('says which checks and faults are not applicable', () => {
     const given = { machines: { etcd: etcd({ version: '3.6', pageBytes: 1024 }) }, durationMs: 2000 };
     const { verdict, warnings } = runScenario({

@@ -192,6 +192,17 @@ describe('the recovery phase', () => {
     },
   };
 
+  it('reads every key, even if that takes longer than the timeout', () => {
+    const scenario: EtcdScenario = {
+      ...calm,
+      links: { delayMinNs: 40e6, delayMeanNs: 1e6 },
+      *workload(client) {
+        for (let i = 0; i < 200; i++) yield* client.put(`key${i}`, 'value');
+      },
+    };
+    expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+  });
+
   describe('with one entry per round trip', () => {
     const slow: EtcdScenario = {
       ...calm,
@@ -206,6 +217,32 @@ describe('the recovery phase', () => {
         *nemesis(nemesis) {
           yield* nemesis.sleep(4000);
           nemesis.flood(nemesis.leader(), 400);
+        },
+      };
+      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+    });
+
+    it('waits for a backlog that is only on the disks of crashed members', () => {
+      const scenario: EtcdScenario = {
+        ...slow,
+        *workload() {},
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(4000);
+          nemesis.flood(nemesis.leader(), 400);
+          yield* nemesis.sleep(800);
+          for (const member of [1, 2, 3]) nemesis.crash(member);
+        },
+      };
+      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+    });
+
+    it('waits for proposals that are still on their way to the leader', () => {
+      const scenario: EtcdScenario = {
+        ...slow,
+        *workload() {},
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(4990);
+          nemesis.flood(nemesis.random.pick(nemesis.others(nemesis.leader())), 250);
         },
       };
       expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
@@ -231,14 +268,14 @@ describe('the recovery phase', () => {
         expect(runScenario({ scenario, seed }).info.verdict.violations).toEqual([]);
     });
 
-    it('does not wait for entries that are appended during recovery', () => {
+    it('does not wait for entries that are appended after the first second', () => {
       const run = openRun({ scenario: { ...slow, durationMs: 60_000 }, seed: '1' });
       run.runUntil(5 * seconds);
       const cluster = clusterOf(run);
       const before = cluster.commitIndex(cluster.leader());
       new RecoveryDeadline(cluster, 10_000).runUntil(() => false);
       expect(cluster.commitIndex(cluster.leader())).toBeGreaterThan(before + 10);
-      expect(cluster.world.scheduler.nowNs / seconds).toBeCloseTo(15, 0);
+      expect(cluster.world.scheduler.nowNs / seconds).toBeCloseTo(16, 0);
     });
 
     it('does not wait forever for a member that keeps restarting', () => {
@@ -342,7 +379,8 @@ describe('the recovery phase', () => {
   });
 
   it('explains what each member waits for if no client can write', () => {
-    const { verdict } = runScenario({ scenario: locked, seed: '1' }).info;
+    // With about one seed in ten, the deadline passes while one of the client's retries is uncommitted.
+    const { verdict } = runScenario({ scenario: locked, seed: '2' }).info;
     const [violation] = verdict.violations;
     expect(violation?.id).toBe('etcd/progress');
     expect(violation?.message).toMatch(

@@ -273,9 +273,14 @@ function probeWithClient(
   if (client === undefined) return msg('progress/no-client', 'there is no client');
   // Use at least the default client timeout. Some knob values are shorter than a write takes on slow links.
   client.textOptions = { timeoutMs: Math.max(clientTimeoutMs, cluster.world.knob('clientTimeoutMs')) };
-  client.start(finalScript(client.workloadClient, keys));
   const timeoutMs = cluster.isBroken ? brokenTimeoutMs : livenessTimeoutMs;
-  new RecoveryDeadline(cluster, timeoutMs).runUntil(() => client.finished);
+  const deadline = new RecoveryDeadline(cluster, timeoutMs);
+  // The workload may have used any number of keys, so no fixed time is enough to read them all.
+  const onRead = (): void => {
+    if (!cluster.isBroken) deadline.restart();
+  };
+  client.start(finalScript(client.workloadClient, keys, onRead));
+  deadline.runUntil(() => client.finished);
   if (client.finished) return null;
   client.stop();
   const what =
@@ -302,7 +307,7 @@ function describeLeadership(cluster: BaseCluster): StructuredMessage {
 /**
  * Writes one key, then reads all keys, so that the history shows whether every acknowledged write survived.
  */
-function* finalScript(client: WorkloadClient, keys: readonly string[]): Script {
+function* finalScript(client: WorkloadClient, keys: readonly string[], onRead: () => void): Script {
   for (;;) {
     const put = yield* client.put(finalKey, 'done');
     if (put.status === 'ok') break;
@@ -314,6 +319,7 @@ function* finalScript(client: WorkloadClient, keys: readonly string[]): Script {
       if (got.status === 'ok') break;
       yield* client.sleep(100);
     }
+    onRead();
   }
 }
 
