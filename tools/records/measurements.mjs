@@ -79,7 +79,7 @@ export const measurements = {
     table: aligned('Directory', 'Found', 'Unseen', 'No difference', 'Never reached', 'Score'),
   },
   soak: {
-    command: 'npx detcd swarm --seeds 5000 --from 920001',
+    command: 'npx detcd swarm --seeds 5000 --from 940001',
     lines: [/^ {2}goals .*/gm, /^ {2}canary .*/gm, /^PASSED .*/gm],
   },
   guided: {
