@@ -13,12 +13,12 @@ export const clientTimeoutMs = 1500;
 
 /**
  * In the recovery phase, the cluster must accept a write within this time. Without faults, etcd elects a
- * leader within 2 s. `RecoveryDeadline` extends it for a backlog.
+ * leader within 2 s. `RecoveryDeadline` extends this timeout for a backlog.
  */
 export const livenessTimeoutMs = 20_000;
 /**
  * After the recovery phase's write has succeeded, all members must have applied the same entries within this
- * time. `RecoveryDeadline` extends it for a backlog.
+ * time. `RecoveryDeadline` extends this timeout for a backlog.
  */
 export const convergenceTimeoutMs = 10_000;
 /**
