@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { withCompiled } from './test/compiled.ts';
 // Looks for etcd before the workers start, so that a missing binary is reported only once.
 import './test/etcd_process.ts';
+import { separateSuites, TierReporter, tiers } from './test/tiers.ts';
 import { patientExpect } from './test/timeouts.ts';
 
 // Tests compare paths with real ones. The temporary directory is behind a link on macOS, and may have a short
@@ -16,17 +17,9 @@ const execArgv = process.versions.node.startsWith('20.') ? ['--interrupt-budget=
 export default withCompiled({
   test: {
     include: ['test/**/*.test.ts'],
-    // These are separate suites: test:browser, test:engines, test:long, test:oracle, test:package, release.
-    exclude: [
-      'test/browser/**',
-      'test/long/**',
-      'test/package/**',
-      'test/release/**',
-      'test/**/*.engine.test.ts',
-      'test/**/*.long.test.ts',
-      'test/**/*.oracle.test.ts',
-      'node_modules/**',
-    ],
+    exclude: [...separateSuites, 'test/**/*.long.test.ts', 'test/long/**'],
+    tags: tiers.map((tier) => ({ ...tier, ...(tier.name === 'long' && { skip: true }) })),
+    reporters: [new TierReporter()],
     setupFiles: ['test/seed.ts'],
     // Timeouts detect hangs. They must not measure speed, because the machine may be busy.
     testTimeout: 120_000,

@@ -1,12 +1,11 @@
 /** Scales the tests by tier: a little in `npm test`, and everything in `npm run test:long`. */
-import { it } from 'vitest';
 
 /** The number of cases for every property test, if the user has set one. */
 const given = process.env['DETCD_RUNS'];
 
 /**
- * Whether the thorough test suite is running. test/long/vitest.config.ts sets the variable, and includes
- * every test file that uses this module. `npm run test:full` also sets it for the oracle tests.
+ * Whether the thorough test suite is running. test/long/vitest.config.ts sets the variable.
+ * `npm run test:full` also sets it for the oracle tests.
  */
 export const isThorough = process.env['DETCD_THOROUGH'] === '1';
 
@@ -18,9 +17,6 @@ export function runs(few: number, many: number): number {
   if (given !== undefined) return Number(given);
   return isThorough ? many : few;
 }
-
-/** Declares a test that `npm test` skips and `npm run test:long` runs. Use it like `it`. */
-export const itLong: ReturnType<typeof it.runIf> = it.runIf(isThorough);
 
 /**
  * Returns the rows of a table to test: all of them in the thorough suite, and otherwise those that `quick`

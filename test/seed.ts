@@ -1,4 +1,4 @@
-/** Randomized tests draw from one seed: 1 in the merge gate, a fresh one in `npm run test:full`. */
+/** Randomized tests draw from one seed: 1 by default, and a new one in each nightly run. */
 import * as fc from 'fast-check';
 
 /**

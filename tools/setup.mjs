@@ -2,10 +2,15 @@
 // dependencies. This module imports no package, because it runs before any is installed.
 import { spawnSync } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
+
+/** The user's cache, which all clones and projects share. */
+export const cacheDirectory =
+  process.env.DETCD_CACHE_DIR || join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'detcd');
 
 /** The build needs `require` of ES modules, which Node 21 and early versions of 22 lack. */
 export function requireNode() {

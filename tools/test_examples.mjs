@@ -7,6 +7,5 @@ import { install, root, run } from './setup.mjs';
 await build('program', 'report');
 const cwd = join(root, 'examples');
 install(cwd);
-run(process.execPath, [join(cwd, 'node_modules/vitest/vitest.mjs'), 'run', ...process.argv.slice(2)], {
-  cwd,
-});
+const vitest = [join(cwd, 'node_modules/vitest/vitest.mjs'), 'run', '--config=shrinking.config.js'];
+run(process.execPath, [...vitest, ...process.argv.slice(2)], { cwd });

@@ -29,6 +29,7 @@ const entrySchema = z.object({
   summary: z.string(),
   /** The report of a failing seed, relative to the index. */
   report: z.string().optional(),
+  seed: z.string().optional(),
 });
 
 type IndexEntry = z.infer<typeof entrySchema>;
@@ -41,6 +42,8 @@ export interface TestOutcome {
   readonly summary: string;
   /** The path of the failing seed's report. */
   readonly report?: string | undefined;
+  /** The seed that found the bug, in a test with `finds`. */
+  readonly seed?: string;
 }
 
 /** Identifies a test. */

@@ -106,7 +106,7 @@ export async function runSimTest(
   given: object,
   testPath: string,
   context: Partial<TestContext> = {},
-): Promise<string> {
+): Promise<TestOutcome> {
   const test = new RunningTest(loader, name, options, given, testPath, {
     runner: 'vitest',
     fullName: name,
@@ -191,7 +191,7 @@ class RunningTest {
     });
   }
 
-  async run(): Promise<string> {
+  async run(): Promise<TestOutcome> {
     const { name, seeds, options, workers } = this;
     if (this.seedCount === 0) {
       if (seeds.shard.count === 1 || (options.seeds === 0 && this.stored.seeds.length === 0))
@@ -199,7 +199,7 @@ class RunningTest {
           `there is nothing to run: \`seeds\` is 0, and ${this.stored.path} has no seeds for this test`,
         );
       printOut(`SKIPPED ${name}: other shards have all of its seeds\n`);
-      return 'Other shards have all of its seeds.';
+      return { status: 'passed', summary: 'Other shards have all of its seeds.' };
     }
     const { passes, failure, isTimedOut, changed } = await searchSeeds({
       ...seeds,
@@ -224,9 +224,9 @@ class RunningTest {
       throw new SimTestError(
         `the test timed out after ${plural(this.finishedCount, 'seed')}: raise \`timeoutMs\`, or set \`timeMs\``,
       );
-    if (failure === undefined) return this.confirmPass(passes);
+    if (failure === undefined) return { status: 'passed', summary: this.confirmPass(passes) };
     if (failure.problem === null && isSought(failure.file.info.verdict, options))
-      return `Seed ${failure.seed} found the known bug.`;
+      return { status: 'passed', summary: `Seed ${failure.seed} found the known bug.`, seed: failure.seed };
     throw this.errorFor(failure);
   }
 

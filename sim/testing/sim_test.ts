@@ -130,9 +130,8 @@ export function simTestOf(
       try {
         if (options.file !== undefined && runner !== 'jest')
           await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
-        record({
-          status: 'passed',
-          summary: await runSimTest(loader, name, options, scenario, testPath, {
+        record(
+          await runSimTest(loader, name, options, scenario, testPath, {
             runner,
             fullName,
             occurrence,
@@ -141,7 +140,7 @@ export function simTestOf(
             modules: modules ?? readModules?.(testPath),
             reportCoverage: coverageReporter?.() ?? nodeCoverageReporter(),
           }),
-        });
+        );
       } catch (error) {
         record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
         if (error instanceof SimTestError || error instanceof UsageError) setStack(error, frame, runner);

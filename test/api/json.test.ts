@@ -219,7 +219,7 @@ describe('the JSON reader', () => {
     );
   });
 
-  it('refuses what JSON.parse refuses', () => {
+  it('refuses what JSON.parse refuses', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(
         fc.json({ maxDepth: 2 }),

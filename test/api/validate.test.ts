@@ -122,7 +122,7 @@ describe('a txn with thousands of operations', () => {
     return txn([...all, ...more]);
   };
   // A duplicate-key check that takes quadratic time would block the member for seconds on this txn.
-  it('is validated quickly', () => {
+  it('is validated quickly', { tags: 'slow' }, () => {
     expect(validateRequest(wide([]))).toBeNull();
     expect(validateRequest(wide([put('p0.0.0')]))).toBe(errors.duplicateKey);
     expect(validateRequest(wide([put('d0.0.0y')]))).toBe(errors.duplicateKey);

@@ -162,7 +162,7 @@ describe('requests on the wire', () => {
     });
   });
 
-  it('are decoded and applied at any nesting depth', () => {
+  it('are decoded and applied at any nesting depth', { tags: 'slow' }, () => {
     const { request } = decodeRaftRequest(deepTxn(30_000));
     if (request.kind !== 'txn') throw new Error(`expected a txn, found ${request.kind}`);
     expect(growthBytes(request)).toBeGreaterThan(0);

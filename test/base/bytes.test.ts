@@ -19,13 +19,17 @@ const longBytes = Buffer.from(longText).toString('latin1') as ByteString;
 it.each([
   ['fromText', () => fromText(longText), longBytes],
   ['toText', () => toText(longBytes), longText],
-] as const)('%s needs only a few bytes for each character of a long text', (_, convert, expected) => {
-  const before = process.memoryUsage().heapUsed;
-  const result = convert();
-  // The limit leaves room for the garbage in V8's young generation.
-  expect(process.memoryUsage().heapUsed - before).toBeLessThan(20 * longText.length);
-  expect(result === expected).toBe(true);
-});
+] as const)(
+  '%s needs only a few bytes for each character of a long text',
+  { tags: 'slow' },
+  (_, convert, expected) => {
+    const before = process.memoryUsage().heapUsed;
+    const result = convert();
+    // The limit leaves room for the garbage in V8's young generation.
+    expect(process.memoryUsage().heapUsed - before).toBeLessThan(20 * longText.length);
+    expect(result === expected).toBe(true);
+  },
+);
 
 it('copyBytes copies exactly the requested range, short or long', () => {
   const bytes = Uint8Array.from({ length: 300 }, (_, i) => i % 251);

@@ -1,12 +1,12 @@
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { root } from '../tidy/sources.ts';
-import { itLong } from '../runs.ts';
 
 const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
 
-itLong(
+it(
   'the verdict benchmark ends a busy process at its CPU budget, and keeps the exit code of another',
+  { tags: 'long' },
   () => {
     const script = `const { measure } = await import('./tools/verdict/measure.mjs');
 const results = [await measure('.', ['-e', 'for (;;);'], { cpuSecondsMax: 0.5 }), await measure('.', ['-e', 'process.exit(3)'])];
@@ -21,7 +21,7 @@ console.log(JSON.stringify(results));`;
 it.each([
   [['speed'], 'there is no part "speed"'],
   [['--against', 'no-such-commit'], '--against no-such-commit: expected a commit'],
-])('the verdict benchmark refuses %j', (args, problem) => {
+])('the verdict benchmark refuses %j', { tags: 'slow' }, (args, problem) => {
   expect(node('tools/verdict/main.mjs', ...args)).toMatchObject({
     status: 2,
     stderr: expect.stringContaining(problem),

@@ -16,7 +16,7 @@ import type {
 import { searchByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { anyClientRequest } from '../../sim/services/etcd/workload/any_request.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { itLong, runs } from '../runs.ts';
+import { runs } from '../runs.ts';
 import { AuthBench } from '../store/auth/support.ts';
 import { changed, describeSensitivity, type Mutant } from './mutants.ts';
 
@@ -110,7 +110,7 @@ describeSensitivity('users, roles and permissions', {
   },
 });
 
-itLong('blames the wrong response in a long history, not the last one', () => {
+it('blames the wrong response in a long history, not the last one', { tags: 'long' }, () => {
   const [model] = realHistory(0, 1) as [AuthOperation];
   const input = { user: null, request: { kind: 'put', put: { key: fromText('a') } } } as const;
   const history = Array.from({ length: 9000 }, (_, id): AuthOperation => {

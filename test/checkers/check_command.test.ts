@@ -16,7 +16,6 @@ import { bin, detcdHere } from '../cli/run_here.ts';
 import { drawFrom } from './linearizability/histories.ts';
 import { writeJsonLines } from './plain_history.ts';
 import { realStoreHistory } from './store/real_store.ts';
-import { itLong } from '../runs.ts';
 
 let folder = '';
 const file = (name: string): string => join(folder, name);
@@ -164,7 +163,7 @@ describe('detcd check FILE...', () => {
     expect(json.total).toEqual({ passed: 1, failed: 1, inconclusive: 0, refused: 0 });
   });
 
-  itLong('stops an endless search at the memory or time limit', () => {
+  it('stops an endless search at the memory or time limit', { tags: 'long' }, () => {
     const event = (type: string, process: number, f: string, value: string): string =>
       `{:process ${process}, :type :${type}, :f :${f}, :key "k", :value ${value}}`;
     // Concurrent appends, and a get whose result no order explains.
@@ -230,7 +229,7 @@ describe('detcd check of several files', () => {
 });
 
 describe('detcd check of unusual files', () => {
-  itLong('reads standard input and pipes, compressed or not', () => {
+  it('reads standard input and pipes, compressed or not', { tags: 'long' }, () => {
     // Write more than a pipe buffers, so that the pause comes while the reader is running.
     const slowly = `(cat "$0"; yes '' | head -c 70000; sleep 0.05)`;
     for (const [writer, packed, name] of [
@@ -255,7 +254,7 @@ describe('detcd check of unusual files', () => {
     expect(detcdHere('check', file('huge')).err).toContain('expected a file of less than 2 GiB, found more');
   });
 
-  itLong('reports where a history outgrows the heap', () => {
+  it('reports where a history outgrows the heap', { tags: 'long' }, () => {
     const pair = '0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n';
     writeFileSync(file('long.txt'), pair.repeat(300_000));
     const args = ['--max-old-space-size=100', bin, 'check', file('long.txt')];
@@ -283,7 +282,7 @@ describe('detcd check of unusual files', () => {
 });
 
 describe('detcd run --history', () => {
-  it('writes a history that detcd check accepts, by revisions and by values', () => {
+  it('writes a history that detcd check accepts, by revisions and by values', { tags: 'slow' }, () => {
     const path = file('run.jsonl');
     const args = [
       'run',

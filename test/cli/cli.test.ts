@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { type CliResult, bin, detcdHere, detcdIn } from './run_here.ts';
 import { commands } from '../../cli/command_line.ts';
-import { itLong } from '../runs.ts';
 import { project } from '../runtimes/node/project.ts';
 
 let folder = '';
@@ -25,7 +24,7 @@ const idleScenario =
 const short = ['--members', '3', '--clients', '2', '--duration', '3s'];
 
 describe('detcd', () => {
-  it('prints help without arguments, with --help, and for each command', () => {
+  it('prints help without arguments, with --help, and for each command', { tags: 'slow' }, () => {
     expect(detcd().code).toBe(2);
     expect(detcdHere('--help')).toMatchObject({ code: 0, err: '' });
     for (const { name: command } of commands.filter(({ name }) => name !== 'ctl')) {
@@ -50,49 +49,57 @@ describe('detcd', () => {
     for (const name of names) expect(out).toContain(name);
   });
 
-  it('runs a scenario, writes a trace and a report, and prints the reproduce command', () => {
-    const { code, out, err } = detcd('run', 'leader-isolated', '--seed', '3', ...short, '--out', 'first');
-    expect(err).toBe('');
-    expect(code).toBe(0);
-    expect(out).toContain('PASSED');
-    const reproduce = /reproduce\s+npx detcd (.*)/.exec(out)?.[1] ?? '';
-    const digest = /digest ([0-9a-f]{16})/.exec(out)?.[1] ?? 'none';
-    const repeated = detcd(...reproduce.split(' '), '--no-out', '--json');
-    expect((JSON.parse(repeated.out) as { digest: string }).digest).toBe(digest);
-    const page = readFileSync(join(folder, 'first', 'report.html'), 'utf8');
-    expect(page).toContain(readFileSync(join(folder, 'first', 'trace.detcd')).toString('base64'));
-  });
+  it(
+    'runs a scenario, writes a trace and a report, and prints the reproduce command',
+    { tags: 'slow' },
+    () => {
+      const { code, out, err } = detcd('run', 'leader-isolated', '--seed', '3', ...short, '--out', 'first');
+      expect(err).toBe('');
+      expect(code).toBe(0);
+      expect(out).toContain('PASSED');
+      const reproduce = /reproduce\s+npx detcd (.*)/.exec(out)?.[1] ?? '';
+      const digest = /digest ([0-9a-f]{16})/.exec(out)?.[1] ?? 'none';
+      const repeated = detcd(...reproduce.split(' '), '--no-out', '--json');
+      expect((JSON.parse(repeated.out) as { digest: string }).digest).toBe(digest);
+      const page = readFileSync(join(folder, 'first', 'report.html'), 'utf8');
+      expect(page).toContain(readFileSync(join(folder, 'first', 'trace.detcd')).toString('base64'));
+    },
+  );
 
-  itLong('explains an injected bug, and both the reproduce command and the trace fail again', () => {
-    const first = detcd(
-      'run',
-      'power-failure',
-      '--seed',
-      '2',
-      '--members',
-      '3',
-      '--duration',
-      '15s',
-      '--bug',
-      'respond-before-fsync',
-      '--out',
-      'red',
-    );
-    expect(first.code).toBe(1);
-    // The seed decides which check fails first. Whitespace is normalized to ignore line wrapping.
-    const output = first.out.replaceAll(/\s+/g, ' ');
-    expect(output).toMatch(/(history\/linearizability|raft\/commit-quorum): .* FAILED \1/);
-    const reproduce = /reproduce\s+npx detcd (.*)/.exec(first.out)?.[1] ?? '';
-    const second = detcdHere(...reproduce.split(' '), '--no-out');
-    expect(second.code).toBe(1);
-    const digest = /digest ([0-9a-f]{16})/;
-    expect(digest.exec(second.out)?.[1]).toBe(digest.exec(first.out)?.[1]);
-    const replayed = detcdHere('replay', join(folder, 'red', 'trace.detcd'));
-    expect(replayed.code).toBe(1);
-    expect(replayed.out).toContain('identical to');
-  });
+  it(
+    'explains an injected bug, and both the reproduce command and the trace fail again',
+    { tags: 'long' },
+    () => {
+      const first = detcd(
+        'run',
+        'power-failure',
+        '--seed',
+        '2',
+        '--members',
+        '3',
+        '--duration',
+        '15s',
+        '--bug',
+        'respond-before-fsync',
+        '--out',
+        'red',
+      );
+      expect(first.code).toBe(1);
+      // The seed decides which check fails first. Whitespace is normalized to ignore line wrapping.
+      const output = first.out.replaceAll(/\s+/g, ' ');
+      expect(output).toMatch(/(history\/linearizability|raft\/commit-quorum): .* FAILED \1/);
+      const reproduce = /reproduce\s+npx detcd (.*)/.exec(first.out)?.[1] ?? '';
+      const second = detcdHere(...reproduce.split(' '), '--no-out');
+      expect(second.code).toBe(1);
+      const digest = /digest ([0-9a-f]{16})/;
+      expect(digest.exec(second.out)?.[1]).toBe(digest.exec(first.out)?.[1]);
+      const replayed = detcdHere('replay', join(folder, 'red', 'trace.detcd'));
+      expect(replayed.code).toBe(1);
+      expect(replayed.out).toContain('identical to');
+    },
+  );
 
-  it('replays a trace to the same digest, gzipped or not', () => {
+  it('replays a trace to the same digest, gzipped or not', { tags: 'slow' }, () => {
     detcdHere('run', 'rolling-restart', ...short, '--out', join(folder, 'replayed'));
     const trace = join(folder, 'replayed', 'trace.detcd');
     const { code, out } = detcdHere('replay', trace);
@@ -104,7 +111,7 @@ describe('detcd', () => {
     ).toBe(true);
   });
 
-  itLong('checks determinism in one process and across two', () => {
+  it('checks determinism in one process and across two', { tags: 'long' }, () => {
     const { code, out } = detcd('check', '--determinism', 'crash-storm', '--seed', '5', ...short, '--json');
     expect(code).toBe(0);
     const { same, digests } = JSON.parse(out) as { same: boolean; digests: Record<string, string> };
@@ -112,12 +119,12 @@ describe('detcd', () => {
     expect(new Set(Object.values(digests)).size).toBe(1);
   });
 
-  itLong('checks the determinism of a scenario whose file prints', () => {
+  it('checks the determinism of a scenario whose file prints', { tags: 'long' }, () => {
     const own = project({ 'prints.mjs': `console.log('loaded'); ${idleScenario}` });
     expect(detcdIn(own, 'check', '--determinism', './prints.mjs')).toMatchObject({ code: 0, err: '' });
   });
 
-  itLong('exits quietly when the reader of its output closes the pipe', () => {
+  it('exits quietly when the reader of its output closes the pipe', { tags: 'long' }, () => {
     // The output must exceed a pipe's buffer, so that the command is still writing when `head` exits.
     expect(detcdHere('bugs', '--json').out.length).toBeGreaterThan(70_000);
     const line = `"${process.execPath}" "${bin}" bugs --json | head -c 1`;
@@ -125,20 +132,24 @@ describe('detcd', () => {
     expect({ stdout, stderr }).toEqual({ stdout: '{', stderr: '' });
   });
 
-  itLong('waits for a slow reader of its output', () => {
+  it('waits for a slow reader of its output', { tags: 'long' }, () => {
     const line = `"${process.execPath}" "${bin}" bugs --json | (read first; sleep 3; echo "$first"; cat)`;
     expect(spawnSync('sh', ['-c', line], { encoding: 'utf8' }).stdout).toBe(detcdHere('bugs', '--json').out);
   });
 
-  itLong.each([
+  it.each([
     ['a service', '', 2, 'detcd init'],
     ['a scenario', idleScenario, 0, 'PASSED'],
-  ])('exits after it has loaded %s that leaves a server listening', (_, rest, code, text) => {
-    const listen = "import net from 'node:net'; net.createServer().listen(0, '127.0.0.1');";
-    const result = detcdIn(project({ 'listens.mjs': listen + rest }), 'run', './listens.mjs');
-    expect(result.out + result.err).toContain(text);
-    expect(result.code).toBe(code);
-  });
+  ])(
+    'exits after it has loaded %s that leaves a server listening',
+    { tags: 'long' },
+    (_, rest, code, text) => {
+      const listen = "import net from 'node:net'; net.createServer().listen(0, '127.0.0.1');";
+      const result = detcdIn(project({ 'listens.mjs': listen + rest }), 'run', './listens.mjs');
+      expect(result.out + result.err).toContain(text);
+      expect(result.code).toBe(code);
+    },
+  );
 
   it.each([
     [['frobnicate'], "unknown command 'frobnicate'\n`detcd --help` lists the commands."],

@@ -1,12 +1,16 @@
 /** The docs as a website. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DocsSite } from '../../cli/docs/site.ts';
+import { readViewerFile } from '../../cli/shared/viewer_files.ts';
 import { deadLinks } from '../../tools/site/dead_links.mjs';
+import { root } from '../tidy/sources.ts';
 
 const site = await DocsSite.read();
 const textOf = async (path: string): Promise<string> => String(await site.file(path));
 
-it('has no dead link, anchor or picture', async () => {
+it('has no dead link, anchor or picture', { tags: 'slow' }, async () => {
   const files = await Promise.all(
     site.paths.map(async (path) => [path, await site.file(path)] as [string, Buffer]),
   );
@@ -55,4 +59,12 @@ it('reserves the anchor that a heading of the API reference names', async () => 
 it('treats HTML in a document as text, and numbers repeated headings', async () => {
   const own = await DocsSite.read(new Map([['docs/own.md', '# Own\n\n## Twice\n\n<NAME> x\n\n## Twice']]));
   expect(String(await own.file('docs/own.html'))).toMatch(/id="twice"[^]*&lt;NAME>[^]*id="twice-1"/);
+});
+
+it('serves every page of the docs that the start page links to', { tags: 'slow' }, async () => {
+  const source = readFileSync(join(root, 'viz/page/start_page.ts'), 'utf8');
+  const paths = [...source.matchAll(/docsLink\('([^']+)'/g)].map(([, page]) => `/docs/${page}.html`);
+  expect(paths.length).toBeGreaterThan(3);
+  const pages = await Promise.all(paths.map(readViewerFile));
+  expect(paths.filter((_, at) => !String(pages[at]).includes('<h1 id='))).toEqual([]);
 });

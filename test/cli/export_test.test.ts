@@ -82,8 +82,11 @@ describe('the copy of a test file', () => {
   const copy = (source: string, name = 'second', given = {}): string =>
     withOnlyTest({ path: 'a.test.ts', source, name, isOnlyTest: false, options: given }, parts);
 
-  it('has only that test, its suites and the imports that they use, and is formatted', async () => {
-    const copied = copy(`import { node, none, unique } from 'detcd';
+  it(
+    'has only that test, its suites and the imports that they use, and is formatted',
+    { tags: 'slow' },
+    async () => {
+      const copied = copy(`import { node, none, unique } from 'detcd';
 import { simTest } from 'detcd/vitest';
 import { describe, it } from 'vitest';
 import { other } from './other.ts';
@@ -112,7 +115,7 @@ describe('suite', () => {
 
 for (const name of ['a', 'b']) simTest(name, { seeds: 1 });
 `);
-    expect(copied).toBe(`import { node, none } from 'detcd';
+      expect(copied).toBe(`import { node, none } from 'detcd';
 import { simTest } from 'detcd/vitest';
 import { describe } from 'vitest';
 
@@ -134,9 +137,10 @@ describe('suite', () => {
   });
 });
 `);
-    const plain = copied.replace("it\\'s", 'it is');
-    expect(await format(plain, { parser: 'typescript', singleQuote: true })).toBe(plain);
-  });
+      const plain = copied.replace("it\\'s", 'it is');
+      expect(await format(plain, { parser: 'typescript', singleQuote: true })).toBe(plain);
+    },
+  );
 
   it('spreads a scenario that is not written in the call', () => {
     expect(copy("simTest('second', { seeds: 5 }, billing(true));\n")).toContain(

@@ -7,7 +7,6 @@ import { version } from '../../core/version.ts';
 import { listedScenarios } from '../../cli/shared/listed_scenarios.ts';
 import { root } from '../tidy/sources.ts';
 import { bin, detcdIn } from './run_here.ts';
-import { itLong } from '../runs.ts';
 
 /** Returns the transitive static imports of a built module, as paths relative to dist/`built`. */
 function loadedBy(built: string, module: string): string[] {
@@ -33,7 +32,7 @@ it('`detcd --help` does not load the simulator', () => {
   expect(loadedBy('program', 'parts/run.js')).toContain('parts/simulator.js');
 });
 
-it('`detcd list` uses data from the build and does not load the simulator', () => {
+it('`detcd list` uses data from the build and does not load the simulator', { tags: 'slow' }, () => {
   expect(loadedBy('program', 'parts/list.js')).not.toContain('parts/simulator.js');
   expect(JSON.parse(detcdIn('.', 'list', '--json').out)).toEqual(listedScenarios);
 });
@@ -47,11 +46,15 @@ it("the watchdog's thread does not load the simulator", () => {
   expect(loadedBy('program', 'watchdog_thread.js')).not.toContain('parts/simulator.js');
 });
 
-itLong('starts with a compile cache, and without one if it is disabled or cannot be written', () => {
-  // Make the compile cache unwritable, by pointing it at a file instead of a directory.
-  const without = { ...env, NODE_COMPILE_CACHE: bin };
-  for (const each of [env, without, { ...env, NODE_DISABLE_COMPILE_CACHE: '1' }]) {
-    const { stdout, stderr } = spawnSync(execPath, [bin, '--version'], { encoding: 'utf8', env: each });
-    expect([stdout, stderr]).toEqual([`${version}\n`, '']);
-  }
-});
+it(
+  'starts with a compile cache, and without one if it is disabled or cannot be written',
+  { tags: 'long' },
+  () => {
+    // Make the compile cache unwritable, by pointing it at a file instead of a directory.
+    const without = { ...env, NODE_COMPILE_CACHE: bin };
+    for (const each of [env, without, { ...env, NODE_DISABLE_COMPILE_CACHE: '1' }]) {
+      const { stdout, stderr } = spawnSync(execPath, [bin, '--version'], { encoding: 'utf8', env: each });
+      expect([stdout, stderr]).toEqual([`${version}\n`, '']);
+    }
+  },
+);

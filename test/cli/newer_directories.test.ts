@@ -10,7 +10,6 @@ import { withSimulatedPeerUrls } from '../../sim/services/etcd/upstream/imported
 import type { DiskImage } from '../../sim/world/disk/image.ts';
 import { directoryOf, expectReadable, loadFixture, releases } from './newer_directories.ts';
 import { detcdHere, detcdIn } from './run_here.ts';
-import { itLong } from '../runs.ts';
 
 const without = (image: DiskImage, pattern: RegExp): DiskImage => ({
   ...image,
@@ -65,7 +64,7 @@ describe('a directory of etcd 3.7', () => {
     });
   });
 
-  itLong('is not restored as a snapshot', () => {
+  it('is not restored as a snapshot', { tags: 'long' }, () => {
     const path = directoryOf(image);
     const { code, err } = detcdIn(path, 'ctl', 'snapshot', 'restore', 'member/snap/db', '--skip-hash-check');
     expect([code, err]).toEqual([1, expect.stringContaining('etcdutl')]);

@@ -6,7 +6,6 @@ import { wordsOf } from '../../cli/init/command_line.ts';
 import { shellQuote } from '../../core/host/printing.ts';
 import { installIn, writeJavaScript } from '../search/swarm/my_scenario.ts';
 import { detcdHere } from './run_here.ts';
-import { itLong } from '../runs.ts';
 
 let folder = '';
 let file = '';
@@ -19,7 +18,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 const short = ['--duration', '1s', '--members', '1', '--clients', '1'];
 
-it("the replay command for a user's scenario names its file, and works", () => {
+it("the replay command for a user's scenario names its file, and works", { tags: 'slow' }, () => {
   const { out } = detcdHere('fork', file, ...short, '--at', '500ms', '--out', join(folder, 'fork'));
   const line = /npx detcd (replay .*)/.exec(out)?.[1] ?? '';
   expect(line).toContain(`--scenario ${shellQuote(file)}`);
@@ -37,7 +36,7 @@ it('a fork reports the injected faults that had no effect', () => {
   expect(out.match(/no effect/g)).toHaveLength(1);
 });
 
-itLong('a fork accepts the names of machines and groups', () => {
+it('a fork accepts the names of machines and groups', { tags: 'long' }, () => {
   const fork = (fault: object) =>
     detcdHere(
       'fork',
@@ -60,7 +59,7 @@ itLong('a fork accepts the names of machines and groups', () => {
   expect(fork({ ...crash, member: 'etcd' }).err).toContain('name one, such as n1');
 });
 
-it("a user's scenario can be checked for determinism", () => {
+it("a user's scenario can be checked for determinism", { tags: 'slow' }, () => {
   const { out, err, code } = detcdHere('check', '--determinism', file, ...short);
   expect(err).toBe('');
   expect(out).toMatch(/^plain {2}seed 1 [^]*\nPASSED /);

@@ -49,7 +49,7 @@ describe('the report of a run', () => {
     ]);
   });
 
-  it('prints a failure before the verdict, and lists no passed check', () => {
+  it('prints a failure before the verdict, and lists no passed check', { tags: 'slow' }, () => {
     const bug = 'watch-back-in-time';
     const { code, out, err } = detcdHere('run', `bug-${bug}`, '--bug', bug, '--no-out');
     expect(code).toBe(1);

@@ -103,29 +103,33 @@ describe('an untrusted file', () => {
     JSON.parse(`${'['.repeat(150)}${']'.repeat(150)}`),
   ];
 
-  it('with an invalid header and valid checksums is compared, or rejected in one line', () => {
-    const places: string[][] = [];
-    const visit = (value: unknown, path: string[]): void => {
-      if (path.length > 0) places.push(path);
-      if (typeof value === 'object' && value !== null)
-        for (const [name, each] of Object.entries(value).slice(0, 12)) visit(each, [...path, name]);
-    };
-    visit(run.info, []);
-    fc.assert(
-      fc.property(fc.constantFrom(...places), fc.constantFrom(...odd), (path, value) => {
-        const info = structuredClone(run.info) as unknown as Record<string, unknown>;
-        let holder = info;
-        for (const name of path.slice(0, -1)) holder = holder[name] as Record<string, unknown>;
-        holder[path.at(-1) as string] = value;
-        const file = { info: info as unknown as typeof run.info, trace: run.trace };
-        writeFileSync(at('x.detcd'), encodeRunFile(file));
-        expectSafeOutput(() => detcdHere('diff', at('whole.detcd'), at('x.detcd')));
-      }),
-      { numRuns: runs(25, 1000) },
-    );
-  });
+  it(
+    'with an invalid header and valid checksums is compared, or rejected in one line',
+    { tags: 'slow' },
+    () => {
+      const places: string[][] = [];
+      const visit = (value: unknown, path: string[]): void => {
+        if (path.length > 0) places.push(path);
+        if (typeof value === 'object' && value !== null)
+          for (const [name, each] of Object.entries(value).slice(0, 12)) visit(each, [...path, name]);
+      };
+      visit(run.info, []);
+      fc.assert(
+        fc.property(fc.constantFrom(...places), fc.constantFrom(...odd), (path, value) => {
+          const info = structuredClone(run.info) as unknown as Record<string, unknown>;
+          let holder = info;
+          for (const name of path.slice(0, -1)) holder = holder[name] as Record<string, unknown>;
+          holder[path.at(-1) as string] = value;
+          const file = { info: info as unknown as typeof run.info, trace: run.trace };
+          writeFileSync(at('x.detcd'), encodeRunFile(file));
+          expectSafeOutput(() => detcdHere('diff', at('whole.detcd'), at('x.detcd')));
+        }),
+        { numRuns: runs(25, 1000) },
+      );
+    },
+  );
 
-  it('cannot name an output directory through its seed', () => {
+  it('cannot name an output directory through its seed', { tags: 'slow' }, () => {
     const cwd = at('project');
     mkdirSync(cwd);
     const scenario = findScenario('leader-isolated') as EtcdScenario;
@@ -143,7 +147,7 @@ describe('an untrusted file', () => {
     expect([code, out]).toEqual([1, expect.not.stringMatching(/^\s*PASSED/m)]);
   });
 
-  it('that is a gzip bomb is rejected without being decompressed fully', () => {
+  it('that is a gzip bomb is rejected without being decompressed fully', { tags: 'slow' }, () => {
     writeFileSync(at('bomb.gz'), gzipSync(Buffer.alloc(2 ** 25), { level: 1 }));
     for (const args of [['check'], ['report'], ['convert', at('y.detcd')], ['replay']]) {
       const [command = '', ...more] = args;

@@ -1,7 +1,6 @@
 /** `detcd view`: its addresses, and the docs that it serves. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -10,7 +9,6 @@ import { root } from '../tidy/sources.ts';
 import { folderWith } from '../runtimes/go/support.ts';
 import { installIn } from '../search/swarm/my_scenario.ts';
 import { bin } from './run_here.ts';
-import { itLong } from '../runs.ts';
 
 async function serve(...flags: string[]): Promise<URL> {
   const server = spawn(process.execPath, [bin, 'view', '--no-open', ...flags]);
@@ -22,14 +20,18 @@ const external = Object.values(networkInterfaces())
   .flatMap((all = []) => all.filter(({ family, internal }) => family === 'IPv4' && !internal))
   .map(({ address }) => address);
 
-it.runIf(external.length > 0)('is reachable from the network only with --host', async () => {
-  const [local, shared] = await Promise.all([serve(), serve('--host')]);
-  expect(external).toContain(shared.hostname);
-  expect((await fetch(shared)).status).toBe(200);
-  await expect(fetch(`http://${shared.hostname}:${local.port}/`)).rejects.toThrow('fetch failed');
-});
+it.runIf(external.length > 0)(
+  'is reachable from the network only with --host',
+  { tags: 'slow' },
+  async () => {
+    const [local, shared] = await Promise.all([serve(), serve('--host')]);
+    expect(external).toContain(shared.hostname);
+    expect((await fetch(shared)).status).toBe(200);
+    await expect(fetch(`http://${shared.hostname}:${local.port}/`)).rejects.toThrow('fetch failed');
+  },
+);
 
-itLong('rejects an address of another computer', () => {
+it('rejects an address of another computer', { tags: 'long' }, () => {
   const { status, stderr } = spawnSync(process.execPath, [bin, 'view', '--host', '203.0.113.7'], {
     encoding: 'utf8',
   });
@@ -37,13 +39,13 @@ itLong('rejects an address of another computer', () => {
   expect(stderr).toContain('--host 203.0.113.7: not an address of this computer');
 });
 
-itLong('takes a file after --host for the file, not for the address', () => {
+it('takes a file after --host for the file, not for the address', { tags: 'long' }, () => {
   const file = join(root, 'docs');
   const { stderr } = spawnSync(process.execPath, [bin, 'view', '--host', file], { encoding: 'utf8' });
   expect(stderr).not.toContain('not an address');
 });
 
-itLong('refuses to run a Go program live', () => {
+it('refuses to run a Go program live', { tags: 'long' }, () => {
   const cwd = folderWith({
     'app.mjs':
       "import { go } from 'detcd';\nexport default { machines: { app: go('example.com/app@v1.0.0') } };",
@@ -58,30 +60,26 @@ itLong('refuses to run a Go program live', () => {
   expect(stderr).toContain("can't run in a browser");
 });
 
-it('serves every page of the docs that the start page links to', async () => {
-  const source = readFileSync(join(root, 'viz/page/start_page.ts'), 'utf8');
-  const paths = [...source.matchAll(/docsLink\('([^']+)'/g)].map(([, page]) => `/docs/${page}.html`);
-  expect(paths.length).toBeGreaterThan(3);
-  const pages = await Promise.all(paths.map(readViewerFile));
-  expect(paths.filter((_, at) => !String(pages[at]).includes('<h1 id='))).toEqual([]);
-});
-
-it('serves the pages of the docs with their pictures, style sheet, script and search index', async () => {
-  const home = await serve();
-  const types = {
-    'docs/': 'text/html',
-    'overview.html': 'text/html',
-    'examples/retries/index.html': 'text/html',
-    'docs/pictures/double-charge.png': 'image/png',
-    'docs.css': 'text/css',
-    'docs.js': 'text/javascript',
-    'docs/search.json': 'application/json',
-  };
-  for (const [path, type] of Object.entries(types)) {
-    const { status, headers } = await fetch(new URL(path, home));
-    expect([status, headers.get('content-type')?.split(';')[0]], path).toEqual([200, type]);
-  }
-});
+it(
+  'serves the pages of the docs with their pictures, style sheet, script and search index',
+  { tags: 'slow' },
+  async () => {
+    const home = await serve();
+    const types = {
+      'docs/': 'text/html',
+      'overview.html': 'text/html',
+      'examples/retries/index.html': 'text/html',
+      'docs/pictures/double-charge.png': 'image/png',
+      'docs.css': 'text/css',
+      'docs.js': 'text/javascript',
+      'docs/search.json': 'application/json',
+    };
+    for (const [path, type] of Object.entries(types)) {
+      const { status, headers } = await fetch(new URL(path, home));
+      expect([status, headers.get('content-type')?.split(';')[0]], path).toEqual([200, type]);
+    }
+  },
+);
 
 it.each([
   '/docs/../package.json',

@@ -16,7 +16,6 @@ import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { firstRead, falsifyRead } from '../recorded_reads.ts';
 import { finish, runMs } from './simulated.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
-import { itLong } from '../runs.ts';
 
 /** A finished run with every kind of operation. The tests below corrupt parts of its history. */
 function ended(seed: string): { readonly cluster: Cluster; readonly verdict: () => Verdict } {
@@ -104,7 +103,7 @@ describe('a run with all of etcd’s API', () => {
 });
 
 describe('a corrupted history', () => {
-  it('with a wrong read fails the store linearizability check', () => {
+  it('with a wrong read fails the store linearizability check', { tags: 'slow' }, () => {
     const { cluster, verdict } = ended('2');
     const read = falsifyRead(
       cluster.history.calls.find((call) => !call.isText && (firstRead(call)?.value ?? '') !== ''),
@@ -115,7 +114,7 @@ describe('a corrupted history', () => {
     expect(result.violations[0]?.operations).toContain(read.id);
   });
 
-  it('with a missing or duplicate event fails the watch checks', () => {
+  it('with a missing or duplicate event fails the watch checks', { tags: 'slow' }, () => {
     const { cluster, verdict } = ended('3');
     const eventsOf = (watch: RecordedWatch): number[] =>
       watch.responses.flatMap(({ response }, i) => (watchResponseKind(response) === 'events' ? [i] : []));
@@ -129,7 +128,7 @@ describe('a corrupted history', () => {
     expect(statuses(verdict())['watch/unique']).toBe('violated');
   });
 
-  itLong('with a wrongly sorted range fails, inside or outside a txn', () => {
+  it('with a wrongly sorted range fails, inside or outside a txn', { tags: 'long' }, () => {
     const { cluster, verdict } = ended('4');
     finish(cluster, 1, function* ({ etcd }) {
       const all = { key: bytes('\0'), range_end: bytes('\0') };

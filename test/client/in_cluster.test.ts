@@ -8,7 +8,6 @@ import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { finish, runMs, simulated, storeOf } from './simulated.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
-import { itLong } from '../runs.ts';
 
 const key = bytes('k');
 
@@ -95,7 +94,7 @@ function* mustAll(etcd: EtcdClient, requests: readonly ClientRequest[]): Task {
 const [root, secret] = [bytes('root'), bytes('secret')];
 
 describe('an authenticated client', () => {
-  itLong('keeps working, with its watches, when a member loses its token', () => {
+  it('keeps working, with its watches, when a member loses its token', { tags: 'long' }, () => {
     const cluster = ready('auth');
     const received: number[] = [];
     let last: Outcome<unknown> | null = null;

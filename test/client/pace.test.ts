@@ -12,7 +12,7 @@ import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import { argument, Kind, statusNames } from '../../sim/trace/kinds.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { itLong, runs } from '../runs.ts';
+import { runs } from '../runs.ts';
 import { logsOf } from '../client_lines.ts';
 
 const calm: EtcdScenario = {
@@ -59,7 +59,7 @@ const mixes = {
 const tried = Object.entries(mixes).slice(0, runs(1, 3));
 
 describe.each(tried)('%s', (_name, mixed) => {
-  itLong('sends a slow cluster fewer requests in a closed loop than in an open loop', () => {
+  it('sends a slow cluster fewer requests in a closed loop than in an open loop', { tags: 'long' }, () => {
     const [closedWell, closedSlow] = [lateCalls(mixed('closed'), false), lateCalls(mixed('closed'), true)];
     expect(closedSlow).toBeLessThan(0.6 * closedWell);
     const [openWell, openSlow] = [lateCalls(mixed('open'), false), lateCalls(mixed('open'), true)];
@@ -86,7 +86,7 @@ describe('an open loop', () => {
     },
   });
 
-  it('drops arrivals only when too many are waiting', () => {
+  it('drops arrivals only when too many are waiting', { tags: 'slow' }, () => {
     const reached = (waitingMax: number): boolean =>
       runScenario({ scenario: arrivals(waitingMax), seed: '1' }).info.sometimes[0]?.reached === true;
     expect(reached(10)).toBe(true);
@@ -120,7 +120,7 @@ describe('a workload’s keys', () => {
     return texts.filter((text) => /\bkey0\b/.test(text)).length / texts.length;
   };
 
-  itLong('follow the configured distribution, with and without a hot spot', () => {
+  it('follow the configured distribution, with and without a hot spot', { tags: 'long' }, () => {
     const mix = { put: 1 };
     const options = { mix, keys: 10, pauseMeanMs: 20, anyCallsPer100: 0 };
     const hotSpot = { kind: 'hotSpot', hotKeys: 1, hotPercent: 90 } as const;
@@ -167,7 +167,7 @@ describe('multi-key txns', () => {
     expect(check?.detail?.message).toBe('more than 25 reads of whole groups');
   });
 
-  it('run successfully, including nested ones', () => {
+  it('run successfully, including nested ones', { tags: 'slow' }, () => {
     const workload = multiKeyTxns({ pauseMeanMs: 10 });
     const scenario = { ...calm, workload, durationMs: 6000, check: checkMultiKeyTxns };
     const { info, trace } = runScenario({ scenario, seed: '1' });
@@ -182,7 +182,7 @@ describe('multi-key txns', () => {
   });
 });
 
-itLong('the hot keys scenario repeatedly deposes the leader', () => {
+it('the hot keys scenario repeatedly deposes the leader', { tags: 'long' }, () => {
   const { summary, verdict } = runScenario({
     scenario: hotKeys,
     seed: '1',

@@ -164,7 +164,7 @@ describe('watches of the v2 API in a cluster with faults', () => {
     );
   });
 
-  it('are replayed exactly', () => {
+  it('are replayed exactly', { tags: 'slow' }, () => {
     expect(faultSchedule).not.toEqual([]);
     expect(JSON.stringify(linesOf({ ...short, faultSchedule }))).toBe(JSON.stringify(lines));
   });
@@ -185,13 +185,17 @@ describe('watches of the v2 API in a cluster with faults', () => {
   });
 
   const tried = isThorough ? mutants : mutants.slice(0, 1);
-  it.each(tried)('detect a store that $what', ({ check, durationMs, seedsMax, isWhole, inject }) => {
-    inject();
-    const found = Array.from({ length: seedsMax }, (_, i) => `${i + 1}`).find((seed) =>
-      broken(linesOf({ scenario: v2Watches, seed, durationMs }, isWhole)).includes(check),
-    );
-    expect(found).toBeDefined();
-  });
+  it.each(tried)(
+    'detect a store that $what',
+    { tags: 'slow' },
+    ({ check, durationMs, seedsMax, isWhole, inject }) => {
+      inject();
+      const found = Array.from({ length: seedsMax }, (_, i) => `${i + 1}`).find((seed) =>
+        broken(linesOf({ scenario: v2Watches, seed, durationMs }, isWhole)).includes(check),
+      );
+      expect(found).toBeDefined();
+    },
+  );
 });
 
 interface WatchEventRecord {

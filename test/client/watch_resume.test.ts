@@ -4,7 +4,7 @@ import { bytes } from '../../core/client/keys.ts';
 import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { itLong, runs } from '../runs.ts';
+import { runs } from '../runs.ts';
 import {
   counting,
   finish,
@@ -62,7 +62,7 @@ function expectAcknowledged(cluster: Cluster, { lines }: WatchLog): void {
 const seeds = Array.from({ length: runs(1, 20) }, (_, i) => String(i + 1));
 
 describe.each(seeds)('watches, seed %s', (seed) => {
-  it('resume across member crashes without missing or duplicate events', () => {
+  it('resume across member crashes without missing or duplicate events', { tags: 'slow' }, () => {
     const { cluster, logs } = loaded(`crash/${seed}`);
     for (let round = 0; round < 6; round++) {
       runMs(cluster, 700);
@@ -77,7 +77,7 @@ describe.each(seeds)('watches, seed %s', (seed) => {
     expect(cluster.world.facts.watchesResumed).toBeGreaterThan(watchers);
   });
 
-  itLong('resume across partitions of clients and of members', () => {
+  it('resume across partitions of clients and of members', { tags: 'long' }, () => {
     const { cluster, logs } = loaded(`partition/${seed}`);
     for (let round = 0; round < 6; round++) {
       runMs(cluster, 500);
@@ -99,7 +99,7 @@ describe.each(seeds)('watches, seed %s', (seed) => {
     expect(cluster.world.facts.watchesResumed).toBeGreaterThan(0);
   });
 
-  it('that fall behind a compaction are notified, and miss only compacted events', () => {
+  it('that fall behind a compaction are notified, and miss only compacted events', { tags: 'slow' }, () => {
     const { cluster, logs } = loaded(`compact/${seed}`);
     const late = newWatchLog();
     for (let round = 0; round < 3; round++) {

@@ -13,7 +13,7 @@ import { openRun, runScenario } from '../../sim/run/run.ts';
 import { clusterOf, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { itLong, sample } from '../runs.ts';
+import { sample } from '../runs.ts';
 
 type Range = typeof etcdTrafficRange;
 
@@ -41,7 +41,7 @@ const tried = sample(traffics, 6);
 describe.each(tried)('%s under repeated crashes', (_name, range, traffic) => {
   const scenario = stormy(range, traffic);
 
-  it('passes, and gives the same run for the same seed', () => {
+  it('passes, and gives the same run for the same seed', { tags: 'slow' }, () => {
     const first = runScenario({ scenario, seed: '1' }).info;
     expect(first.verdict.violations).toEqual([]);
     expect(first.verdict.passed).toBe(true);
@@ -51,8 +51,9 @@ describe.each(tried)('%s under repeated crashes', (_name, range, traffic) => {
 });
 
 describe('watch readers', () => {
-  itLong(
+  it(
     'start before, at and after the current revision, and encounter compactions and broken streams',
+    { tags: 'long' },
     () => {
       const run = openRun({
         scenario: stormy(etcdTrafficRange, etcdTraffic({ mix: etcdMixes.EtcdPut })),

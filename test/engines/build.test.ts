@@ -7,7 +7,6 @@ import { describe, expect, it } from 'vitest';
 import { version } from '../../core/version.ts';
 import { project } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
-import { itLong } from '../runs.ts';
 
 /** Runs Node in `folder`, with an empty cache and no other program on the PATH. */
 function node(folder: string, ...args: string[]) {
@@ -23,7 +22,7 @@ describe.skipIf(process.platform === 'win32')('npm run engines', () => {
     [['--source', 'absent.tar.gz'], 'absent.tar.gz does not exist'],
     [['--source', 'other.tar.gz'], 'matches no pinned release'],
     [['postgres'], 'em-config, embuilder, tar, make, perl, bison, flex'],
-  ])('explains the problem with %j', (args, problem) => {
+  ])('explains the problem with %j', { tags: 'slow' }, (args, problem) => {
     const { status, stderr } = node(
       project({ 'other.tar.gz': 'x' }),
       join(root, 'tools/engines/main.mjs'),
@@ -49,7 +48,7 @@ it("the engines' packages have detcd's version", () => {
     });
 });
 
-itLong('a missing or outdated engine is a usage error that gives the command', () => {
+it('a missing or outdated engine is a usage error that gives the command', { tags: 'long' }, () => {
   const folder = project({
     's.mjs': "import { redis } from 'detcd'; export default { machines: { cache: redis() } };",
   });

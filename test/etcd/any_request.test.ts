@@ -31,7 +31,7 @@ function fieldsOf(schema: AnySchema, all: Set<string> = new Set()): Set<string> 
   return all;
 }
 
-test('generates every field of every request, deterministically', () => {
+test('generates every field of every request, deterministically', { tags: 'slow' }, () => {
   const drawn = new Set<string>();
   const all = new Set<string>();
   const random = new RandomStream('1');
@@ -49,7 +49,7 @@ test('generates every field of every request, deterministically', () => {
   expect([...all].filter((each) => !drawn.has(each))).toEqual([]);
 });
 
-test('friendly requests are valid, and hostile ones contain edge cases', () => {
+test('friendly requests are valid, and hostile ones contain edge cases', { tags: 'slow' }, () => {
   const random = new RandomStream('2');
   for (let i = 0; i < 200; i++) expect(validateRequest(anyClientRequest(random))).toBeNull();
   const hostile = Array.from({ length: 400 }, () => anyRequest(random, { hostilePercent: 100 }));

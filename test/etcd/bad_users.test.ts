@@ -34,7 +34,7 @@ it('every member rejects the promotion of an unknown member id', () => {
   expect(results).toEqual(Array.from({ length: 3 }, () => 'etcdserver: member not found'));
 });
 
-it('a killed client leaves no lease or watch behind', () => {
+it('a killed client leaves no lease or watch behind', { tags: 'slow' }, () => {
   const key = fromText('held');
   const scenario: EtcdScenario = {
     ...calm,

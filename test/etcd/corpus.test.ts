@@ -31,6 +31,7 @@ it.for(scenarios)('$name passes, with its pinned digests', (scenario, { skip }) 
     runs.filter(({ verdict }) => !verdict.passed).map(({ seed, verdict }) => ({ seed, verdict })),
   ).toEqual([]);
   const digests = runs.map(({ digest }) => digest);
+  expect(new Set(digests).size).toBe(seeds.length);
   if (updates) pinned[scenario.name] = digests;
   skip(!(scenario.name in pinned), 'it passes, but is not pinned yet: see docs/reference/scenarios.md');
   expect(digests).toEqual(pinned[scenario.name]?.slice(0, seeds.length));

@@ -7,7 +7,7 @@ import { nsPerSecond } from '../../core/limits.ts';
 import { SnapshotMaker } from '../../core/server/snapshots.ts';
 
 describe('killing every member at any event', () => {
-  it('and restarting loses no acknowledged write, as long as fsync is honest', () => {
+  it('and restarting loses no acknowledged write, as long as fsync is honest', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(crashPlans, (plan) => {
         expect(crashEveryMemberAt(plan)).toEqual([]);

@@ -6,7 +6,7 @@ import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 
 // This tests the nemesis script directly. A regression test that replays a stored fault schedule would not
 // run the script.
-it('hasty-changes never sends the leader of two voters a request to remove itself', () => {
+it('hasty-changes never sends the leader of two voters a request to remove itself', { tags: 'slow' }, () => {
   const script = hastyChanges.nemesis;
   if (typeof script !== 'function') throw new Error('the scenario has no script');
   let removalsFromTwo = 0;

@@ -62,7 +62,7 @@ describe('an injected call', () => {
     expectExactReplay(scenario, file);
   });
 
-  it('runs concurrently with the script, as its own logical process', () => {
+  it('runs concurrently with the script, as its own logical process', { tags: 'slow' }, () => {
     const scenario = scenarioWith(function* (nemesis) {
       yield* nemesis.sleep(500);
       for (let i = 0; i < 10; i++) {
@@ -185,7 +185,7 @@ describe('a call in the fault schedule', () => {
     request: { kind: 'get', key: 'a', via: 3 },
   };
 
-  it('is removed by the shrinker if the failure does not depend on it', () => {
+  it('is removed by the shrinker if the failure does not depend on it', { tags: 'slow' }, () => {
     const broken = {
       id: 'test/always-violated',
       guarantee: 'A property that is always violated.',

@@ -41,26 +41,30 @@ describe('knobs', () => {
     expect(memberSettingsOf({ clientTimeoutMs: 300 })).toEqual({});
   });
 
-  it('are recorded in the run and replayed from there, even if they differ from those that the seed draws', () => {
-    const seed = ['1', '2', '3', '4', '5', '6'].find(
-      (each) => Object.keys(drawKnobs(new RandomStream(`calm-days/${each}/knobs`), {})).length > 0,
-    );
-    const drawn = runScenario({ ...short, scenario: calmDays, seed: seed as string });
-    const [one] = Object.entries(drawn.info.options.knobs ?? {});
-    for (const left of [drawn.info.options.knobs, Object.fromEntries([one as [string, number]]), {}]) {
-      const file = runScenario({
-        ...short,
-        scenario: calmDays,
-        seed: seed as string,
-        ...(left && { knobs: left }),
-      });
-      const { info } = decodeRunFile(encodeRunFile(file));
-      expect(info.options.knobs ?? {}).toEqual(left);
-      expect(runScenario(requestOf(info, 'a.detcd', [])).info.digest).toBe(info.digest);
-    }
-  });
+  it(
+    'are recorded in the run and replayed from there, even if they differ from those that the seed draws',
+    { tags: 'slow' },
+    () => {
+      const seed = ['1', '2', '3', '4', '5', '6'].find(
+        (each) => Object.keys(drawKnobs(new RandomStream(`calm-days/${each}/knobs`), {})).length > 0,
+      );
+      const drawn = runScenario({ ...short, scenario: calmDays, seed: seed as string });
+      const [one] = Object.entries(drawn.info.options.knobs ?? {});
+      for (const left of [drawn.info.options.knobs, Object.fromEntries([one as [string, number]]), {}]) {
+        const file = runScenario({
+          ...short,
+          scenario: calmDays,
+          seed: seed as string,
+          ...(left && { knobs: left }),
+        });
+        const { info } = decodeRunFile(encodeRunFile(file));
+        expect(info.options.knobs ?? {}).toEqual(left);
+        expect(runScenario(requestOf(info, 'a.detcd', [])).info.digest).toBe(info.digest);
+      }
+    },
+  );
 
-  it('are reset by the shrinker unless the violation needs them', () => {
+  it('are reset by the shrinker unless the violation needs them', { tags: 'slow' }, () => {
     const request = {
       scenario: alwaysFailing,
       members: 1,

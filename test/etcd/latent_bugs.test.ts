@@ -49,7 +49,6 @@ import {
 import type { Script } from '../../sim/world/script.ts';
 import { scenarioWith } from './fault_scenario.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
-import { isThorough } from '../runs.ts';
 
 const calm = scenarioWith(
   function* () {
@@ -74,13 +73,13 @@ function withFrozenCommitIndex(meanwhile: (run: Run, member: number) => void): r
 }
 
 describe('a member that makes no progress', () => {
-  it('is reported after ten seconds', () => {
+  it('is reported after ten seconds', { tags: 'slow' }, () => {
     const found = withFrozenCommitIndex(() => undefined);
     expect(found).toHaveLength(1);
     expect(found[0]).toMatch(/^for 10 s, n\d has stayed at commit index \d+ although its leader is ahead$/);
   });
 
-  it('is exempt while a fault blocks it', () => {
+  it('is exempt while a fault blocks it', { tags: 'slow' }, () => {
     const stall = ({ injector }: Run, member: number): unknown =>
       injector.apply({ kind: 'diskStall', member });
     expect(withFrozenCommitIndex(stall)).toEqual([]);
@@ -111,7 +110,7 @@ it('a leader without a quorum need not step down while old responses are replaye
   expect(cluster.violations).toEqual([]);
 });
 
-it('a watch that stops receiving events is reported at the end', () => {
+it('a watch that stops receiving events is reported at the end', { tags: 'slow' }, () => {
   const run = openRun({ scenario: calm, seed: '1', durationMs: 2000 });
   const cluster = clusterOf(run);
   const [client] = cluster.clients;
@@ -243,7 +242,7 @@ describe('the invariants detect a latent bug', () => {
     expect(messages).toMatch(/maintenance: for 4 s, n1 has been more than 3 entries past its snapshot/);
   });
 
-  it('old files that are not purged', () => {
+  it('old files that are not purged', { tags: 'slow' }, () => {
     const kept = { walSegmentBytes: 300, walFilesKept: 1, snapshotFilesKept: 1, purgeIntervalMs: 100 };
     const member = { ...kept, snapshotCount: 5 };
     expect(found(9, { machines: oneMember(member) })).toBe('');
@@ -388,7 +387,7 @@ describe('the invariants detect a latent bug', () => {
     expect(expected).toBe('ownState: n1 reports its time to live as 61, but actually has 60');
   });
 
-  describe.runIf(isThorough)('in a client whose member restarts', () => {
+  describe('in a client whose member restarts', { tags: 'long' }, () => {
     const bounced: Partial<EtcdScenario> = {
       *nemesis(nemesis) {
         yield* nemesis.sleep(3000);
@@ -633,7 +632,7 @@ describe('the invariants detect a latent bug', () => {
     );
   });
 
-  it('followers that send each other no link heartbeats', () => {
+  it('followers that send each other no link heartbeats', { tags: 'slow' }, () => {
     expect(found(8, { machines: { etcd: etcd({ members: 3 }) } })).toBe('');
     vi.spyOn(PeerLinks.prototype, 'due').mockReturnValue([]);
     expect(found(8, { machines: { etcd: etcd({ members: 3 }) } })).toMatch(
@@ -641,7 +640,7 @@ describe('the invariants detect a latent bug', () => {
     );
   });
 
-  describe.runIf(isThorough)('in a membership change', () => {
+  describe('in a membership change', { tags: 'long' }, () => {
     const changing = (change: (nemesis: EtcdNemesis, leader: number) => Script): Partial<EtcdScenario> => ({
       machines: { etcd: etcd({ members: 3, spares: 1 }) },
       *nemesis(nemesis) {
@@ -715,7 +714,7 @@ describe('the invariants detect a latent bug', () => {
     });
   });
 
-  it('a temporary file that survives a restart', () => {
+  it('a temporary file that survives a restart', { tags: 'slow' }, () => {
     const leftBy = (): string => {
       const run = openRun({ scenario: { ...calm, machines: oneMember(), workload: writer }, seed: '1' });
       const cluster = clusterOf(run);
@@ -731,7 +730,7 @@ describe('the invariants detect a latent bug', () => {
     expect(leftBy()).toBe('for 4 s, n1 has not removed the temporary file db.tmp');
   });
 
-  it('a leader that never runs the corruption check', () => {
+  it('a leader that never runs the corruption check', { tags: 'slow' }, () => {
     const comparing = { machines: { etcd: etcd({ members: 3, corruptCheckMs: 1000 }) } };
     expect(found(9, comparing)).toBe('');
     vi.spyOn(CorruptionChecker.prototype, 'onTimer').mockImplementation(nothing);

@@ -68,20 +68,24 @@ describe('one directed link', () => {
     expect(Math.min(...arrived)).toBe(600 * ms);
   });
 
-  it('with limited bandwidth delays large messages and drops those that overflow its queue', () => {
-    const file = passed(
-      scenarioWith(function* (nemesis) {
-        nemesis.link(nemesis.members, nemesis.members, { bytesPerSecond: 3000, queueBytes: 150 });
-        yield* nemesis.sleep(1000);
-        nemesis.link(nemesis.members, nemesis.members, {});
-      }),
-    );
-    expect(dropsFor(file, 'queueFull').length).toBeGreaterThan(3);
-    const during = [timeOf(file, 0), timeOf(file, 1)] as const;
-    expect(Math.max(...transitsNs(file, 1, 2, during), ...transitsNs(file, 2, 1, during))).toBeGreaterThan(
-      20 * ms,
-    );
-  });
+  it(
+    'with limited bandwidth delays large messages and drops those that overflow its queue',
+    { tags: 'slow' },
+    () => {
+      const file = passed(
+        scenarioWith(function* (nemesis) {
+          nemesis.link(nemesis.members, nemesis.members, { bytesPerSecond: 3000, queueBytes: 150 });
+          yield* nemesis.sleep(1000);
+          nemesis.link(nemesis.members, nemesis.members, {});
+        }),
+      );
+      expect(dropsFor(file, 'queueFull').length).toBeGreaterThan(3);
+      const during = [timeOf(file, 0), timeOf(file, 1)] as const;
+      expect(Math.max(...transitsNs(file, 1, 2, during), ...transitsNs(file, 2, 1, during))).toBeGreaterThan(
+        20 * ms,
+      );
+    },
+  );
 });
 
 describe('a flipped bit', () => {
@@ -99,7 +103,7 @@ describe('a flipped bit', () => {
     { durationMs: 12_000 },
   );
 
-  it.each(['1', '5'])('is detected and resets the connection (seed %s)', (seed) => {
+  it.each(['1', '5'])('is detected and resets the connection (seed %s)', { tags: 'slow' }, (seed) => {
     const file = passed(corrupting, seed);
     expect(dropsFor(file, 'corrupt').length).toBeGreaterThan(2);
     expect(dropsFor(file, 'reset').length).toBeGreaterThan(0);

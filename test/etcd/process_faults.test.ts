@@ -82,7 +82,7 @@ it('after a kill, unsynced writes are visible to the next process but lost in a 
 });
 
 describe('a power loss', () => {
-  it('reports the kept and lost sectors of every file', () => {
+  it('reports the kept and lost sectors of every file', { tags: 'slow' }, () => {
     const file = passed(
       scenarioWith(function* (nemesis) {
         for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 300, syncMeanMs: 0 });

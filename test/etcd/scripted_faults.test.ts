@@ -110,7 +110,7 @@ describe('a slow client', () => {
   const workload: Workload = (client) => (client.number === 1 ? reads(client) : writes(client));
   const slowFirst = { workload, durationMs: 2600, clients: 3 };
 
-  it('receives no watch events while it does not read, and misses none afterwards', () => {
+  it('receives no watch events while it does not read, and misses none afterwards', { tags: 'slow' }, () => {
     const file = passed(
       scenarioWith(function* (nemesis) {
         yield* nemesis.sleep(200);
@@ -127,7 +127,7 @@ describe('a slow client', () => {
     expect(received.some((at) => at >= to)).toBe(true);
   });
 
-  it("fills its member's watch channel", () => {
+  it("fills its member's watch channel", { tags: 'slow' }, () => {
     const scenario = scenarioWith(function* (nemesis) {
       yield* nemesis.sleep(100);
       nemesis.slowClient(1, true);

@@ -21,7 +21,11 @@ const brieflySlow = scenario({
   },
 });
 
-it('the messages that wait behind a late one do not violate liveness, once the link is fast again', () => {
-  const seeds = Array.from({ length: 12 }, (_, seed) => seed);
-  expect(seeds.flatMap((seed) => run(brieflySlow, { seed }).violations)).toEqual([]);
-});
+it(
+  'the messages that wait behind a late one do not violate liveness, once the link is fast again',
+  { tags: 'slow' },
+  () => {
+    const seeds = Array.from({ length: 12 }, (_, seed) => seed);
+    expect(seeds.flatMap((seed) => run(brieflySlow, { seed }).violations)).toEqual([]);
+  },
+);

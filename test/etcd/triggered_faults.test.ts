@@ -4,9 +4,8 @@ import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { expectExactReplay, scenarioWith } from './fault_scenario.ts';
 import { etcd, withEtcdOptions } from '../../sim/services/etcd/service.ts';
-import { itLong } from '../runs.ts';
 
-it('triggered faults are drawn from the seed and replayed like any other fault', () => {
+it('triggered faults are drawn from the seed and replayed like any other fault', { tags: 'slow' }, () => {
   const calm = scenarioWith(function* () {
     // The nemesis does nothing, so every fault in the run is a triggered fault.
   });
@@ -22,7 +21,7 @@ it('triggered faults are drawn from the seed and replayed like any other fault',
   expect(runScenario({ scenario: calm, seed: crashed.info.seed }).info.faultSchedule).toEqual([]);
 });
 
-itLong("in some runs a follower's unwritten log tail is replaced", () => {
+it("in some runs a follower's unwritten log tail is replaced", { tags: 'long' }, () => {
   const calm = scenarioWith(function* () {}, {
     machines: { etcd: etcd({ members: 5 }) },
     durationMs: 8000,
@@ -36,13 +35,13 @@ itLong("in some runs a follower's unwritten log tail is replaced", () => {
   expect(Array.from({ length: 30 }, (_, at) => at + 1).some(isReplaced)).toBe(true);
 });
 
-itLong.each([
+it.each([
   [
     'a backend that syncs slowly',
     (each: ScheduledFault) => each.kind === 'disk' && each.under === 'member/snap',
   ],
   ['a new term', (each: ScheduledFault) => each.kind === 'diskStall'],
-])('in some runs a snapshot coincides with %s', (_what, matches) => {
+])('in some runs a snapshot coincides with %s', { tags: 'long' }, (_what, matches) => {
   const machines = { etcd: etcd({ snapshotCount: 20, catchUpEntries: 1, triggeredFaults: true }) };
   const calm = scenarioWith(function* () {}, { durationMs: 8000, clients: 1, machines });
   const hasFault = (seed: number): boolean =>
@@ -50,14 +49,14 @@ itLong.each([
   expect(Array.from({ length: 30 }, (_, at) => at + 1).some(hasFault)).toBe(true);
 });
 
-itLong.each([
+it.each([
   ['a member is stopped gracefully', (each: ScheduledFault) => each.kind === 'stop'],
   ['responses are lost', (each: ScheduledFault) => each.kind === 'partition' && each.to.join() === '4'],
   [
     'a follower is partitioned while no client writes',
     (each: ScheduledFault) => each.kind === 'partition' && each.from.join() === '4',
   ],
-])('in some runs %s', (_what, matches) => {
+])('in some runs %s', { tags: 'long' }, (_what, matches) => {
   const calm = scenarioWith(function* () {}, {
     durationMs: 6000,
     clients: 1,

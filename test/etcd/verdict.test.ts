@@ -4,7 +4,7 @@ import { mixedRegisters, registers } from '../../scenarios/workloads/registers.t
 import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import { type Run, runScenario } from '../../sim/run/run.ts';
 import { firstRead, falsifyRead } from '../recorded_reads.ts';
-import { itLong, runs } from '../runs.ts';
+import { runs } from '../runs.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 import { openCluster, type OpenCluster } from './open_cluster.ts';
 
@@ -21,7 +21,7 @@ function statuses(run: Run): Record<string, string> {
 }
 
 describe('the verdict', () => {
-  it('passes a fault-free run, in which every applicable check has run', () => {
+  it('passes a fault-free run, in which every applicable check has run', { tags: 'slow' }, () => {
     const { cluster, run } = loaded();
     const { verdict } = run.close().info;
     expect(verdict.passed).toBe(true);
@@ -67,7 +67,7 @@ describe('the verdict', () => {
     cluster.injector.apply({ kind: 'crash', member, mode: 'drop' });
   }
 
-  it('explains what each member waits for if the members diverge', () => {
+  it('explains what each member waits for if the members diverge', { tags: 'slow' }, () => {
     const { cluster, run } = loaded();
     damageLog(cluster, 1);
     const { verdict } = run.close().info;
@@ -76,7 +76,7 @@ describe('the verdict', () => {
     expect(verdict.violations[0]?.details.map(({ message }) => message)[0]).toMatch(/^n1 is down: .*\.wal/);
   });
 
-  it('fails a cluster that makes no progress because two of three logs are corrupt', () => {
+  it('fails a cluster that makes no progress because two of three logs are corrupt', { tags: 'slow' }, () => {
     const { cluster, run } = loaded();
     for (const member of [1, 2]) damageLog(cluster, member);
     expect(statuses(run)).toMatchObject({
@@ -85,7 +85,7 @@ describe('the verdict', () => {
     });
   });
 
-  it('fails a falsified history, and reports that violation first', () => {
+  it('fails a falsified history, and reports that violation first', { tags: 'slow' }, () => {
     const { cluster, run } = loaded();
     run.finish();
     const read = falsifyRead(cluster.history.calls.find((call) => firstRead(call) !== undefined));
@@ -95,7 +95,7 @@ describe('the verdict', () => {
     expect(verdict.violations[0]?.message).toContain('never written');
   });
 
-  it('fails if a member panics, and the run still completes', () => {
+  it('fails if a member panics, and the run still completes', { tags: 'slow' }, () => {
     const { cluster, run } = loaded();
     const [first] = cluster.processes;
     first?.requireMember().onDisk(99_999, null);
@@ -107,7 +107,7 @@ describe('the verdict', () => {
     });
   });
 
-  itLong('shows the injected bug as a client-visible violation within a few seeds', () => {
+  it('shows the injected bug as a client-visible violation within a few seeds', { tags: 'long' }, () => {
     // The first run replays faults under which a client sees the bug. The others are random.
     const seeds = Array.from({ length: runs(1, 20) }, (_, i) => String(i + 7));
     const infos = seeds.map((seed, i) => {

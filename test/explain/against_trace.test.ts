@@ -8,7 +8,7 @@ import { findScenario } from '../../scenarios/catalogue.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import type { MessageStep, Step } from '../../sim/trace/explanation.ts';
 import { headlineOf } from '../../sim/trace/headline.ts';
-import { itLong, sample } from '../runs.ts';
+import { sample } from '../runs.ts';
 import { falseStatements } from './false_statements.ts';
 import { explain, lostResponse } from './support.ts';
 
@@ -24,11 +24,15 @@ it.each(sample(scripted, ({ code }) => code === 'W4' || code === 'W5'))(
   },
 );
 
-itLong('the trace confirms the arrows of requests that were retried after a power failure', () => {
-  const scenario = findScenario('power-failure') as CompleteScenario;
-  const { explanation } = explain({ scenario, seed: '7', bugs: ['respond-before-fsync'] }, { replays: 0 });
-  expect(explanation.steps.map(({ kind }) => kind)).toContain('message');
-});
+it(
+  'the trace confirms the arrows of requests that were retried after a power failure',
+  { tags: 'long' },
+  () => {
+    const scenario = findScenario('power-failure') as CompleteScenario;
+    const { explanation } = explain({ scenario, seed: '7', bugs: ['respond-before-fsync'] }, { replays: 0 });
+    expect(explanation.steps.map(({ kind }) => kind)).toContain('message');
+  },
+);
 
 describe('the checker', () => {
   let file: ReturnType<typeof explain> | undefined;

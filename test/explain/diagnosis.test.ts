@@ -27,7 +27,7 @@ describe('a hang', () => {
     await once(socket, 'data');
     http.createServer((_, response) => response.end()).listen(80);`;
 
-  it('leads from a refused client to the await on a half-open connection', () => {
+  it('leads from a refused client to the await on a half-open connection', { tags: 'slow' }, () => {
     const scenario = scenarioOf(
       { 'store.cjs': store, 'app.mjs': app() },
       {
@@ -116,28 +116,34 @@ describe('a hang', () => {
     ]);
   });
 
-  it('names a slow keep-alive and a timeout that is postponed forever, but never extendFaults', () => {
-    const more = `socket.setKeepAlive(true, 600_000); const timeout = setTimeout(() => {}, 5000); setInterval(() => timeout.refresh(), 400);`;
-    const { explanation } = explain(
-      {
-        scenario: scenarioOf({ 'store.cjs': store, 'app.mjs': app(more) }, stuck),
-        faultSchedule: [
-          { atNs: 400e6, kind: 'extendFaults', forNs: 100e6, pace: 'slow' },
-          { atNs: 500e6, kind: 'crash', member: 1, mode: 'drop' },
-        ],
-      },
-      quickly,
-    );
-    expect(explanation.faults.map(({ kind }) => kind)).toEqual(['crash']);
-    expect(explanation.diagnosis?.findings.at(-1)?.label.fields['text']).toMatchObject({
-      fields: {
-        first: { messageId: 'hang/slow-keep-alive' },
-        second: { fields: { timers: [{ messageId: 'hang/postponed-timer' }, { messageId: 'hang/timer' }] } },
-      },
-    });
-  });
+  it(
+    'names a slow keep-alive and a timeout that is postponed forever, but never extendFaults',
+    { tags: 'slow' },
+    () => {
+      const more = `socket.setKeepAlive(true, 600_000); const timeout = setTimeout(() => {}, 5000); setInterval(() => timeout.refresh(), 400);`;
+      const { explanation } = explain(
+        {
+          scenario: scenarioOf({ 'store.cjs': store, 'app.mjs': app(more) }, stuck),
+          faultSchedule: [
+            { atNs: 400e6, kind: 'extendFaults', forNs: 100e6, pace: 'slow' },
+            { atNs: 500e6, kind: 'crash', member: 1, mode: 'drop' },
+          ],
+        },
+        quickly,
+      );
+      expect(explanation.faults.map(({ kind }) => kind)).toEqual(['crash']);
+      expect(explanation.diagnosis?.findings.at(-1)?.label.fields['text']).toMatchObject({
+        fields: {
+          first: { messageId: 'hang/slow-keep-alive' },
+          second: {
+            fields: { timers: [{ messageId: 'hang/postponed-timer' }, { messageId: 'hang/timer' }] },
+          },
+        },
+      });
+    },
+  );
 
-  it('follows a request through the services that it waits for', () => {
+  it('follows a request through the services that it waits for', { tags: 'slow' }, () => {
     const service = (peer: string, starts: boolean) => `let queue = Promise.resolve();
       const call = () => fetch('http://${peer}/work');
       require('http').createServer((request, response) => {
@@ -161,7 +167,7 @@ describe('a hang', () => {
     });
   });
 
-  it("states the program's own wait before an older long poll", () => {
+  it("states the program's own wait before an older long poll", { tags: 'slow' }, () => {
     const files = {
       'settings.cjs': `require('http').createServer(() => {}).listen(80);`,
       'app.mjs': `import http from 'node:http'; http.get('http://settings/watch');
@@ -175,7 +181,7 @@ describe('a hang', () => {
     ]);
   });
 
-  it('starts at the program that would log what the property reads', () => {
+  it('starts at the program that would log what the property reads', { tags: 'slow' }, () => {
     const files = {
       'store.cjs': store,
       'bystander.mjs': app(),
@@ -191,16 +197,20 @@ describe('a hang', () => {
     expect(findingsOf(explanation)[0]).toBe('hang/waits worker.mjs:1');
   });
 
-  it('names a response that is never finished, and not an earlier connection that was done', () => {
-    const files = {
-      'done.cjs': `require('http').createServer((_, response) => response.end()).listen(80);`,
-      'slow.cjs': `require('http').createServer((_, response) => response.write('part')).listen(80);`,
-      'app.cjs': `const get = (url, next) => require('http').get(url, { agent: false }, (body) => body.resume().on('end', next));
+  it(
+    'names a response that is never finished, and not an earlier connection that was done',
+    { tags: 'slow' },
+    () => {
+      const files = {
+        'done.cjs': `require('http').createServer((_, response) => response.end()).listen(80);`,
+        'slow.cjs': `require('http').createServer((_, response) => response.write('part')).listen(80);`,
+        'app.cjs': `const get = (url, next) => require('http').get(url, { agent: false }, (body) => body.resume().on('end', next));
         setTimeout(() => get('http://done/', () => get('http://slow/', () => console.log('ok'))), 200);`,
-    };
-    const { explanation } = explain({ scenario: scenarioOf(files, stuck) }, quickly);
-    expect(findingsOf(explanation)[0]).toBe('hang/unfinished slow.cjs:1');
-  });
+      };
+      const { explanation } = explain({ scenario: scenarioOf(files, stuck) }, quickly);
+      expect(findingsOf(explanation)[0]).toBe('hang/unfinished slow.cjs:1');
+    },
+  );
 
   it('shows what a client omits after it has reconnected', () => {
     const files = {
@@ -221,7 +231,7 @@ describe('a crash', () => {
   const idle = 'setInterval(() => {}, 1000);';
   const faultSchedule = [{ atNs: 150e6, kind: 'partition', from: [1], to: [2] } as const];
 
-  it("names the emitter of an 'error' event, and the warning before it", () => {
+  it("names the emitter of an 'error' event, and the warning before it", { tags: 'slow' }, () => {
     const source = `class Client extends require('events') {}
       console.warn('no spare connection'); console.error('debug: no warning');
       setTimeout(() => new Client().emit('error', new Error('lost')), 10);`;
@@ -232,23 +242,27 @@ describe('a crash', () => {
     ]);
   });
 
-  it('names the connection that the server has just closed, and leaves out the other machines', () => {
-    const files = {
-      'store.cjs': `require('net').createServer().listen(7);`,
-      'app.cjs': `setTimeout(() => require('net').connect(7, 'store').on('end', () => { throw new Error('ended'); }).resume(), 100);`,
-      'other.cjs': `setInterval(() => console.log('tick'), 100);`,
-    };
-    const { explanation } = explain({
-      scenario: scenarioOf(files, { durationMs: 1000, recoveryMs: 0 }),
-      faultSchedule: [
-        { atNs: 300e6, kind: 'kill', member: 3 },
-        { atNs: 400e6, kind: 'restart', member: 3 },
-        { atNs: 500e6, kind: 'kill', member: 1 },
-      ],
-    });
-    expect(findingsOf(explanation)).toEqual(['crash/connection-closed app.cjs:1']);
-    expect(explanation.columns.map(({ name }) => name).sort()).toEqual(['app', 'store']);
-  });
+  it(
+    'names the connection that the server has just closed, and leaves out the other machines',
+    { tags: 'slow' },
+    () => {
+      const files = {
+        'store.cjs': `require('net').createServer().listen(7);`,
+        'app.cjs': `setTimeout(() => require('net').connect(7, 'store').on('end', () => { throw new Error('ended'); }).resume(), 100);`,
+        'other.cjs': `setInterval(() => console.log('tick'), 100);`,
+      };
+      const { explanation } = explain({
+        scenario: scenarioOf(files, { durationMs: 1000, recoveryMs: 0 }),
+        faultSchedule: [
+          { atNs: 300e6, kind: 'kill', member: 3 },
+          { atNs: 400e6, kind: 'restart', member: 3 },
+          { atNs: 500e6, kind: 'kill', member: 1 },
+        ],
+      });
+      expect(findingsOf(explanation)).toEqual(['crash/connection-closed app.cjs:1']);
+      expect(explanation.columns.map(({ name }) => name).sort()).toEqual(['app', 'store']);
+    },
+  );
 
   it('names the child process that threw', () => {
     const source = `require('child_process').spawn('node', ['-e', 'null.field']);`;
@@ -256,7 +270,7 @@ describe('a crash', () => {
     expect(explanation.diagnosis?.findings[0]?.label.fields).toEqual({ process: 'main#1' });
   });
 
-  it('names the call whose promise was dropped', () => {
+  it('names the call whose promise was dropped', { tags: 'slow' }, () => {
     const source = `async function save() { await null; throw new Error('full'); }
       setTimeout(() => { save(); }, 10);`;
     const { explanation } = explain({ scenario: scenarioOf({ 'app.cjs': source }) }, quickly);
@@ -282,7 +296,7 @@ describe('a crash', () => {
   });
 });
 
-it('shows both requests of a race inside one process', () => {
+it('shows both requests of a race inside one process', { tags: 'slow' }, () => {
   const files = {
     'shop.cjs': `let next = 0;
       require('http').createServer(async (request, response) => {

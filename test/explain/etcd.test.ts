@@ -51,7 +51,7 @@ it('draws a lease from its grant to its revocation', () => {
   ]);
 });
 
-it("draws the members' logs before and after an entry is lost", () => {
+it("draws the members' logs before and after an entry is lost", { tags: 'slow' }, () => {
   const [grid] = explainBug('log-cut-at-any-damage').figures ?? [];
   const cells = grid?.kind === 'table' ? grid.rows.at(-1)?.cells : [];
   expect(cells?.map(({ text }) => text.message).join()).toBe('2,2,2,,,,,,,');

@@ -10,12 +10,11 @@ import { jsonLines, JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 import { committing, keepsCommits } from '../runtimes/node/sqlite_programs.ts';
 import { explain, findingsOf, lostResponse, outline } from './support.ts';
-import { itLong } from '../runs.ts';
 
 const takenOnce: Scenario['check'] = ({ logs }) => unique(logs('taken').map(({ item }) => item));
 const quickly = { replays: 0 };
 
-it('shows a lost response, the timeout and the retry, next to the passing run', () => {
+it('shows a lost response, the timeout and the retry, next to the passing run', { tags: 'slow' }, () => {
   const file = explain(lostResponse(takenOnce));
   const { explanation } = file;
   const { steps, faults, passing, window } = explanation;
@@ -72,17 +71,21 @@ it('shows a lost response, the timeout and the retry, next to the passing run', 
   expect(reader.finish().info.detail).toEqual(file.info.detail);
 });
 
-it('shows the logs that a plain assert has read, and prints its message on several lines', () => {
-  const { explanation, info } = explain(
-    lostResponse(({ logs }) => assert.equal(logs('taken').length, 3)),
-    quickly,
-  );
-  const read = explanation.steps.filter(({ isEvidence }) => isEvidence);
-  expect(read.map(({ kind }) => kind)).toEqual(['log', 'log', 'log', 'log']);
-  expect(formatStatement(explanation.violation, info, (text) => text)).toContain('    | 4 !== 3');
-});
+it(
+  'shows the logs that a plain assert has read, and prints its message on several lines',
+  { tags: 'slow' },
+  () => {
+    const { explanation, info } = explain(
+      lostResponse(({ logs }) => assert.equal(logs('taken').length, 3)),
+      quickly,
+    );
+    const read = explanation.steps.filter(({ isEvidence }) => isEvidence);
+    expect(read.map(({ kind }) => kind)).toEqual(['log', 'log', 'log', 'log']);
+    expect(formatStatement(explanation.violation, info, (text) => text)).toContain('    | 4 !== 3');
+  },
+);
 
-it('shows the source of an uncaught error, and the request that caused it', () => {
+it('shows the source of an uncaught error, and the request that caused it', { tags: 'slow' }, () => {
   const { explanation } = explain(lostResponse(undefined, { STRICT: '1' }), quickly);
   expect(outline(explanation).at(-2)).toBe('buyer > counter delivered: POST /take {"item":3}');
   expect(explanation.steps.at(-1)).toMatchObject({
@@ -95,7 +98,7 @@ it('shows the source of an uncaught error, and the request that caused it', () =
   });
 });
 
-it('redacts credentials in the explanation, the detail and the trace', () => {
+it('redacts credentials in the explanation, the detail and the trace', { tags: 'slow' }, () => {
   const file = explain(
     lostResponse(takenOnce, {
       QUERY: '?access_token=SECRET-1',
@@ -121,7 +124,7 @@ it('redacts credentials in the explanation, the detail and the trace', () => {
   expect(saved.info.redactedDigest).not.toBe(saved.info.digest);
 });
 
-it('keeps hostile text inert in Markdown and Mermaid', () => {
+it('keeps hostile text inert in Markdown and Mermaid', { tags: 'slow' }, () => {
   const hostile = '```<img src=x>; %%{init}%% @all #9;';
   const { explanation, info } = explain(lostResponse(takenOnce, { LOG: JSON.stringify([hostile]) }), {
     ...quickly,
@@ -222,7 +225,7 @@ it.for([false, true])('calls a program silent only if it sends no pings either (
   expect(explanation.steps.some(({ label }) => label.messageId === 'explain/silent')).toBe(!pings);
 });
 
-itLong('decodes HTTP/2 and TLS, and shows a kill inside a turn', () => {
+it('decodes HTTP/2 and TLS, and shows a kill inside a turn', { tags: 'long' }, () => {
   const files = {
     'api.cjs': `require('http2').createSecureServer().on('stream', (stream) => {
       stream.respond({ ':status': 201, 'x-id': '7' });
@@ -259,7 +262,7 @@ itLong('decodes HTTP/2 and TLS, and shows a kill inside a turn', () => {
   expect(explanation.window?.fromNs).toBe(explanation.window?.toNs);
 });
 
-itLong('shows the SQLite statement behind a log line, and leaves out the WAL index', () => {
+it('shows the SQLite statement behind a log line, and leaves out the WAL index', { tags: 'long' }, () => {
   const scenario = scenarioOf(committing('pragma journal_mode = wal; pragma synchronous = normal'), {
     ...keepsCommits,
     *nemesis(nemesis) {
@@ -273,7 +276,7 @@ itLong('shows the SQLite statement behind a log line, and leaves out the WAL ind
   expect(lines).not.toContain('-shm');
 });
 
-it('says how much of a torn write was received', () => {
+it('says how much of a torn write was received', { tags: 'slow' }, () => {
   const scenario = scenarioOf(
     {
       'server.js': `require('net').createServer((socket) => socket.on('error', () => {}).end('a'.repeat(100))).listen(7)`,

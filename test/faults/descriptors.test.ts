@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { httpStub, nodeWorkload, run } from '../../sim/api/library.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
 
-it("a process has Linux's hard limit by default", () => {
+it("a process has Linux's hard limit by default", { tags: 'slow' }, () => {
   const source = `let last; try { for (;;) last = require('fs').openSync('/data'); } catch ({ code }) { console.log(last, code); }`;
   expect(simulated({ 'a.js': source }).lines).toEqual(['4095 EMFILE']);
 });
@@ -12,7 +12,7 @@ it("a process has Linux's hard limit by default", () => {
 it.for([
   ['leaks', '', ['workload/progress']],
   ['closes', 'socket.destroy();', []],
-] as const)('a low limit tells whether a client %s its sockets', ([, close, ids]) => {
+] as const)('a low limit tells whether a client %s its sockets', { tags: 'slow' }, ([, close, ids]) => {
   const folder = project({
     'client.cjs': `module.exports = async (client) => { for (; !client.over; await client.sleep(50))
       await client.operation({ op: 'connect' }, async () => {
@@ -36,7 +36,7 @@ const openFilesRun = (source: string) =>
     recoveryMs: 0,
   }));
 
-it('the default nemesis finds a leak of sockets', () => {
+it('the default nemesis finds a leak of sockets', { tags: 'slow' }, () => {
   const { violations } = openFilesRun(`setInterval(() => require('net').connect(80, 'api'), 50)`);
   expect(violations.map(({ fields }) => fields['text'])).toContainEqual(expect.stringContaining('EMFILE'));
 });

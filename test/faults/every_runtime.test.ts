@@ -344,18 +344,22 @@ const quickKinds: Readonly<Record<string, readonly Kind[]>> = {
 };
 
 describe.each(Object.entries(systems))('on %s', (runtime, system) => {
-  it.each(sample(kinds, (kind) => quickKinds[runtime]?.includes(kind) ?? true))('%s takes effect', (kind) => {
-    expect(Object.keys(rows), 'every generic fault needs a row').toContain(kind);
-    const probe = new Probe(system);
-    try {
-      // As a control, check that timers fire, messages arrive and syncs complete before the fault is
-      // injected.
-      expect([probe.advance().ticks, probe.latenciesMs.length, probe.count('syncDone')]).not.toContain(0);
-      rows[kind](probe, probe.nemesis, probe.name);
-      if (kind !== 'upgrade') expect(probe.run.faultSchedule.map((each) => each.kind)).toContain(kind);
-      expect(probe.run.infoSoFar().verdict.violations).toEqual([]);
-    } finally {
-      probe.run.dispose();
-    }
-  });
+  it.each(sample(kinds, (kind) => quickKinds[runtime]?.includes(kind) ?? true))(
+    '%s takes effect',
+    { tags: 'slow' },
+    (kind) => {
+      expect(Object.keys(rows), 'every generic fault needs a row').toContain(kind);
+      const probe = new Probe(system);
+      try {
+        // As a control, check that timers fire, messages arrive and syncs complete before the fault is
+        // injected.
+        expect([probe.advance().ticks, probe.latenciesMs.length, probe.count('syncDone')]).not.toContain(0);
+        rows[kind](probe, probe.nemesis, probe.name);
+        if (kind !== 'upgrade') expect(probe.run.faultSchedule.map((each) => each.kind)).toContain(kind);
+        expect(probe.run.infoSoFar().verdict.violations).toEqual([]);
+      } finally {
+        probe.run.dispose();
+      }
+    },
+  );
 });

@@ -35,17 +35,21 @@ const extensionsOf = (scenario: Scenario, seed: number) =>
   run(scenario, { seed }).faultSchedule.filter((each) => each.kind === 'extendFaults');
 
 describe('the default nemesis', () => {
-  it.each([12_000, 45_000, 120_000])('outlasts a timeout of %i ms, in every third seed at most', (ms) => {
-    const failing = seeds.filter((seed) => run(watching(ms), { seed }).violations.length > 0);
-    expect(failing.length).toBeGreaterThanOrEqual(2);
-    expect(failing.filter((seed) => seed % 3 !== 2)).toEqual([]);
-  });
+  it.each([12_000, 45_000, 120_000])(
+    'outlasts a timeout of %i ms, in every third seed at most',
+    { tags: 'slow' },
+    (ms) => {
+      const failing = seeds.filter((seed) => run(watching(ms), { seed }).violations.length > 0);
+      expect(failing.length).toBeGreaterThanOrEqual(2);
+      expect(failing.filter((seed) => seed % 3 !== 2)).toEqual([]);
+    },
+  );
 
-  it('has no long outage for programs without connections and slow timers', () => {
+  it('has no long outage for programs without connections and slow timers', { tags: 'slow' }, () => {
     expect(seeds.flatMap((seed) => extensionsOf({ ...watching(900), always: {} }, seed))).toEqual([]);
   });
 
-  it.each([2000, 5000])('has a long outage in every third seed of %i ms', (durationMs) => {
+  it.each([2000, 5000])('has a long outage in every third seed of %i ms', { tags: 'slow' }, (durationMs) => {
     const scenario = { ...watching(12_000), always: {}, durationMs };
     expect(seeds.filter((seed) => extensionsOf(scenario, seed).length > 0)).toHaveLength(8);
   });
@@ -62,7 +66,7 @@ describe('the default nemesis', () => {
     expect(extensionsOf(scenario, 2)).toMatchObject([{ pace }]);
   });
 
-  it('ends a long outage early if the programs stay busy', () => {
+  it('ends a long outage early if the programs stay busy', { tags: 'slow' }, () => {
     const { length } = extensionsOf({ ...watching(200_000, 2), always: {}, durationMs: 2000 }, 2);
     expect(length).toBe(2);
   });
@@ -82,7 +86,7 @@ describe('a failure after a long outage', () => {
     expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);
   });
 
-  it('shrinks to the outage and the time that it needs', () => {
+  it('shrinks to the outage and the time that it needs', { tags: 'slow' }, () => {
     const { faultSchedule } = shrink(failing().request, { attempts: 200 }).file.info;
     expect(faultSchedule.map(({ kind }) => kind).sort()).toEqual([
       'extendFaults',
@@ -91,7 +95,7 @@ describe('a failure after a long outage', () => {
     expect(faultsEndNsOf(20_000, faultSchedule)).toBeLessThan(55 * nsPerSecond);
   });
 
-  it('is stored, and recurs in other seeds', () => {
+  it('is stored, and recurs in other seeds', { tags: 'slow' }, () => {
     const { request, file } = failing();
     const stored = shrinkToSteps(request, file, file, { redact: String });
     const isFailure = ({ verdict }: typeof file.info): boolean => !verdict.passed;
@@ -156,14 +160,14 @@ describe('the timeouts of a Node program', () => {
     ],
     ['a cleared timer', often("s.write('a'); clearTimeout(setTimeout(() => {}, 7000))"), [], false],
     ['housekeeping', 'setInterval(() => {}, 3_600_000)', [], false],
-  ])('with %s', (_, code, ms, isMonitored) => {
+  ])('with %s', { tags: 'slow' }, (_, code, ms, isMonitored) => {
     expect(observe(code)).toEqual({ ms, isMonitored });
   });
 
   it.each([
     ['blackholes a connection with a timeout', 's.setTimeout(25_000);', true],
     ['leaves a connection without one to a NAT that resets it', '', false],
-  ])('decide that the default nemesis %s', (_, code, isBlackholed) => {
+  ])('decide that the default nemesis %s', { tags: 'slow' }, (_, code, isBlackholed) => {
     const client = `let s; (function open() { s = require('net').connect(1, 'server').on('error', () => {}).on('close', () => setTimeout(open, 50)).resume(); ${code} })(); ${often("s.write('a')")}`;
     const fields = { nemesis: { faults: ['connection' as const] }, durationMs: 4000, recoveryMs: 0 };
     const scenario = scenarioOf({ 'server.js': server, 'client.js': client }, fields);

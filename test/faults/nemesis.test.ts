@@ -163,7 +163,7 @@ describe('the default nemesis', () => {
     ).flat();
   const kindsWith = (options: NemesisOptions) => new Set<string>(faultsWith(options).map(({ kind }) => kind));
 
-  it("injects generic faults and the services' own", () => {
+  it("injects generic faults and the services' own", { tags: 'slow' }, () => {
     expect(kindsWith({})).toEqual(
       new Set(
         'crash kill stop restart pause resume partition heal links disk clockDrift clockStep heat'.split(' '),
@@ -171,12 +171,12 @@ describe('the default nemesis', () => {
     );
   });
 
-  it('injects only the given families', () => {
+  it('injects only the given families', { tags: 'slow' }, () => {
     expect(kindsWith({ faults: ['kill'] })).toEqual(new Set(['kill', 'restart']));
     expect(kindsWith({ faults: [] })).toEqual(new Set());
   });
 
-  it('never targets an exempt machine or group', () => {
+  it('never targets an exempt machine or group', { tags: 'slow' }, () => {
     const members = faultsWith({ exempt: ['oven', 'app-1'] }).flatMap((each) =>
       'member' in each ? [each.member] : 'machine' in each ? [each.machine] : [],
     );
@@ -186,7 +186,7 @@ describe('the default nemesis', () => {
     );
   });
 
-  it('targets only the given machines', () => {
+  it('targets only the given machines', { tags: 'slow' }, () => {
     const faults = faultsWith({ machines: ['app-2'] }).filter(({ kind }) => kind !== 'heal');
     expect(faults).not.toEqual([]);
     for (const each of faults)

@@ -57,13 +57,18 @@ const fields: Scenario = {
   check: ({ logs }) => logs('no-session').length === 0,
 };
 
-it.each([1, 100, 1000])("hits one step of a program's first handshake, from seed %i", (first) => {
-  const scenario = scenarioOf(files, fields);
-  const fails = (seed: string): boolean => runScenario({ scenario, seed }).info.verdict.violations.length > 0;
-  expect(seedsFrom(first, 64).some(fails)).toBe(true);
-});
+it.each([1, 100, 1000])(
+  "hits one step of a program's first handshake, from seed %i",
+  { tags: 'slow' },
+  (first) => {
+    const scenario = scenarioOf(files, fields);
+    const fails = (seed: string): boolean =>
+      runScenario({ scenario, seed }).info.verdict.violations.length > 0;
+    expect(seedsFrom(first, 64).some(fails)).toBe(true);
+  },
+);
 
-it('reports the pairs that the seeds have tried, of those that they have seen', () => {
+it('reports the pairs that the seeds have tried, of those that they have seen', { tags: 'slow' }, () => {
   const scenario = scenarioOf(files, { ...fields, durationMs: 10_000 });
   const activities = seedsFrom(0).map((seed) => runScenario({ scenario, seed }).info.activity);
   const countsAfter = (length: number): number[] => {

@@ -48,7 +48,7 @@ const faultsOf = (infos: readonly RunInfo[]) => infos.flatMap(({ faultSchedule }
 const isAttack = ({ kind }: { readonly kind: string }): boolean => kind === 'release';
 
 describe('the default nemesis', () => {
-  it('isolates new leaders at once, in some seeds only, and its faults replay', () => {
+  it('isolates new leaders at once, in some seeds only, and its faults replay', { tags: 'slow' }, () => {
     const infos = runAll();
     const attacked = infos.filter(({ faultSchedule }) => faultSchedule.some(isAttack));
     const isolations = faultsOf(attacked).filter(
@@ -60,7 +60,7 @@ describe('the default nemesis', () => {
       expect(runScenario({ scenario: scenarioOf({}), seed, faultSchedule }).info.digest).toBe(digest);
   });
 
-  it('uses only the families that it is given', () => {
+  it('uses only the families that it is given', { tags: 'slow' }, () => {
     const kindsWith = (...faults: ('partition' | 'crash')[]) =>
       [...new Set(faultsOf(runAll({ nemesis: { faults } })).map(({ kind }) => kind))]
         .filter((each) => each !== 'extendFaults')

@@ -3,7 +3,6 @@ import { expect, it } from 'vitest';
 import { httpStub, type Nemesis } from '../../sim/api/library.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { scenarioOf, simulated } from '../runtimes/node/project.ts';
-import { itLong } from '../runs.ts';
 
 const server = `require('net').createServer((socket) => socket.on('error', ({ code }) => console.log('server', code))
   .on('data', (text) => console.log('got', String(text)))).listen(7)`;
@@ -114,7 +113,7 @@ it('what queued up during a pause is one read', () => {
   expect(withFault(client, (nemesis) => nemesis.pause('server')).lines).toEqual(['got xx']);
 });
 
-it('reads are split until the recovery phase', () => {
+it('reads are split until the recovery phase', { tags: 'slow' }, () => {
   const client = `const socket = require('net').connect(7, 'server'); setInterval(() => socket.write('hello'), 100)`;
   const { logs } = withFault(client, (nemesis) => nemesis.segmentation('server', 'split'));
   const seconds = logs.filter(({ text }) => text !== 'got hello').map(({ atMs }) => Math.floor(atMs / 1000));
@@ -141,21 +140,25 @@ it('a connection to a stale address fails, and is not a wrong address', () => {
   expect([lines, violations]).toEqual([['EHOSTUNREACH'], []]);
 });
 
-itLong('the default nemesis injects each of them, a correct client survives, and the run replays', () => {
-  const app = `setInterval(() => fetch('http://api/', { signal: AbortSignal.timeout(900) })
+it(
+  'the default nemesis injects each of them, a correct client survives, and the run replays',
+  { tags: 'long' },
+  () => {
+    const app = `setInterval(() => fetch('http://api/', { signal: AbortSignal.timeout(900) })
     .then((response) => response.text()).then(() => console.log('ok'), () => {}), 1000)`;
-  const scenario = scenarioOf({ 'app.js': app }, (program) => ({
-    machines: { api: httpStub(), app: program('app.js') },
-    nemesis: { faults: ['connection', 'segmentation', 'dns'], machines: ['api', 'app'] },
-    check: ({ logs, nowMs }) => (logs('ok').at(-1)?.atMs ?? 0) > nowMs - 2000,
-  }));
-  const missing = new Set(['tcpReset', 'tcpStall', 'tcpSegmentation', 'dns']);
-  for (let seed = 1; seed <= 50 && missing.size > 0; seed++) {
-    const request = { scenario, seed: String(seed) };
-    const { faultSchedule, digest, verdict } = runScenario(request).info;
-    for (const { kind } of faultSchedule) missing.delete(kind);
-    expect(verdict.violations).toEqual([]);
-    expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);
-  }
-  expect([...missing]).toEqual([]);
-});
+    const scenario = scenarioOf({ 'app.js': app }, (program) => ({
+      machines: { api: httpStub(), app: program('app.js') },
+      nemesis: { faults: ['connection', 'segmentation', 'dns'], machines: ['api', 'app'] },
+      check: ({ logs, nowMs }) => (logs('ok').at(-1)?.atMs ?? 0) > nowMs - 2000,
+    }));
+    const missing = new Set(['tcpReset', 'tcpStall', 'tcpSegmentation', 'dns']);
+    for (let seed = 1; seed <= 50 && missing.size > 0; seed++) {
+      const request = { scenario, seed: String(seed) };
+      const { faultSchedule, digest, verdict } = runScenario(request).info;
+      for (const { kind } of faultSchedule) missing.delete(kind);
+      expect(verdict.violations).toEqual([]);
+      expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);
+    }
+    expect([...missing]).toEqual([]);
+  },
+);

@@ -76,7 +76,7 @@ it('hits a machine during its recovery, and during its first start', () => {
   expect(count(({ atNs, trigger }) => atNs < 100 * nsPerMs && trigger?.target === 'id')).toBeGreaterThan(0);
 });
 
-it('replays exactly', () => {
+it('replays exactly', { tags: 'slow' }, () => {
   for (let seed = 0; seed < 15; seed++) {
     const { faultSchedule, digest } = runScenario({ scenario, seed: String(seed) }).info;
     expect(runScenario({ scenario, seed: String(seed), faultSchedule }).info.digest).toBe(digest);

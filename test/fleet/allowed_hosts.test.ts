@@ -41,7 +41,7 @@ it.runIf(process.platform === 'linux')('the dashboard accepts a Kubernetes probe
   expect((await request(url, 'evil.example')).status).toBe(403);
 });
 
-it('view rejects other hosts', async () => {
+it('view rejects other hosts', { tags: 'slow' }, async () => {
   const server = spawn(process.execPath, [bin, 'view', '--no-open']);
   onTestFinished(() => void server.kill());
   const [url = ''] = /http\S+/.exec(String(await once(server.stdout, 'data'))) ?? [];

@@ -65,7 +65,7 @@ it('removes secrets and run output at any depth, and keeps source code with simi
   expect(gunzipSync(tarball).includes(marker)).toBe(false);
 });
 
-it.runIf(hasLinks)('is not bypassed by "files" or symbolic links', async () => {
+it.runIf(hasLinks)('is not bypassed by "files" or symbolic links', { tags: 'slow' }, async () => {
   const files = ['.env', 'settings', 'cloud/config'];
   const folder = project({
     'package.json': manifest({ files, dependencies: { linked: '*' }, bundleDependencies: ['linked'] }),
@@ -92,7 +92,7 @@ it.for(['missing', '.', process.execPath])('rejects --include %s', async (path) 
   );
 });
 
-it('submit lists the files, and --include adds excluded and ignored ones', () => {
+it('submit lists the files, and --include adds excluded and ignored ones', { tags: 'slow' }, () => {
   const folder = project({
     ...withContent('.env .env.test fixture.txt', 'present'),
     'package.json': manifest(),

@@ -1,19 +1,15 @@
 /**
  * `npm run fuzz` attacks the built program's servers and file readers with inputs generated from a seed.
  *
- * 1. It replays the corpus of past failures (test/fuzz/corpus).
- * 2. Each round starts a cluster or a reader process, splits the time between entry points and ends with
- *    final checks.
- * 3. After a failure, it retries the suspect inputs one by one on a new cluster and saves the culprit to
- *    runs/fuzz.
+ * Each round starts a cluster or a reader process, splits the time between entry points and ends with final
+ * checks. After a failure, it retries the suspect inputs one by one on a new cluster and saves the culprit to
+ * runs/fuzz. `npm run test:full` replays the past failures in test/fuzz/corpus.
  *
  * Inputs are deterministic: `--seed 7 --number N` runs only input N of that seed.
  */
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { packageRoot } from '../../core/host/package_root.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { killed, survives } from '../serve/server/chaos.ts';
 import { type ClusterIds, type EntryPoint, entryPoints } from './entry_points.ts';
@@ -31,11 +27,10 @@ FILES are inputs that an earlier run wrote: they are replayed in order.
   --number N   run only the input with this number
   --members N  members of the cluster (default 1, and 3 for peers)
 
-exit codes: 0 nothing found, 1 a failure, or an inconclusive round, 2 a usage error`;
+exit codes: 0 nothing found, 1 a failure, 2 a usage error, 3 an inconclusive round`;
 
 type EntryPointName = keyof typeof entryPoints;
 const entryPointNames = Object.keys(entryPoints) as readonly EntryPointName[];
-const corpus = fileURLToPath(new URL('test/fuzz/corpus/', packageRoot));
 const found = 'runs/fuzz';
 /** The number of concurrent connections. */
 const width = 16;
@@ -239,9 +234,7 @@ async function fuzz(
   choice: FuzzOptions,
   ms: number,
 ): Promise<void> {
-  const known = readdirSync(corpus).map((name) => join(corpus, name));
-  print(`seed ${choice.seed}; first ${known.length} inputs that once failed`);
-  if (known.length > 0) await replayFiles(known, choice);
+  print(`seed ${choice.seed}`);
   const entryPointMs = ms / (names.length + (hasFiles ? 1 : 0));
   const rounds = Math.ceil(ms / roundMsMax);
   const begun: Record<string, number> = {};
@@ -302,7 +295,8 @@ async function main(): Promise<number> {
       ? ''
       : `; ${inconclusiveRounds} rounds were inconclusive: the machine is too busy`;
   print(`${reported.size === 0 ? 'nothing found' : `${reported.size} kinds of failures`}${missing}`);
-  return reported.size === 0 && inconclusiveRounds === 0 ? 0 : 1;
+  if (reported.size > 0) return 1;
+  return inconclusiveRounds === 0 ? 0 : 3;
 }
 
 process.exitCode = await main();

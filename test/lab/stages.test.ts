@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { labStage } from '../../scenarios/lab/api.ts';
 import { type StageName, stageNames } from '../../scenarios/lab/stages.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { itLong } from '../runs.ts';
 import { designs } from './designs.ts';
 import { programOf, requestOf, runWithoutFaults } from './in_process.ts';
 import { mutants } from './mutants.ts';
@@ -14,12 +13,12 @@ it('the skeleton fails the first stage, and is sent to its guide', () => {
   expect(violation?.details.at(-1)?.fields).toEqual({ guide: 'guides/1-elections.md' });
 });
 
-it.for(stageNames)('the reference solution passes a short run of %s', (stage) => {
+it.for(stageNames)('the reference solution passes a short run of %s', { tags: 'slow' }, (stage) => {
   const { verdict } = runScenario({ ...requestOf(referenceSource, stage), durationMs: 3000 }).info;
   expect(verdict).toMatchObject({ passed: true, violations: [] });
 });
 
-itLong('a replay repeats the partition of the recovery phase', () => {
+it('a replay repeats the partition of the recovery phase', { tags: 'long' }, () => {
   const request = requestOf(referenceSource, 'snapshots', 2);
   const { digest, faultSchedule } = runScenario(request).info;
   expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);
@@ -108,14 +107,14 @@ const shortcuts: readonly (readonly [title: string, StageName, messageId: string
 
 describe('without any fault of the nemesis, a stage fails a solution that', () => {
   for (const [title, stage, messageId, [from, to]] of shortcuts)
-    (stage === 'elections' ? it : itLong)(title, () => {
+    it(title, { tags: stage === 'elections' ? [] : 'long' }, () => {
       const source = edited([[from, to.replace('$&', () => from)]]);
       const [violation] = runWithoutFaults(source, stage, 5000).verdict.violations;
       expect(violation?.messageId).toBe(messageId);
       expect(violation?.details.at(-2)?.messageId).toMatch(/^lab-rule\//);
     });
 
-  itLong('ignores appends', () => {
+  it('ignores appends', { tags: 'long' }, () => {
     const source = edited([['before + value', 'before']]);
     expect(runWithoutFaults(source, 'clients').verdict.violations[0]?.id).toBe('history/linearizability');
   });

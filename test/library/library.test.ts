@@ -26,7 +26,7 @@ it('run() gives the same run as the CLI', () => {
   expect(run('split-vote', { seed: 3, durationMs: 1000, members: 3 }).digest).toBe(JSON.parse(out).digest);
 });
 
-it('a failed run is shrunk, saved and replayed', () => {
+it('a failed run is shrunk, saved and replayed', { tags: 'slow' }, () => {
   const failed = run(mine, { bugs: ['self-counted-at-append'] });
   expect([failed.passed, run(mine).passed]).toEqual([false, true]);
   const small = shrink(failed, { attempts: Infinity });
@@ -46,7 +46,7 @@ it('an invalid call throws a descriptive error', () => {
   expect(() => simTest('a', { seeds: 1 }, mine)).toThrow("import simTest from 'detcd/vitest'");
 });
 
-it('the replay of a shrunk run leads with the violation that was kept', () => {
+it('the replay of a shrunk run leads with the violation that was kept', { tags: 'slow' }, () => {
   const [folder, check] = [project({}), 'raft/durable-state'];
   const failed = run('bug-respond-before-fsync', { seed: 1, bugs: ['respond-before-fsync'] });
   expect(failed.violations[0]?.id).not.toBe(check);

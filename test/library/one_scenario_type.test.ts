@@ -15,7 +15,6 @@ import {
 } from '../../sim/api/library.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import { project } from '../runtimes/node/project.ts';
-import { itLong } from '../runs.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
 import { hideFailureNotices } from '../testing/quiet_notices.ts';
 
@@ -69,7 +68,7 @@ describe.each([
   });
 });
 
-itLong('injects a bug into an etcd that runs alongside a program', () => {
+it('injects a bug into an etcd that runs alongside a program', { tags: 'long' }, () => {
   const mixed = scenario({
     machines: { etcd: etcd(), app: program() },
     durationMs: 5000,
@@ -84,13 +83,12 @@ itLong('injects a bug into an etcd that runs alongside a program', () => {
   expect([run(mixed).passed, run(mixed, { bugs: ['local-reads'] }).passed]).toEqual([true, false]);
 });
 
-itLong('runs a scenario that has only a workload on etcd', async () => {
+it('runs a scenario that has only a workload on etcd', { tags: 'long' }, async () => {
   const only = { workload: registers(mixedRegisters) };
   expect(run(only).summary.revision).toBeGreaterThan(1);
   // One seed's faults can keep a kind of operation from ever succeeding, so the pass takes several.
-  await expect(runSimTest(loader, 'a', { seeds: 3 }, only, join(project({}), 'a.test.ts'))).resolves.toMatch(
-    /3 seeds/,
-  );
+  const { summary } = await runSimTest(loader, 'a', { seeds: 3 }, only, join(project({}), 'a.test.ts'));
+  expect(summary).toMatch(/3 seeds/);
 });
 
 it('names an invalid option as it was written', () => {

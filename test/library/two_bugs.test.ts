@@ -8,7 +8,6 @@ import { expect, it } from 'vitest';
 import { run, shrink } from '../../sim/api/library.ts';
 import { detcdIn } from '../cli/run_here.ts';
 import { project } from '../runtimes/node/project.ts';
-import { itLong } from '../runs.ts';
 
 const twoBugs = `import { callback } from 'detcd';
 
@@ -34,7 +33,7 @@ export default {
   },
 };`;
 
-itLong('swarm puts them in two groups', () => {
+it('swarm puts them in two groups', { tags: 'long' }, () => {
   const { out } = detcdIn(
     project({ 'two_bugs.mjs': twoBugs }),
     'swarm',
@@ -48,7 +47,7 @@ itLong('swarm puts them in two groups', () => {
     expect(out).toContain(part);
 });
 
-itLong('swarm shows both if they are strings that one check returns', () => {
+it('swarm shows both if they are strings that one check returns', { tags: 'long' }, () => {
   // A process that throws would be reported first, as the root cause.
   const strings = twoBugs
     .replaceAll('throw new', 'void new')
@@ -57,7 +56,7 @@ itLong('swarm shows both if they are strings that one check returns', () => {
   expect(out).toMatch(/lost\s+also: late|late\s+also: lost/);
 });
 
-it('shrink keeps the one that it started from', () => {
+it('shrink keeps the one that it started from', { tags: 'slow' }, () => {
   const failed = run(join(project({ 'two_bugs.mjs': twoBugs }), 'two_bugs.mjs'), { seed: 2 });
   const dataLoss = {
     location: { file: 'two_bugs.mjs', line: 4 },
@@ -67,7 +66,7 @@ it('shrink keeps the one that it started from', () => {
   expect(shrink(failed).violations[0]).toMatchObject(dataLoss);
 });
 
-itLong('so does `detcd shrink`, with the fault that causes it', () => {
+it('so does `detcd shrink`, with the fault that causes it', { tags: 'long' }, () => {
   const { out, code } = detcdIn(
     project({ 'two_bugs.mjs': twoBugs }),
     'shrink',
@@ -111,7 +110,7 @@ const throwers = {
 const callThrowers = `if (restarted) setTimeout(require('./store/index.cjs'), 1);
 setTimeout(require('./limiter/index.cjs'), 2000);`;
 
-itLong.each([
+it.each([
   {
     name: 'an error factory behind a helper',
     main: `const errorOf = (text) => new Error(text);
@@ -134,7 +133,7 @@ setTimeout(() => must(false, 'rate limit'), 2000);`,
     files: {},
     report: /also: /,
   },
-])('swarm shows both, and shrink keeps the first: $name', ({ main, files, report }) => {
+])('swarm shows both, and shrink keeps the first: $name', { tags: 'long' }, ({ main, files, report }) => {
   const folder = restartedProgram(main, files);
   const { out } = detcdIn(folder, 'swarm', './s.mjs', '--seeds', '4', '--jobs', '1');
   for (const part of [report, /data lost/, /rate limit/]) expect(out).toMatch(part);

@@ -20,7 +20,7 @@ import { runSimTest } from '../../sim/testing/running_test.ts';
 import { runUserScript } from '../../sim/world/script.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
 import { detcdHere, detcdIn } from '../cli/run_here.ts';
-import { itLong, sample } from '../runs.ts';
+import { sample } from '../runs.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
 
 const usual = "name: 'mine', clients: 1, durationMs: 100, *nemesis() {}";
@@ -82,6 +82,7 @@ it('a scenario without a default export is rejected', () => {
 
 it.each(sample(['', 'machines: { a: callback(() => ({})) },'], 2))(
   'calling a helper script without yield* fails the run: %s',
+  { tags: 'slow' },
   (system) => {
     const busy = system === '' ? "client.put('a', '1')" : 'client.request(1, {})';
     const text = (star: string): string =>
@@ -109,33 +110,37 @@ it('simTest also reports a missing yield*', async () => {
   );
 });
 
-it('one missing yield* before a recipe or helper is reported among correct calls', async () => {
-  const fill = script(function* fill(client: WorkloadClient): Script {
-    yield* client.put('a', '1');
-  });
-  const tried = (forgotten: string): Promise<unknown> => {
-    const mine = scenario({
-      name: 'mine',
-      machines: { etcd: etcd({ members: 1 }) },
-      clients: 1,
-      durationMs: 5000,
-      nemesis: (nemesis) => nemesis.sleep(1),
-      *workload(client) {
-        const session = yield* api.openSession(client.etcd, 5, 4000);
-        if (session.status !== 'ok') throw new Error('no session');
-        const mutex = new api.Mutex(session.value, api.bytes('lock'));
-        const made = { lock: mutex.lock(1000), fill: fill(client), close: session.value.close(1000) };
-        for (const [name, each] of Object.entries(made)) if (name !== forgotten) yield* each;
-      },
+it(
+  'one missing yield* before a recipe or helper is reported among correct calls',
+  { tags: 'slow' },
+  async () => {
+    const fill = script(function* fill(client: WorkloadClient): Script {
+      yield* client.put('a', '1');
     });
-    return runSimTest(loader, 'a', { seeds: 1 }, mine, join(project({}), 'a.test.ts'));
-  };
-  await tried('');
-  for (const name of ['lock', 'fill', 'close'])
-    await expect(tried(name)).rejects.toThrow(
-      new RegExp(`usage_errors.test.ts:\\d+:\\d+: ${name}\\(...\\) does nothing`),
-    );
-});
+    const tried = (forgotten: string): Promise<unknown> => {
+      const mine = scenario({
+        name: 'mine',
+        machines: { etcd: etcd({ members: 1 }) },
+        clients: 1,
+        durationMs: 5000,
+        nemesis: (nemesis) => nemesis.sleep(1),
+        *workload(client) {
+          const session = yield* api.openSession(client.etcd, 5, 4000);
+          if (session.status !== 'ok') throw new Error('no session');
+          const mutex = new api.Mutex(session.value, api.bytes('lock'));
+          const made = { lock: mutex.lock(1000), fill: fill(client), close: session.value.close(1000) };
+          for (const [name, each] of Object.entries(made)) if (name !== forgotten) yield* each;
+        },
+      });
+      return runSimTest(loader, 'a', { seeds: 1 }, mine, join(project({}), 'a.test.ts'));
+    };
+    await tried('');
+    for (const name of ['lock', 'fill', 'close'])
+      await expect(tried(name)).rejects.toThrow(
+        new RegExp(`usage_errors.test.ts:\\d+:\\d+: ${name}\\(...\\) does nothing`),
+      );
+  },
+);
 
 it('every generator that detcd/scenario exports, including methods, detects a missing yield*', () => {
   const functions = Object.values<unknown>(api).filter((each) => typeof each === 'function');
@@ -189,7 +194,7 @@ const protocolErrors: readonly (readonly [fields: string, message: string])[] = 
   ],
 ];
 
-it.each(sample(protocolErrors, 5))('a callback protocol fails with %s', (more, message) => {
+it.each(sample(protocolErrors, 5))('a callback protocol fails with %s', { tags: 'slow' }, (more, message) => {
   const { code, out, err } = ran(lossyStore(more));
   expect([code === 0, out + err]).toEqual([false, expect.stringContaining(message)]);
 });
@@ -214,17 +219,17 @@ it('a syntax error is reported with its line, and File and Event use the machine
   expect(simulated({ 'a.js': stamps }).lines).toEqual(['0 0']);
 });
 
-itLong.each([
+it.each([
   ['machines: { s: callback(() => ({ onMessage: 3 })) }', '`onMessage` to be a function, found 3'],
   ["*workload() {}, nemesis: { faults: ['service'] }", 'no targeted service has faults of its own'],
   ["*workload() {}, nemesis: { machines: ['z'] }", '`nemesis.machines`: there is no machine "z"'],
-])('names the field during the run: %s', (fields, message) => {
+])('names the field during the run: %s', { tags: 'long' }, (fields, message) => {
   const text = `import { callback } from 'detcd'; export default { durationMs: 1000, ${fields} }`;
   const { err, code } = detcdIn(project({ 'a.mjs': text }), 'run', './a.mjs', '--no-out');
   expect([code, err]).toEqual([2, expect.stringContaining(message)]);
 });
 
-itLong("a test's trace replays from the CLI once a file names its scenario", () => {
+it("a test's trace replays from the CLI once a file names its scenario", { tags: 'long' }, () => {
   const folder = project({
     'idle.mjs': "export default { name: 'idle', durationMs: 1000, *workload() {} };",
   });
@@ -233,7 +238,7 @@ itLong("a test's trace replays from the CLI once a file names its scenario", () 
   expect(detcdIn(folder, 'replay', 'trace.detcd', '--scenario', './idle.mjs').out).toContain('identical');
 });
 
-itLong('a test file is not mistaken for a scenario', () => {
+it('a test file is not mistaken for a scenario', { tags: 'long' }, () => {
   const folder = project({ 'a.test.mjs': "import { test } from 'node:test'; test('plain', () => {});" });
   expect(detcdIn(folder, 'run', './a.test.mjs').err).toContain('declares no simTest');
 });

@@ -2,7 +2,6 @@ import { expect, it } from 'vitest';
 import * as api from '../../scenarios/api.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { run } from '../../sim/api/library.ts';
-import { itLong } from '../runs.ts';
 
 const { mixedRegisters, etcdTrafficRange, etcdMixes, kubernetesMixes } = api;
 
@@ -23,7 +22,7 @@ it.each([
   expect(() => create(options)).toThrow(`\`${field}\``);
 });
 
-itLong("the built-in workloads pass the checks of a user's calls", () => {
+it("the built-in workloads pass the checks of a user's calls", { tags: 'long' }, () => {
   const { workload } = catalogue.find(({ name }) => name === 'compaction-storm') as api.EtcdScenario;
   const others = [
     api.multiKeyTxns(),

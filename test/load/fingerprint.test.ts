@@ -10,7 +10,6 @@ import { nodeWorkload } from '../../sim/runtimes/node/workload.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import { FingerprintUnion } from '../../sim/trace/fingerprint.ts';
 import { detcdIn } from '../cli/run_here.ts';
-import { itLong } from '../runs.ts';
 import { project } from '../runtimes/node/project.ts';
 
 const quiet = { nemesis: { faults: [] }, durationMs: 1000, recoveryMs: 0 };
@@ -61,7 +60,7 @@ describe('a fingerprint', () => {
     ['limits.ts', 'limits.ts'],
     ['node_modules/bounds/package.json', 'node_modules/bounds/package.json'],
     ['unrelated.txt', []],
-  ])('after a write to %s differs in %j', (path, names) => {
+  ])('after a write to %s differs in %j', { tags: 'slow' }, (path, names) => {
     const folder = project(files);
     const before = fingerprintOf(folder);
     writeFileSync(join(folder, path), `${Reflect.get(files, path) ?? ''} `);
@@ -135,7 +134,7 @@ describe('workers get no bundle', () => {
     return () => void (process.execArgv = execArgv);
   });
 
-  it('of a test file that was edited after it was loaded', () => {
+  it('of a test file that was edited after it was loaded', { tags: 'slow' }, () => {
     const folder = project({ 'a.test.mjs': "import './limits.mjs';", 'limits.mjs': '' });
     const modules = readTestModules(join(folder, 'a.test.mjs'));
     writeFileSync(join(folder, 'limits.mjs'), ' ');
@@ -171,14 +170,14 @@ import { description } from './names.mjs';
 export default { machines: { app: node('./app.cjs') }, description, ...${JSON.stringify(quiet)} };`;
 const swarmFiles = { ...files, 's.mjs': scenarioFile, 'names.mjs': "export const description = 'one';" };
 
-itLong('a scenario file is evaluated again after an edit to one of its imports', () => {
+it('a scenario file is evaluated again after an edit to one of its imports', { tags: 'long' }, () => {
   const folder = project(swarmFiles);
   expect(loader.load(join(folder, 's.mjs')).description).toBe('one');
   writeFileSync(join(folder, 'names.mjs'), "export const description = 'two';");
   expect(loader.load(join(folder, 's.mjs')).description).toBe('two');
 });
 
-itLong('a replay on changed code says that the violation did not recur', () => {
+it('a replay on changed code says that the violation did not recur', { tags: 'long' }, () => {
   const folder = project({
     'app.mjs': `throw new Error('broken');`,
     's.mjs': `import { node } from 'detcd'; export default { machines: { app: node('./app.mjs') }, durationMs: 100 };`,
@@ -190,7 +189,7 @@ itLong('a replay on changed code says that the violation did not recur', () => {
   );
 });
 
-itLong('resuming, merging and replaying name the dependency that has changed', () => {
+it('resuming, merging and replaying name the dependency that has changed', { tags: 'long' }, () => {
   const folder = project(swarmFiles);
   const swarm = (...flags: string[]) => detcdIn(folder, 'swarm', './s.mjs', '--seeds=2', '--out=a', ...flags);
   const name = expect.stringContaining('node_modules/dep/index.js');

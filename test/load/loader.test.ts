@@ -12,14 +12,13 @@ import { runScenario } from '../../sim/run/run.ts';
 import { isBuiltIn } from '../../sim/run/scenario/origin.ts';
 import { framesOf } from '../../sim/run/world/location.ts';
 import { detcdHere, detcdIn } from '../cli/run_here.ts';
-import { itLong } from '../runs.ts';
 import { project } from '../runtimes/node/project.ts';
 
 const idle = `import { callback } from 'detcd';
   export default { machines: { a: callback(() => ({})) }, durationMs: 1000, *nemesis() {} };`;
 
 describe('a scenario with the name of a built-in one', () => {
-  it('runs from its file, and its trace is never replayed on the built-in one', () => {
+  it('runs from its file, and its trace is never replayed on the built-in one', { tags: 'slow' }, () => {
     const folder = project({
       'rolling-upgrade.mjs': `import { etcd } from 'detcd';
         export default { machines: { etcd: etcd() }, durationMs: 1000 };`,
@@ -46,13 +45,13 @@ describe('a scenario with the name of a built-in one', () => {
     expect(replay(trace, scenario).differences).toEqual([]);
   });
 
-  itLong("does not replace the scenario of a swarm's canary", () => {
+  it("does not replace the scenario of a swarm's canary", { tags: 'long' }, () => {
     const folder = project({ 'power-failure.mjs': idle });
     const { out } = detcdIn(folder, 'swarm', './power-failure.mjs', '--seeds', '10', '--canary', '--json');
     expect(JSON.parse(out).canary).toMatchObject({ runs: 1, found: 1 });
   });
 
-  itLong('shares no results with the built-in one', () => {
+  it('shares no results with the built-in one', { tags: 'long' }, () => {
     const folder = project({ 'calm-days.mjs': idle });
     const swarm = (name: string, ...flags: string[]) =>
       detcdIn(folder, 'swarm', name, '--seeds=2', '--duration=1s', '--jobs=1', ...flags);
@@ -67,7 +66,7 @@ describe('a scenario with the name of a built-in one', () => {
     });
   });
 
-  it('cannot share a swarm with the built-in one', () => {
+  it('cannot share a swarm with the built-in one', { tags: 'slow' }, () => {
     const path = join(project({ 'calm-days.mjs': idle }), 'calm-days.mjs');
     expect(detcdIn('.', 'swarm', 'calm-days', path)).toMatchObject({
       code: 2,
@@ -106,16 +105,20 @@ it('a loader has only the scenarios and services that its entry point supplies',
   expect(() => runScenario({ scenario, seed: '1', etcd: '3.6' })).toThrow('upstream etcd runs only in Node');
 });
 
-itLong("the trace of a test with the `file` option replays with that file or with the test's", () => {
-  const test = (name: string): string => `simTest('${name}', { seeds: 1, file: './idle.mjs' }, idle);`;
-  const folder = project({
-    'idle.mjs': idle,
-    'a.test.mjs': `import { simTest } from 'detcd'; import idle from './idle.mjs'; ${test('a')} ${test('b')}`,
-  });
-  detcdIn(folder, 'run', 'idle.mjs', '--out=out');
-  for (const scenario of ['idle.mjs', 'a.test.mjs#a'])
-    expect(detcdIn(folder, 'replay', 'out', '--scenario', scenario).out).toContain('identical');
-});
+it(
+  "the trace of a test with the `file` option replays with that file or with the test's",
+  { tags: 'long' },
+  () => {
+    const test = (name: string): string => `simTest('${name}', { seeds: 1, file: './idle.mjs' }, idle);`;
+    const folder = project({
+      'idle.mjs': idle,
+      'a.test.mjs': `import { simTest } from 'detcd'; import idle from './idle.mjs'; ${test('a')} ${test('b')}`,
+    });
+    detcdIn(folder, 'run', 'idle.mjs', '--out=out');
+    for (const scenario of ['idle.mjs', 'a.test.mjs#a'])
+      expect(detcdIn(folder, 'replay', 'out', '--scenario', scenario).out).toContain('identical');
+  },
+);
 
 it("upstream etcd is available inside a service of the user's", () => {
   const machines = { db: { ...etcd({ version: 'no-such-checkout' }), kind: 'mine' } };
@@ -132,7 +135,7 @@ it('finds the calling file in a directory with a parenthesis in its name', () =>
   expect(framesOf(`    at ${filename}:1:2`)).toMatchObject([{ functionName: '' }]);
 });
 
-it('an import that belongs to detcd/extend says so', () => {
+it('an import that belongs to detcd/extend says so', { tags: 'slow' }, () => {
   const folder = project({ 'a.mjs': `import { defineFault } from 'detcd'; export default defineFault;` });
   expect(detcdIn(folder, 'run', 'a.mjs')).toMatchObject({
     code: 2,

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { failover } from '../../scenarios/models/failover.ts';
-import { isThorough } from '../runs.ts';
 
-it.runIf(isThorough)(
+it(
   'under the same faults, Redis loses acknowledged writes and the other systems do not',
+  { tags: 'long' },
   () => {
     const lost = [...failover.rows(['1'])].map(([name, , count]) => [name, Number(count) > 0]);
     expect(lost).toEqual([

@@ -1,13 +1,14 @@
 import { expect, it } from 'vitest';
 import { capacity, multiraftScenarios } from '../../scenarios/models/multiraft_scenarios.ts';
 import { applyCommand, type Range, splitOff } from '../../scenarios/models/percolator.ts';
-import { isThorough, runs, sample } from '../runs.ts';
+import { runs, sample } from '../runs.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { runScenario } from '../../sim/run/run.ts';
 
 it.each(sample(multiraftScenarios, ({ name }) => name === 'multiraft-bank'))(
   '$name keeps its guarantees, and shows write skew only under snapshot isolation',
+  { tags: 'slow' },
   (scenario) => {
     const infos = Array.from(
       { length: runs(1, 12) },
@@ -41,8 +42,9 @@ it('a transaction’s first record is final, even across a split', () => {
   expect(applyCommand(range, { op: 'get', key: 'k', startTs: 10 })).toEqual({});
 });
 
-it.runIf(isThorough)(
+it(
   'twelve stores write faster with many groups than with one, and slower with transactions',
+  { tags: 'long' },
   () => {
     const [, one = 0, many = 0, inTransactions = 0] = [...capacity.rows(['1'], 12)].flat().map(Number);
     expect(many).toBeGreaterThan(2 * one);

@@ -3,7 +3,7 @@ import { redisScenarios } from '../../scenarios/models/redis_scenarios.ts';
 import type { ModelScenario } from '../../scenarios/models/model_scenario.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Kind, customMessageTypes } from '../../sim/trace/kinds.ts';
-import { isThorough, runs } from '../runs.ts';
+import { runs } from '../runs.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 import { runScenario } from '../../sim/run/run.ts';
 
@@ -63,13 +63,13 @@ describe('Redis with Sentinel', () => {
     expect(sent(file, 'continue')).toBeGreaterThanOrEqual(2);
   });
 
-  it('keeps writes synced before the response when all machines lose power', () => {
+  it('keeps writes synced before the response when all machines lose power', { tags: 'slow' }, () => {
     // Allow a few lost writes. A failover can still lose writes that the old primary had not replicated, and
     // that does not fail a run.
     expect(lostIn('redis-fsync-always', runs(1, 100))).toBeLessThan(runs(1, 100));
   });
 
-  it.runIf(isThorough)('loses fewer writes with min-replicas-to-write or WAIT, but still some', () => {
+  it('loses fewer writes with min-replicas-to-write or WAIT, but still some', { tags: 'long' }, () => {
     const seeds = runs(20, 100);
     const lost = lostIn('redis-failover', seeds);
     for (const name of ['redis-min-replicas', 'redis-wait']) {
@@ -79,8 +79,9 @@ describe('Redis with Sentinel', () => {
     }
   });
 
-  it.runIf(isThorough).each(['steady-primary', 'best-replica', 'elections', 'any-faults', 'power-loss'])(
+  it.each(['steady-primary', 'best-replica', 'elections', 'any-faults', 'power-loss'])(
     'keeps its guarantees: %s',
+    { tags: 'long' },
     (name) => {
       lostIn(`redis-${name}`, runs(20, 30));
     },

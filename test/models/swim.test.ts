@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { suspicionMs } from '../../scenarios/models/swim.ts';
 import { swimScenarios } from '../../scenarios/models/swim_scenarios.ts';
 import { detcdHere } from '../cli/run_here.ts';
-import { isThorough, runs } from '../runs.ts';
+import { runs } from '../runs.ts';
 import { runScenario } from '../../sim/run/run.ts';
 
 const seeds = Array.from({ length: runs(1, 100) }, (_, i) => String(i + 1));
@@ -30,7 +30,7 @@ it('the suspicion timeout grows with the cluster size and shrinks with confirmat
   ]);
 });
 
-it.runIf(isThorough)('detcd compare shows gossip alongside leases', () => {
+it('detcd compare shows gossip alongside leases', { tags: 'long' }, () => {
   const { out } = detcdHere('compare', 'detection', '--seeds', '1', '--machines', '3');
   const rows = out.split('\n').filter((line) => /^(gossip|etcd)/.test(line));
   expect(rows).toHaveLength(3);

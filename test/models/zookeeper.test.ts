@@ -16,7 +16,7 @@ const lost = ({ verdict }: RunInfo): string =>
   verdict.checks.find(({ status }) => status === 'not guaranteed')?.detail?.message ?? '';
 
 describe('ZooKeeper keeps its guarantees', () => {
-  it.each(['zookeeper', 'zookeeper-power', 'zookeeper-lock'])('%s', (name) => {
+  it.each(['zookeeper', 'zookeeper-power', 'zookeeper-lock'])('%s', { tags: 'slow' }, (name) => {
     for (const seed of seeds(runs(1, 25))) {
       const info = run(name, seed);
       expect({ seed, broken: broken(info), lost: lost(info) }).toEqual({ seed, broken: [], lost: '' });
@@ -32,7 +32,7 @@ describe('anomalies that ZooKeeper allows are found and reported', () => {
     ],
     ['zookeeper-watches', /received one event, and at \S+ m?s read version \d+/],
     ['zookeeper-lock-herd', /^thundering herd: each of \d+ releases woke [4-7]\.\d clients/],
-  ])('%s', (name, pattern) => {
+  ])('%s', { tags: 'slow' }, (name, pattern) => {
     expect(seeds(20).some((seed) => pattern.test(lost(run(name, seed))))).toBe(true);
   });
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { eligibleTests, expectedFailures, prepare, simulate } from './suite.ts';
 
-it('tells passing tests from those that fail, hang or use internals', () => {
+it('tells passing tests from those that fail, hang or use internals', { tags: 'slow' }, () => {
   const source = mkdtempSync(join(tmpdir(), 'detcd-node-source-'));
   for (const part of ['parallel', 'common', 'fixtures'])
     mkdirSync(join(source, 'test', part), { recursive: true });

@@ -6,9 +6,10 @@
  *     console           Commands after `$ `, with expected output lines. Numbers and `...` match anything.
  *     text              Not executed.
  */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join, sep } from 'node:path';
 import { expect } from 'vitest';
+import { recordBlock } from '../../tools/records/documents.mjs';
 import { root } from '../tidy/sources.ts';
 import { home, Job, sh, write } from './installed.ts';
 
@@ -23,6 +24,34 @@ export interface Command {
 
 export const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 export const fileLanguages = ['ts', 'js', 'go', 'sql'];
+
+export const inClone = ['README.md', 'CONTRIBUTING.md'];
+const inDocs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map(
+  (name) => `docs/${name.replaceAll(sep, '/')}`,
+);
+export const documents = [...inClone, ...inDocs.filter((path) => path.endsWith('.md'))];
+
+/** Returns a document's inline commands. */
+export function mentionsOf(path: string): string[] {
+  // A record's command has run: the record is its output.
+  const text = read(path)
+    .replaceAll(recordBlock, '')
+    .replaceAll(/^```[^]*?^```$/gm, '');
+  const spans = [...text.matchAll(/`([^`]+)`/g)].map(([, span = '']) => span.replaceAll('\n', ' '));
+  return [
+    ...new Set(
+      spans.filter((span) => /^(?:\w+=\S+ )?(?:np[mx]|detcd|node|etcdctl|docker|kubectl|mv) /.test(span)),
+    ),
+  ];
+}
+
+/** Whether an inline command can run as it is written. */
+export const isWhole = (mention: string): boolean =>
+  mention.startsWith('npx detcd ') && !/ [A-Z]+\b(?!\d)|\.\.\.| fleet | hunt\b|--inspect/.test(mention);
+
+export const isTutorial = (path: string): boolean => path.startsWith('docs/tutorials/');
+export const installsEngine = (path: string): boolean =>
+  /^(?:\$ )?npm install .*detcd-(?:postgres|valkey)-/m.test(read(path));
 
 export function blocksOf(path: string): { readonly language: string; readonly text: string }[] {
   return [...read(path).matchAll(/^```(\w*)\n([^]*?)^```$/gm)].map(([, language = '', text = '']) => ({

@@ -88,7 +88,7 @@ async function search(
 }
 
 describe('the search for a failing seed', () => {
-  it('finds the first one, however the workers behave', () => {
+  it('finds the first one, however the workers behave', { tags: 'slow' }, () => {
     const behaviour = fc.record({
       ticks: fc.nat(6),
       does: fc.constantFrom('the same', 'the same', 'the same', 'the same', 'dies', 'hangs', 'fails'),

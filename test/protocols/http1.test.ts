@@ -102,7 +102,7 @@ describe('requests', () => {
   });
 
   // A decoder that copied or scanned its buffer for each segment would not finish.
-  it('have a limited head, even if it arrives in tiny segments', () => {
+  it('have a limited head, even if it arrives in tiny segments', { tags: 'slow' }, () => {
     const decoder = new HttpDecoder('request');
     expect(decodeAll(decoder, 'x'.repeat(textBytesMax - 1), [4]).state).toBe('incomplete');
     expect(decodeAll(decoder, 'x').state).toBe('malformed');

@@ -46,7 +46,7 @@ it.each(['$-7\r\n', '$x\r\n', '$1.5\r\n', '$9999999999\r\n', '*1\r\n'.repeat(18)
 });
 
 // A decoder that started the array again for each segment would not finish.
-it('reads a long array in tiny segments', () => {
+it('reads a long array in tiny segments', { tags: 'slow' }, () => {
   const { items } = decodeAll(new RespDecoder(), `*50000\r\n${':1\r\n'.repeat(50_000)}`, [3]);
   expect(items[0]?.value).toHaveLength(50_000);
 });

@@ -2,10 +2,10 @@
  * A new user's first steps with the published packages. Each test starts in an empty directory, on a machine
  * that has built no engine, and installs from the rehearsal's registry.
  */
-import { mkdirSync, readdirSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { followBlocks, read } from '../package/documents.ts';
+import { documents, followBlocks, installsEngine, read } from '../package/documents.ts';
 import { home, type Job, sh, write } from '../package/installed.ts';
 import { root } from '../tidy/sources.ts';
 
@@ -54,8 +54,9 @@ async function follow(
 }
 
 describe.concurrent('a tutorial can be followed', () => {
-  it.for(readdirSync(join(root, 'docs/tutorials')))('with npm: %s', (name) =>
-    follow(`docs/tutorials/${name}`, emptyDirectory(basename(name, '.md'))),
+  // test/package follows the others.
+  it.for(documents.filter(installsEngine))('with npm: %s', (path) =>
+    follow(path, emptyDirectory(basename(path, '.md'))),
   );
 
   const first = `docs/${/tutorials\/\S+\.md/.exec(read('docs/README.md'))?.[0]}`;

@@ -4,13 +4,16 @@
  * DETCD_UPDATE=1 stores it again and updates the start page. The documents are updated by hand.
  */
 import { spawnSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { readRunFile, traceAt } from '../../sim/files/run_files.ts';
+import { sh } from '../package/installed.ts';
 import { project } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
+import { copyClone } from '../tools/fresh_clone.ts';
 import { missingLines } from './expected_output.ts';
 
 const storedRun = 'test/report/testdata/billing.seeds.json';
@@ -20,6 +23,11 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 function expectRecorded(path: string, json: string): void {
   if (process.env['DETCD_UPDATE'] === '1') writeFileSync(join(root, path), json);
   expect(JSON.parse(read(path))).toEqual(JSON.parse(json));
+}
+
+function expectShown(path: string, output: string): void {
+  const shown = /^FAILED {2}billing[^]*?(?=^```)/m.exec(read(path))?.[0] ?? expect.unreachable(path);
+  expect(missingLines(shown.split('\n'), output), `${path}\n${output}`).toEqual([]);
 }
 
 /** Runs `npm run example` in a new project that has these files already. */
@@ -37,8 +45,14 @@ function runExample(files: Readonly<Record<string, string>>) {
   return { output: stdout + stderr, read: (name: string) => readFileSync(join(directory, name), 'utf8') };
 }
 
-it('the search of `npm run example` finds the stored run', () => {
-  expectRecorded(storedRun, runExample({}).read(seedsFile));
+it('the search of `npm run example` in a fresh clone finds the stored run', async () => {
+  const clone = mkdtempSync(join(tmpdir(), 'detcd-clone-'));
+  onTestFinished(() => rmSync(clone, { recursive: true }));
+  copyClone(clone);
+  const { code, output } = await sh('npm run example', clone);
+  expect(code, output).toBe(1);
+  expectRecorded(storedRun, readFileSync(join(clone, 'runs/example', seedsFile), 'utf8'));
+  expectShown('README.md', output);
 });
 
 it('the documents and the start page show a replay of the stored run', () => {
@@ -49,8 +63,7 @@ it('the documents and the start page show a replay of the stored run', () => {
   const test = example.read('billing.test.ts');
   for (const path of ['README.md', 'docs/tutorials/test-your-service.md']) {
     expect(read(path)).toContain(`\`\`\`ts\n${test}\`\`\``);
-    const shown = /^FAILED {2}billing[^]*?(?=^```)/m.exec(read(path))?.[0] ?? expect.unreachable(path);
-    expect(missingLines(shown.split('\n'), example.output), `${path}\n${example.output}`).toEqual([]);
+    expectShown(path, example.output);
   }
 
   const report = /file:\S+report\.html/.exec(example.output)?.[0] ?? expect.unreachable(example.output);

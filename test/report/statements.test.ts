@@ -159,6 +159,7 @@ describe('under random faults', () => {
 
   it.each(sample(systems, ([name]) => name.startsWith('callback')))(
     'every statement about %s agrees with the trace',
+    { tags: 'slow' },
     (_, create) => {
       const scenario = create();
       const property = fc.property(fc.nat(1_000_000), (seed) => {
@@ -190,23 +191,27 @@ describe('a run of Node programs', () => {
       ),
     );
 
-  it('ends its faults with the recovery phase, and shows a normal exit and a timeout as such', () => {
-    const model = lostResponse();
-    expect(model.cuts).toMatchObject([{ startNs: 7e8, endNs: 15e8 }]);
-    expect(clockAt(appliedFaults(model.trace), 1, model.durationNs).frozen).toBe(false);
-    expect(model.lives.get(2)?.gaps).toMatchObject([{ isClean: true }]);
-    expect(describeSpan(model, 2, model.durationNs - 1, 'buyer')).toContain('exited with 0');
-    expect(model.operations.at(1).result).toMatch(/^unknown: .*timeout/);
-    expect(callLanes(model).get(2)).toHaveLength(1);
-    expect(hasElections(model)).toBe(false);
-  });
+  it(
+    'ends its faults with the recovery phase, and shows a normal exit and a timeout as such',
+    { tags: 'slow' },
+    () => {
+      const model = lostResponse();
+      expect(model.cuts).toMatchObject([{ startNs: 7e8, endNs: 15e8 }]);
+      expect(clockAt(appliedFaults(model.trace), 1, model.durationNs).frozen).toBe(false);
+      expect(model.lives.get(2)?.gaps).toMatchObject([{ isClean: true }]);
+      expect(describeSpan(model, 2, model.durationNs - 1, 'buyer')).toContain('exited with 0');
+      expect(model.operations.at(1).result).toMatch(/^unknown: .*timeout/);
+      expect(callLanes(model).get(2)).toHaveLength(1);
+      expect(hasElections(model)).toBe(false);
+    },
+  );
 
   it('names an uncaught error on its flag', () => {
     const flag = lostResponse({ STRICT: '1' }).flags.find(({ kind }) => kind === 'violation');
     expect(flag?.label).toMatch(/^counter threw RangeError/);
   });
 
-  it('shows a put to etcd as answered', () => {
+  it('shows a put to etcd as answered', { tags: 'slow' }, () => {
     const model = modelOf(
       simulated({ 'writer.mjs': writer }, (node) => ({
         machines: { etcd: etcd({ members: 1 }), writer: node('writer.mjs') },

@@ -7,7 +7,6 @@ import { expect, it } from 'vitest';
 import { recordOutcome, type TestOutcome } from '../../sim/report/suite_index.ts';
 import { project } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
-import { itLong } from '../runs.ts';
 
 const node = (folder: string, ...args: string[]) =>
   promisify(execFile)(process.execPath, args, { cwd: folder, env: { ...process.env, VITEST: undefined } });
@@ -24,28 +23,32 @@ function record(folder: string, file: string, name: string, outcome: Partial<Tes
   recordOutcome(join(folder, 'runs'), test, { status: 'passed', summary: '', ...outcome });
 }
 
-it('lists the tests of a suite with failures first, and links to their reports', async () => {
-  const folder = project({
-    'a.test.mjs': `import { callback, simTest } from 'detcd';
+it(
+  'lists the tests of a suite with failures first, and links to their reports',
+  { tags: 'slow' },
+  async () => {
+    const folder = project({
+      'a.test.mjs': `import { callback, simTest } from 'detcd';
 const base = { machines: { peer: callback(({ log }) => (log('up'), {})) }, nemesis: { faults: [] }, durationMs: 100, seeds: 1 };
 simTest('holds', { ...base, check: ({ logs }) => logs('up').length > 0 });
 simTest('holds', { ...base, check: ({ logs }) => logs('up').length > 0 });
 simTest('reads nothing', { ...base, check: ({ logs }) => logs('down').length === 0 });
 simTest('breaks', { ...base, check: () => false });`,
-  });
-  await expect(node(folder, 'a.test.mjs')).rejects.toMatchObject({
-    code: 1,
-    signal: null,
-    stdout: expect.stringMatching(/\bfail 2$/m) as string,
-  });
-  expect(listed(folder)).toEqual([
-    'failed breaks',
-    'inconclusive reads nothing',
-    'passed holds',
-    'passed holds',
-  ]);
-  expect(pageOf(folder)).toContain('href="./a.test.mjs/breaks-1/report.html"');
-});
+    });
+    await expect(node(folder, 'a.test.mjs')).rejects.toMatchObject({
+      code: 1,
+      signal: null,
+      stdout: expect.stringMatching(/\bfail 2$/m) as string,
+    });
+    expect(listed(folder)).toEqual([
+      'failed breaks',
+      'inconclusive reads nothing',
+      'passed holds',
+      'passed holds',
+    ]);
+    expect(pageOf(folder)).toContain('href="./a.test.mjs/breaks-1/report.html"');
+  },
+);
 
 it('replaces an outcome, and drops those of a changed or deleted test file', () => {
   const folder = project({ a: '1', b: '1', c: '1' });
@@ -60,7 +63,7 @@ it('replaces an outcome, and drops those of a changed or deleted test file', () 
   expect(readdirSync(join(folder, 'runs/.tests'))).toHaveLength(2);
 });
 
-itLong('loses no outcome when processes write at the same time', async () => {
+it('loses no outcome when processes write at the same time', { tags: 'long' }, async () => {
   const module = pathToFileURL(join(root, 'dist/sim/report/suite_index.js')).href;
   const folder = project({
     'write.mjs': `import { recordOutcome } from '${module}';

@@ -44,7 +44,7 @@ it.for<[string, (nemesis: Nemesis) => unknown]>([
   ['fullDisk', (nemesis) => nemesis.fillDisk('a')],
   ['openFiles', (nemesis) => nemesis.diskFaults('a', { openFilesMax: 4 })],
   ['service', (nemesis) => nemesis.inject({ kind: 'serverError', machine: 'api', requests: 1 })],
-])('a fault of the family %s counts only if I/O meets it (%#)', ([family, inject]) => {
+])('a fault of the family %s counts only if I/O meets it (%#)', { tags: 'slow' }, ([family, inject]) => {
   expect([activityOf(inject, 1500).faults, activityOf(inject, 3000).faults]).toEqual([{}, { [family]: 1 }]);
 });
 

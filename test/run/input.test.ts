@@ -29,7 +29,7 @@ const paying = scenario({
   check: ({ services }) => unique(services.pay.requests.map(({ path }) => path)),
 });
 
-it('the input is shrunk together with the faults, and its trace replays', () => {
+it('the input is shrunk together with the faults, and its trace replays', { tags: 'slow' }, () => {
   const failed = Array.from({ length: 10 }, (_, seed) => run(paying, { seed })).find(({ passed }) => !passed);
   if (failed === undefined) return expect.unreachable('no seed paid twice');
   const shrunk = shrink(failed);

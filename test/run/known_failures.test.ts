@@ -15,7 +15,6 @@ import { patternOf } from '../../sim/run/verdict/known_failures.ts';
 import { hasOnlyKnownFailures } from '../../sim/trace/known_failure.ts';
 import { type Violation, violationKey } from '../../sim/trace/violation.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
-import { itLong } from '../runs.ts';
 
 const entryFor = (violation: Violation | undefined): KnownFailure => ({
   reason: 'ticket 1',
@@ -180,7 +179,7 @@ it("lists a service's entries only if they occur", () => {
   });
 });
 
-itLong("applies to etcd's checkers, which then leave some checks undecided", () => {
+it("applies to etcd's checkers, which then leave some checks undecided", { tags: 'long' }, () => {
   const options = { seed: 1, durationMs: 6000, bugs: ['respond-before-fsync'] };
   const ids = new Set(run('power-failure', options).violations.map(({ id }) => id));
   expect(ids.size).toBeGreaterThan(0);
@@ -188,7 +187,7 @@ itLong("applies to etcd's checkers, which then leave some checks undecided", () 
   expect(run('power-failure', { ...options, knownFailures }).passed).toBe(true);
 });
 
-it('never tolerates a program that cannot be simulated', () => {
+it('never tolerates a program that cannot be simulated', { tags: 'slow' }, () => {
   const knownFailures = [{ id: 'process/fully-simulated', reason: 'r' }];
   const { info } = simulated({ 'a.js': "fetch('http://localhost:81').catch(() => {})" }, { knownFailures });
   expect(info.verdict.violations).toMatchObject([{ id: 'process/fully-simulated' }]);

@@ -27,42 +27,46 @@ function write(name: string, text: string): string {
   return join(folder, name);
 }
 
-it('one scenario runs etcd, a callback protocol and a Node program, and replays exactly', () => {
-  const program = write(
-    'put.cjs',
-    `setInterval(() => fetch('http://etcd:2379/v3/kv/put', { method: 'POST', body: '{"key":"YQ==","value":"Yg=="}' })
+it(
+  'one scenario runs etcd, a callback protocol and a Node program, and replays exactly',
+  { tags: 'slow' },
+  () => {
+    const program = write(
+      'put.cjs',
+      `setInterval(() => fetch('http://etcd:2379/v3/kv/put', { method: 'POST', body: '{"key":"YQ==","value":"Yg=="}' })
       .then((response) => response.text(), () => {}), 500);`,
-  );
-  const echo = callback(({ number, send, after, log }) => {
-    if (number === 1) after(100, () => send(2, 'hello'));
-    return { onMessage: (_, from) => log('greeted', { from }), onRequest: (_, respond) => respond(number) };
-  });
-  const result = run({
-    machines: { writer: node(program), echo, etcd: etcd() },
-    primary: 'echo',
-    durationMs: 6000,
-    recoveryMs: 1000,
-    *workload(client) {
-      yield* client.sleep(100);
-      client.log('echoed', yield* client.request(2, 'which?'));
-    },
-    *nemesis(nemesis) {
-      yield* nemesis.sleep(1000);
-      for (const name of ['writer', 'echo-3', 'n1']) nemesis.crash(name);
-    },
-    check({ services, logs, summary }) {
-      expect(services.etcd.keys()).toEqual({ a: 'b' });
-      expect(logs('greeted')).toMatchObject([{ machine: 'echo-2', from: 1 }]);
-      expect(logs('echoed').map(({ response }) => response)).toEqual([2, 2, 2]);
-      expect(summary.crashes).toBe(3);
-    },
-  });
-  expect(result).toMatchObject({ passed: true, violations: [] });
-  expect(result.checks.map(({ id }) => id)).toEqual(
-    expect.arrayContaining(['raft/election-safety', 'etcd/progress', 'process/no-failure']),
-  );
-  expect(replay(result).differences).toEqual([]);
-});
+    );
+    const echo = callback(({ number, send, after, log }) => {
+      if (number === 1) after(100, () => send(2, 'hello'));
+      return { onMessage: (_, from) => log('greeted', { from }), onRequest: (_, respond) => respond(number) };
+    });
+    const result = run({
+      machines: { writer: node(program), echo, etcd: etcd() },
+      primary: 'echo',
+      durationMs: 6000,
+      recoveryMs: 1000,
+      *workload(client) {
+        yield* client.sleep(100);
+        client.log('echoed', yield* client.request(2, 'which?'));
+      },
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(1000);
+        for (const name of ['writer', 'echo-3', 'n1']) nemesis.crash(name);
+      },
+      check({ services, logs, summary }) {
+        expect(services.etcd.keys()).toEqual({ a: 'b' });
+        expect(logs('greeted')).toMatchObject([{ machine: 'echo-2', from: 1 }]);
+        expect(logs('echoed').map(({ response }) => response)).toEqual([2, 2, 2]);
+        expect(summary.crashes).toBe(3);
+      },
+    });
+    expect(result).toMatchObject({ passed: true, violations: [] });
+    expect(result.checks.map(({ id }) => id)).toEqual(
+      expect.arrayContaining(['raft/election-safety', 'etcd/progress', 'process/no-failure']),
+    );
+    expect(replay(result).differences).toEqual([]);
+  },
+);
 
 describe('a workload that calls a Node program over HTTP', () => {
   const server = write(
@@ -91,7 +95,7 @@ describe('a workload that calls a Node program over HTTP', () => {
       },
     });
 
-  it('has its history checked against the model', () => {
+  it('has its history checked against the model', { tags: 'slow' }, () => {
     expect(run(counter(1))).toMatchObject({ passed: true, summary: { operations: { ok: 15 } } });
     expect(run(counter(2)).violations).toMatchObject([{ id: 'history/linearizability' }]);
   });
@@ -116,10 +120,13 @@ describe('a workload that calls a Node program over HTTP', () => {
   });
 });
 
-it('a runtime written with the public exports can be swarmed, shrunk, replayed and viewed', () => {
-  write(
-    'coroutines.mjs',
-    `import { scenario, unique } from 'detcd';
+it(
+  'a runtime written with the public exports can be swarmed, shrunk, replayed and viewed',
+  { tags: 'slow' },
+  () => {
+    write(
+      'coroutines.mjs',
+      `import { scenario, unique } from 'detcd';
 
     // Runs a generator that yields the milliseconds to sleep.
     const coroutine = (body) => ({
@@ -146,16 +153,17 @@ it('a runtime written with the public exports can be swarmed, shrunk, replayed a
       nemesis: { faults: ['crash', 'kill', 'pause'] },
       check: ({ logs }) => unique(logs('issued'), 'id'),
     });`,
-  );
-  const swarm = detcdIn(folder, 'swarm', './coroutines.mjs', '--seeds', '12', '--jobs', '1');
-  expect(swarm).toMatchObject({ code: 1, out: expect.stringContaining('scenario/check') });
-  const seed = /--seed (\d+)/.exec(swarm.out)?.[1] ?? '';
-  detcdIn(folder, 'shrink', './coroutines.mjs', '--seed', seed, '--out', 'small');
-  const { info } = readRunFile(join(folder, 'small/trace.detcd'));
-  expect(info.faultSchedule).toMatchObject([{ kind: 'crash' }]);
-  expect(info.lanes[1]).toMatchObject({ name: 'ids', service: 'ids' });
-  expect(existsSync(join(folder, 'small/report.html'))).toBe(true);
-  expect(detcdIn(folder, 'replay', 'small/trace.detcd', '--scenario', './coroutines.mjs').out).toContain(
-    'identical to',
-  );
-});
+    );
+    const swarm = detcdIn(folder, 'swarm', './coroutines.mjs', '--seeds', '12', '--jobs', '1');
+    expect(swarm).toMatchObject({ code: 1, out: expect.stringContaining('scenario/check') });
+    const seed = /--seed (\d+)/.exec(swarm.out)?.[1] ?? '';
+    detcdIn(folder, 'shrink', './coroutines.mjs', '--seed', seed, '--out', 'small');
+    const { info } = readRunFile(join(folder, 'small/trace.detcd'));
+    expect(info.faultSchedule).toMatchObject([{ kind: 'crash' }]);
+    expect(info.lanes[1]).toMatchObject({ name: 'ids', service: 'ids' });
+    expect(existsSync(join(folder, 'small/report.html'))).toBe(true);
+    expect(detcdIn(folder, 'replay', 'small/trace.detcd', '--scenario', './coroutines.mjs').out).toContain(
+      'identical to',
+    );
+  },
+);

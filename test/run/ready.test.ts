@@ -7,7 +7,6 @@ import { inconclusiveReasons } from '../../sim/run/verdict/vacuity.ts';
 import type { Client } from '../../sim/run/workload/clients.ts';
 import { node } from '../../sim/runtimes/node/node.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import { itLong } from '../runs.ts';
 import { scenarioOf, simulated } from '../runtimes/node/project.ts';
 
 /** Listens after `DELAY` ms, and is healthy 500 ms later. With `ONCE`, only its first start gets that far. */
@@ -58,7 +57,7 @@ describe('the boot phase', () => {
     expect(info.listeners).toEqual([{ machine: 'api', port: 3000, isLocal: false }]);
   });
 
-  it('names the port that the process listens on instead', () => {
+  it('names the port that the process listens on instead', { tags: 'slow' }, () => {
     const { violations } = simulated(files, (program) => ({
       machines: { api: program('api.mjs', { ready: { port: 8080 }, env: { IP: '127.0.0.1' } }) },
       *workload(client: Client) {
@@ -92,7 +91,7 @@ describe('the boot phase', () => {
     expect(exits.length).toBeLessThan(12);
   });
 
-  it("does not take another process's port or line for its own", () => {
+  it("does not take another process's port or line for its own", { tags: 'slow' }, () => {
     const idle = { ...files, 'idle.mjs': 'setInterval(() => undefined, 500)' };
     for (const ready of [{ port: 3000 }, { log: 'serving' }]) {
       const { violations } = simulated(idle, (program) => ({
@@ -132,7 +131,7 @@ describe('after the faults', () => {
     },
   );
 
-  it('a URL is requested again although the process has kept running', () => {
+  it('a URL is requested again although the process has kept running', { tags: 'slow' }, () => {
     const failing = `${server}; setTimeout(() => (status = 500), 5000);`;
     const { violations } = simulated({ 'api.mjs': failing }, (program) => ({
       machines: { api: program('api.mjs', { ready: { url: 'http://localhost:3000/' } }) },
@@ -162,7 +161,7 @@ describe('after the faults', () => {
     expect(violationsWith(3001)).toMatchObject([{ messageId: 'ready/not-again' }]);
   });
 
-  itLong('a scenario without a workload earns a pass, and replays', () => {
+  it('a scenario without a workload earns a pass, and replays', { tags: 'long' }, () => {
     const scenario = scenarioOf(files, (program) => ({
       machines: { api: program('api.mjs', { ready: { url: 'http://localhost:3000/' }, count: 2 }) },
       nemesis: {},

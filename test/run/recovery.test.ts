@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest';
 import { httpStub, type Nemesis, run, type Scenario } from '../../sim/api/library.ts';
 import { simulated } from '../runtimes/node/project.ts';
-import { itLong } from '../runs.ts';
 
 /** Partitions the first two machines from 1 s until the recovery phase. */
 function* partition(nemesis: Nemesis) {
@@ -28,7 +27,7 @@ const backingOff = `await sleep(2000);
   console.log('done');`;
 const isDone: Scenario['eventually'] = { done: ({ logs }) => logs('done').length > 0 };
 
-itLong('recovery waits for a retransmission that is due after `recoveryMs`', () => {
+it('recovery waits for a retransmission that is due after `recoveryMs`', { tags: 'long' }, () => {
   const app = `await (await fetch('http://api/')).text(); await sleep(1500); await fetch('http://api/'); console.log('done');`;
   const { violations, logs } = withApi(app, {
     durationMs: 30_000,
@@ -40,7 +39,7 @@ itLong('recovery waits for a retransmission that is due after `recoveryMs`', () 
 });
 
 describe('the default deadline', () => {
-  it('allows for the backoff of a program', () => {
+  it('allows for the backoff of a program', { tags: 'slow' }, () => {
     const { violations, logs } = withApi(backingOff, {
       durationMs: 60_000,
       nemesis: partition,

@@ -160,7 +160,7 @@ describe('a status in a log line', () => {
     expect(info.summary.elections).toBe(2);
   });
 
-  it('can have votes by name or number, and a long log in parts', () => {
+  it('can have votes by name or number, and a long log in parts', { tags: 'slow' }, () => {
     const start = {
       term: 1,
       vote: 'app-1',

@@ -196,12 +196,12 @@ describe('a kind of operation that never succeeded', () => {
     ['never-delivers', '{key, value}'],
     ['refuses-writes', '{key, value}'],
     ['refuses-reads', '{key}'],
-  ] as const)('is inconclusive: a chain that %s', (bug, kind) => {
+  ] as const)('is inconclusive: a chain that %s', { tags: 'slow' }, (bug, kind) => {
     expect(reasonsOf(chain(bug), 1)).toMatchObject([{ id: 'workload/operations-succeed', fields: { kind } }]);
     expect(run(chain(bug))).toMatchObject({ passed: false, violations: [] });
   });
 
-  it('does not occur in a correct chain', () => {
+  it('does not occur in a correct chain', { tags: 'slow' }, () => {
     expect(reasonsOf(chain())).toEqual([]);
   });
 

@@ -64,22 +64,26 @@ it('one client runs the setup before the faults, and all run the final reads aft
   expect(faultSchedule[0]?.atNs).toBeGreaterThan(5e8);
 });
 
-it('the model sees both phases, and shrinking neither removes them nor moves a fault into the setup', () => {
-  const failed = run({
-    ...base,
-    *workload(client) {
-      yield* client.request(1, { f: 'read' });
-    },
-    *nemesis(nemesis) {
-      yield* nemesis.sleep(1000);
-      nemesis.kill('store');
-    },
-  });
-  expect(failed.violations).toMatchObject([{ id: 'history/linearizability' }]);
-  const shrunk = shrink(failed);
-  expect(shrunk.faultSchedule).toMatchObject([{ kind: 'kill' }]);
-  expect(shrunk.summary.operations).toEqual({ ok: 2, fail: 0, unknown: 0 });
-});
+it(
+  'the model sees both phases, and shrinking neither removes them nor moves a fault into the setup',
+  { tags: 'slow' },
+  () => {
+    const failed = run({
+      ...base,
+      *workload(client) {
+        yield* client.request(1, { f: 'read' });
+      },
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(1000);
+        nemesis.kill('store');
+      },
+    });
+    expect(failed.violations).toMatchObject([{ id: 'history/linearizability' }]);
+    const shrunk = shrink(failed);
+    expect(shrunk.faultSchedule).toMatchObject([{ kind: 'kill' }]);
+    expect(shrunk.summary.operations).toEqual({ ok: 2, fail: 0, unknown: 0 });
+  },
+);
 
 it('a scheduled fault is not applied during the setup', () => {
   const faultSchedule = [{ atNs: 2e8, kind: 'kill', member: 1 }] as const;
@@ -146,7 +150,7 @@ it('the two phases do not hide an idle workload', () => {
   expect(violations).toMatchObject([{ id: 'workload/not-idle' }]);
 });
 
-it("both phases work with etcd's client, also without a workload", () => {
+it("both phases work with etcd's client, also without a workload", { tags: 'slow' }, () => {
   const values: unknown[] = [];
   const phases = scenario({
     machines: { etcd: etcd() },

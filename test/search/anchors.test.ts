@@ -46,17 +46,21 @@ it.each<[string, CompleteScenario]>([
     "etcd's triggered faults",
     { ...(findScenario('leader-hunt') as CompleteScenario), durationMs: 5000, clients: 1 },
   ],
-])('the steps of a run under %s inject the same faults at the same instants', (_, scenario) => {
-  for (let seed = 1; seed <= runs(2, 30); seed++) {
-    const request = { scenario, seed: String(seed) };
-    const { info } = runScenario(request);
-    const { failing } = replayFailure(request, anchoredFailure(request, info, String), {
-      isFailure: () => true,
-    });
-    expect(faultsIn(info).length).toBeGreaterThan(0);
-    expect(failing?.faultSchedule).toEqual(faultsIn(info));
-  }
-});
+])(
+  'the steps of a run under %s inject the same faults at the same instants',
+  { tags: 'slow' },
+  (_, scenario) => {
+    for (let seed = 1; seed <= runs(2, 30); seed++) {
+      const request = { scenario, seed: String(seed) };
+      const { info } = runScenario(request);
+      const { failing } = replayFailure(request, anchoredFailure(request, info, String), {
+        isFailure: () => true,
+      });
+      expect(faultsIn(info).length).toBeGreaterThan(0);
+      expect(failing?.faultSchedule).toEqual(faultsIn(info));
+    }
+  },
+);
 
 it('a fault at a time is anchored to the last event of its victim, and its repair is added', () => {
   const steps = stepsOf(
@@ -95,7 +99,7 @@ it.each([
   expect(steps[0]).toEqual({ until: { machine: 'peer-1', kind: 'log', text } });
 });
 
-it('a fault of the leader hits the leader of each neighbouring run', () => {
+it('a fault of the leader hits the leader of each neighbouring run', { tags: 'slow' }, () => {
   const request = requestOf({
     durationMs: 12_000,
     machines: { etcd: etcd({ members: 5 }) },

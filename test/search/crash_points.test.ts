@@ -84,7 +84,7 @@ it('covers the later versions of a rolling upgrade', () => {
   expect(failures.map(({ run }) => replay(run).differences)).toEqual([[]]);
 });
 
-it('passes an atomic save', () => {
+it('passes an atomic save', { tags: 'slow' }, () => {
   expect(tryCrashPoints(saving('rename'))).toMatchObject({ passed: true, failures: [] });
 });
 
@@ -110,7 +110,7 @@ it('refuses a search that it would not complete', () => {
 it('simTest searches each seed', async () => {
   const options = { seeds: 3, crashPoints: true };
   const testPath = fileURLToPath(import.meta.url);
-  expect(await runSimTest(loader, 'safe', options, logging(false), testPath)).toContain(
+  expect((await runSimTest(loader, 'safe', options, logging(false), testPath)).summary).toContain(
     'all 15 crash points',
   );
   await runSimTest(loader, 'early', { ...options, finds: 'scenario/check' }, logging(true), testPath);

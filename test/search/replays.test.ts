@@ -7,7 +7,6 @@ import { Run, runScenario } from '../../sim/run/run.ts';
 import { candidateResultOf, type CandidateResult } from '../../sim/search/candidates.ts';
 import { caseOf, eventsOf, Replays, simulate } from '../../sim/search/replays.ts';
 import { shrink, type ShrinkOptions } from '../../sim/search/shrink.ts';
-import { itLong } from '../runs.ts';
 
 function* nemesis(faults: Nemesis): Script {
   yield* faults.sleep(2000);
@@ -105,7 +104,7 @@ describe('an event storm', () => {
   );
   const stormy = requestOf({ machines: { app }, check: ({ logs }) => logs('restarted').length === 0 });
 
-  itLong('ends a replay without a verdict, and one without faults later', () => {
+  it('ends a replay without a verdict, and one without faults later', { tags: 'long' }, () => {
     const file = runScenario(stormy);
     const replays = new Replays(stormy, file);
     const late = file.info.faultSchedule.map((each) => ({ ...each, atNs: each.atNs + 1e9 }));
@@ -117,31 +116,35 @@ describe('an event storm', () => {
     ]);
   });
 
-  itLong('in the candidates ends the search at the same attempt, with or without threads', () => {
-    const ahead: ShrinkOptions['parallel'] = ({ target, replays }) => {
-      const results = new Map<string, CandidateResult>();
-      return {
-        width: 2,
-        start(candidates) {
-          for (const each of candidates)
-            results.set(
-              JSON.stringify(each),
-              candidateResultOf(simulate(stormy, each, replays.eventsMaxOf(each)), target),
-            );
-        },
-        take: (candidate) => results.get(JSON.stringify(candidate)),
+  it(
+    'in the candidates ends the search at the same attempt, with or without threads',
+    { tags: 'long' },
+    () => {
+      const ahead: ShrinkOptions['parallel'] = ({ target, replays }) => {
+        const results = new Map<string, CandidateResult>();
+        return {
+          width: 2,
+          start(candidates) {
+            for (const each of candidates)
+              results.set(
+                JSON.stringify(each),
+                candidateResultOf(simulate(stormy, each, replays.eventsMaxOf(each)), target),
+              );
+          },
+          take: (candidate) => results.get(JSON.stringify(candidate)),
+        };
       };
-    };
-    const [one, three] = [() => undefined, ahead].map((parallel) => {
-      const { after, tried, exhausted } = shrink(stormy, { attempts: 10, parallel });
-      return { after, tried, exhausted };
-    });
-    expect(one?.tried).toBeLessThan(5);
-    expect(one?.exhausted).toBe(false);
-    expect(three).toEqual(one);
-  });
+      const [one, three] = [() => undefined, ahead].map((parallel) => {
+        const { after, tried, exhausted } = shrink(stormy, { attempts: 10, parallel });
+        return { after, tried, exhausted };
+      });
+      expect(one?.tried).toBeLessThan(5);
+      expect(one?.exhausted).toBe(false);
+      expect(three).toEqual(one);
+    },
+  );
 
-  itLong('in the control run is reported, and is not taken for a pass', () => {
+  it('in the control run is reported, and is not taken for a pass', { tags: 'long' }, () => {
     const shrunk = shrink(stormy, { attempts: Infinity });
     expect(shrunk).toMatchObject({ exhausted: true, withoutFaults: null });
     const { info } = explainedShrunk(stormy, shrunk);
@@ -152,7 +155,7 @@ describe('an event storm', () => {
     ]);
   });
 
-  itLong('in the failing run gets few attempts, and no explanation', () => {
+  it('in the failing run gets few attempts, and no explanation', { tags: 'long' }, () => {
     const { request, ends } = counted(() => 0.004);
     const shrunk = shrink(request, { attempts: 4 });
     expect(eventsOf(shrunk.file.info)).toBeGreaterThan(2_000_000);
@@ -165,9 +168,13 @@ describe('an event storm', () => {
   it.each([
     [100, true],
     [0.03, false],
-  ])('with a timer every %d ms, is recorded with source lines: %s', (intervalMs, hasSources) => {
-    const { request } = counted(() => intervalMs);
-    const file = runScenario(request);
-    expect(new Replays(request, file).record(file).file?.world.recorder).toMatchObject({ hasSources });
-  });
+  ])(
+    'with a timer every %d ms, is recorded with source lines: %s',
+    { tags: 'slow' },
+    (intervalMs, hasSources) => {
+      const { request } = counted(() => intervalMs);
+      const file = runScenario(request);
+      expect(new Replays(request, file).record(file).file?.world.recorder).toMatchObject({ hasSources });
+    },
+  );
 });

@@ -92,7 +92,7 @@ describe('tokens', () => {
     expect(cluster.call(leader, get('mine'), alice)).toEqual(errors.invalidAuthToken);
   });
 
-  it('lease renewals need a valid token, and each one resets the token’s TTL', () => {
+  it('lease renewals need a valid token, and each one resets the token’s TTL', { tags: 'slow' }, () => {
     const { cluster, leader } = withAuth(1);
     const alice = signIn(cluster, leader, 'alice');
     cluster.call(leader, grant(7n, 1000), alice);

@@ -163,7 +163,7 @@ describe('lease requests at any member', () => {
     expect(exists(cluster, follower, 'leased')).toBe(true);
   });
 
-  it('a forwarded keep-alive waits for its checkpoint, like one sent to the leader', () => {
+  it('a forwarded keep-alive waits for its checkpoint, like one sent to the leader', { tags: 'slow' }, () => {
     const cluster = new LocalCluster(3, { config: { leaseCheckpoints: true } });
     const leader = cluster.elect();
     cluster.call(leader, grant(7n, 1000));

@@ -7,29 +7,33 @@ import { LocalCluster } from './local_cluster.ts';
 import { get, put } from './requests.ts';
 
 describe('admission', () => {
-  it('rejects proposals with "too many requests" above 5,000 committed but unapplied entries', () => {
-    const cluster = new LocalCluster();
-    const leader = cluster.elect();
-    leader.stalled = true;
-    // The first put waits for the leader's disk. All others go into the next Ready.
-    leader.request(put('first'));
-    const ids = Array.from({ length: unappliedEntriesMax + 2 }, (_, i) => leader.request(put(`k${i % 9}`)));
-    cluster.settle();
-    // Complete one sync. The followers commit the next Ready, but the leader cannot apply it before its own
-    // sync.
-    leader.stalled = false;
-    leader.completeSync();
-    leader.stalled = true;
-    cluster.run(200);
-    expect(leader.member.commitIndex - leader.member.appliedIndex).toBeGreaterThan(unappliedEntriesMax);
-    expect(cluster.call(leader, put('late'))).toEqual(errors.tooManyRequests);
-    // The limit on unapplied entries rejects only proposals, so a serializable read still succeeds.
-    expect(cluster.call(leader, get('first', true)).kind).toBe('range');
-    leader.stalled = false;
-    cluster.run(200);
-    expect(leader.responses.get(ids[0] ?? (0 as never))?.kind).toBe('put');
-    expect(cluster.call(leader, put('late')).kind).toBe('put');
-  });
+  it(
+    'rejects proposals with "too many requests" above 5,000 committed but unapplied entries',
+    { tags: 'slow' },
+    () => {
+      const cluster = new LocalCluster();
+      const leader = cluster.elect();
+      leader.stalled = true;
+      // The first put waits for the leader's disk. All others go into the next Ready.
+      leader.request(put('first'));
+      const ids = Array.from({ length: unappliedEntriesMax + 2 }, (_, i) => leader.request(put(`k${i % 9}`)));
+      cluster.settle();
+      // Complete one sync. The followers commit the next Ready, but the leader cannot apply it before its own
+      // sync.
+      leader.stalled = false;
+      leader.completeSync();
+      leader.stalled = true;
+      cluster.run(200);
+      expect(leader.member.commitIndex - leader.member.appliedIndex).toBeGreaterThan(unappliedEntriesMax);
+      expect(cluster.call(leader, put('late'))).toEqual(errors.tooManyRequests);
+      // The limit on unapplied entries rejects only proposals, so a serializable read still succeeds.
+      expect(cluster.call(leader, get('first', true)).kind).toBe('range');
+      leader.stalled = false;
+      cluster.run(200);
+      expect(leader.responses.get(ids[0] ?? (0 as never))?.kind).toBe('put');
+      expect(cluster.call(leader, put('late')).kind).toBe('put');
+    },
+  );
 
   it('rejects an encoded request above 1.5 MiB with "request is too large"', () => {
     const cluster = new LocalCluster(1);

@@ -12,7 +12,6 @@ import {
 import type { StubFault } from '../../sim/api/extend.ts';
 import { RequestReader } from '../../sim/services/http_stub/wire.ts';
 import { simulated } from '../runtimes/node/project.ts';
-import { itLong } from '../runs.ts';
 
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
@@ -182,7 +181,7 @@ describe('a fault', () => {
     expect(violations).toEqual([]);
   });
 
-  it('is replayed, and shrunk to one request', () => {
+  it('is replayed, and shrunk to one request', { tags: 'slow' }, () => {
     const failed = seeds(10)
       .map((seed) => run(careless(['rateLimit', 'lostResponse']), { seed }))
       .find(({ passed }) => !passed);
@@ -226,7 +225,7 @@ describe('the default nemesis', () => {
   const kindsOf = (given: ReturnType<typeof careless>): Set<string> =>
     new Set(seeds(10).flatMap((seed) => run(given, { seed }).faultSchedule.map(({ kind }) => kind)));
 
-  itLong('injects only the faults that a stub lists', () => {
+  it('injects only the faults that a stub lists', { tags: 'long' }, () => {
     const nemesis = { exempt: ['c1'] };
     expect(kindsOf({ ...careless([]), nemesis })).toEqual(new Set());
     expect(kindsOf({ ...careless(['rateLimit', 'serverError']), nemesis })).toEqual(
@@ -234,11 +233,11 @@ describe('the default nemesis', () => {
     );
   });
 
-  it('injects nothing into a stub that is listed as exempt', () => {
+  it('injects nothing into a stub that is listed as exempt', { tags: 'slow' }, () => {
     expect(kindsOf({ ...careless(['rateLimit']), nemesis: { exempt: ['pay', 'c1'] } })).toEqual(new Set());
   });
 
-  it('crashes a stub that `machines` names', () => {
+  it('crashes a stub that `machines` names', { tags: 'slow' }, () => {
     expect(kindsOf({ ...careless([]), nemesis: { machines: ['pay'] } })).toContain('crash');
   });
 });

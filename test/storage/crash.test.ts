@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isThorough, runs } from '../runs.ts';
+import { runs } from '../runs.ts';
 import { type CrashCoverage, searchCrashes } from './crash_search.ts';
 
 const everyKind: readonly (keyof CrashCoverage)[] = [
@@ -12,8 +12,9 @@ const everyKind: readonly (keyof CrashCoverage)[] = [
   'logFilesGone',
 ];
 
-it.runIf(isThorough)(
+it(
   'a member keeps every acknowledged write and invents none, after crashes during operation and recovery',
+  { tags: 'long' },
   () => {
     const size = { runs: runs(3, 12), stepsPerRun: 65, crashesPerRun: runs(11, 40), crashesPerStart: 1 };
     const seen = searchCrashes(size, 'crash');
@@ -22,7 +23,7 @@ it.runIf(isThorough)(
   },
 );
 
-it.runIf(isThorough)('the same holds at every crash point of a run, in every power failure mode', () => {
+it('the same holds at every crash point of a run, in every power failure mode', { tags: 'long' }, () => {
   const size = { runs: 1, stepsPerRun: 60, crashesPerRun: Infinity, crashesPerStart: 2 };
   expect(searchCrashes(size, 'every moment').restarts).toBeGreaterThan(1000);
 });

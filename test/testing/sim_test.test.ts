@@ -178,7 +178,7 @@ describe('simTest', () => {
     expect(existsSync(failuresPathOf(testPath))).toBe(false);
   });
 
-  it('does not store a seed that has failed with a usage error', async () => {
+  it('does not store a seed that has failed with a usage error', { tags: 'slow' }, async () => {
     writeFileSync(join(folder, 'a.mjs'), `import 'missing-package';`);
     const machines = { a: node(join(folder, 'a.mjs')) };
     const message = await failureOf({ seeds: 1 }, { ...picky, machines, sometimes: {}, check: () => null });
@@ -213,17 +213,21 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 9, from: 14, goals: true })).toBe('');
   });
 
-  it('finds an injected bug, and prints a `detcd run` command for a built-in scenario', async () => {
-    const powerFailure = findScenario('power-failure') as Scenario;
-    const sizes = { members: 3, clients: 3, durationMs: 8000 };
-    const message = await failureOf(
-      { seeds: 5, bugs: ['respond-before-fsync'], shrinkAttempts: 0, ...sizes },
-      powerFailure,
-    );
-    expect(message).toMatch(
-      /or: +npx detcd run power-failure --seed \d+ --members 3 --clients 3 --duration 8s --bug respond-before-fsync/,
-    );
-  });
+  it(
+    'finds an injected bug, and prints a `detcd run` command for a built-in scenario',
+    { tags: 'slow' },
+    async () => {
+      const powerFailure = findScenario('power-failure') as Scenario;
+      const sizes = { members: 3, clients: 3, durationMs: 8000 };
+      const message = await failureOf(
+        { seeds: 5, bugs: ['respond-before-fsync'], shrinkAttempts: 0, ...sizes },
+        powerFailure,
+      );
+      expect(message).toMatch(
+        /or: +npx detcd run power-failure --seed \d+ --members 3 --clients 3 --duration 8s --bug respond-before-fsync/,
+      );
+    },
+  );
 
   it('reports a run that throws', async () => {
     const throws: Scenario = {

@@ -76,7 +76,7 @@ let folder = '';
 const testPath = (): string => join(folder, 'billing.test.ts');
 const entries = (test = 'billing') => readFailures(failuresPathOf(testPath())).get(test) ?? [];
 const runTest = (given: Scenario, options: SimTestOptions): Promise<string> =>
-  runSimTest(loader, 'billing', { jobs: 1, ...options }, given, testPath());
+  runSimTest(loader, 'billing', { jobs: 1, ...options }, given, testPath()).then(({ summary }) => summary);
 
 function store(...stored: unknown[]): void {
   mkdirSync(join(folder, 'testdata'), { recursive: true });
@@ -109,29 +109,35 @@ afterEach(() => {
 });
 
 describe('a new failure', () => {
-  it('is stored as a few steps with names and anchors, whatever the budget of its report is', async () => {
-    const failing = runTest(billing(), { seeds: 20, from: 3, shrinkAttempts: 1 });
-    await expect(failing, 'its report has too many faults').rejects.toThrow(
-      /scenario\/check.*\([4-9] faults/s,
-    );
-    const [stored, ...others] = entries() as StoredFailure[];
-    expect(others).toEqual([]);
-    expect(stored).toMatchObject({
-      violation: 'scenario/check',
-      message: expect.stringContaining('duplicate'),
-    });
-    expect(stored?.steps.length).toBeLessThan(12);
-    expect(stored?.steps).toContainEqual({
-      inject: { kind: 'kill', member: expect.stringMatching(/^worker-/) },
-    });
-    expect(stored?.steps).toContainEqual({ until: expect.objectContaining({ machine: expect.any(String) }) });
-    expect(readFileSync(failuresPathOf(testPath()), 'utf8')).toMatch(
-      /^ {8}\{ "inject": \{ "kind": "kill".* \},?$/m,
-    );
-    expect(replay(billing(), stored)).toMatchObject({ runs: 1, failing: { seed: stored?.seed } });
-  });
+  it(
+    'is stored as a few steps with names and anchors, whatever the budget of its report is',
+    { tags: 'slow' },
+    async () => {
+      const failing = runTest(billing(), { seeds: 20, from: 3, shrinkAttempts: 1 });
+      await expect(failing, 'its report has too many faults').rejects.toThrow(
+        /scenario\/check.*\([4-9] faults/s,
+      );
+      const [stored, ...others] = entries() as StoredFailure[];
+      expect(others).toEqual([]);
+      expect(stored).toMatchObject({
+        violation: 'scenario/check',
+        message: expect.stringContaining('duplicate'),
+      });
+      expect(stored?.steps.length).toBeLessThan(12);
+      expect(stored?.steps).toContainEqual({
+        inject: { kind: 'kill', member: expect.stringMatching(/^worker-/) },
+      });
+      expect(stored?.steps).toContainEqual({
+        until: expect.objectContaining({ machine: expect.any(String) }),
+      });
+      expect(readFileSync(failuresPathOf(testPath()), 'utf8')).toMatch(
+        /^ {8}\{ "inject": \{ "kind": "kill".* \},?$/m,
+      );
+      expect(replay(billing(), stored)).toMatchObject({ runs: 1, failing: { seed: stored?.seed } });
+    },
+  );
 
-  it('is stored once, however often it recurs', async () => {
+  it('is stored once, however often it recurs', { tags: 'slow' }, async () => {
     await expect(runTest(billing(), { seeds: 20, shrinkAttempts: 1 })).rejects.toThrow('scenario/check');
     const before = entries();
     await expect(runTest(billing(), { seeds: 20, shrinkAttempts: 1 })).rejects.toThrow('scenario/check');
@@ -139,7 +145,7 @@ describe('a new failure', () => {
     expect(entries()).toEqual(before);
   });
 
-  it('is added even if a fixed bug has the same seed and property', async () => {
+  it('is added even if a fixed bug has the same seed and property', { tags: 'slow' }, async () => {
     const fixed = {
       ...killAfterCharge,
       seed: '2',
@@ -154,7 +160,7 @@ describe('a new failure', () => {
     expect(entries()).toMatchObject([fixed, { seed: '2', violation: 'scenario/check' }]);
   });
 
-  it('keeps its fault schedule until it is shrunk, and that is replayed too', async () => {
+  it('keeps its fault schedule until it is shrunk, and that is replayed too', { tags: 'slow' }, async () => {
     await expect(runTest(billing(), { seeds: 20, shrinkAttempts: 0 })).rejects.toThrow('scenario/check');
     expect(entries()).toMatchObject([{ faults: expect.any(Array) }]);
     expect(await outputOf(billing({ isFixed: true }))).toMatch(
@@ -211,16 +217,20 @@ describe('a new failure', () => {
     },
   );
 
-  it('is stored under the names of its suites, even one like an inherited property', async () => {
-    const runIn = (fullName: string, given: Scenario): Promise<void> =>
-      new Promise((resolve) => {
-        const simTest = simTestOf(loader, 'vitest', (_, __, body) => resolve(body(testPath(), fullName)));
-        simTest('works', { seeds: 20, shrinkAttempts: 0, jobs: 1 }, given);
-      });
-    await expect(runIn('constructor', billing())).rejects.toThrow('scenario/check');
-    await runIn('b > works', { ...billing(), ...harmless });
-    expect([...readFailures(failuresPathOf(testPath())).keys()]).toEqual(['constructor']);
-  });
+  it(
+    'is stored under the names of its suites, even one like an inherited property',
+    { tags: 'slow' },
+    async () => {
+      const runIn = (fullName: string, given: Scenario): Promise<void> =>
+        new Promise((resolve) => {
+          const simTest = simTestOf(loader, 'vitest', (_, __, body) => resolve(body(testPath(), fullName)));
+          simTest('works', { seeds: 20, shrinkAttempts: 0, jobs: 1 }, given);
+        });
+      await expect(runIn('constructor', billing())).rejects.toThrow('scenario/check');
+      await runIn('b > works', { ...billing(), ...harmless });
+      expect([...readFailures(failuresPathOf(testPath())).keys()]).toEqual(['constructor']);
+    },
+  );
 
   it.each([
     ['a test', 'charges once', 1],
@@ -270,7 +280,7 @@ describe('a replay', () => {
     },
   );
 
-  it('repeats the faults of the default nemesis, but not those of a script', () => {
+  it('repeats the faults of the default nemesis, but not those of a script', { tags: 'slow' }, () => {
     const scenario: Scenario = { ...billing(), check: ({ logs }) => logs('duplicate').length < 3 };
     expect(replay(scenario).failing).toBeDefined();
     expect(replay({ ...scenario, ...harmless }).failing).toBeUndefined();
@@ -294,7 +304,7 @@ describe('a replay', () => {
     expect([...lengthsNs]).toEqual([400e6]);
   });
 
-  it('does not restart a job that has finished', () => {
+  it('does not restart a job that has finished', { tags: 'slow' }, () => {
     const job = scenarioOf(
       { 'worker.cjs': "console.log('done');" },
       {
@@ -330,7 +340,7 @@ describe('a replay', () => {
     expect(output).toContain('exercised in 9 runs, which had only known failures');
   });
 
-  it('warns if a trigger never occurs', async () => {
+  it('warns if a trigger never occurs', { tags: 'slow' }, async () => {
     store(killAfterCharge);
     const output = await outputOf(billing({ isFixed: true, topic: 'billed' }));
     expect(output).toMatch(
@@ -339,7 +349,7 @@ describe('a replay', () => {
     expect(output).not.toMatch(/remove|delete/);
   });
 
-  it('names the reason if the faults cannot be injected', () => {
+  it('names the reason if the faults cannot be injected', { tags: 'slow' }, () => {
     const reasonFor = (given: Scenario, stored?: StoredFailure) =>
       replay(given, stored).unexercised?.messageId;
     const withStep = (step: StoredFailure['steps'][number]) => ({

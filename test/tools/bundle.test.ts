@@ -10,7 +10,7 @@ import { root } from '../tidy/sources.ts';
 const library = join(root, 'dist/program/library.js');
 const simulatorScript = join(root, 'dist/program/parts/simulator.cjs');
 
-it('an object that starts with a spread and has more properties spreads null first', () => {
+it('an object that starts with a spread and has more properties spreads null first', { tags: 'slow' }, () => {
   const code = readFileSync(simulatorScript, 'utf8');
   const firstSpreads: string[] = [];
   new Visitor({
@@ -30,7 +30,7 @@ it('source maps have an empty text for each source', () => {
   expect(sourcesContent).toEqual(sources.map(() => ''));
 });
 
-it('bundled packages use nothing that Node has deprecated', () => {
+it('bundled packages use nothing that Node has deprecated', { tags: 'slow' }, () => {
   const load = `await import(${JSON.stringify(pathToFileURL(library))})`;
   const args = ['--throw-deprecation', '--input-type=module', '--eval', load];
   expect(spawnSync(process.execPath, args, { encoding: 'utf8' })).toMatchObject({ status: 0, stderr: '' });

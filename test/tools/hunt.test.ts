@@ -4,7 +4,6 @@ import { describe, expect, it } from 'vitest';
 import type { HuntResult } from '../../scenarios/bugs/hunt.ts';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
 import { formatRecord, mergeHuntResults, recordPath } from '../../tools/hunt_record.mjs';
-import { itLong } from '../runs.ts';
 import { root } from '../tidy/sources.ts';
 
 const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
@@ -32,14 +31,14 @@ describe('a hunt', () => {
   it.each([
     [['--fast'], "Unknown option '--fast'"],
     [['X1'], 'there is no injectable bug "X1"'],
-  ])('refuses %j without a stack trace', (args, problem) => {
+  ])('refuses %j without a stack trace', { tags: 'slow' }, (args, problem) => {
     const { status, stderr } = node('tools/hunt.mjs', ...args);
     expect(status).toBe(2);
     expect(stderr).toContain(problem);
     expect(stderr).not.toMatch(/^\s+at /m);
   });
 
-  itLong('with --json prints its progress on stderr, and only the report on stdout', () => {
+  it('with --json prints its progress on stderr, and only the report on stdout', { tags: 'long' }, () => {
     const { stdout, stderr } = node('bin/detcd.mjs', 'bugs', 'hunt', 'partial-txn', '--seeds', '1', '--json');
     expect(JSON.parse(stdout)).toMatchObject({ findings: [{ bug: 'partial-txn', runs: 1 }] });
     expect(stderr).toMatch(/^partial-txn .*1 run/m);

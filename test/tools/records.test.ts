@@ -13,7 +13,6 @@ import {
   withRecords,
 } from '../../tools/records/documents.mjs';
 import { measurements } from '../../tools/records/measurements.mjs';
-import { itLong } from '../runs.ts';
 import { root } from '../tidy/sources.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -67,7 +66,7 @@ it('a benchmark is not published if one of its rows was skipped', () => {
 });
 
 // It needs git, which `npm test` must not.
-itLong('a record names the commit only if the code equals it', () => {
+it('a record names the commit only if the code equals it', { tags: 'long' }, () => {
   const cwd = mkdtempSync(join(tmpdir(), 'detcd-records-'));
   const warn = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => {

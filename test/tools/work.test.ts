@@ -6,7 +6,6 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { differences, recordOf } from '../../tools/work_count/compare.mjs';
 import { type Count, countWork, type Work } from '../../tools/work_count/count.mjs';
 import { fixedRuns } from '../../tools/work_count/runs.mjs';
-import { itLong } from '../runs.ts';
 import { root } from '../tidy/sources.ts';
 
 function countOf(byFile: Record<string, number>): Count {
@@ -57,7 +56,7 @@ function countEdited(name: string, opening = '', inserted = ''): Work {
 }
 
 describe('the work of a real run', () => {
-  itLong('is repeatable, and shows a hot path that costs double', () => {
+  it('is repeatable, and shows a hot path that costs double', { tags: 'long' }, () => {
     const [first, second] = [countEdited('etcd'), countEdited('etcd')];
     expect(second.tokens).toEqual(first.tokens);
     expect(Math.abs(second.bytes.total / first.bytes.total - 1)).toBeLessThan(0.01);
@@ -77,15 +76,19 @@ describe('the work of a real run', () => {
     expect(changed(copying.bytes, first.bytes)).toEqual(['sim/services/etcd/builtin/member/transport.ts']);
   });
 
-  itLong('shows the copying of typed arrays, which has no tokens and is not on the heap', () => {
-    const [plain, copying] = [
-      countEdited('etcd'),
-      countEdited('etcd', 'sendMessage(from, cause, message) {', 'this.world.trace.kinds.slice();'),
-    ];
-    expect(changed(copying.buffers, plain.buffers)).toEqual(['total']);
-  });
+  it(
+    'shows the copying of typed arrays, which has no tokens and is not on the heap',
+    { tags: 'long' },
+    () => {
+      const [plain, copying] = [
+        countEdited('etcd'),
+        countEdited('etcd', 'sendMessage(from, cause, message) {', 'this.world.trace.kinds.slice();'),
+      ];
+      expect(changed(copying.buffers, plain.buffers)).toEqual(['total']);
+    },
+  );
 
-  itLong("includes the thread that runs Node's programs", () => {
+  it("includes the thread that runs Node's programs", { tags: 'long' }, () => {
     expect(countEdited('node').tokens.byFile).toHaveProperty(['sim/runtimes/node/isolation.ts']);
   });
 });

@@ -53,7 +53,7 @@ function traceOf(list: readonly Row[], texts: readonly string[] = []): Trace {
 }
 
 describe('trace file', () => {
-  it('round-trips', () => {
+  it('round-trips', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(rows, fc.array(fc.string({ unit: 'binary' }), { maxLength: 20 }), (list, texts) => {
         const trace = traceOf(list, texts);

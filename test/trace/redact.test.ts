@@ -117,7 +117,7 @@ it.for([
   '%25',
   '?a-',
   '["',
-])('survives a long repetition of %s', (part) => {
+])('survives a long repetition of %s', { tags: 'slow' }, (part) => {
   const text = `${part.repeat(200_000 / part.length)} @ token`;
   expect(new Redactor([{ TOKEN: 'a:b:a:b:a:c' }]).redact(`secret${text}`)).toBeTypeOf('string');
 });

@@ -50,15 +50,19 @@ function withChannel(
   }
 }
 
-it('carries messages that exceed the flow control windows, however the reads are split', () => {
-  withChannel((_, run, send) => {
-    run.injector.tcp.segmentation.set(2, 'split');
-    const value = 'x'.repeat(200_000);
-    expect(send(put(value))()).toMatchObject({ put: { header: { revision: 2 } } });
-    expect(send({ kind: 'range', range: { key } })()).toMatchObject({ range: { kvs: [{ value }] } });
-    expect(send({ kind: 'range', range: { key, revision: 9 } })()).toBe(errors.futureRevision);
-  });
-});
+it(
+  'carries messages that exceed the flow control windows, however the reads are split',
+  { tags: 'slow' },
+  () => {
+    withChannel((_, run, send) => {
+      run.injector.tcp.segmentation.set(2, 'split');
+      const value = 'x'.repeat(200_000);
+      expect(send(put(value))()).toMatchObject({ put: { header: { revision: 2 } } });
+      expect(send({ kind: 'range', range: { key } })()).toMatchObject({ range: { kvs: [{ value }] } });
+      expect(send({ kind: 'range', range: { key, revision: 9 } })()).toBe(errors.futureRevision);
+    });
+  },
+);
 
 it('tells a request that was never sent from one that may have taken effect', () => {
   withChannel((_, run, send) => {
@@ -72,19 +76,23 @@ it('tells a request that was never sent from one that may have taken effect', ()
   });
 });
 
-it('holds back the responses of a watch until they are taken, and notices a power loss', () => {
-  withChannel((channel, run, send) => {
-    const seen: string[] = [];
-    const watch = channel.watch(1, undefined, 2, {
-      onResponse: ({ events }) => seen.push(events[0]?.kv.value ?? 'created'),
-      onClosed: () => seen.push('closed'),
+it(
+  'holds back the responses of a watch until they are taken, and notices a power loss',
+  { tags: 'slow' },
+  () => {
+    withChannel((channel, run, send) => {
+      const seen: string[] = [];
+      const watch = channel.watch(1, undefined, 2, {
+        onResponse: ({ events }) => seen.push(events[0]?.kv.value ?? 'created'),
+        onClosed: () => seen.push('closed'),
+      });
+      watch.send({ kind: 'create', create: { key, start_revision: 1 } });
+      for (const value of ['1', '2']) send(put(value))();
+      expect(seen).toEqual(['created', '1']);
+      watch.take(5);
+      run.injector.apply({ kind: 'crash', member: 1, mode: 'keep' });
+      run.runUntil(run.nowNs + 5000 * nsPerMs);
+      expect(seen).toEqual(['created', '1', '2', 'closed']);
     });
-    watch.send({ kind: 'create', create: { key, start_revision: 1 } });
-    for (const value of ['1', '2']) send(put(value))();
-    expect(seen).toEqual(['created', '1']);
-    watch.take(5);
-    run.injector.apply({ kind: 'crash', member: 1, mode: 'keep' });
-    run.runUntil(run.nowNs + 5000 * nsPerMs);
-    expect(seen).toEqual(['created', '1', '2', 'closed']);
-  });
-});
+  },
+);

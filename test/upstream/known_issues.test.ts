@@ -206,7 +206,7 @@ describe('the documents (DETCD_UPDATE=1 regenerates them)', () => {
     expect(readFileSync(path, 'utf8')).toBe(text);
   };
 
-  it('list the known issues', async () => {
+  it('list the known issues', { tags: 'slow' }, async () => {
     const filepath = join(root, 'docs/reference/upstream-findings.md');
     const table = knownIssues
       .toSorted((a, b) => (a.id < b.id ? -1 : 1))
@@ -218,14 +218,19 @@ describe('the documents (DETCD_UPDATE=1 regenerates them)', () => {
     expectFile(filepath, await format(text, { ...(await resolveConfig(filepath)), filepath }));
   });
 
-  it('have the recorded scoreboard, whose releases agree with the known issues', async () => {
-    const results = JSON.parse(readFileSync(resultsPath, 'utf8')) as Parameters<typeof formatScoreboard>[0];
-    expect(new Set(Object.keys(results))).toEqual(new Set(rows.map(({ name }) => name)));
-    expectFile(documentPath, await formatScoreboard(results));
-    for (const { name, affected, fixed } of rows.filter(({ revert }) => revert === undefined)) {
-      const issue = knownIssues.find(({ id }) => id === `etcd-${Number.parseInt(name, 10)}`) as KnownIssue;
-      const has = (version: string | null): boolean => version !== null && affects(issue, releaseOf(version));
-      expect([name, has(affected), has(fixed)]).toEqual([name, true, false]);
-    }
-  });
+  it(
+    'have the recorded scoreboard, whose releases agree with the known issues',
+    { tags: 'slow' },
+    async () => {
+      const results = JSON.parse(readFileSync(resultsPath, 'utf8')) as Parameters<typeof formatScoreboard>[0];
+      expect(new Set(Object.keys(results))).toEqual(new Set(rows.map(({ name }) => name)));
+      expectFile(documentPath, await formatScoreboard(results));
+      for (const { name, affected, fixed } of rows.filter(({ revert }) => revert === undefined)) {
+        const issue = knownIssues.find(({ id }) => id === `etcd-${Number.parseInt(name, 10)}`) as KnownIssue;
+        const has = (version: string | null): boolean =>
+          version !== null && affects(issue, releaseOf(version));
+        expect([name, has(affected), has(fixed)]).toEqual([name, true, false]);
+      }
+    },
+  );
 });

@@ -23,7 +23,7 @@ import { LiveSession } from '../../viz/worker/live_session.ts';
 import { requestOf, runWithViews } from '../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from './languages.ts';
 import { modelOf } from './page_model.ts';
-import { itLong, sample } from '../runs.ts';
+import { sample } from '../runs.ts';
 
 /** A player's move: choose an entry of a machine's or the cluster's menu, or wait for some seconds. */
 type Move = readonly [name: string, entry: string] | number;
@@ -82,6 +82,7 @@ describe.for(challenges)('the challenge $id', (challenge) => {
 
   it.for(sample([0, 1.3], 2))(
     'is solved within its budget after %s s, and so is the link to that solution',
+    { tags: 'slow' },
     async (wait) => {
       const info = attempt(challenge, [wait, ...solution]);
       expect(scoreOf(challenge, info)).toMatchObject({
@@ -95,7 +96,7 @@ describe.for(challenges)('the challenge $id', (challenge) => {
     },
   );
 
-  itLong('is not solved by waiting, or by the obvious attempts', () => {
+  it('is not solved by waiting, or by the obvious attempts', { tags: 'long' }, () => {
     expect(scoreOf(challenge, attempt(challenge, [15]))).toEqual({
       status: 'not violated',
       faults: 0,
@@ -140,7 +141,7 @@ describe('the goal of a solved challenge', () => {
   }
   const seconds = (ns = 0): string => `${(ns / 1e9).toFixed(2)} s`;
 
-  it('has the written value and the stale one that the checker blames', () => {
+  it('has the written value and the stale one that the checker blames', { tags: 'slow' }, () => {
     const { model, violation, evidence, end, wrong } = solved('stale-read');
     const read = model.operations.byId(violation.operations[0] ?? -1);
     expect([evidence.toNs, read?.response['value']]).toEqual([read?.endNs, '1']);
@@ -148,18 +149,22 @@ describe('the goal of a solved challenge', () => {
     expect(evidence.text).toContain(`At ${seconds(read?.startNs)}, c2`);
   });
 
-  it.for([0, 4.5])('has both holders of the lock while both work, with a fault after %s s', (wait) => {
-    const { model, violation, evidence, end, wrong } = solved('two-holders', [wait, ['c1', 'cut-off']]);
-    // c1's second log line says that it stops working.
-    const stopNs = model.logs.get(4)?.timesNs[1];
-    expect(evidence.fromNs).toBe(violation.atNs);
-    // After a late fault, the first holder finishes its work before the run ends.
-    if (wait > 0) expect(evidence.toNs + 1).toBe(stopNs);
-    else expect([stopNs, evidence.toNs > evidence.fromNs + 1e9]).toEqual([undefined, true]);
-    expect(evidence.text).toContain(`from ${seconds(evidence.fromNs)} to ${seconds(evidence.toNs)}`);
-    expect(wrong).toEqual(['c1: holds the lock', 'c2: holds the lock']);
-    expect([...(end.cards?.values() ?? [])].map(({ outcome }) => outcome)).toEqual(['bad', 'good']);
-  });
+  it.for([0, 4.5])(
+    'has both holders of the lock while both work, with a fault after %s s',
+    { tags: 'slow' },
+    (wait) => {
+      const { model, violation, evidence, end, wrong } = solved('two-holders', [wait, ['c1', 'cut-off']]);
+      // c1's second log line says that it stops working.
+      const stopNs = model.logs.get(4)?.timesNs[1];
+      expect(evidence.fromNs).toBe(violation.atNs);
+      // After a late fault, the first holder finishes its work before the run ends.
+      if (wait > 0) expect(evidence.toNs + 1).toBe(stopNs);
+      else expect([stopNs, evidence.toNs > evidence.fromNs + 1e9]).toEqual([undefined, true]);
+      expect(evidence.text).toContain(`from ${seconds(evidence.fromNs)} to ${seconds(evidence.toNs)}`);
+      expect(wrong).toEqual(['c1: holds the lock', 'c2: holds the lock']);
+      expect([...(end.cards?.values() ?? [])].map(({ outcome }) => outcome)).toEqual(['bad', 'good']);
+    },
+  );
 
   it.for([
     [attempts['no-leader']?.solution],
@@ -169,7 +174,7 @@ describe('the goal of a solved challenge', () => {
         ['n3', 'with-4'],
       ] as Move[],
     ],
-  ])('has the six seconds without a leader that the checker counted: %j', ([moves]) => {
+  ])('has the six seconds without a leader that the checker counted: %j', { tags: 'slow' }, ([moves]) => {
     const { evidence, wrong } = solved('no-leader', moves);
     expect((evidence.toNs - evidence.fromNs) / 1e9).toBeCloseTo(6, 1);
     expect(wrong).toEqual(['leader: none']);
@@ -188,7 +193,7 @@ describe('the goal of a solved challenge', () => {
     ]);
   });
 
-  it('has the renewal that was refused while an earlier one guaranteed the lease', () => {
+  it('has the renewal that was refused while an earlier one guaranteed the lease', { tags: 'slow' }, () => {
     const { evidence, end, wrong } = solved('live-lease');
     expect(evidence.toNs).toBeLessThan(evidence.fromNs + 4e9);
     expect([end.title, wrong]).toEqual([
@@ -209,7 +214,7 @@ it("a client's short menu cuts it off and heals it", () => {
 });
 
 describe('a score', () => {
-  it('is not given for more faults than the budget', () => {
+  it('is not given for more faults than the budget', { tags: 'slow' }, () => {
     const challenge = byId('no-leader');
     expect(scoreOf(challenge, attempt(challenge, everyMember('power')))).toMatchObject({
       status: 'over budget',
@@ -217,7 +222,7 @@ describe('a score', () => {
     });
   });
 
-  it('is not given for one fault that cuts every link', () => {
+  it('is not given for one fault that cuts every link', { tags: 'slow' }, () => {
     const challenge = byId('no-leader');
     const [atNs, all] = [4e9, [1, 2, 3, 4, 5]];
     const rates = { lossPer10k: 0, duplicatePer10k: 0, reorderPer10k: 0 };
@@ -232,7 +237,7 @@ describe('a score', () => {
     }
   });
 
-  it('counts a slow network or disk, but not its repair', () => {
+  it('counts a slow network or disk, but not its repair', { tags: 'slow' }, () => {
     const challenge = byId('stale-read');
     const moves: Move[] = [
       ['cluster', 'slow'],
@@ -255,7 +260,7 @@ describe('a score', () => {
     expect(countedFaults(byId('lost-write'), schedule)).toHaveLength(3);
   });
 
-  it('is not given for a request by hand', () => {
+  it('is not given for a request by hand', { tags: 'slow' }, () => {
     const challenge = byId('two-holders');
     expect(scoreOf(challenge, attempt(challenge, [['c1', 'call-delete']])).status).toBe('forbidden fault');
   });

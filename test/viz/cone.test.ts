@@ -111,7 +111,7 @@ describe('the causal cone', () => {
     expect(pastOf(builder, empty)).toEqual([empty]);
   });
 
-  it('matches a graph search in both directions', () => {
+  it('matches a graph search in both directions', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 1e9 }),

@@ -5,27 +5,30 @@ import { keyTracks } from '../../viz/model/operations.ts';
 import { type WatchFlaw, watchTracks } from '../../viz/model/watches.ts';
 import { runningModel } from './running_model.ts';
 import { headOf, TraceBuilder } from './trace_builder.ts';
-import { itLong } from '../runs.ts';
 
 describe('lanes by key', () => {
-  it('put each operation on one track of its key, without overlaps until tracks run out', () => {
-    const { operations } = runningModel('leader-isolated', 2000);
-    const tracks = keyTracks(operations);
-    const shown = tracks.flatMap(({ rows }) => [...rows]).sort((a, b) => a - b);
-    const all = Array.from({ length: operations.length }, (_, row) => row);
-    // User and lease operations have no key.
-    expect(shown).toEqual(all.filter((row) => operations.at(row).key !== ''));
-    const { startNs, endNs } = operations.columns;
-    for (const { key, place, rows } of tracks) {
-      for (const [i, row] of rows.entries()) {
-        expect(operations.at(row).key).toBe(key);
-        const before = rows[i - 1];
-        if (before !== undefined && place < 5)
-          expect(startNs[row]).toBeGreaterThanOrEqual(endNs[before] as number);
+  it(
+    'put each operation on one track of its key, without overlaps until tracks run out',
+    { tags: 'slow' },
+    () => {
+      const { operations } = runningModel('leader-isolated', 2000);
+      const tracks = keyTracks(operations);
+      const shown = tracks.flatMap(({ rows }) => [...rows]).sort((a, b) => a - b);
+      const all = Array.from({ length: operations.length }, (_, row) => row);
+      // User and lease operations have no key.
+      expect(shown).toEqual(all.filter((row) => operations.at(row).key !== ''));
+      const { startNs, endNs } = operations.columns;
+      for (const { key, place, rows } of tracks) {
+        for (const [i, row] of rows.entries()) {
+          expect(operations.at(row).key).toBe(key);
+          const before = rows[i - 1];
+          if (before !== undefined && place < 5)
+            expect(startNs[row]).toBeGreaterThanOrEqual(endNs[before] as number);
+        }
       }
-    }
-    expect(tracks.map(({ key }) => key)).toEqual(tracks.map(({ key }) => key).toSorted());
-  });
+      expect(tracks.map(({ key }) => key)).toEqual(tracks.map(({ key }) => key).toSorted());
+    },
+  );
 });
 
 interface WatchResponse {
@@ -68,7 +71,7 @@ const others = [
 ];
 
 describe('watch histories', () => {
-  itLong('have no anomalies in a run without bugs, despite delays and losses', () => {
+  it('have no anomalies in a run without bugs, despite delays and losses', { tags: 'long' }, () => {
     for (const scenario of ['slow-readers', 'watch-behind-snapshots']) {
       const tracks = watchTracks(runningModel(scenario, 3000));
       const points = tracks.flatMap((track) => track.points);

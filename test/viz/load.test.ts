@@ -7,7 +7,6 @@ import { TraceFormatError } from '../../sim/trace/run_info.ts';
 import { buffersOf, columnsOf, columnsOfTrace, inflated, modelOf, modelOfColumns } from './page_model.ts';
 import { headOf, TraceBuilder } from './trace_builder.ts';
 import { syntheticRun } from './synthetic_trace.ts';
-import { itLong } from '../runs.ts';
 
 /** Normalizes the columns for comparison, because each reader may lay out the arguments differently. */
 function inOrder(columns: TraceColumns): unknown {
@@ -24,7 +23,7 @@ function read(bytes: Uint8Array, verify = true): unknown {
 }
 
 describe('reading a trace by columns', () => {
-  it('matches the row-wise decoder', () => {
+  it('matches the row-wise decoder', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 1e6 }), fc.integer({ min: 1, max: 3000 }), (seed, events) => {
         const bytes = encodeRunFile(syntheticRun({ seed, events }));
@@ -88,7 +87,7 @@ describe('reading a trace by columns', () => {
 });
 
 describe('the columns of a run', () => {
-  itLong('survive postMessage, with every buffer transferred', () => {
+  it('survive postMessage, with every buffer transferred', { tags: 'long' }, () => {
     const { info, trace } = syntheticRun({ events: 5000 });
     const columns = columnsOf(info, columnsOfTrace(trace));
     const transfer = buffersOf(columns);

@@ -27,7 +27,7 @@ describe('the model of a run', () => {
     expect(operations).toHaveLength(ok + fail + unknown + open);
   });
 
-  it('links every cause to its effects and both ends to each other', () => {
+  it('links every cause to its effects and both ends to each other', { tags: 'slow' }, () => {
     const { trace, effects, messages } = model;
     for (let event = 0; event < trace.length; event++) {
       const cause = trace.causes[event] ?? -1;
@@ -39,7 +39,7 @@ describe('the model of a run', () => {
     }
   });
 
-  it('has a description for every event', () => {
+  it('has a description for every event', { tags: 'slow' }, () => {
     const { trace } = model;
     const kinds = new Set<number>();
     const senseless: string[] = [];

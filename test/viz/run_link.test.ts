@@ -20,7 +20,6 @@ import { requestOf } from '../../viz/worker/requests.ts';
 import { linkParams, modelOf } from './page_model.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { etcdLanes } from './lanes.ts';
-import { itLong } from '../runs.ts';
 
 const lanes = [
   { id: 0, kind: 'world', name: 'world' },
@@ -66,7 +65,7 @@ function addressOf(params: URLSearchParams): URL {
 }
 
 describe('a link to a run', () => {
-  itLong('round-trips any 50 menu faults in 2,000 characters', async () => {
+  it('round-trips any 50 menu faults in 2,000 characters', { tags: 'long' }, async () => {
     await fc.assert(
       fc.asyncProperty(anyList, async (faultSchedule) => {
         const spec: RunSpec = {
@@ -85,7 +84,7 @@ describe('a link to a run', () => {
     );
   });
 
-  it("reproduces the original run's digest", async () => {
+  it("reproduces the original run's digest", { tags: 'slow' }, async () => {
     const scenario = catalogue.find(({ name }) => name === 'leader-isolated');
     if (scenario === undefined) throw new Error('no such scenario');
     const file = runScenario({
@@ -158,7 +157,7 @@ describe('a link to a run', () => {
 });
 
 describe('menu actions', () => {
-  it("are valid faults for the run's members and clients", () => {
+  it("are valid faults for the run's members and clients", { tags: 'slow' }, () => {
     fc.assert(
       fc.property(anyAct, ({ actions }) => {
         expect(actions.length).toBeGreaterThan(0);

@@ -16,7 +16,7 @@ function infoWith(faultSchedule: readonly ScheduledFault[]): RunInfo {
 }
 
 describe('a run that is saved as a test', () => {
-  it.each(['lossy-network', 'uneven-links'])('of %s has the digest of that run', (name) => {
+  it.each(['lossy-network', 'uneven-links'])('of %s has the digest of that run', { tags: 'slow' }, (name) => {
     const saved = savedRun(name, '3', 1500);
     expect(saved?.original.faultSchedule.length).toBeGreaterThan(0);
     expect(saved?.again.faultSchedule).toEqual(saved?.original.faultSchedule);

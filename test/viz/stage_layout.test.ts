@@ -29,6 +29,7 @@ const clusters = [
 describe.for(screens)('a stage of $width by $height pixels', ({ width, height, ...sizes }) => {
   it.for(clusters.map((groups) => ({ groups })))(
     'gives two clients a clear line to any two of the machines $groups',
+    { tags: 'slow' },
     ({ groups }) => {
       const all = groups.flat();
       for (const [one, two] of all.flatMap((a) => all.flatMap((b) => (a <= b ? [[a, b] as const] : [])))) {

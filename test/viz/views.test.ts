@@ -31,7 +31,7 @@ describe('the views of machines', () => {
     sample(['recorded-majority-crash', 'lesson-lease-expiry', 'lesson-cut-redis'], (name) =>
       name.startsWith('lesson-'),
     ),
-  )('do not change a run of %s', (name) => {
+  )('do not change a run of %s', { tags: 'slow' }, (name) => {
     const request = requestOf(name, { durationMs: 2500 });
     const { file, views } = runWithViews(request);
     expect(views.length).toBeGreaterThan(0);

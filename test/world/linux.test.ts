@@ -28,7 +28,7 @@ function inSimulation(body: string, openFilesMax = 4096): string[] {
 }
 
 describe.runIf(process.platform === 'linux')('on Linux', () => {
-  it('bytes that have arrived stay readable after a reset, as in the simulation', () => {
+  it('bytes that have arrived stay readable after a reset, as in the simulation', { tags: 'slow' }, () => {
     const body = `const [sender, receiver] = await pair(await listen());
       await new Promise((resolve) => sender.write(Buffer.alloc(1000), resolve));
       await once(sender.resetAndDestroy(), 'close');
@@ -37,7 +37,7 @@ describe.runIf(process.platform === 'linux')('on Linux', () => {
     expect([onLinux(body), inSimulation(body)]).toEqual([['1000'], ['1000']]);
   });
 
-  it('a connection can end inside a small write that the kernel has accepted whole', () => {
+  it('a connection can end inside a small write that the kernel has accepted whole', { tags: 'slow' }, () => {
     // The sender fills both buffers, so the kernel joins its writes and divides them at the segment size.
     const body = `const server = await listen();
       for (const size of [37, 41, 43, 47]) {
@@ -51,8 +51,11 @@ describe.runIf(process.platform === 'linux')('on Linux', () => {
     expect(onLinux(body)).toEqual(['torn']);
   });
 
-  it('files and sockets share a limit, and a server sheds a connection at it, as in the simulation', () => {
-    const body = `const server = await listen(), files = [];
+  it(
+    'files and sockets share a limit, and a server sheds a connection at it, as in the simulation',
+    { tags: 'slow' },
+    () => {
+      const body = `const server = await listen(), files = [];
       const say = process.stdout.write.bind(process.stdout);
       server.on('connection', () => say('accepted\\n')).on('error', ({ code }) => say('server ' + code + '\\n'));
       const held = await pair(server);
@@ -63,16 +66,17 @@ describe.runIf(process.platform === 'linux')('on Linux', () => {
       say('shed after ' + (await drain(dial(server))) + ' bytes\\n');
       await Promise.all(held.map((socket) => once(socket.destroy(), 'close')));
       await pair(server)`;
-    const expected = [
-      'accepted',
-      'open EMFILE',
-      'connect EMFILE',
-      'listen EMFILE',
-      'shed after 0 bytes',
-      'accepted',
-    ];
-    expect([onLinux(body, 'ulimit -n 64'), inSimulation(body, 64)]).toEqual([expected, expected]);
-  });
+      const expected = [
+        'accepted',
+        'open EMFILE',
+        'connect EMFILE',
+        'listen EMFILE',
+        'shed after 0 bytes',
+        'accepted',
+      ];
+      expect([onLinux(body, 'ulimit -n 64'), inSimulation(body, 64)]).toEqual([expected, expected]);
+    },
+  );
 
   it('Node raises its soft limit on descriptors', () => {
     const body = `for (let i = 0; i < 200; i++) fs.openSync('/dev/null'); console.log('opened')`;

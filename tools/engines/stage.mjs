@@ -7,19 +7,15 @@
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { cacheDirectory } from '../setup.mjs';
 
 /** An error that the user can fix. The command prints its message without a stack trace. */
 export class BuildError extends Error {}
 
 /** The directory of all stages. */
-export const stagesDirectory = join(
-  process.env.DETCD_CACHE_DIR || join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'detcd'),
-  'engines',
-  'stages',
-);
+export const stagesDirectory = join(cacheDirectory, 'engines', 'stages');
 
 /**
  * Prints a line for the user.

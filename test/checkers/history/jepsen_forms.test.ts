@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { visitEdn } from '../../../sim/checkers/history/edn.ts';
 import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
-import { itLong } from '../../runs.ts';
 
 const check = (lines: readonly string[]): { form: string; verdict: string; operations: number } => {
   const { form, verdict, operations } = checkParsedHistory(parseRecorded(lines.join('\n')), {
@@ -302,7 +301,7 @@ it('growing lists are parsed correctly', () => {
   expect(found).toEqual(lists.map((list) => new Map([[':a', [':r', { text: 'x' }, itemsOf(list)]]])));
 });
 
-itLong('the long fork check scales linearly with the number of reads', () => {
+it('the long fork check scales linearly with the number of reads', { tags: 'long' }, () => {
   const lines = Array.from({ length: 60_000 }, () => inTurn(['read', '[[:r 0 nil] [:r 1 nil]]'])).flat();
   const start = process.cpuUsage();
   expect(check(lines).verdict).toBe('passed');

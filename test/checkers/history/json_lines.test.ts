@@ -31,7 +31,7 @@ const plainFail =
   '{"type":"operation","id":1,"process":1,"call":[1,1],"status":"fail","request":{"kind":"compact","revision":1}}';
 
 describe('histories as JSON lines', () => {
-  it('round-trip', () => {
+  it('round-trip', { tags: 'slow' }, () => {
     const persisted = [{ request: { kind: 'put', key: 'k', value: 'v' }, revision: 2 } as const];
     for (let seed = 1; seed <= 5; seed++) {
       const { watches } = watchedHistory(seed);

@@ -103,7 +103,7 @@ const check = (operations: readonly EtcdOperation[]): string[] =>
 describe('a lease under changing leaders', () => {
   const seeds = fc.integer({ min: 1, max: 1_000_000 });
 
-  it('may exist until its leader revokes it, however late', () => {
+  it('may exist until its leader revokes it, however late', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(seeds, (seed) => {
         const history = leaseHistory(seed);

@@ -13,7 +13,7 @@ import { partsOf } from '../../../sim/checkers/linearizability/model.ts';
 import { refute } from '../../../sim/checkers/linearizability/register.ts';
 import { searchRegister } from '../../../sim/checkers/linearizability/register_search.ts';
 import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
-import { itLong, runs } from '../../runs.ts';
+import { runs } from '../../runs.ts';
 import { drawFrom, realHistory } from './histories.ts';
 import { hasOrder } from './naive.ts';
 
@@ -118,7 +118,7 @@ function expectTrue(history: readonly KvOperation[], { key, contradiction, culpr
 }
 
 describe('small histories of any kind', () => {
-  it('get the verdict of the definition from both searches', () => {
+  it('get the verdict of the definition from both searches', { tags: 'slow' }, () => {
     const seen = { linearizable: 0, violation: 0 };
     fc.assert(
       fc.property(smallHistory, (history) => {
@@ -142,7 +142,7 @@ describe('small histories of any kind', () => {
 });
 
 describe('longer histories with few values, some with a wrong response', () => {
-  it('get the same verdict from both searches', () => {
+  it('get the same verdict from both searches', { tags: 'slow' }, () => {
     const seen = { linearizable: 0, violation: 0, unknown: 0 };
     for (let seed = 1; seed <= histories / 4; seed++) {
       const draw = drawFrom(seed);
@@ -214,7 +214,7 @@ describe('many clients on one register with repeated values', () => {
     }
   });
 
-  itLong('blame the mutated operation, even if the search was long', () => {
+  it('blame the mutated operation, even if the search was long', { tags: 'long' }, () => {
     const history = realHistory({ ...crowd, values: 20, unknownPer1000: 0 }, drawFrom(1));
     const target = history.find(({ id, input }) => id > 2000 && input.kind === 'get') as KvOperation;
     const outcome = { status: 'ok', output: { kind: 'get', value: 'unheard of' } } as const;

@@ -15,7 +15,7 @@ const stepsMax = 50_000_000;
 const read = (...path: string[]): string => readFileSync(resolve(root, ...path), 'utf8');
 
 describe.runIf(isAvailable)('recorded histories', () => {
-  it("of Jepsen's etcd test get the known verdict within the step budget", () => {
+  it("of Jepsen's etcd test get the known verdict within the step budget", { tags: 'slow' }, () => {
     const rows = read('jepsen-etcd', 'verdicts.tsv').trim().split('\n').slice(1);
     expect(rows.length).toBeGreaterThan(0);
     for (const row of rows) {

@@ -146,13 +146,17 @@ describe('a budget', () => {
     [{ key: 'easy' }, 0, 2, 3] as const,
   ]);
 
-  it('is shared by the keys, so a hard key does not hide a violation on a later one', () => {
-    const both = [...hard, ...illegal.map((each) => ({ ...each, id: each.id + 100 }))];
-    const { verdict, explanations } = checkAgainstModel(both, register, options);
-    expect(verdict).toBe('violation');
-    expect(explanations[0]?.key).toBe('easy');
-    expect(checkAgainstModel(hard, register, options).verdict).toBe('unknown');
-  });
+  it(
+    'is shared by the keys, so a hard key does not hide a violation on a later one',
+    { tags: 'slow' },
+    () => {
+      const both = [...hard, ...illegal.map((each) => ({ ...each, id: each.id + 100 }))];
+      const { verdict, explanations } = checkAgainstModel(both, register, options);
+      expect(verdict).toBe('violation');
+      expect(explanations[0]?.key).toBe('easy');
+      expect(checkAgainstModel(hard, register, options).verdict).toBe('unknown');
+    },
+  );
 
   it('may limit memory, or use a callback', () => {
     expect(checkAgainstModel(hard, register, { stepsMax: 1e9, entriesMax: 1000 }).verdict).toBe('unknown');

@@ -23,7 +23,7 @@ function withAnomaly(history: readonly KvOperation[], draw: (bound: number) => n
   });
 }
 
-it('the unique-writes fast path agrees with the search', () => {
+it('the unique-writes fast path agrees with the search', { tags: 'slow' }, () => {
   const histories = runs(1500, 100_000);
   const seen = { linearizable: 0, violation: 0, unknown: 0, left: 0 };
   const draw = drawFrom(7);

@@ -66,7 +66,7 @@ const without = (operations: readonly EtcdOperation[]): EtcdOperation[] =>
   );
 
 describe('the whole store by values', () => {
-  it('accepts what the revision check accepts', () => {
+  it('accepts what the revision check accepts', { tags: 'slow' }, () => {
     let accepted = 0;
     for (let seed = 1; seed <= histories; seed++) {
       const real = history(drawFrom(seed), 3 + (seed % 10));

@@ -19,6 +19,7 @@ const stepsMax = 5_000_000;
 
 it.each(Object.entries({ ...sampleObjects, lock: sampleLock }))(
   'no window of a legal history is a counterexample: %s',
+  { tags: 'slow' },
   (_name, object: SampleObject) => {
     let windows = 0;
     for (let seed = 1; seed <= runs(15, 100); seed++) {

@@ -28,42 +28,46 @@ function hasOrder(left: readonly (readonly Step[])[], held: ReadonlyMap<string, 
   });
 }
 
-it('the sequential consistency check agrees with the definition across all registers', () => {
-  const seen = { true: 0, false: 0 };
-  const numRuns = runs(500, 30_000);
-  fc.assert(
-    fc.property(processes, (all) => {
-      const history = all.flatMap((steps, process): ObjectOperation[] =>
-        steps.map(([name, isWrite, value], at) => {
-          const input: ObjectCall = {
-            key: name,
-            f: isWrite ? 'write' : 'read',
-            value: isWrite ? value : null,
-          };
-          const times = {
-            callNs: 10 * process + at,
-            callSequence: 0,
-            returnNs: 10 * process + at,
-            returnSequence: 1,
-          };
-          return {
-            id: 10 * process + at,
-            process,
-            input,
-            ...times,
-            outcome: { status: 'ok', output: value },
-          };
-        }),
-      );
-      const wanted = hasOrder(all, new Map());
-      seen[`${wanted}`]++;
-      const { verdict } = checkAgainstModel(history, registerModel(), {
-        stepsMax: 100_000,
-        isTimeless: true,
-      });
-      expect(verdict).toBe(wanted ? 'linearizable' : 'violation');
-    }),
-    { numRuns },
-  );
-  expect(Math.min(seen.true, seen.false)).toBeGreaterThan(numRuns / 20);
-});
+it(
+  'the sequential consistency check agrees with the definition across all registers',
+  { tags: 'slow' },
+  () => {
+    const seen = { true: 0, false: 0 };
+    const numRuns = runs(500, 30_000);
+    fc.assert(
+      fc.property(processes, (all) => {
+        const history = all.flatMap((steps, process): ObjectOperation[] =>
+          steps.map(([name, isWrite, value], at) => {
+            const input: ObjectCall = {
+              key: name,
+              f: isWrite ? 'write' : 'read',
+              value: isWrite ? value : null,
+            };
+            const times = {
+              callNs: 10 * process + at,
+              callSequence: 0,
+              returnNs: 10 * process + at,
+              returnSequence: 1,
+            };
+            return {
+              id: 10 * process + at,
+              process,
+              input,
+              ...times,
+              outcome: { status: 'ok', output: value },
+            };
+          }),
+        );
+        const wanted = hasOrder(all, new Map());
+        seen[`${wanted}`]++;
+        const { verdict } = checkAgainstModel(history, registerModel(), {
+          stepsMax: 100_000,
+          isTimeless: true,
+        });
+        expect(verdict).toBe(wanted ? 'linearizable' : 'violation');
+      }),
+      { numRuns },
+    );
+    expect(Math.min(seen.true, seen.false)).toBeGreaterThan(numRuns / 20);
+  },
+);

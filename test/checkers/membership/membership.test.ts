@@ -7,7 +7,7 @@ import {
   type MembershipResponse,
   type MemberView,
 } from '../../../sim/services/etcd/checkers/recipes/membership.ts';
-import { itLong, runs } from '../../runs.ts';
+import { runs } from '../../runs.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 
 const numRuns = runs(8, 400);
@@ -141,7 +141,7 @@ describe('membership histories', () => {
     expect(checkMembership({ first, operations: [added], last }, options).verdict).toBe('linearizable');
   });
 
-  itLong('are rejected if members end with different lists or a removed member returns', () => {
+  it('are rejected if members end with different lists or a removed member returns', { tags: 'long' }, () => {
     fc.assert(
       fc.property(seeds, (seed) => {
         const history = realHistory(seed, 15, false, 4);

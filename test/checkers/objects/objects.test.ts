@@ -238,7 +238,7 @@ const checked: Readonly<Record<string, Model<never, ObjectCall, unknown>>> = {
 } as never;
 
 describe('the search and the fast paths agree with the definition on small histories', () => {
-  it.each(Object.keys(plain))('%s', (name) => {
+  it.each(Object.keys(plain))('%s', { tags: 'slow' }, (name) => {
     const { initial, transitions, calls, corrupt } = plain[name] as AnyPlain;
     const model = checked[name] as Model<never, ObjectCall, unknown>;
     // Run fewer histories for `growingIdsModel`. The brute-force reference tries eight ids for each lost

@@ -75,7 +75,7 @@ const priorityQueue: Sample<readonly Put[], Put | null, string | null> = {
 };
 
 describe('the checker agrees with the definition on small histories', () => {
-  it('of a queue', () => {
+  it('of a queue', { tags: 'slow' }, () => {
     const end = { input: null, output: null, callNs: 100, returnNs: 101 };
     expectAgreement(
       queue,

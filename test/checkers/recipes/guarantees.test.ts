@@ -253,7 +253,7 @@ describe('the checker agrees with the definition on small histories', () => {
     );
   });
 
-  it('of one key of the v2 API, by its values', () => {
+  it('of one key of the v2 API, by its values', { tags: 'slow' }, () => {
     type V2Result = { readonly error: number } | { readonly node: { readonly value?: string } };
     const types = ['get', 'get', 'set', 'create', 'update', 'compareAndSwap', 'delete'];
     const key: Sample<string | null, { type: string; value?: string; prevValue?: string }, V2Result> = {

@@ -43,7 +43,7 @@ function leaseHistory(draw: Draw): EtcdOperation[] {
   return operations;
 }
 
-it('decides legal histories in which lost puts name leases that have expired', () => {
+it('decides legal histories in which lost puts name leases that have expired', { tags: 'slow' }, () => {
   for (let seed = 1; seed <= runs(20, 200); seed++) {
     const { verdict } = checkStore(
       { operations: leaseHistory(drawFrom(seed)), watches: [] },

@@ -53,7 +53,7 @@ const job: fc.Arbitrary<Job> = fc.record({
 });
 
 describe('jobs that need distinct places', () => {
-  it('get a maximum matching, each at an allowed place', () => {
+  it('get a maximum matching, each at an allowed place', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(fc.array(job, { maxLength: 7 }), fc.nat(places - 1), (jobs, preferred) => {
         const { placeOf, jobAt } = matched(jobs, preferred);

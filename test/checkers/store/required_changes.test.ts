@@ -105,7 +105,7 @@ describe('a change of a key at an unclaimed revision', () => {
     expect(calls([put(2), put(4), get(4, 2, 2, 4)])).toEqual([false, false]);
   });
 
-  it('gets the same result in any order of slot queries', () => {
+  it('gets the same result in any order of slot queries', { tags: 'slow' }, () => {
     const mix = { values: 0, puts: 35, gets: 30, swaps: 15, deletes: 15, rich: false };
     let called = 0;
     for (let seed = 1; seed <= 5; seed++) {

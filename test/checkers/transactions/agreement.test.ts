@@ -101,6 +101,7 @@ describe('isolation levels', () => {
 
   it.each(keyOrders.filter((keys) => keys !== 'none'))(
     'match the definition if registers are assumed to be %s',
+    { tags: 'slow' },
     (keys) => {
       let [checked, broken, missed, gained] = [0, 0, 0, 0];
       for (let seed = 1; checked < runs(300, 5000); seed++) {

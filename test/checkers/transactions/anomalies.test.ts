@@ -343,7 +343,7 @@ describe('an assumed key order', () => {
       ({ message }) => message,
     );
 
-  it('explains a read that is a thousand writes stale in two steps', () => {
+  it('explains a read that is a thousand writes stale in two steps', { tags: 'slow' }, () => {
     const writes = Array.from({ length: 1000 }, (_, at) => whole(at % 7, `[:w x ${at + 1}]`)).flat();
     const events = [...writes, ...whole(9, '[:r x 1]')];
     expect(messagesOf(events, { model: 'serializable', keys: 'sequential' })).toEqual([]);

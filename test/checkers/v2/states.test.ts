@@ -23,27 +23,31 @@ function* states(seed: number): Generator<V2State> {
 }
 
 describe('states of the v2 store', () => {
-  it('have equal keys if they are equal, however they were reached, and are otherwise distinguished', () => {
-    const known = new Map<string, V2State>();
-    let again = 0;
-    for (const state of states(1)) {
-      const text = textOf(state);
-      const other = known.get(text);
-      if (other !== undefined && other.nodes !== state.nodes) {
-        again++;
-        expect(v2Model.key(state)).toBe(v2Model.key(other));
-        expect(v2Model.equal?.(state, other)).toBe(true);
+  it(
+    'have equal keys if they are equal, however they were reached, and are otherwise distinguished',
+    { tags: 'slow' },
+    () => {
+      const known = new Map<string, V2State>();
+      let again = 0;
+      for (const state of states(1)) {
+        const text = textOf(state);
+        const other = known.get(text);
+        if (other !== undefined && other.nodes !== state.nodes) {
+          again++;
+          expect(v2Model.key(state)).toBe(v2Model.key(other));
+          expect(v2Model.equal?.(state, other)).toBe(true);
+        }
+        known.set(text, state);
       }
-      known.set(text, state);
-    }
-    expect(again).toBeGreaterThan(100);
-    const all = [...known.values()];
-    expect(all.length).toBeGreaterThan(100);
-    expect(new Set(all.map((state) => v2Model.key(state))).size).toBe(all.length);
-    for (const a of all.slice(0, 50)) for (const b of all) expect(v2Model.equal?.(a, b)).toBe(a === b);
-  });
+      expect(again).toBeGreaterThan(100);
+      const all = [...known.values()];
+      expect(all.length).toBeGreaterThan(100);
+      expect(new Set(all.map((state) => v2Model.key(state))).size).toBe(all.length);
+      for (const a of all.slice(0, 50)) for (const b of all) expect(v2Model.equal?.(a, b)).toBe(a === b);
+    },
+  );
 
-  it('are distinguished by the search even if all share one key', () => {
+  it('are distinguished by the search even if all share one key', { tags: 'slow' }, () => {
     const { equal: _, ...exact } = v2Model;
     const byText = searchByModel({ ...exact, key: textOf });
     const byHash = searchByModel({ ...v2Model, key: () => 0 });

@@ -115,7 +115,7 @@ describe('histories of the v2 store', () => {
   });
 
   for (const [what, mutation] of mutations) {
-    it(`are rejected where ${what}`, () => {
+    it(`are rejected where ${what}`, { tags: 'slow' }, () => {
       let injected = 0;
       fc.assert(
         fc.property(seeds, fc.nat(), (seed, pick) => {

@@ -55,7 +55,7 @@ const mutants: Readonly<Record<string, Mutant>> = {
 };
 
 describe('watches', () => {
-  it('that receive the right events are accepted', () => {
+  it('that receive the right events are accepted', { tags: 'slow' }, () => {
     let events = 0;
     for (let seed = 1; seed <= numRuns; seed++) {
       const history = watchedHistory(seed);

@@ -122,7 +122,7 @@ describe('a scenario’s custom checks', () => {
     expect([short.woundDown, short.logs('end').length]).toEqual([false, 0]);
   });
 
-  it('give a replay the same verdict as the original run', () => {
+  it('give a replay the same verdict as the original run', { tags: 'slow' }, () => {
     const write: typeof lockParts.write = function* (etcd, _, value) {
       const put = yield* etcd.put(bytes('protected'), bytes(value));
       return put.status === 'ok'

@@ -110,7 +110,7 @@ describe('transactions', () => {
     return conflicts;
   }
 
-  it('conflict according to their isolation level', () => {
+  it('conflict according to their isolation level', { tags: 'slow' }, () => {
     expect(conflictsOf('serializable-snapshot', 'a')).toBe(1);
     expect(conflictsOf('serializable-snapshot', 'b')).toBe(1);
     expect(conflictsOf('serializable', 'a')).toBe(1);
@@ -247,7 +247,7 @@ describe('followers', () => {
     ]);
   });
 
-  it('read more than one page', () => {
+  it('read more than one page', { tags: 'slow' }, () => {
     let size = 0;
     together('pages', function* ({ etcd }) {
       for (let i = 0; i < 12; i++) {

@@ -8,7 +8,6 @@ import type { RunFile } from '../../../sim/trace/codec.ts';
 import { Kind } from '../../../sim/trace/kinds.ts';
 import { detcdIn } from '../../cli/run_here.ts';
 import { exampleStore } from './example.ts';
-import { itLong } from '../../runs.ts';
 
 type SystemScenario = Scenario<{ store: CallbackService }>;
 
@@ -37,7 +36,7 @@ const responder = { onRequest: (_: unknown, respond: (response: unknown) => void
 const messages = ({ info }: RunFile): string[] => info.verdict.violations.map(({ message }) => message);
 
 describe('the example of docs/tutorials/write-a-protocol.md', () => {
-  itLong('fails under its scripted faults, and its trace replays', () => {
+  it('fails under its scripted faults, and its trace replays', { tags: 'long' }, () => {
     const { folder, file } = exampleStore();
     const ran = detcdIn(folder, 'run', file, '--out', join(folder, 'out'));
     expect(ran.err).toMatch(/^The run fails\./);
@@ -98,7 +97,7 @@ describe('a callback program', () => {
     return run(tiny(program)).info.verdict.violations[0]?.message ?? '';
   };
 
-  itLong('cannot loop without time passing', () => {
+  it('cannot loop without time passing', { tags: 'long' }, () => {
     const loop = (machine: Machine): unknown => machine.after(0, () => loop(machine));
     expect(errorOf(loop)).toContain('keeps starting more than 10000 timers a second');
     const program = (machine: Machine): Program => (loop(machine), responder);

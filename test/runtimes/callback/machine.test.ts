@@ -125,7 +125,7 @@ describe('a record log', () => {
     return {};
   }
 
-  it('keeps what was synced at every crash point', () => {
+  it('keeps what was synced at every crash point', { tags: 'slow' }, () => {
     const { passed, points } = tryCrashPoints({
       machines: { app: callback(counter, { count: 1 }) },
       durationMs: 200,

@@ -42,7 +42,7 @@ it.each([
   ['a process that has died', () => `${spawnSync(process.execPath, ['--version']).pid} `],
   ['a process that died before it wrote its id', () => ''],
   ['an earlier process with the same id', () => `${process.pid} 1`],
-])('a lock is taken over from %s, and is released', (_, owner) => {
+])('a lock is taken over from %s, and is released', { tags: 'slow' }, (_, owner) => {
   const path = join(folderWith({}), 'lock');
   writeFileSync(path, owner());
   const work = vi.fn<() => void>();

@@ -10,7 +10,7 @@ import { cachedRun, hasSameInputs } from '../../../sim/runtimes/node/cached_run.
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { sessionOf } from '../../../sim/runtimes/node/session.ts';
 import type { World } from '../../../sim/run/world/world.ts';
-import { itLong, sample } from '../../runs.ts';
+import { sample } from '../../runs.ts';
 import { project } from './project.ts';
 
 type Files = Readonly<Record<string, string>>;
@@ -206,19 +206,23 @@ const edits: [input: string, files: Files, edit: Files][] = [
   ],
 ];
 
-it.for(sample(edits, 4))('a run is repeated only after a change to %s', ([, files, change], { skip }) => {
-  // On Windows, only privileged users can create symbolic links.
-  skip(process.platform === 'win32' && Object.values(files).some((text) => text.startsWith('-> ')));
-  const { folder, cached, runs } = cachedProgram({});
-  edit(folder, files);
-  expect(cached().result).toBe('1');
-  edit(folder, { 'unrelated.txt': '' });
-  expect([cached().result, runs()]).toEqual(['1', 1]);
-  edit(folder, change);
-  expect([cached().result, runs()]).toEqual(['2', 2]);
-});
+it.for(sample(edits, 4))(
+  'a run is repeated only after a change to %s',
+  { tags: 'slow' },
+  ([, files, change], { skip }) => {
+    // On Windows, only privileged users can create symbolic links.
+    skip(process.platform === 'win32' && Object.values(files).some((text) => text.startsWith('-> ')));
+    const { folder, cached, runs } = cachedProgram({});
+    edit(folder, files);
+    expect(cached().result).toBe('1');
+    edit(folder, { 'unrelated.txt': '' });
+    expect([cached().result, runs()]).toEqual(['1', 1]);
+    edit(folder, change);
+    expect([cached().result, runs()]).toEqual(['2', 2]);
+  },
+);
 
-itLong('an edit is noticed by its stamp once the file is no longer read again', async () => {
+it('an edit is noticed by its stamp once the file is no longer read again', { tags: 'long' }, async () => {
   const { folder, cached } = cachedProgram(printing('1'));
   const first = cached();
   expect(hasSameInputs(first)).toBe(true);

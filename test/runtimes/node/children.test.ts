@@ -6,10 +6,11 @@ import { describe, expect, it } from 'vitest';
 import { processes } from '../../../sim/run/scenario/deployment.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { scenarioOf, simulated } from './project.ts';
-import { itLong, sample } from '../../runs.ts';
+import { sample } from '../../runs.ts';
 
 it.runIf(process.platform === 'linux').each(sample(['children.cjs', 'cluster.cjs', 'threads.cjs'], 3))(
   '%s prints what it prints in the real Node',
+  { tags: 'slow' },
   (name) => {
     const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
     const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
@@ -52,7 +53,7 @@ describe('a cluster under faults', () => {
   });
 });
 
-itLong('threads that block and are killed with their process give the same run twice', () => {
+it('threads that block and are killed with their process give the same run twice', { tags: 'long' }, () => {
   const files = {
     'a.js': `const { Worker, isMainThread, workerData } = require('worker_threads');
       const shared = workerData ?? new Int32Array(new SharedArrayBuffer(4));

@@ -6,7 +6,6 @@ import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
 import { expect, it } from 'vitest';
 import { writeEntry } from '../../../sim/runtimes/node/disk_cache.ts';
-import { itLong } from '../../runs.ts';
 import { root } from '../../tidy/sources.ts';
 import { project } from './project.ts';
 
@@ -29,16 +28,20 @@ function cachingProject(main = simulation) {
   return { folder, run, entries };
 }
 
-it("a second process accepts the first one's code, for the library and for the program's thread", () => {
-  const { run, entries } = cachingProject();
-  const digest = run();
-  const written = entries();
-  for (const functionName of ['runScenario', 'serveTurns'])
-    expect(written.some(({ path }) => readFileSync(path).includes(functionName))).toBe(true);
-  expect([run(), entries()]).toEqual([digest, written]);
-});
+it(
+  "a second process accepts the first one's code, for the library and for the program's thread",
+  { tags: 'slow' },
+  () => {
+    const { run, entries } = cachingProject();
+    const digest = run();
+    const written = entries();
+    for (const functionName of ['runScenario', 'serveTurns'])
+      expect(written.some(({ path }) => readFileSync(path).includes(functionName))).toBe(true);
+    expect([run(), entries()]).toEqual([digest, written]);
+  },
+);
 
-itLong('code that V8 rejects is replaced', () => {
+it('code that V8 rejects is replaced', { tags: 'long' }, () => {
   const { run, entries } = cachingProject();
   const digest = run();
   for (const { path } of entries()) writeEntry(path, new Uint8Array(100));
@@ -46,27 +49,34 @@ itLong('code that V8 rejects is replaced', () => {
   expect(entries().filter(({ path }) => statSync(path).size < 1000)).toEqual([]);
 });
 
-itLong("the cache is off under Node's coverage, or if Node's compile cache is disabled", () => {
+it("the cache is off under Node's coverage, or if Node's compile cache is disabled", { tags: 'long' }, () => {
   const { folder, run, entries } = cachingProject();
   expect(run({ NODE_V8_COVERAGE: join(folder, 'coverage') })).toBe(run({ NODE_DISABLE_COMPILE_CACHE: '1' }));
   expect(entries()).toEqual([]);
 });
 
-it('an edit that keeps the length of a chunk takes effect, although V8 compares only the length', () => {
-  // An earlier test may have enabled source maps in this process, which turns the cache off.
-  const { folder, run, entries } = cachingProject(`
+it(
+  'an edit that keeps the length of a chunk takes effect, although V8 compares only the length',
+  { tags: 'slow' },
+  () => {
+    // An earlier test may have enabled source maps in this process, which turns the cache off.
+    const { folder, run, entries } = cachingProject(`
     import { evaluateChunk, saveCodeCache } from '${pathToFileURL(join(root, 'dist/sim/runtimes/node/code_cache.js')).href}';
     console.log(...evaluateChunk(new URL('chunk.js', import.meta.url).href, 10));
     saveCodeCache();`);
-  const results = [1, 2].map((n) => {
-    writeFileSync(join(folder, 'chunk.cjs'), `module.exports = (function (url, a) { return [a + ${n}]; });`);
-    return Number(run());
-  });
-  expect(entries()).toHaveLength(2);
-  expect(results).toEqual([11, 12]);
-});
+    const results = [1, 2].map((n) => {
+      writeFileSync(
+        join(folder, 'chunk.cjs'),
+        `module.exports = (function (url, a) { return [a + ${n}]; });`,
+      );
+      return Number(run());
+    });
+    expect(entries()).toHaveLength(2);
+    expect(results).toEqual([11, 12]);
+  },
+);
 
-itLong('a program that uses the checkers can be bundled for Node', async () => {
+it('a program that uses the checkers can be bundled for Node', { tags: 'long' }, async () => {
   const folder = project({
     'main.mjs': `import { registerModel } from 'detcd/checkers'; console.log(typeof registerModel);`,
   });
@@ -75,17 +85,21 @@ itLong('a program that uses the checkers can be bundled for Node', async () => {
   expect(execFileSync(process.execPath, [file], { encoding: 'utf8' })).toBe('function\n');
 });
 
-it("loading detcd changes V8's flags only in Node 20, and only if the user has set none for inlining", () => {
-  const folder = project({
-    'main.mjs': `import { cachedDataVersionTag } from 'node:v8';
+it(
+  "loading detcd changes V8's flags only in Node 20, and only if the user has set none for inlining",
+  { tags: 'slow' },
+  () => {
+    const folder = project({
+      'main.mjs': `import { cachedDataVersionTag } from 'node:v8';
       const before = cachedDataVersionTag();
       await import('detcd/checkers');
       console.log(cachedDataVersionTag() !== before);`,
-  });
-  const changesFlags = (...flags: string[]): unknown =>
-    JSON.parse(execFileSync(process.execPath, [...flags, 'main.mjs'], { cwd: folder, encoding: 'utf8' }));
-  expect([changesFlags(), changesFlags('--turbo-inlining')]).toEqual([
-    process.version.startsWith('v20.'),
-    false,
-  ]);
-});
+    });
+    const changesFlags = (...flags: string[]): unknown =>
+      JSON.parse(execFileSync(process.execPath, [...flags, 'main.mjs'], { cwd: folder, encoding: 'utf8' }));
+    expect([changesFlags(), changesFlags('--turbo-inlining')]).toEqual([
+      process.version.startsWith('v20.'),
+      false,
+    ]);
+  },
+);

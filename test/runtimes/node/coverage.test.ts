@@ -11,7 +11,6 @@ import { recordInputs } from '../../../sim/runtimes/node/cached_run.ts';
 import { type Coverage, withCoverage } from '../../../sim/runtimes/node/code_coverage/counts.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { nodeWorkload } from '../../../sim/runtimes/node/workload.ts';
-import { itLong } from '../../runs.ts';
 import { coveredCommonTypeScript, coveredProgram, expectedCounts, lcovCounts } from './covered_programs.ts';
 import { project, scenarioOf } from './project.ts';
 
@@ -31,8 +30,9 @@ function lcovOf(scenario: CompleteScenario, seeds = ['1']): string {
   return formatLcov(addCoverage([], coverage));
 }
 
-itLong.each([coveredProgram, coveredCommonTypeScript])(
+it.each([coveredProgram, coveredCommonTypeScript])(
   'counts the lines of each kind of module (%#)',
+  { tags: 'long' },
   (files) => {
     const lcov = lcovOf(entryOnly(files), ['1', '2']);
     expect(lcovCounts(lcov)).toMatchObject(expectedCounts(files, 2));
@@ -45,7 +45,7 @@ itLong.each([coveredProgram, coveredCommonTypeScript])(
   },
 );
 
-it('does not count the handlers through which an ended process unwinds', () => {
+it('does not count the handlers through which an ended process unwinds', { tags: 'slow' }, () => {
   const files = {
     'app.cjs': `try {
   console.log('leaving'); // 1
@@ -59,9 +59,12 @@ it('does not count the handlers through which an ended process unwinds', () => {
   expect(lcovCounts(lcovOf(entryOnly(files)))).toMatchObject(expectedCounts(files));
 });
 
-it('counts each crash point once, and no handler that only a kill has entered', async () => {
-  const files = {
-    'app.cjs': `setTimeout(() => {
+it(
+  'counts each crash point once, and no handler that only a kill has entered',
+  { tags: 'slow' },
+  async () => {
+    const files = {
+      'app.cjs': `setTimeout(() => {
   try {
     require('node:fs').writeFileSync('/data/a', 'x');
     require('node:fs').statSync('/data/a');
@@ -70,18 +73,19 @@ it('counts each crash point once, and no handler that only a kill has entered', 
   }
 }, 200);
 setInterval(() => {}, 1000);`,
-  };
-  const { runner, coverage } = runnerOf(entryOnly(files), { faults: ['kill'] });
-  await runner.run('1');
-  coverage.count('1');
-  const kills = runner.searches[0]?.runs ?? 0;
-  expect(kills).toBeGreaterThan(0);
-  // The program starts once in the run without faults, once after the kill at its boot, and otherwise twice.
-  expect(lcovCounts(formatLcov(coverage.total))).toMatchObject({
-    ...expectedCounts(files),
-    'app.cjs:9': 1 + 1 + 2 * (kills - 1),
-  });
-});
+    };
+    const { runner, coverage } = runnerOf(entryOnly(files), { faults: ['kill'] });
+    await runner.run('1');
+    coverage.count('1');
+    const kills = runner.searches[0]?.runs ?? 0;
+    expect(kills).toBeGreaterThan(0);
+    // The program starts once in the run without faults, once after the kill at its boot, and otherwise twice.
+    expect(lcovCounts(formatLcov(coverage.total))).toMatchObject({
+      ...expectedCounts(files),
+      'app.cjs:9': 1 + 1 + 2 * (kills - 1),
+    });
+  },
+);
 
 function runnerOf(scenario: CompleteScenario, crashPoints: { faults: ['kill'] } | null = null) {
   const coverage = new SeedCoverage();
@@ -152,7 +156,7 @@ it('keeps apart two projects that have the same file', () => {
   );
 });
 
-itLong('counts child processes, worker threads and workloads', () => {
+it('counts child processes, worker threads and workloads', { tags: 'long' }, () => {
   const files = {
     'app.cjs': `require('node:child_process').fork(__dirname + '/child.cjs'); // 1
 new (require('node:worker_threads').Worker)(__dirname + '/thread.cjs');`,
@@ -166,7 +170,7 @@ new (require('node:worker_threads').Worker)(__dirname + '/thread.cjs');`,
   expect(lcovCounts(lcovOf(entryOnly(files, { workload, clients: 2 })))).toMatchObject(expectedCounts(files));
 });
 
-itLong('keeps counting code that V8 has optimized', () => {
+it('keeps counting code that V8 has optimized', { tags: 'long' }, () => {
   const files = {
     'app.cjs': `function step(n) {
   return n + 1; // 300000

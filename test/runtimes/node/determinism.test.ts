@@ -7,7 +7,6 @@ import { stripVTControlCharacters } from 'node:util';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { differenceLines } from '../../../sim/report/events_text.ts';
 import { simulated } from './project.ts';
-import { itLong } from '../../runs.ts';
 
 const testdata = (name: string): string => fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
 
@@ -25,7 +24,7 @@ it
   },
 );
 
-itLong('keys and signatures are valid, and follow the seed', () => {
+it('keys and signatures are valid, and follow the seed', { tags: 'long' }, () => {
   const files = { 'a.mjs': readFileSync(testdata('crypto.mjs'), 'utf8') };
   const [first, repeated, other] = ['1', '1', '2'].map((seed) => simulated(files, {}, { seed }));
   expect([first?.violations, first?.info.warnings, first?.lines.length]).toEqual([[], undefined, 24]);

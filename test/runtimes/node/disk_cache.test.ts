@@ -82,7 +82,7 @@ describe('an entry', () => {
     expect(readFileSync(descriptor)).toEqual(whole);
   });
 
-  it('is always one whole result while several processes write it', async () => {
+  it('is always one whole result while several processes write it', { tags: 'slow' }, async () => {
     const file = entryIn(project({}));
     const cache = pathToFileURL(join(root, 'dist/sim/runtimes/node/disk_cache.js'));
     // Each writer fills its result with its own number, and reads the entry after each write.

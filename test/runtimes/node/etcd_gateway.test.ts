@@ -6,7 +6,6 @@ import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { withGateway } from '../../../sim/services/etcd/gateway/gateway.ts';
 import { etcd, type EtcdState } from '../../../sim/services/etcd/service.ts';
 import { simulated } from './project.ts';
-import { itLong } from '../../runs.ts';
 
 const prelude = `
   const get = (path, init, host = 'etcd') => fetch('http://' + host + ':2379' + path, init).then((response) => response.text());
@@ -25,7 +24,7 @@ function runClient(code: string, fields: Scenario = {}, request: Partial<RunRequ
   );
 }
 
-it('serves v3 and v2 over HTTP, including watches and errors', () => {
+it('serves v3 and v2 over HTTP, including watches and errors', { tags: 'slow' }, () => {
   const { lines, violations } = runClient(
     `get('/v2/keys/x?wait=true').then((text) => console.log(JSON.parse(text).node.value));
     await post('kv/put', { key, value });
@@ -36,7 +35,7 @@ it('serves v3 and v2 over HTTP, including watches and errors', () => {
   expect([lines, violations]).toEqual([['100', '100', 'new'], []]);
 });
 
-it('serves health, metrics, members, locks and snapshots', () => {
+it('serves health, metrics, members, locks and snapshots', { tags: 'slow' }, () => {
   const { lines, violations } = runClient(`
     console.log(await get('/health'), /^etcd_server_has_leader .*/m.exec(await get('/metrics'))[0]);
     console.log(JSON.parse(await get('/v2/members')).members.length, JSON.parse(await get('/v2/stats/self', {}, 'n2')).name);
@@ -49,7 +48,7 @@ it('serves health, metrics, members, locks and snapshots', () => {
   ]);
 });
 
-it('the history checkers and the invariants catch an injected bug', () => {
+it('the history checkers and the invariants catch an injected bug', { tags: 'slow' }, () => {
   const code = `await sleep(4000);
     for (const host of ['n1', 'n2']) await post('kv/put', { key, value }, host);
     await post('kv/range', { key }, 'n3');`;
@@ -67,7 +66,7 @@ it('the history checkers and the invariants catch an injected bug', () => {
   );
 });
 
-itLong('a series of timeouts on an isolated member is no liveness violation', () => {
+it('a series of timeouts on an isolated member is no liveness violation', { tags: 'long' }, () => {
   const code = `for (let i = 0; i < 60; i++, await sleep(40)) post('kv/put', { key, value }, 'n3');`;
   const { violations } = runClient(code, {
     durationMs: 15_000,
@@ -79,7 +78,7 @@ itLong('a series of timeouts on an isolated member is no liveness violation', ()
   expect(violations).toEqual([]);
 });
 
-it('attributes calls to the user of their token', () => {
+it('attributes calls to the user of their token', { tags: 'slow' }, () => {
   const { lines, info } = runClient(`
     const root = { name: 'root', password: 'secret' };
     await post('auth/user/add', root);
@@ -95,7 +94,7 @@ it('attributes calls to the user of their token', () => {
   );
 });
 
-itLong('a program may use a lease id again', () => {
+it('a program may use a lease id again', { tags: 'long' }, () => {
   const { info } = runClient(`
     for (const TTL of [60, 2, 2, 60]) {
       await post('lease/grant', { ID: 7, TTL });
@@ -108,21 +107,25 @@ itLong('a program may use a lease id again', () => {
   expect([info.verdict.passed, info.verdict.violations]).toEqual([true, []]);
 });
 
-itLong.each(['1', '2'])('a real client library under random faults passes and replays: seed %s', (seed) => {
-  const files = { 'a.js': readFileSync(new URL('testdata/etcd_client.cjs', import.meta.url), 'utf8') };
-  const run = (request: Partial<RunRequest>) =>
-    simulated(
-      files,
-      (program) => ({
-        machines: { etcd: withGateway(etcd()), a: program('a.js', { count: 3, mayFail: true }) },
-        nemesis: {},
-        durationMs: 10_000,
-        recoveryMs: 2000,
-      }),
-      { seed, ...request },
-    ).info;
-  const { verdict, faultSchedule, digest } = run({});
-  expect([verdict.passed, verdict.violations]).toEqual([true, []]);
-  expect(verdict.checks.some(({ id }) => id.startsWith('watch'))).toBe(true);
-  expect(run({ faultSchedule }).digest).toBe(digest);
-});
+it.each(['1', '2'])(
+  'a real client library under random faults passes and replays: seed %s',
+  { tags: 'long' },
+  (seed) => {
+    const files = { 'a.js': readFileSync(new URL('testdata/etcd_client.cjs', import.meta.url), 'utf8') };
+    const run = (request: Partial<RunRequest>) =>
+      simulated(
+        files,
+        (program) => ({
+          machines: { etcd: withGateway(etcd()), a: program('a.js', { count: 3, mayFail: true }) },
+          nemesis: {},
+          durationMs: 10_000,
+          recoveryMs: 2000,
+        }),
+        { seed, ...request },
+      ).info;
+    const { verdict, faultSchedule, digest } = run({});
+    expect([verdict.passed, verdict.violations]).toEqual([true, []]);
+    expect(verdict.checks.some(({ id }) => id.startsWith('watch'))).toBe(true);
+    expect(run({ faultSchedule }).digest).toBe(digest);
+  },
+);

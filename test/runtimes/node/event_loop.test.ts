@@ -5,7 +5,6 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { simulated } from './project.ts';
-import { isThorough } from '../../runs.ts';
 
 /** Reads heartbeats, and logs when it misses them for a second. */
 const watcher = (port: number, host: string): string => `
@@ -30,8 +29,9 @@ it('after a pause, an overdue timer fires before the waiting data is read', () =
   expect(logs.filter(({ atMs }) => atMs > 5000).map(({ text }) => text)).toEqual(['timer']);
 });
 
-it.runIf(isThorough && process.platform === 'linux')(
+it.runIf(process.platform === 'linux')(
   'the real Node does the same after SIGSTOP',
+  { tags: 'long' },
   async () => {
     const server = createServer().listen(0, '127.0.0.1');
     await once(server, 'listening');

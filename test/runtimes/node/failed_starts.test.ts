@@ -44,7 +44,7 @@ describe('a start that fails while a dependency is down is a warning', () => {
     ['if it listens first', 'listen(); load();'],
     ['if it retries first', 'load().catch(() => sleep(1500).then(load)).then(work);'],
     ['for a job', `load().then(() => console.log('done'));`],
-  ])('%s', (name, app) => {
+  ])('%s', { tags: 'slow' }, (name, app) => {
     function* nemesis(each: Nemesis) {
       if (name === 'for a job') each.kill('store');
       else yield* restartWithoutStore(each);
@@ -52,7 +52,7 @@ describe('a start that fails while a dependency is down is a warning', () => {
     expect(runApp(app, nemesis)).toEqual(excused);
   });
 
-  it('if DNS is down', () => {
+  it('if DNS is down', { tags: 'slow' }, () => {
     function* nemesis(each: Nemesis) {
       yield* each.sleep(1000);
       each.dns('app', 'fail');
@@ -61,7 +61,7 @@ describe('a start that fails while a dependency is down is a warning', () => {
     expect(runApp('load().then(work);', nemesis)).toEqual(excused);
   });
 
-  it('until the process is ready, however late that is', () => {
+  it('until the process is ready, however late that is', { tags: 'slow' }, () => {
     const app = 'sleep(600).then(load).then(work);';
     expect(runApp(app).violations).toMatchObject([
       {
@@ -74,7 +74,7 @@ describe('a start that fails while a dependency is down is a warning', () => {
 });
 
 describe('a failure stays a violation', () => {
-  it('in a worker that has started, and is called an unhandled rejection', () => {
+  it('in a worker that has started, and is called an unhandled rejection', { tags: 'slow' }, () => {
     const { violations } = runApp('load().then(() => setInterval(load, 100));', killStore);
     expect(violations).toMatchObject([{ ...crash, fields: { escape: { messageId: 'node/as-rejection' } } }]);
     expect(JSON.stringify(violations)).not.toContain('mayFail');
@@ -131,13 +131,17 @@ describe('a failure stays a violation', () => {
     expect(runApp(app, nemesis)).toMatchObject({ violations: [crash], warnings: [] });
   });
 
-  it.each(['throw error', 'process.exit(1)'])('if every later start also ends with `%s`', (end) => {
-    const app = `load().then(() => { if (fs.existsSync('/data/broken')) throw new Error('broken'); work(); })
+  it.each(['throw error', 'process.exit(1)'])(
+    'if every later start also ends with `%s`',
+    { tags: 'slow' },
+    (end) => {
+      const app = `load().then(() => { if (fs.existsSync('/data/broken')) throw new Error('broken'); work(); })
       .catch((error) => { fs.writeFileSync('/data/broken', ''); ${end}; });`;
-    expect(runApp(app)).toMatchObject({ violations: [{ id: 'process/no-failure' }], warnings: [] });
-  });
+      expect(runApp(app)).toMatchObject({ violations: [{ id: 'process/no-failure' }], warnings: [] });
+    },
+  );
 
-  it('if the next start never becomes ready', () => {
+  it('if the next start never becomes ready', { tags: 'slow' }, () => {
     const app = `if (fs.existsSync('/data/broken')) work();
       else load().then(listen, (error) => { fs.writeFileSync('/data/broken', ''); throw error; });`;
     const { violations } = runApp(app, restartWithoutStore, { ready: { port: 80 } });
@@ -172,24 +176,30 @@ describe('an error code that no fault explains', () => {
   });
 });
 
-it('a connection from another machine ends a start, and the readiness probe does not', () => {
-  const app = `${prelude}
+it(
+  'a connection from another machine ends a start, and the readiness probe does not',
+  { tags: 'slow' },
+  () => {
+    const app = `${prelude}
     require('http').createServer(({ url }, response) => {
       if (url === '/health') load().then(() => response.end(), () => response.writeHead(503).end());
       else load().then(() => response.end());
     }).listen(80);
     if (process.env.CHECKS) sleep(600).then(load);`;
-  const violationsOf = (client: string, env = {}) =>
-    simulated({ 'store.js': store, 'app.js': app, 'client.js': client }, (program) => ({
-      machines: {
-        store: program('store.js'),
-        app: program('app.js', { env, ready: { url: 'http://localhost/health' } }),
-        client: program('client.js'),
-      },
-      durationMs: 5000,
-      recoveryMs: 0,
-      nemesis: restartWithoutStore,
-    })).violations;
-  expect(violationsOf("setTimeout(() => fetch('http://app/').catch(() => {}), 2000)")).toMatchObject([crash]);
-  expect(violationsOf('', { CHECKS: '1' })).toEqual([]);
-});
+    const violationsOf = (client: string, env = {}) =>
+      simulated({ 'store.js': store, 'app.js': app, 'client.js': client }, (program) => ({
+        machines: {
+          store: program('store.js'),
+          app: program('app.js', { env, ready: { url: 'http://localhost/health' } }),
+          client: program('client.js'),
+        },
+        durationMs: 5000,
+        recoveryMs: 0,
+        nemesis: restartWithoutStore,
+      })).violations;
+    expect(violationsOf("setTimeout(() => fetch('http://app/').catch(() => {}), 2000)")).toMatchObject([
+      crash,
+    ]);
+    expect(violationsOf('', { CHECKS: '1' })).toEqual([]);
+  },
+);

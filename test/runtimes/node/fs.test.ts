@@ -57,22 +57,30 @@ function expectSameAsRealNode(calls: readonly unknown[]): void {
   for (const [i, line] of real.trimEnd().split('\n').entries()) expect(lines[i]).toBe(line);
 }
 
-it.runIf(process.platform === 'linux')('random calls give the results and errors of the real Node', () => {
-  const calls = fc.array(fsCall, { minLength: 1, maxLength: 300, size: 'max' });
-  fc.assert(fc.property(calls, expectSameAsRealNode), { numRuns: runs(2, 8), endOnFailure: true });
-});
+it.runIf(process.platform === 'linux')(
+  'random calls give the results and errors of the real Node',
+  { tags: 'slow' },
+  () => {
+    const calls = fc.array(fsCall, { minLength: 1, maxLength: 300, size: 'max' });
+    fc.assert(fc.property(calls, expectSameAsRealNode), { numRuns: runs(2, 8), endOnFailure: true });
+  },
+);
 
-it.runIf(process.platform === 'linux')('each form of a recursive mkdir fails as in the real Node', () => {
-  const paths = ['dangling', 'loop', 'a', 'd/new'].flatMap((top) => [top, `${top}/`, `${top}/x/y`]);
-  expectSameAsRealNode([
-    ['sync', 'symlink', 'none', 'dangling'],
-    ['sync', 'symlink', 'loop', 'loop'],
-    ['sync', 'chmod', 'd', 0o500],
-    ...['sync', 'callback', 'promise'].flatMap((form) =>
-      paths.map((each) => [form, 'mkdir', each, { recursive: true }]),
-    ),
-  ]);
-});
+it.runIf(process.platform === 'linux')(
+  'each form of a recursive mkdir fails as in the real Node',
+  { tags: 'slow' },
+  () => {
+    const paths = ['dangling', 'loop', 'a', 'd/new'].flatMap((top) => [top, `${top}/`, `${top}/x/y`]);
+    expectSameAsRealNode([
+      ['sync', 'symlink', 'none', 'dangling'],
+      ['sync', 'symlink', 'loop', 'loop'],
+      ['sync', 'chmod', 'd', 0o500],
+      ...['sync', 'callback', 'promise'].flatMap((form) =>
+        paths.map((each) => [form, 'mkdir', each, { recursive: true }]),
+      ),
+    ]);
+  },
+);
 
 /** Runs `body` as an async function with `fs` and `sleep`, on one machine that is never restarted. */
 function run(body: string, fields: Scenario = {}, options: NodeOptions = {}) {
@@ -97,10 +105,11 @@ describe('asynchronous calls', () => {
     await file.close();
     return fs.readFileSync('/data/a', 'utf8');`);
 
-  it('take effect in any order', () => expect(run(twoWrites)).toEqual(['ab,ba']));
+  it('take effect in any order', { tags: 'slow' }, () => expect(run(twoWrites)).toEqual(['ab,ba']));
 
-  it('keep their order on a pool of one thread', () =>
-    expect(run(twoWrites, {}, { env: { UV_THREADPOOL_SIZE: '1' } })).toEqual(['ab']));
+  it('keep their order on a pool of one thread', { tags: 'slow' }, () =>
+    expect(run(twoWrites, {}, { env: { UV_THREADPOOL_SIZE: '1' } })).toEqual(['ab']),
+  );
 
   it('take effect before or after the call returns', () => {
     const body = `const made = fs.promises.mkdir('/data/' + i), exists = fs.existsSync('/data/' + i);
@@ -108,7 +117,7 @@ describe('asynchronous calls', () => {
     expect(run(outcomesOf(body))).toEqual(['false,true']);
   });
 
-  it('read their buffer when they take effect', () => {
+  it('read their buffer when they take effect', { tags: 'slow' }, () => {
     const body = `const bytes = Buffer.from('a'), file = await fs.promises.open('/data/a', 'w');
       const written = file.write(bytes);
       bytes.fill('b');
@@ -133,7 +142,7 @@ describe('asynchronous calls', () => {
     expect(run(body)).toEqual(['2']);
   });
 
-  it('that were submitted before `process.exit` take effect, as in the real Node', () => {
+  it('that were submitted before `process.exit` take effect, as in the real Node', { tags: 'slow' }, () => {
     const body = `const file = fs.openSync('a', 'w');
       for (let i = 0; i < 9; i++) fs.write(file, 'x', () => {});
       fs.writeFile('b', 'lost', () => {});
@@ -210,21 +219,25 @@ describe('the default nemesis', () => {
       { nemesis: { faults: [family] }, durationMs: 5000, recoveryMs: 0 },
     ).violations.map(({ fields }) => fields['text']);
 
-  it('finds a leak of descriptors, and accepts a program that closes them', () => {
+  it('finds a leak of descriptors, and accepts a program that closes them', { tags: 'slow' }, () => {
     const opening = (then: string): string => `setInterval(() => ${then}(fs.openSync('/data')), 20);`;
     expect(failuresOf(opening('void'), 'openFiles')).toEqual([expect.stringContaining('EMFILE')]);
     expect(failuresOf(opening('fs.closeSync'), 'openFiles')).toEqual([]);
   });
 
-  it('accepts a program that keeps many files open, up to the default limit of Linux', () => {
-    const keeping = (count: number): string => `
+  it(
+    'accepts a program that keeps many files open, up to the default limit of Linux',
+    { tags: 'slow' },
+    () => {
+      const keeping = (count: number): string => `
       for (let i = 0; i < ${count}; i++) fs.openSync('/data');
       setInterval(() => fs.closeSync(fs.openSync('/data')), 100);`;
-    expect(failuresOf(keeping(200), 'openFiles')).toEqual([]);
-    expect(failuresOf(keeping(1030), 'openFiles')).toContainEqual(expect.stringContaining('EMFILE'));
-  });
+      expect(failuresOf(keeping(200), 'openFiles')).toEqual([]);
+      expect(failuresOf(keeping(1030), 'openFiles')).toContainEqual(expect.stringContaining('EMFILE'));
+    },
+  );
 
-  it('slows reads down', () => {
+  it('slows reads down', { tags: 'slow' }, () => {
     const source = `setInterval(async () => {
       const startMs = Date.now();
       await fs.promises.readFile(__filename);

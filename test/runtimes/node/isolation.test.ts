@@ -52,7 +52,7 @@ const changes: Readonly<Record<string, readonly [change: string, isMine: string]
   domain: [`require('domain')`, 'events.usingDomains'],
 };
 
-it('a change, made long after the start, stays with its process', () => {
+it('a change, made long after the start, stays with its process', { tags: 'slow' }, () => {
   const entries = Object.entries(changes);
   const program = `const [http, stream, events, util] = ['http', 'stream', 'events', 'util'].map((name) => require(name));
     const channel = require('diagnostics_channel').channel('c'), me = 100 + Math.floor(Math.random() * 1e6);

@@ -10,7 +10,6 @@ import { openRun, runScenario } from '../../../sim/run/run.ts';
 import { processes, versions } from '../../../sim/run/scenario/deployment.ts';
 import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { node, type NodeOptions } from '../../../sim/runtimes/node/node.ts';
-import { itLong } from '../../runs.ts';
 import { project, scenarioOf, simulated } from './project.ts';
 
 type Files = Readonly<Record<string, string>>;
@@ -65,7 +64,7 @@ const cases: Record<string, Files> = {
 };
 
 for (const [title, files] of Object.entries(cases))
-  itLong(`matches npm: ${title}`, () => {
+  it(`matches npm: ${title}`, { tags: 'long' }, () => {
     const env = { PATH: process.env['PATH'], npm_config_update_notifier: 'false' };
     const cwd = realpathSync(project(files));
     const real = execFileSync('npm', ['start', '-s'], { cwd, encoding: 'utf8', env });
@@ -74,7 +73,7 @@ for (const [title, files] of Object.entries(cases))
   });
 
 describe('a chain', () => {
-  it('stops at the first failure, which is a violation', () => {
+  it('stops at the first failure, which is a violation', { tags: 'slow' }, () => {
     const { lines, exits, violations } = start(withScripts({ start: 'node fail.js && node serve.js' }));
     expect([lines, exits, violations]).toMatchObject([[], [{ code: 3 }], [{ id: 'process/no-failure' }]]);
   });
@@ -127,14 +126,14 @@ describe('a chain', () => {
 });
 
 describe("Node's flags", () => {
-  it('preload modules from outside the project, also in a worker', () => {
+  it('preload modules from outside the project, also in a worker', { tags: 'slow' }, () => {
     const preload = join(project({ 'p.cjs': `console.log('preload', __filename)` }), 'p.cjs');
     const main = `if (require('worker_threads').isMainThread) new (require('worker_threads').Worker)(__filename)`;
     const { lines } = start({ 'index.js': main }, { nodeArgs: ['-r', preload] });
     expect(lines).toEqual(['preload /packages-1/p.cjs', 'preload /packages-1/p.cjs']);
   });
 
-  it("need no package for TypeScript's hooks", () => {
+  it("need no package for TypeScript's hooks", { tags: 'slow' }, () => {
     const line = `NODE_OPTIONS='-r ts-node/register' node --import tsx --loader ts-node/esm a.ts`;
     const { lines, info } = start(withScripts({ start: line }, { 'a.ts': `console.log('a' as string)` }));
     expect([lines, info.warnings]).toEqual([['a'], undefined]);

@@ -174,7 +174,7 @@ const cases: Record<string, Files> = {
   },
 };
 
-it.for(Object.entries(cases))('matches real Node: %s', ([, files]) => {
+it.for(Object.entries(cases))('matches real Node: %s', { tags: 'slow' }, ([, files]) => {
   const main = join(project(files), Object.keys(files)[0] ?? '');
   const real = execFileSync(process.execPath, ['--no-warnings', main], { encoding: 'utf8', env: {} });
   const { lines, violations } = runMain(files);
@@ -211,7 +211,7 @@ describe('a native add-on', () => {
     'node_modules/user/index.js': `module.exports = require('bcrypt')`,
   };
 
-  it('throws an error that can be caught, and the warning suggests a replacement', () => {
+  it('throws an error that can be caught, and the warning suggests a replacement', { tags: 'slow' }, () => {
     const main = `try { require('bcrypt') } catch (error) { console.log(error.code) }`;
     const { lines, violations, info } = runMain({ 'a.js': main, ...packages });
     expect([lines, violations, info.warnings]).toMatchObject([

@@ -13,7 +13,7 @@ const after = (ms: number, inject: (nemesis: Nemesis) => unknown) =>
     inject(nemesis);
   };
 
-it.runIf(process.platform === 'linux')('sockets behave as on real Node', () => {
+it.runIf(process.platform === 'linux')('sockets behave as on real Node', { tags: 'slow' }, () => {
   const file = fileURLToPath(new URL('testdata/network.mjs', import.meta.url));
   const { lines, violations } = simulated({ 'a.mjs': readFileSync(file, 'utf8') }, (program) => ({
     machines: { a: program('a.mjs', { absent: ['localhost', '127.0.0.1'] }) },

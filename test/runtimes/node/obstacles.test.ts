@@ -41,7 +41,7 @@ const runApp = (main: string) =>
   }));
 
 describe('a native add-on', () => {
-  it('loads as a stub, so that one run lists every obstacle', () => {
+  it('loads as a stub, so that one run lists every obstacle', { tags: 'slow' }, () => {
     const { lines, violations, info } =
       runApp(`import 'insists'; import 'rewraps'; import * as modern from 'modern';
       import { open } from 'node:inspector';

@@ -18,6 +18,7 @@ it
   .runIf(process.platform === 'linux')
   .each(sample(['fs_objects.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'], (name) => name.endsWith('.cjs')))(
   '%s prints what it prints in the real Node',
+  { tags: 'slow' },
   (name) => {
     const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
     const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
@@ -136,24 +137,28 @@ describe('faults', () => {
       socket.on('close', () => console.log(received));`,
   };
 
-  it('a connection survives a partition with its bytes in order, and is reset by a crash', () => {
-    const { logs } = simulated(
-      echoFiles,
-      between(
-        (nemesis) => nemesis.isolate(2),
-        (nemesis) => nemesis.heal(),
-      ),
-    );
-    expect(logs.map(({ text, atMs }) => [text, atMs > 4000])).toEqual([['0123456789', true]]);
-    expect(
-      simulated(
+  it(
+    'a connection survives a partition with its bytes in order, and is reset by a crash',
+    { tags: 'slow' },
+    () => {
+      const { logs } = simulated(
         echoFiles,
-        between((nemesis) => nemesis.crash(1, 'drop')),
-      ).lines,
-    ).toEqual(['ECONNRESET', '0123']);
-  });
+        between(
+          (nemesis) => nemesis.isolate(2),
+          (nemesis) => nemesis.heal(),
+        ),
+      );
+      expect(logs.map(({ text, atMs }) => [text, atMs > 4000])).toEqual([['0123456789', true]]);
+      expect(
+        simulated(
+          echoFiles,
+          between((nemesis) => nemesis.crash(1, 'drop')),
+        ).lines,
+      ).toEqual(['ECONNRESET', '0123']);
+    },
+  );
 
-  it('kill closes connections at once, but a power loss does not', () => {
+  it('kill closes connections at once, but a power loss does not', { tags: 'slow' }, () => {
     const outcome = (fault: (nemesis: Nemesis) => unknown) =>
       simulated(echoFiles, between(fault)).logs.map(({ text, atMs }) => [text, Math.floor(atMs / 1000)]);
     expect(outcome((nemesis) => nemesis.kill('server'))).toEqual([['0123', 1]]);
@@ -219,7 +224,7 @@ it('logs() parses logged objects and JSON lines, and a violation lists the lines
   ]);
 });
 
-it('a module is instantiated once, however it is imported', () => {
+it('a module is instantiated once, however it is imported', { tags: 'slow' }, () => {
   const files = {
     'a.ts': `import add from './count.js'; add(); const name = 'late'; await import(\`./\${name}.js\`); console.log('import.meta import(x)');`,
     'count.ts': 'export let count = 0; export default () => count++;',
@@ -289,7 +294,7 @@ it('node() looks beside the calling file, and then in the working directory', ()
   expect(node('test/runtimes/node/testdata/loop.cjs').options.program).toBe(file);
 });
 
-it('runs that are interleaved or never closed do not affect each other', () => {
+it('runs that are interleaved or never closed do not affect each other', { tags: 'slow' }, () => {
   const files = {
     'a.js': `if (typeof count === 'undefined') count = 0; require('http').createServer().listen(80); setInterval(() => console.log(count++, Math.random()), 500)`,
   };
@@ -356,7 +361,7 @@ describe('errors are reported', () => {
       `require('./fast.node').run()`,
       { ...unsimulated, fields: { name: '/app/fast.node', member: 'run' }, location },
     ],
-  ])('%s: %s', (name, text, violation) => {
+  ])('%s: %s', { tags: 'slow' }, (name, text, violation) => {
     const { violations } = simulated({ [name]: text, 'fast.node': '' }, (program) => ({
       machines: { a: program(name) },
       durationMs: 100,

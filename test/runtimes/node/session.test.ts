@@ -17,15 +17,19 @@ function runWithPreload(preload: string) {
   return spawnSync(process.execPath, ['main.mjs'], { cwd, env, encoding: 'utf8', timeout: waitMsMax });
 }
 
-it('an error in the setup of the thread is thrown to the caller', () => {
+it('an error in the setup of the thread is thrown to the caller', { tags: 'slow' }, () => {
   const { status, stdout } = runWithPreload(
     `process.setSourceMapsEnabled = () => { throw new Error('injected') }`,
   );
   expect([status, stdout]).toEqual([0, expect.stringMatching(/^UsageError: .* did not start: .*injected/)]);
 });
 
-it("a thread that crashes before detcd's code runs is reported, and its error is printed", () => {
-  const { status, stdout, stderr } = runWithPreload(`throw new Error('injected')`);
-  expect([status, stdout]).toEqual([0, expect.stringMatching(/^UsageError: .* did not start: it crashed/)]);
-  expect(stderr).toContain('injected');
-});
+it(
+  "a thread that crashes before detcd's code runs is reported, and its error is printed",
+  { tags: 'slow' },
+  () => {
+    const { status, stdout, stderr } = runWithPreload(`throw new Error('injected')`);
+    expect([status, stdout]).toEqual([0, expect.stringMatching(/^UsageError: .* did not start: it crashed/)]);
+    expect(stderr).toContain('injected');
+  },
+);

@@ -7,7 +7,7 @@ import { argument } from '../../../sim/trace/kinds.ts';
 import { eventsOfKind } from '../../../sim/trace/trace.ts';
 import { project, simulated } from './project.ts';
 import { committing, keepsCommits, opening } from './sqlite_programs.ts';
-import { itLong, sample } from '../../runs.ts';
+import { sample } from '../../runs.ts';
 
 const testdata = (name: string): string => readFileSync(new URL(`testdata/${name}`, import.meta.url), 'utf8');
 
@@ -15,7 +15,7 @@ describe('node:sqlite', () => {
   const files = { 'probe.mjs': testdata('node_sqlite.mjs') };
   const expected = testdata('node_sqlite.txt').trimEnd().split('\n');
 
-  itLong('gives the results and errors of the real Node', () => {
+  it('gives the results and errors of the real Node', { tags: 'long' }, () => {
     expect(simulated(files)).toMatchObject({ lines: expected, violations: [] });
   });
 
@@ -53,7 +53,7 @@ it('traces each statement with its parameters and its result', () => {
   ]);
 });
 
-it('takes time and randomness from the run', () => {
+it('takes time and randomness from the run', { tags: 'slow' }, () => {
   const files = {
     'app.cjs': `${opening('')}
       const row = db.prepare("select unixepoch() as now, hex(randomblob(8)) as id").get();
@@ -68,7 +68,7 @@ it('takes time and randomness from the run', () => {
 describe.each(sample(['wal', 'delete'], 2))('two processes with journal_mode = %s', (mode) => {
   const pragma = `pragma journal_mode = ${mode}`;
 
-  it('see each other, across checkpoints', () => {
+  it('see each other, across checkpoints', { tags: 'slow' }, () => {
     const { lines, violations } = simulated({
       'app.cjs': `${opening(`${pragma}; pragma wal_autocheckpoint = 3`)}
         if (!process.send) require('node:child_process').fork(__filename).on('exit', () =>
@@ -112,7 +112,7 @@ it("reads another process's commit while a second connection holds the same read
   expect(lines).toEqual(['1']);
 });
 
-itLong('waits for a lock in virtual time in a worker thread', () => {
+it('waits for a lock in virtual time in a worker thread', { tags: 'long' }, () => {
   const { lines } = simulated({
     'app.cjs': `${opening('', 5000)}
       const { isMainThread, Worker } = require('node:worker_threads');

@@ -8,7 +8,6 @@ import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { type ClientLog, clientLogs } from '../../../scenarios/workloads/client_logs.ts';
 import { project } from './project.ts';
-import { itLong } from '../../runs.ts';
 
 /** A register that a restart erases. It never responds to `/hang`. */
 const store = `let held = 'null';
@@ -102,7 +101,7 @@ it('an operation is ok, refused, or unknown after an error or a timeout', () => 
   expect(result).toMatchObject({ violations: [], summary: { operations: { ok: 1, fail: 1, unknown: 2 } } });
 });
 
-it('overlapping operations are linearizable, and replay exactly', () => {
+it('overlapping operations are linearizable, and replay exactly', { tags: 'slow' }, () => {
   const { result } = runClients(
     `module.exports = async (client) => {
       for (let i = 0; i < 3; i++) await Promise.all([write(client, client.random.below(1e6)), read(client)]);
@@ -113,7 +112,7 @@ it('overlapping operations are linearizable, and replay exactly', () => {
   expect(replay(result).differences).toEqual([]);
 });
 
-itLong('the model finds a lost write, and the shrinker removes the other operations', () => {
+it('the model finds a lost write, and the shrinker removes the other operations', { tags: 'long' }, () => {
   const { result } = runClients(
     `module.exports = async (client) => {
       await read(client);
@@ -128,30 +127,34 @@ itLong('the model finds a lost write, and the shrinker removes the other operati
   expect(faultSchedule.map(({ kind }) => kind)).toContain('kill');
 });
 
-it('a client keeps its process from the setup to the final reads, and its workload stops in between', () => {
-  const { violations, lines } = runClients(
-    `let writes = 0;
+it(
+  'a client keeps its process from the setup to the final reads, and its workload stops in between',
+  { tags: 'slow' },
+  () => {
+    const { violations, lines } = runClients(
+      `let writes = 0;
     exports.setup = async (client) => { await client.sleep(300); await write(client, ++writes); client.log('setup'); };
     exports.default = async (client) => {
       client.log('workload', { writes });
       for (;;) { await write(client, 7); writes++; await client.sleep(1000); }
     };
     exports.finalReads = async (client) => client.log('final', { writes, read: await read(client) });`,
-    { clients: 2 },
-  );
-  const seven = { status: 'ok', response: 7 };
-  expect(violations).toEqual([]);
-  expect(lines.filter(({ client }) => client === 1).map(({ data }) => data)).toEqual([
-    {},
-    { writes: 1 },
-    { writes: 5, read: seven },
-  ]);
-  expect(lines.filter(({ client }) => client === 2).map(({ data }) => data)).toEqual([
-    { writes: 0 },
-    { writes: 4, read: seven },
-  ]);
-  expect(lines[0]?.topic).toBe('setup');
-});
+      { clients: 2 },
+    );
+    const seven = { status: 'ok', response: 7 };
+    expect(violations).toEqual([]);
+    expect(lines.filter(({ client }) => client === 1).map(({ data }) => data)).toEqual([
+      {},
+      { writes: 1 },
+      { writes: 5, read: seven },
+    ]);
+    expect(lines.filter(({ client }) => client === 2).map(({ data }) => data)).toEqual([
+      { writes: 0 },
+      { writes: 4, read: seven },
+    ]);
+    expect(lines[0]?.topic).toBe('setup');
+  },
+);
 
 it('a workload sees `over`, and can use `windDownMs` to finish', () => {
   const { result } = runClients(
@@ -296,7 +299,7 @@ describe('a workload that tests nothing fails', () => {
     ['(client) => client.sleep()', /clients.cjs:2: client.sleep\(\)/],
     ['function* () {}', /clients.cjs: expected `export default async function/],
     ['{ default: read, finalRead: read }', /`finalRead`. Did you mean finalReads/],
-  ])('with a usage error: %s', (exported, error) => {
+  ])('with a usage error: %s', { tags: 'slow' }, (exported, error) => {
     expect(() => runClients(`module.exports = ${exported};`)).toThrow(error);
   });
 });

@@ -54,7 +54,7 @@ describe('a client with a partial workload', () => {
     expect(callsOf([{ client: 1, operations: [] }], 1)).toEqual([]);
   });
 
-  it('is recorded in the trace, and replays from it', () => {
+  it('is recorded in the trace, and replays from it', { tags: 'slow' }, () => {
     const load = [{ client: 1, operations: [] }];
     const { info } = decodeRunFile(encodeRunFile(runScenario({ scenario: calm, seed: '4', load })));
     expect(info.options.load).toEqual(load);

@@ -132,7 +132,7 @@ describe('a fault schedule', () => {
     }
   });
 
-  it('ignores faults after the end of the fault phase', () => {
+  it('ignores faults after the end of the fault phase', { tags: 'slow' }, () => {
     const request = { scenario: leaderIsolated, seed: '1', durationMs: 2000 };
     const faultSchedule: ScheduledFault[] = [{ atNs: 2_000_000_001, kind: 'crash', member: 1, mode: 'drop' }];
     const { info } = runScenario({ ...request, faultSchedule });

@@ -19,7 +19,6 @@ import { type CandidateResult, candidateResultOf } from '../../../sim/search/can
 import { simulate } from '../../../sim/search/replays.ts';
 import { shrink, ShrinkError, type ShrinkOptions } from '../../../sim/search/shrink.ts';
 import { project, scenarioOf } from '../../runtimes/node/project.ts';
-import { itLong } from '../../runs.ts';
 import { loader } from '../../../cli/shared/run_selection.ts';
 import { hideFailureNotices } from '../../testing/quiet_notices.ts';
 
@@ -86,17 +85,21 @@ const lacksProgress: Record<string, Scenario> = {
 };
 
 describe('a lack of progress', () => {
-  it.each(Object.entries(lacksProgress))('keeps its fault, its repair and its time: %s', (_, properties) => {
-    const { after, file, withoutFaults } = shrunk({ ...base, ...properties });
-    expect(after).toMatchObject({ durationMs: 20_000, load: [] });
-    expect(after.faultSchedule).toMatchObject([
-      { kind: 'crash', atNs: 5e9 },
-      { kind: 'restart', atNs: 5.2e9 },
-    ]);
-    expect(withoutFaults).toEqual([]);
-    const fixed = requestOf({ ...base, ...properties, machines: { app: worker(false) } });
-    expect(runScenario({ ...fixed, ...recordedRequest(file.info) }).info.verdict.violations).toEqual([]);
-  });
+  it.each(Object.entries(lacksProgress))(
+    'keeps its fault, its repair and its time: %s',
+    { tags: 'slow' },
+    (_, properties) => {
+      const { after, file, withoutFaults } = shrunk({ ...base, ...properties });
+      expect(after).toMatchObject({ durationMs: 20_000, load: [] });
+      expect(after.faultSchedule).toMatchObject([
+        { kind: 'crash', atNs: 5e9 },
+        { kind: 'restart', atNs: 5.2e9 },
+      ]);
+      expect(withoutFaults).toEqual([]);
+      const fixed = requestOf({ ...base, ...properties, machines: { app: worker(false) } });
+      expect(runScenario({ ...fixed, ...recordedRequest(file.info) }).info.verdict.violations).toEqual([]);
+    },
+  );
 
   it('of a Node program names the crash', () => {
     const app = `const fs = require('node:fs');
@@ -135,7 +138,7 @@ it('removes all faults with its first attempt if none is needed', () => {
   expect(shrunk({ ...base, check: () => false }, { attempts: 1 }).after.faultSchedule).toEqual([]);
 });
 
-itLong('gives one result for each budget, however many candidates run in parallel', () => {
+it('gives one result for each budget, however many candidates run in parallel', { tags: 'long' }, () => {
   const given = { ...base, ...lacksProgress['too little work'] };
   const ahead: ShrinkOptions['parallel'] = ({ target, replays }) => {
     const results = new Map<string, CandidateResult>();
@@ -167,7 +170,7 @@ it('rejects a run that is not deterministic', () => {
   expect(() => shrunk({ machines: { leaky }, check: () => false }, { attempts: 1 })).toThrow(ShrinkError);
 });
 
-it("simTest's message describes the run that it links to", async () => {
+it("simTest's message describes the run that it links to", { tags: 'slow' }, async () => {
   const test = runSimTest(
     loader,
     'works',

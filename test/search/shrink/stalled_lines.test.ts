@@ -34,6 +34,6 @@ it('finds the few lines that matter', () => {
   expect(shrinkNeeding(needed).after.faultSchedule).toMatchObject([{ lines: needed }]);
 });
 
-it('leaves attempts for the other passes if no line can be removed', () => {
+it('leaves attempts for the other passes if no line can be removed', { tags: 'slow' }, () => {
   expect(shrinkNeeding(lines).exhausted).toBe(true);
 });

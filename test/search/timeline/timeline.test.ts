@@ -15,7 +15,6 @@ import { eventsOfKind, firstDifference } from '../../../sim/trace/trace.ts';
 import { tiny } from '../shrink/tiny.ts';
 import { withStoredFaults } from '../../fault_schedules.ts';
 import { clusterOf } from '../../../sim/services/etcd/service.ts';
-import { itLong } from '../../runs.ts';
 
 const request: RunRequest = { scenario: crashStorm, seed: '5', members: 3, clients: 2, durationMs: 3000 };
 const whole = runScenario(request);
@@ -41,7 +40,7 @@ function filled(keyframes: number, of = request): Timeline {
 describe('seeking', () => {
   const times = [1234, 2999, 1, 2000, 1999, 1000, 2500, 700, 3000].map((ms) => ms * nsPerMs);
 
-  it('gives the same state as an uninterrupted run, in any seek order', () => {
+  it('gives the same state as an uninterrupted run, in any seek order', { tags: 'slow' }, () => {
     const timeline = filled(5);
     expect(timeline.worlds).toBe(5);
     for (const [i, atNs] of times.entries()) {
@@ -54,8 +53,9 @@ describe('seeking', () => {
     }
   });
 
-  itLong(
+  it(
     'simulates at most one keyframe interval after a refill, and keeps a bounded number of worlds',
+    { tags: 'long' },
     () => {
       const timeline = filled(6);
       const events = straightRun(3000 * nsPerMs).length;
@@ -68,7 +68,7 @@ describe('seeking', () => {
     },
   );
 
-  it('spaces keyframes evenly by events', () => {
+  it('spaces keyframes evenly by events', { tags: 'slow' }, () => {
     const { keyframeTimesNs: placesNs } = filled(6);
     const run = openRun(request);
     const counts = [...placesNs, 3000 * nsPerMs].map((atNs) => {
@@ -85,7 +85,7 @@ describe('seeking', () => {
     expect(Math.max(...waits)).toBeGreaterThan(2 * Math.min(...waits));
   });
 
-  it('limits keyframes by the minimum spacing, and counts log replay as work', () => {
+  it('limits keyframes by the minimum spacing, and counts log replay as work', { tags: 'slow' }, () => {
     const trace = straightRun(3000 * nsPerMs);
     const read = eventsOfKind(trace, 'recovered').reduce((sum, row) => sum + trace.arg(row, 0), 0);
     expect(read).toBeGreaterThan(10);
@@ -101,7 +101,7 @@ describe('seeking', () => {
     expect(placesOf(Math.floor(events / 9))).toBe(6);
   });
 
-  it('with a clock, spaces keyframes by wall time, within the memory budget', () => {
+  it('with a clock, spaces keyframes by wall time, within the memory budget', { tags: 'slow' }, () => {
     const placesOf = (megabytes: number): readonly number[] => {
       let [calls, ms] = [0, 0];
       // The clock is read before and after each of 1,024 steps. Steps in the last quarter take 100 times as
@@ -122,7 +122,7 @@ describe('seeking', () => {
     expect(placesOf(1)).toHaveLength(1);
   });
 
-  it('shares records between keyframes, and a fork does not modify them', () => {
+  it('shares records between keyframes, and a fork does not modify them', { tags: 'slow' }, () => {
     const stored = withStoredFaults(request);
     const timeline = filled(5, stored);
     const written = (atNs: number) => clusterOf(timeline.seek(atNs).run);
@@ -151,7 +151,7 @@ describe('seeking', () => {
     expect(timeline.seek(900 * nsPerMs).ranNs).toBe(900 * nsPerMs);
   });
 
-  itLong('stops at the early end of a run that has a violation', () => {
+  it('stops at the early end of a run that has a violation', { tags: 'long' }, () => {
     const broken: RunRequest = {
       scenario: tiny,
       seed: '3',
@@ -197,7 +197,7 @@ describe('a fork', () => {
     },
   );
 
-  itLong('is the same from a schedule, from time 0 and from a keyframe', () => {
+  it('is the same from a schedule, from time 0 and from a keyframe', { tags: 'long' }, () => {
     for (const rest of ['recorded', 'nothing'] as const) {
       const fork = {
         atNs,

@@ -117,7 +117,7 @@ describe('DirectoryDisk', () => {
     expect(disk.list('')).toEqual([]);
   });
 
-  it('reads a large file of zeros without using memory for them', () => {
+  it('reads a large file of zeros without using memory for them', { tags: 'slow' }, () => {
     const mebibytes = 48;
     disk.write('log', 0, bytes('start'));
     disk.truncate('log', mebibytes * 1024 * 1024);

@@ -111,7 +111,7 @@ describe('passwords', () => {
     expect(responses).toEqual([errors.authFailed]);
   });
 
-  it('are hashed with bcrypt without blocking the event loop', async () => {
+  it('are hashed with bcrypt without blocking the event loop', { tags: 'slow' }, async () => {
     const threads = new HashThreads();
     let turns = 0;
     const count = (): void => {

@@ -133,7 +133,7 @@ afterEach(async () => {
 });
 
 describe('two rafthttp transports', () => {
-  it('open two streams in each direction and deliver messages over them', async () => {
+  it('open two streams in each direction and deliver messages over them', { tags: 'slow' }, async () => {
     const [a, b] = await pair();
     const established = (end: TestPeer): number =>
       end.lines.filter((line) => line.includes('established')).length;
@@ -242,7 +242,7 @@ describe('two rafthttp transports', () => {
     expect(a.transport.programOf(other)).toBe('detcd');
   });
 
-  it('track only the most recent unknown senders, up to the cluster size', async () => {
+  it('track only the most recent unknown senders, up to the cluster size', { tags: 'slow' }, async () => {
     const a = await newEnd(idA);
     a.knows([[idB, 'http://127.0.0.1:1']]);
     await a.start();
@@ -293,7 +293,7 @@ describe('a peer address', () => {
     dialer.close();
   });
 
-  it('rejects bad requests with etcd’s statuses and messages', async () => {
+  it('rejects bad requests with etcd’s statuses and messages', { tags: 'slow' }, async () => {
     const a = await newEnd(idA);
     a.knows([[idB, 'http://127.0.0.1:1']], [0xdeadn]);
     await a.start();

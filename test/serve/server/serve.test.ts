@@ -72,7 +72,7 @@ describe('a served member', () => {
     expect(rejected.status).toBe(404);
   });
 
-  it('accepts a first request larger than the initial flow-control window', async () => {
+  it('accepts a first request larger than the initial flow-control window', { tags: 'slow' }, async () => {
     const session = new GrpcSession(detcd.url);
     const body = encodeMessage(rpcs.put.request, {
       key: fromText('large'),
@@ -189,50 +189,54 @@ describe('an entry that can not be applied', () => {
     void host.request({ kind: 'put', put: { key: fromText('a') } }, undefined);
   }
 
-  it('stops the member with an error that names it, and is the only entry that can be skipped', async () => {
-    const root = scratchDirectory();
-    const directory = join(root, 'data');
-    const start = (...args: string[]): Promise<InProcessDetcd> =>
-      InProcessDetcd.start({
-        directory,
-        args: ['--heartbeat-interval=10', '--election-timeout=50', ...args],
-      });
-    const over = async ({ served }: InProcessDetcd): Promise<void> => {
-      while (!served.host.isOver) await new Promise((resolve) => setTimeout(resolve, 1));
-    };
-    /**
-     * Starts a member and returns the error or log with which it ends. It may fail during startup, or become
-     * ready first and fail when it applies the bad entry.
-     */
-    const endOf = async (...args: string[]): Promise<string> => {
+  it(
+    'stops the member with an error that names it, and is the only entry that can be skipped',
+    { tags: 'slow' },
+    async () => {
+      const root = scratchDirectory();
+      const directory = join(root, 'data');
+      const start = (...args: string[]): Promise<InProcessDetcd> =>
+        InProcessDetcd.start({
+          directory,
+          args: ['--heartbeat-interval=10', '--election-timeout=50', ...args],
+        });
+      const over = async ({ served }: InProcessDetcd): Promise<void> => {
+        while (!served.host.isOver) await new Promise((resolve) => setTimeout(resolve, 1));
+      };
+      /**
+       * Starts a member and returns the error or log with which it ends. It may fail during startup, or become
+       * ready first and fail when it applies the bad entry.
+       */
+      const endOf = async (...args: string[]): Promise<string> => {
+        try {
+          const member = await start(...args);
+          await over(member);
+          await member.stop();
+          return member.lines.join('\n');
+        } catch (error) {
+          return String(error);
+        }
+      };
       try {
-        const member = await start(...args);
-        await over(member);
-        await member.stop();
-        return member.lines.join('\n');
-      } catch (error) {
-        return String(error);
+        const first = await start();
+        proposeGarbage(first);
+        await over(first);
+        const [, index = '', text = ''] = /^failed: entry (\d+) (.*)$/m.exec(first.lines.join('\n')) ?? [];
+        expect(text).toMatch(/^of term \d+ \(v2 request\) can't be applied: .*--skip-entry=\d+ \(docs/);
+        await first.stop();
+        expect(await endOf()).toContain(`entry ${index} of term`);
+        expect(await endOf('--skip-entry=3')).toContain(`the entry that failed is ${index}`);
+        for (const args of [[`--skip-entry=${index}`], []]) {
+          const next = await start(...args);
+          await expect.poll(() => next.lines.join('')).toContain(`entry ${index} of term`);
+          await expect.poll(() => next.served.host.state?.store.currentRevision).toBe(2);
+          await next.stop();
+        }
+      } finally {
+        rmSync(root, { recursive: true, force: true });
       }
-    };
-    try {
-      const first = await start();
-      proposeGarbage(first);
-      await over(first);
-      const [, index = '', text = ''] = /^failed: entry (\d+) (.*)$/m.exec(first.lines.join('\n')) ?? [];
-      expect(text).toMatch(/^of term \d+ \(v2 request\) can't be applied: .*--skip-entry=\d+ \(docs/);
-      await first.stop();
-      expect(await endOf()).toContain(`entry ${index} of term`);
-      expect(await endOf('--skip-entry=3')).toContain(`the entry that failed is ${index}`);
-      for (const args of [[`--skip-entry=${index}`], []]) {
-        const next = await start(...args);
-        await expect.poll(() => next.lines.join('')).toContain(`entry ${index} of term`);
-        await expect.poll(() => next.served.host.state?.store.currentRevision).toBe(2);
-        await next.stop();
-      }
-    } finally {
-      rmSync(root, { recursive: true, force: true });
-    }
-  });
+    },
+  );
 });
 
 describe('a client that does not read its responses', () => {

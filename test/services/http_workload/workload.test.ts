@@ -9,7 +9,6 @@ import { withGateway } from '../../../sim/services/etcd/gateway/gateway.ts';
 import { etcd } from '../../../sim/services/etcd/service.ts';
 import { httpWorkload, type HttpWorkloadOptions } from '../../../sim/services/http_workload/workload.ts';
 import type { RunInfo } from '../../../sim/trace/run_info.ts';
-import { itLong } from '../../runs.ts';
 import { project, scenarioOf } from '../../runtimes/node/project.ts';
 
 /** Responds to each chunk after 300 ms. */
@@ -59,7 +58,7 @@ const powerLoss = (machine: string): NonNullable<Scenario['nemesis']> =>
     nemesis.restart(machine);
   };
 
-it('warns if the server never calls its database', () => {
+it('warns if the server never calls its database', { tags: 'slow' }, () => {
   const warningsFor = (handler: string): string[] => {
     const api = `require('http').createServer((_, response) => { ${handler}; response.end(); }).listen(80);`;
     const scenario = scenarioOf({ 'api.cjs': api }, (program) => ({
@@ -95,7 +94,7 @@ describe('a correct server passes', () => {
     expect(info.summary.operations.unknown).toBeGreaterThan(0);
   });
 
-  it('if its peer stays down', () => {
+  it('if its peer stays down', { tags: 'slow' }, () => {
     const info = infoOf(service(viaStore, { env: { QUIT: '1' } }));
     expect(info.verdict.violations).toEqual([]);
     expect(warningsOf(info)).toEqual(['http/peer-down']);
@@ -116,7 +115,7 @@ describe('a violation', () => {
     ]);
   });
 
-  it('names a response that lacks a part of its declared length', () => {
+  it('names a response that lacks a part of its declared length', { tags: 'slow' }, () => {
     const handler =
       "request.url === '/b' ? response.writeHead(200, { 'content-length': 2 }).write('a') : response.end()";
     expect(infoOf(service(handler, { paths: ['/a', '/b'] })).verdict.violations).toMatchObject([
@@ -130,7 +129,7 @@ describe('a violation', () => {
     ]);
   });
 
-  itLong('of a hang replays, shrinks, and is explained by what the server waits for', () => {
+  it('of a hang replays, shrinks, and is explained by what the server waits for', { tags: 'long' }, () => {
     const request = { scenario: service(viaStore, { nemesis: powerLoss('store') }), seed: '1' };
     const file = runScenario(request);
     const { verdict, faultSchedule, digest } = file.info;

@@ -276,7 +276,7 @@ describe('size and hash', () => {
     expect(backend.sizeBytes / 4096).toBeLessThanOrEqual(leaves + 5);
   });
 
-  it('the same changes make the same file, byte for byte', () => {
+  it('the same changes make the same file, byte for byte', { tags: 'slow' }, () => {
     const files = [1, 2].map(() => {
       const { bench, backend } = opened(50);
       for (let i = 0; i < 500; i++)

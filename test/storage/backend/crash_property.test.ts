@@ -257,16 +257,20 @@ class Run {
   }
 }
 
-it('a crash at any write leaves the last durable commit or the one in progress, with no page lost or used twice', () => {
-  const seen = { lost: 0, kept: 0, cut: 0, again: 0, defragmented: 0 };
-  fc.assert(
-    fc.property(fc.array(anyStep, { maxLength: 60, size: 'max' }), fc.nat(), (steps, seed) => {
-      const run = new Run(`crash ${seed}`, seen);
-      for (const step of steps) run.take(step);
-      run.take({ kind: 'crash', mode: 'tear', writesLeft: seed % 12 });
-    }),
-    { numRuns: runs(40, 1500) },
-  );
-  // Make sure that the runs exercised every kind of crash outcome. Otherwise the test would prove nothing.
-  for (const count of Object.values(seen)) expect(count).toBeGreaterThan(3);
-});
+it(
+  'a crash at any write leaves the last durable commit or the one in progress, with no page lost or used twice',
+  { tags: 'slow' },
+  () => {
+    const seen = { lost: 0, kept: 0, cut: 0, again: 0, defragmented: 0 };
+    fc.assert(
+      fc.property(fc.array(anyStep, { maxLength: 60, size: 'max' }), fc.nat(), (steps, seed) => {
+        const run = new Run(`crash ${seed}`, seen);
+        for (const step of steps) run.take(step);
+        run.take({ kind: 'crash', mode: 'tear', writesLeft: seed % 12 });
+      }),
+      { numRuns: runs(40, 1500) },
+    );
+    // Make sure that the runs exercised every kind of crash outcome. Otherwise the test would prove nothing.
+    for (const count of Object.values(seen)) expect(count).toBeGreaterThan(3);
+  },
+);

@@ -81,11 +81,11 @@ function silentFlips(file: Uint8Array): { readonly byte: number; readonly place:
   return silent;
 }
 
-it('every flipped bit is detected or harmless', () => {
+it('every flipped bit is detected or harmless', { tags: 'slow' }, () => {
   expect(silentFlips(sample())).toEqual([]);
 });
 
-it.runIf(isThorough)("in bbolt's unsealed pages, only bit flips in keys and values go undetected", () => {
+it("in bbolt's unsealed pages, only bit flips in keys and values go undetected", { tags: 'long' }, () => {
   const file = sample();
   for (let page = 2; page * pageBytes < file.length;) {
     page += readPageHeader(file, page * pageBytes).overflow + 1;

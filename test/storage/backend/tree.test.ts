@@ -22,7 +22,7 @@ function commit(bench: StorageBench, database: Database, work: (bucket: WriteBuc
 }
 
 describe('pages', () => {
-  it('fill to the requested factor when keys ascend', () => {
+  it('fill to the requested factor when keys ascend', { tags: 'slow' }, () => {
     const sizes = [0.5, 0.9].map((fill) => {
       const bench = new StorageBench();
       const database = bench.database();
@@ -54,7 +54,7 @@ describe('pages', () => {
     expect(database.meta.highWater).toBe(highWater);
   });
 
-  it('merge when keys are deleted, down to an inline bucket', () => {
+  it('merge when keys are deleted, down to an inline bucket', { tags: 'slow' }, () => {
     const bench = new StorageBench();
     const database = bench.database();
     const inUse = () => database.meta.highWater - database.freePages;
@@ -226,7 +226,7 @@ function expectSame(
   expect(value === undefined ? undefined : fromBytes(value)).toBe(model.get(probe));
 }
 
-it('a tree matches a sorted map across commits and restarts, and leaks no page', () => {
+it('a tree matches a sorted map across commits and restarts, and leaks no page', { tags: 'slow' }, () => {
   const seen = { reused: 0, levels: 0 };
   fc.assert(
     fc.property(

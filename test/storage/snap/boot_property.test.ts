@@ -200,14 +200,18 @@ function explore(rots: boolean, numRuns: number): Storage['seen'] {
   return seen;
 }
 
-it('recovers every acknowledged entry from a snapshot and the log after it, after any crash', () => {
-  const seen = explore(false, runs(45, 900));
-  expect(seen).toMatchObject({ broken: 0, failed: 0 });
-  expect(seen.fromSnapshot).toBeGreaterThan(10);
-  expect(seen.purged).toBeGreaterThan(10);
-});
+it(
+  'recovers every acknowledged entry from a snapshot and the log after it, after any crash',
+  { tags: 'slow' },
+  () => {
+    const seen = explore(false, runs(45, 900));
+    expect(seen).toMatchObject({ broken: 0, failed: 0 });
+    expect(seen.fromSnapshot).toBeGreaterThan(10);
+    expect(seen.purged).toBeGreaterThan(10);
+  },
+);
 
-it('after bit rot, falls back to an older snapshot or reports a corrupt log', () => {
+it('after bit rot, falls back to an older snapshot or reports a corrupt log', { tags: 'slow' }, () => {
   const seen = explore(true, runs(45, 900));
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(0);
 });

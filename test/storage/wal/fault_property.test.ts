@@ -219,13 +219,17 @@ function explore(kinds: readonly DiskFaultKind[], numRuns: number): Run['seen'] 
 }
 
 describe('a WAL under combined disk faults and crashes', () => {
-  it('keeps every acknowledged record or reports corruption, if the disk does not lie about syncs', () => {
-    const seen = explore(kindsOf('stops', 'delays'), runs(90, 2000));
-    expect(seen.forgotten).toBe(0);
-    for (const name of ['failed', 'errors', 'recovered'] as const) expect(seen[name]).toBeGreaterThan(0);
-  });
+  it(
+    'keeps every acknowledged record or reports corruption, if the disk does not lie about syncs',
+    { tags: 'slow' },
+    () => {
+      const seen = explore(kindsOf('stops', 'delays'), runs(90, 2000));
+      expect(seen.forgotten).toBe(0);
+      for (const name of ['failed', 'errors', 'recovered'] as const) expect(seen[name]).toBeGreaterThan(0);
+    },
+  );
 
-  it('never returns an unwritten record, even if the disk lies', () => {
+  it('never returns an unwritten record, even if the disk lies', { tags: 'slow' }, () => {
     const seen = explore(kindsOf('stops', 'delays', 'forgets'), runs(90, 2000));
     for (const name of ['failed', 'errors', 'recovered', 'forgotten'] as const) {
       expect(seen[name]).toBeGreaterThan(0);

@@ -77,7 +77,7 @@ describe('a flipped bit in a log is detected or harmless', () => {
     }
   });
 
-  it.runIf(isThorough)(`for ${everyBit} of a log of zeros with a preallocated end`, () => {
+  it(`for ${everyBit} of a log of zeros with a preallocated end`, { tags: 'long' }, () => {
     const { bench } = walWith([
       [state(2, 1, 0), [zeros(1, 1, 700), zeros(2, 2, 1300)]],
       [state(2, 1, 1), []],
@@ -87,23 +87,30 @@ describe('a flipped bit in a log is detected or harmless', () => {
     flipEach(bench, path, range(0, bench.disk.sizeBytes(path) * 8, bitStep));
   });
 
-  it('for every bit of lengths and types, wherever the records lie in their sectors', () => {
-    for (let size = 0; size < 512; size += sizeStep) {
-      const { bench } = walWith([
-        [state(1, 1, 0), [entry(1, 1, 'x'.repeat(size))]],
-        [state(2, 2, 1), []],
-        [state(2, 2, 1), [entry(2, 2, 'x'.repeat(34)), zeros(3, 2, 1100)]],
-        [state(2, 2, 3), []],
-      ]);
-      const path = `${directory}/${bench.disk.list(directory)[0]}`;
-      const bits = frameStarts(bench.bytes(path))
-        .slice(0, -1)
-        .flatMap((start) => [...range(start * 8, start * 8 + 64), ...range(start * 8 + 72, start * 8 + 80)]);
-      flipEach(bench, path, bits);
-    }
-  });
+  it(
+    'for every bit of lengths and types, wherever the records lie in their sectors',
+    { tags: 'slow' },
+    () => {
+      for (let size = 0; size < 512; size += sizeStep) {
+        const { bench } = walWith([
+          [state(1, 1, 0), [entry(1, 1, 'x'.repeat(size))]],
+          [state(2, 2, 1), []],
+          [state(2, 2, 1), [entry(2, 2, 'x'.repeat(34)), zeros(3, 2, 1100)]],
+          [state(2, 2, 3), []],
+        ]);
+        const path = `${directory}/${bench.disk.list(directory)[0]}`;
+        const bits = frameStarts(bench.bytes(path))
+          .slice(0, -1)
+          .flatMap((start) => [
+            ...range(start * 8, start * 8 + 64),
+            ...range(start * 8 + 72, start * 8 + 80),
+          ]);
+        flipEach(bench, path, bits);
+      }
+    },
+  );
 
-  it('for random bits of random logs', () => {
+  it('for random bits of random logs', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(
         fc.array(savePlan, { minLength: 1, maxLength: 8 }),

@@ -5,7 +5,7 @@ import { entry, firstPath, frameStarts, state, walWith } from './support.ts';
 const sectorBytes = 512;
 
 describe('a crash that loses the sector with the end of the last record', () => {
-  it('never makes the log unreadable, however few bits that sector held', () => {
+  it('never makes the log unreadable, however few bits that sector held', { tags: 'slow' }, () => {
     let crossings = 0;
     // Commit index 129 ends in a byte with one set bit, so losing only that byte looks like a bit flip.
     const many = Array.from({ length: 128 }, (_, i) => entry(i + 1, 1, ''));

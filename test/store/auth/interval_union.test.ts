@@ -36,7 +36,7 @@ const interval: fc.Arbitrary<Interval> = fc.record({
 });
 
 describe('a union of intervals', () => {
-  it('contains a range exactly if every key of the range is in an interval', () => {
+  it('contains a range exactly if every key of the range is in an interval', { tags: 'slow' }, () => {
     let contained = 0;
     let refused = 0;
     fc.assert(
@@ -112,7 +112,7 @@ describe("a user's access", () => {
     range_end: fc.oneof(bound, fc.constant('' as ByteString), fc.constant('\0' as ByteString)),
   });
 
-  it('equals the union of its roles’ permissions for every key', () => {
+  it('equals the union of its roles’ permissions for every key', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(fc.array(fc.array(permission, { maxLength: 4 }), { maxLength: 3 }), (granted) => {
         const roles = new Map(granted.map((keyPermission, i) => [text(`r${i}`), keyPermission] as const));

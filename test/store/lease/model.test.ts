@@ -72,7 +72,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('leases under leader changes', () => {
-  it('never expire early, eventually expire, and are the same on all members', () => {
+  it('never expire early, eventually expire, and are the same on all members', { tags: 'slow' }, () => {
     const seen = { expired: 0, renewed: 0, renewedLate: 0, refused: 0, checkpoints: 0 };
     const options = fc.record({
       minTtl: fc.constant(2),

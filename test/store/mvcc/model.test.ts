@@ -13,7 +13,7 @@ import { applyTo, type Change, Model } from './model.ts';
 import { newStore } from './support.ts';
 
 describe('the MVCC store compared with a model', () => {
-  it('returns the same result for every range at every revision', () => {
+  it('returns the same result for every range at every revision', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(
         historyOfWrites,

@@ -10,7 +10,6 @@ import {
 import type { V2Request } from '../../../core/store/v2/request.ts';
 import { keysNamespace, V2Store } from '../../../core/store/v2/store.ts';
 import { Bench, bytes, noonNs, refusal, secondNs } from './support.ts';
-import { itLong } from '../../runs.ts';
 
 const dir: Partial<V2Request> = { dir: true };
 const absent: Partial<V2Request> = { prevExist: false };
@@ -37,7 +36,7 @@ describe('operations of the v2 store', () => {
     expect(bench.store.currentIndex).toBe(3);
   });
 
-  itLong('support arbitrarily deep directories, also in snapshots', () => {
+  it('support arbitrarily deep directories, also in snapshots', { tags: 'long' }, () => {
     const bench = new Bench();
     const path = '/a'.repeat(2500);
     const event = bench.put(path, 'x');

@@ -203,7 +203,7 @@ function saved(store: V2Store): string {
 describe('properties of the v2 store', () => {
   const many = fc.array(operation, { maxLength: 60, size: 'max' });
 
-  it('a live watch and the history report the same events', () => {
+  it('a live watch and the history report the same events', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(many, (operations) => {
         const store = new V2Store();
@@ -228,25 +228,29 @@ describe('properties of the v2 store', () => {
     );
   });
 
-  it('the same requests produce the same bytes in a store, its restored copy and its clone', () => {
-    fc.assert(
-      fc.property(many, many, (before, after) => {
-        const store = new V2Store();
-        applyAll(store, before);
-        const bytesBefore = saved(store);
-        const clone = store.clone();
-        const recovered = new V2Store();
-        recovered.recovery(toBytes(bytesBefore as ByteString));
-        expect(saved(recovered)).toBe(bytesBefore);
+  it(
+    'the same requests produce the same bytes in a store, its restored copy and its clone',
+    { tags: 'slow' },
+    () => {
+      fc.assert(
+        fc.property(many, many, (before, after) => {
+          const store = new V2Store();
+          applyAll(store, before);
+          const bytesBefore = saved(store);
+          const clone = store.clone();
+          const recovered = new V2Store();
+          recovered.recovery(toBytes(bytesBefore as ByteString));
+          expect(saved(recovered)).toBe(bytesBefore);
 
-        applyAll(store, after);
-        expect(saved(clone)).toBe(bytesBefore);
-        applyAll(recovered, after);
-        applyAll(clone, after);
-        expect(saved(recovered)).toBe(saved(store));
-        expect(saved(clone)).toBe(saved(store));
-      }),
-      { numRuns: 40 },
-    );
-  });
+          applyAll(store, after);
+          expect(saved(clone)).toBe(bytesBefore);
+          applyAll(recovered, after);
+          applyAll(clone, after);
+          expect(saved(recovered)).toBe(saved(store));
+          expect(saved(clone)).toBe(saved(store));
+        }),
+        { numRuns: 40 },
+      );
+    },
+  );
 });

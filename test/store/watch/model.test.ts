@@ -244,22 +244,26 @@ class World {
 }
 
 describe('watchers compared with the full history', () => {
-  it('each watcher gets exactly its matching events, under slow clients, compactions and snapshots', () => {
-    const seen = { events: 0, compacted: 0, victims: 0, progress: 0 };
-    fc.assert(
-      fc.property(
-        limits,
-        fc.array(step, { minLength: 20, maxLength: 80, size: 'max' }),
-        (limitsOfRun, steps) => {
-          const world = new World(limitsOfRun);
-          for (const one of steps) world.run(one);
-          world.settle();
-          for (const key of Object.keys(seen) as (keyof typeof seen)[]) seen[key] += world.seen[key];
-        },
-      ),
-      { numRuns: runs(60, 1500) },
-    );
-    // Coverage check: each interesting case must have occurred.
-    for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(20);
-  });
+  it(
+    'each watcher gets exactly its matching events, under slow clients, compactions and snapshots',
+    { tags: 'slow' },
+    () => {
+      const seen = { events: 0, compacted: 0, victims: 0, progress: 0 };
+      fc.assert(
+        fc.property(
+          limits,
+          fc.array(step, { minLength: 20, maxLength: 80, size: 'max' }),
+          (limitsOfRun, steps) => {
+            const world = new World(limitsOfRun);
+            for (const one of steps) world.run(one);
+            world.settle();
+            for (const key of Object.keys(seen) as (keyof typeof seen)[]) seen[key] += world.seen[key];
+          },
+        ),
+        { numRuns: runs(60, 1500) },
+      );
+      // Coverage check: each interesting case must have occurred.
+      for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(20);
+    },
+  );
 });

@@ -17,7 +17,7 @@ function name(low: string, high: string | null): string {
 }
 
 describe('range tree against a list', () => {
-  it('finds the ranges that cover a key, in order, whatever was added and removed', () => {
+  it('finds the ranges that cover a key, in order, whatever was added and removed', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(steps, (list) => {
         const tree = new RangeTree<string>();

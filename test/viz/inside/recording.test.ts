@@ -11,7 +11,7 @@ import type { RecordRequest } from '../../../viz/model/worker_protocol.ts';
 import { MemberRecorder, recordMember } from '../../../viz/worker/record_member.ts';
 import { requestOf } from '../../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
-import { itLong, sample } from '../../runs.ts';
+import { sample } from '../../runs.ts';
 
 const recorded = (request: RecordRequest): RecordedMember => ({ request, recording: recordMember(request) });
 const kindsOf = ({ recording }: RecordedMember): ChangeKind[] =>
@@ -53,7 +53,7 @@ describe('the recording of a member', () => {
     expect(lastRecord('walSynced')).toMatchObject({ entry: { label: 'put x = 2' }, isDurable: true });
   });
 
-  it('of a follower forwards a put, and acknowledges it only after the fsync', () => {
+  it('of a follower forwards a put, and acknowledges it only after the fsync', { tags: 'slow' }, () => {
     const follower = recorded({ ...tour, member: (leader.recording.member % 3) + 1, toNs: tour.fromNs + 1 });
     const kinds = kindsOf(recorded(withRequest(follower, 0, { kind: 'put', key: 'k', value: 'v' })));
     expect(kinds.slice(1, 11).join(' ')).toBe(
@@ -63,6 +63,7 @@ describe('the recording of a member', () => {
 
   it.for(sample(['crash-storm', 'defrag-storm'], (name) => name === 'defrag-storm'))(
     'of %s changes nothing in the run, and has captions in both languages',
+    { tags: 'slow' },
     (scenario) => {
       const request = requestOf({ scenario, seed: '1', options: { durationMs: 4000, clients: 1 } });
       const run = openRun(request);
@@ -150,13 +151,13 @@ describe('cutting the power', () => {
     );
   });
 
-  it('keeps an unsynced entry if the user chooses so', () => {
+  it('keeps an unsynced entry if the user chooses so', { tags: 'slow' }, () => {
     const index = kinds.indexOf('walWrite');
     expect(first(cutAt(index, 'drop'), 'crash').change).toMatchObject({ lostEntries: 1 });
     expect(first(cutAt(index, 'keep'), 'readWal').state.memory?.entries.at(-1)?.label).toBe('put x = 2');
   });
 
-  itLong('is a run that passes every check, and that a link reproduces', async () => {
+  it('is a run that passes every check, and that a link reproduces', { tags: 'long' }, async () => {
     const fork = cutAt(kinds.indexOf('response'), 'drop');
     expect(runScenario(requestOf(fork.request.spec)).info.verdict.passed).toBe(true);
     const index = kindsOf(fork).indexOf('crash');

@@ -323,6 +323,7 @@ const experiments = lessons.flatMap(({ experiment }) => experiment ?? []);
 describe('an experiment', () => {
   it.each(experiments)(
     '$id says only what happened in its runs, and has more than one outcome',
+    { tags: 'slow' },
     (experiment) => {
       const all = allSettings(experiment);
       const isAtEnds = (settings: Settings): boolean =>

@@ -28,7 +28,7 @@ import { checkEnd, checkLesson } from './check_lesson.ts';
 import { simulateRuns } from './simulate_runs.ts';
 import { checkStageText } from './stage_text.ts';
 import { patternOf, technicalTerms } from './technical_terms.ts';
-import { itLong, sample } from '../../runs.ts';
+import { sample } from '../../runs.ts';
 
 /** The lessons with short runs. all_lessons.long.test.ts covers the others. */
 const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry, writeAheadLog, mvcc];
@@ -65,7 +65,7 @@ describe('lessons', () => {
     }
   });
 
-  it('show no text from their traces', () => {
+  it('show no text from their traces', { tags: 'slow' }, () => {
     checkStageText(leaseExpiry);
   });
 
@@ -97,7 +97,7 @@ describe('lessons', () => {
       )
       .join(' ');
 
-  itLong('on snapshots quote numbers that match the scenario', () => {
+  it('on snapshots quote numbers that match the scenario', { tags: 'long' }, () => {
     checkLesson(snapshotInstall);
     expect(findScenario('lesson-snapshot')).toMatchObject({
       machines: { etcd: { options: { snapshotCount: 20, catchUpEntries: 5 } } },
@@ -185,6 +185,7 @@ describe('the lessons from zero', () => {
 
   it.for(['en', 'zh'] as const)(
     'define each technical term at its first use, and avoid all others: %s',
+    { tags: 'slow' },
     (language, { skip }) => {
       const text = language === 'zh' ? inChinese(read) : read();
       skip(language === 'zh' && hasEnglish(text), 'the translation is incomplete');

@@ -78,39 +78,43 @@ class Model {
   }
 }
 
-it('a crash leaves only data written since the last sync, and mode keep leaves all of it', () => {
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 30, size: 'max' }), fc.nat(), (steps, seed) => {
-      const bench = new DiskBench(`disk ${seed}`);
-      const model = new Model();
-      bench.write('a', 0, '');
-      bench.disk.syncDirectory('', 0);
-      bench.completeAll();
-      const all = () => bench.disk.read('a', 0, bench.disk.sizeBytes('a'));
-      let writes = 0;
-      for (const next of [...steps, { kind: 'crash', mode: 'drop' } as const]) {
-        if (next.kind === 'write') {
-          const bytes = new Uint8Array(next.length).fill(++writes);
-          bench.disk.write('a', next.at, bytes);
-          if (bytes.length > 0) model.write(next.at, bytes);
-        } else if (next.kind === 'truncate') {
-          bench.disk.truncate('a', next.size);
-          model.truncate(next.size);
-        } else if (next.kind === 'sync') {
-          bench.disk.sync('a', 1);
-          model.submit();
-        } else if (next.kind === 'settle') {
-          if (bench.completeOne() !== null) model.complete();
-        } else {
-          const before = bench.disk.hasUnsynced();
-          bench.crash(next.mode);
-          if (next.mode === 'keep' || !before) expect(equalBytes(all(), model.now)).toBe(true);
-          else expect(model.allows(all())).toBe(true);
-          model.restart(all());
+it(
+  'a crash leaves only data written since the last sync, and mode keep leaves all of it',
+  { tags: 'slow' },
+  () => {
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 30, size: 'max' }), fc.nat(), (steps, seed) => {
+        const bench = new DiskBench(`disk ${seed}`);
+        const model = new Model();
+        bench.write('a', 0, '');
+        bench.disk.syncDirectory('', 0);
+        bench.completeAll();
+        const all = () => bench.disk.read('a', 0, bench.disk.sizeBytes('a'));
+        let writes = 0;
+        for (const next of [...steps, { kind: 'crash', mode: 'drop' } as const]) {
+          if (next.kind === 'write') {
+            const bytes = new Uint8Array(next.length).fill(++writes);
+            bench.disk.write('a', next.at, bytes);
+            if (bytes.length > 0) model.write(next.at, bytes);
+          } else if (next.kind === 'truncate') {
+            bench.disk.truncate('a', next.size);
+            model.truncate(next.size);
+          } else if (next.kind === 'sync') {
+            bench.disk.sync('a', 1);
+            model.submit();
+          } else if (next.kind === 'settle') {
+            if (bench.completeOne() !== null) model.complete();
+          } else {
+            const before = bench.disk.hasUnsynced();
+            bench.crash(next.mode);
+            if (next.mode === 'keep' || !before) expect(equalBytes(all(), model.now)).toBe(true);
+            else expect(model.allows(all())).toBe(true);
+            model.restart(all());
+          }
+          expect(equalBytes(all(), model.now)).toBe(true);
         }
-        expect(equalBytes(all(), model.now)).toBe(true);
-      }
-    }),
-    { numRuns: 200 },
-  );
-});
+      }),
+      { numRuns: 200 },
+    );
+  },
+);

@@ -2,7 +2,6 @@ import { expect, it } from 'vitest';
 import { drawMode } from '../../../sim/world/disk/disk.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 import { DiskBench } from './host.ts';
-import { isThorough } from '../../runs.ts';
 
 const draws = 100_000;
 const sectors = 8;
@@ -26,7 +25,7 @@ function expectShare(hits: number, of: number, share: number): void {
   expect(Math.abs(hits / of - share)).toBeLessThan(5 * Math.sqrt((share * (1 - share)) / of));
 }
 
-it('sync latency is a minimum plus an exponential part', () => {
+it('sync latency is a minimum plus an exponential part', { tags: 'slow' }, () => {
   const bench = written();
   let [least, sum, long] = [Infinity, 0, 0];
   for (let i = 0; i < draws; i++) {
@@ -45,8 +44,9 @@ it('sync latency is a minimum plus an exponential part', () => {
   expect(long / draws).toBeCloseTo(Math.exp(-2), 2);
 });
 
-it.runIf(isThorough)(
+it(
   'write errors, bit rot, misdirected writes and stale reads occur at the configured rates',
+  { tags: 'long' },
   () => {
     const bench = written();
     const { faults } = bench.disk;
@@ -71,30 +71,34 @@ it.runIf(isThorough)(
   },
 );
 
-it('a random crash keeps 1/4, drops 1/4 and tears 1/2 of the time; tearing treats 1/3 of the files as a whole', () => {
-  const random = new RandomStream('modes');
-  const modes = { keep: 0, drop: 0, tear: 0, random: 0 };
-  for (let i = 0; i < draws; i++) modes[drawMode(random)]++;
-  expectShare(modes.keep, draws, 0.25);
-  expectShare(modes.drop, draws, 0.25);
-  expect(modes.keep + modes.drop + modes.tear).toBe(draws);
+it(
+  'a random crash keeps 1/4, drops 1/4 and tears 1/2 of the time; tearing treats 1/3 of the files as a whole',
+  { tags: 'slow' },
+  () => {
+    const random = new RandomStream('modes');
+    const modes = { keep: 0, drop: 0, tear: 0, random: 0 };
+    for (let i = 0; i < draws; i++) modes[drawMode(random)]++;
+    expectShare(modes.keep, draws, 0.25);
+    expectShare(modes.drop, draws, 0.25);
+    expect(modes.keep + modes.drop + modes.tear).toBe(draws);
 
-  const bench = written();
-  const kept = Array.from({ length: sectors }, () => 0);
-  let both = 0;
-  const crashes = draws / sectors;
-  for (let i = 0; i < crashes; i++) {
-    bench.disk.write('a', 0, old);
-    bench.disk.sync('a', 1);
-    bench.completeAll();
-    bench.disk.write('a', 0, fresh);
-    bench.crash('tear');
-    const isKept = kept.map((_, sector) => bench.disk.read('a', 512 * sector, 1)[0] === 1);
-    for (const [sector, is] of isKept.entries()) kept[sector] = (kept[sector] ?? 0) + Number(is);
-    both += Number(isKept[0] === true && isKept[1] === true);
-  }
-  for (const count of kept) expectShare(count, crashes, 0.5);
-  // Both sectors survive if the crash keeps the whole file (1/6), or if it treats sectors independently (2/3)
-  // and keeps both (1/4).
-  expectShare(both, crashes, 1 / 6 + (2 / 3) * 0.25);
-});
+    const bench = written();
+    const kept = Array.from({ length: sectors }, () => 0);
+    let both = 0;
+    const crashes = draws / sectors;
+    for (let i = 0; i < crashes; i++) {
+      bench.disk.write('a', 0, old);
+      bench.disk.sync('a', 1);
+      bench.completeAll();
+      bench.disk.write('a', 0, fresh);
+      bench.crash('tear');
+      const isKept = kept.map((_, sector) => bench.disk.read('a', 512 * sector, 1)[0] === 1);
+      for (const [sector, is] of isKept.entries()) kept[sector] = (kept[sector] ?? 0) + Number(is);
+      both += Number(isKept[0] === true && isKept[1] === true);
+    }
+    for (const count of kept) expectShare(count, crashes, 0.5);
+    // Both sectors survive if the crash keeps the whole file (1/6), or if it treats sectors independently (2/3)
+    // and keeps both (1/4).
+    expectShare(both, crashes, 1 / 6 + (2 / 3) * 0.25);
+  },
+);

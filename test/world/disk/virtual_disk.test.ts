@@ -261,7 +261,7 @@ describe('tearing', () => {
     return made;
   };
 
-  it('keeps or loses each un-synced sector on its own, and never a part of one', () => {
+  it('keeps or loses each un-synced sector on its own, and never a part of one', { tags: 'slow' }, () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 250; seed++) {
       const torn = bench(seed);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { expectAgreement } from '../checkers/store/agreement.ts';
+import { expectAgreement } from './store/agreement.ts';
 import { testSeed } from '../seed.ts';
 
 it('the store checker agrees with brute force on 20,000 small histories', () => {

@@ -4,32 +4,10 @@ import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { testSeed } from '../seed.ts';
 
-/**
- * The number of seeds to run per scenario. After `least` seeds, the test continues only while one of the
- * scenario's goals is unreached. `most` is high enough that all goals are reached whichever seed the test
- * starts from.
- */
-const seeds = { least: 8, most: 300 };
-
-function describeFailure({ scenario, seed, verdict }: RunInfo): string {
-  const first =
-    verdict.violations[0]?.message ?? verdict.checks.find(({ status }) => status === 'unknown')?.id;
-  return `${scenario} seed ${seed}: ${first ?? ''}`;
-}
-
-describe(`at least ${seeds.least} seeds of every scenario`, () => {
-  it.each(catalogue)('$name: all pass, digests differ, each goal is reached by some seed', (scenario) => {
-    const infos: RunInfo[] = [];
-    const missed = new Set(Object.keys(scenario.sometimes ?? {}));
-    while (infos.length < (missed.size > 0 ? seeds.most : seeds.least)) {
-      const { info } = runScenario({ scenario, seed: String(testSeed + infos.length) });
-      for (const { goal, reached } of info.sometimes) if (reached) missed.delete(goal);
-      infos.push(info);
-    }
-    expect(infos.filter(({ verdict }) => !verdict.passed).map(describeFailure)).toEqual([]);
-    expect(new Set(infos.map(({ digest }) => digest)).size).toBe(infos.length);
-    expect([...missed]).toEqual([]);
-  });
+// corpus.test.ts has three short runs of each scenario. `npm run soak` tries further seeds, and checks the goals.
+it.each(catalogue)('$name passes at its full size and duration', (scenario) => {
+  const { verdict } = runScenario({ scenario, seed: String(testSeed) }).info;
+  expect(verdict).toMatchObject({ passed: true, violations: [] });
 });
 
 describe('the canary', () => {

@@ -1,34 +1,32 @@
 /**
  * Checks the shrinker on each example that `finds` a bug. The shrunk run must fail in a fresh process, and if
- * it has faults, it must pass without them.
+ * it has faults, it must pass without them. This runs after the example's own tests, and takes the seed that
+ * they found.
  */
 import { spawnSync } from 'node:child_process';
-import {
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { hasGo } from 'detcd';
-import { expect, onTestFinished, test } from 'vitest';
+import { basename, dirname, join } from 'node:path';
+import { run } from 'detcd';
+import { afterAll, expect } from 'vitest';
 
 const examples = import.meta.dirname;
 const bin = join(examples, 'node_modules/detcd/bin/detcd.mjs');
 const testFileOf = (name: string): string => join(examples, name, `${name}.test.ts`);
-const failing = readdirSync(examples).filter(
-  (name) => existsSync(testFileOf(name)) && readFileSync(testFileOf(name), 'utf8').includes('finds:'),
-);
+
+/** Returns the seed that the example's test with `finds` has recorded for runs/index.html. */
+function foundSeed(name: string): string {
+  const outcomes = join(examples, 'runs/.tests');
+  const found = readdirSync(outcomes)
+    .filter((file) => file.endsWith('.json'))
+    .map((file) => JSON.parse(readFileSync(join(outcomes, file), 'utf8')))
+    .find(({ file, seed }) => seed !== undefined && basename(file) === `${name}.test.ts`);
+  return found?.seed ?? expect.unreachable(`${name} found no bug, so there is nothing to shrink`);
+}
 
 /** Copies an example, and turns its test file into a scenario file for the test that has `finds`. */
 function scenarioFolder(name: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-shrinking-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
   cpSync(join(examples, name), folder, { recursive: true, filter: (path) => !path.endsWith('node_modules') });
   symlinkSync(join(examples, 'node_modules'), join(folder, 'node_modules'), 'junction');
   const source = readFileSync(testFileOf(name), 'utf8').replaceAll(/^import .*vitest';$/gm, '');
@@ -41,9 +39,7 @@ function scenarioFolder(name: string): string {
   return folder;
 }
 
-test.for(failing)('the shrunk failure of %s needs its faults', { timeout: 1_200_000 }, (name, { skip }) => {
-  if (readFileSync(testFileOf(name), 'utf8').includes('hasGo') && !hasGo()) skip('needs Go');
-  const cwd = scenarioFolder(name);
+async function checkShrinking(name: string, cwd: string): Promise<void> {
   const file = `./${name}.scenario.ts`;
   const detcd = (...args: string[]) => {
     const { status, stdout, stderr } = spawnSync(process.execPath, [bin, ...args, '--json'], {
@@ -54,10 +50,10 @@ test.for(failing)('the shrunk failure of %s needs its faults', { timeout: 1_200_
     return { status, ...JSON.parse(stdout) };
   };
 
-  detcd('swarm', file, '--seeds', '50', '--jobs', '1', '--stop-on-failure', '--out', 'swarm');
-  const results = readFileSync(join(cwd, 'swarm/results.jsonl'), 'utf8').trim().split('\n');
-  const { seed, failures } = results.map((line) => JSON.parse(line)).find(({ passed }) => passed === false);
-  const { id, messageId } = failures[0];
+  const seed = foundSeed(name);
+  const { default: scenario } = await import(join(cwd, file));
+  const { id, messageId } =
+    run(scenario, { seed }).violations[0] ?? expect.unreachable(`seed ${seed} passes`);
 
   const shrunk = detcd('shrink', file, '--seed', seed, '--attempts', '25', '--jobs', '1', '--out', 'shrunk');
   expect(shrunk.violation).toMatchObject({ id, messageId });
@@ -73,4 +69,12 @@ test.for(failing)('the shrunk failure of %s needs its faults', { timeout: 1_200_
   const schedule = `"faultSchedule":${JSON.stringify(shrunk.info.faultSchedule)}`;
   writeFileSync(control, readFileSync(control, 'utf8').replace(schedule, '"faultSchedule":[]'));
   expect(detcd('replay', control, '--scenario', file).verdict).toMatchObject({ passed: true });
-});
+}
+
+const { testPath = '' } = expect.getState();
+const example = basename(dirname(testPath));
+if (testPath === testFileOf(example) && readFileSync(testPath, 'utf8').includes('finds:'))
+  afterAll(() => {
+    const folder = scenarioFolder(example);
+    return checkShrinking(example, folder).finally(() => rmSync(folder, { recursive: true }));
+  }, 1_200_000);

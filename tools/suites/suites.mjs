@@ -1,0 +1,315 @@
+// The suites of `npm run test:full`, and the inputs that each one declares. inputs.mjs turns them into cache keys.
+// Every path here is a prefix.
+
+/**
+ * The parts of the product that only some suites use. A file belongs to the subject with the longest matching
+ * prefix. A file without a subject is an input of every suite, so a new directory is safe by default.
+ * @type {Record<string, string[]>}
+ */
+export const subjects = {
+  etcd: ['core/', 'sim/services/etcd/', 'scenarios/'],
+  node: ['sim/runtimes/node/'],
+  go: ['sim/runtimes/go/', 'sim/services/etcd/upstream/', 'scenarios/upstream/'],
+  engines: [
+    'engines/',
+    'tools/engines/',
+    'sim/runtimes/posix/',
+    'sim/services/postgres/',
+    'sim/services/redis/',
+  ],
+  cli: ['cli/', 'bin/'],
+  viewer: ['viz/'],
+  fleet: ['fleet/'],
+  lab: ['lab/', 'scenarios/lab/', 'cli/lab/'],
+  project: ['docs/', '.ci/', '.github/', '.oxlintrc', '.prettier', 'LICENSE'],
+  // These files are exceptions from the subjects above, or build and start every suite.
+  shared: [
+    ...below('core', 'base/ host/ bugs limits ports version raft/message_names'),
+    'sim/services/etcd/faults/index',
+    ...below('sim/runtimes/node', 'bundler code_cache disk_cache host_inputs project_paths tsconfig'),
+    ...below('tools', 'build cached_chunks license_texts program.vite run. scenario_index setup test.'),
+    ...below('test', 'compiled long/ seed testdata/ tiers timeouts'),
+  ],
+};
+
+/**
+ * Shell commands that print the version of a tool or of outside data. The output is part of the key of each suite
+ * that has the file among its inputs, so a suite that skipped tests runs again once their tool is installed.
+ */
+export const probes = {
+  'sim/runtimes/go/build.ts': 'go version',
+  'sim/runtimes/posix/engine.ts':
+    'cd "${DETCD_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/detcd}/engines" && readlink postgres valkey',
+  'test/services/postgres/suites.engine.test.ts': '"${PG_CONFIG:-pg_config}" --version',
+  'test/runtimes/posix/programs.engine.test.ts': 'gcc --version; em-config CACHE',
+  'test/etcd_process.ts': 'etcd --version; etcdctl version',
+  'test/browser/chromium.ts': '"${CHROMIUM_PATH:-/usr/bin/chromium}" --version',
+  'test/fleet/postgres.ts': 'ls /usr/lib/postgresql/*/bin/initdb',
+  'test/conformance_data.ts':
+    'cd "${DETCD_CONFORMANCE:-conformance}" && find . -type f -exec cksum {} + | sort',
+  'test/node_suite/main.ts': 'cat "$DETCD_NODE_SOURCE"/test/parallel/*.js | cksum',
+};
+
+/**
+ * @typedef {object} Suite
+ * @property {number} cpuMinutes The expected cost, with warm build caches.
+ * @property {string} [command] A shell command (default: `npm run test:long --`). It receives the test files.
+ * @property {(string | RegExp)[]} [tests] A test file belongs to the first suite that matches it.
+ * @property {true} [repeats] Set if the suite runs its tests although they belong to other suites.
+ * @property {string[]} inputs Subjects and paths, besides `shared` and the subjects that the tests import.
+ * @property {Record<string, RegExp>} [pages] The parts of Markdown files that the suite reads, by path.
+ * @property {true} [needsEngines] Set if it skips tests, or fails, without the database engines.
+ */
+
+/** @type {(directory: string, names: string) => string[]} */
+function below(directory, names) {
+  return names.split(' ').map((name) => `${directory}/${name}`);
+}
+
+const everything = /[^]+/g;
+const codeBlocks = /^```\w+\n[^]*?^```$/gm;
+/** The blocks and the inline commands that test/package/documents.ts runs. */
+const runnable = /^```(?!text)\w+\n[^]*?^```$|`npx\sdetcd\s[^`]+`/gm;
+const firstTutorial = 'docs/tutorials/test-your-service.md';
+const protocolTutorial = 'docs/tutorials/write-a-protocol.md';
+
+/** The subjects that a scenario of Node programs and etcd uses, when a command runs it. */
+const usual = ['etcd', 'node', 'cli'];
+const packageTests = 'npm run test:package --';
+const exampleInputs = [
+  'node',
+  'cli',
+  'tools/test_examples',
+  ...below('examples', 'package shrinking vitest'),
+];
+/** @type {(major: number, command: string) => string} */
+const onNode = (major, command) => `npx --yes -p node@${major} ${command}`;
+
+/** @type {Record<string, Suite>} */
+export const suites = {
+  // These three read all files, including the prose.
+  lint: { cpuMinutes: 3, command: 'npm run lint', inputs: [''], pages: { '': everything } },
+  docs: {
+    cpuMinutes: 1,
+    tests: [
+      ...below('test', 'tidy/ cli/docs viz/docs_search tools/records bugs/document faults/records'),
+      ...below('test', 'differential/differential.test fleet/closing.test upstream/known_issues'),
+    ],
+    inputs: [''],
+    pages: { '': everything },
+  },
+  site: {
+    cpuMinutes: 2,
+    command: `npm run test:browser -- test/browser/docs.test.ts && ${packageTests}`,
+    tests: ['test/package/site', 'test/browser/docs.'],
+    inputs: [...Object.keys(subjects), 'examples/', 'tools/site/'],
+    pages: { '': everything },
+  },
+
+  // Suites that need another program.
+  engines: {
+    cpuMinutes: 25,
+    command: 'npm run engines && npm run test:engines --',
+    tests: [/\.engine\./],
+    inputs: ['engines', 'node', 'cli'],
+    pages: { 'docs/reference/postgres.md': /^\| `[^|]*/gm },
+    needsEngines: true,
+  },
+  'oracle-programs': {
+    cpuMinutes: 2,
+    command: 'DETCD_THOROUGH=1 npm run test:oracle --',
+    tests: [/^test\/(?:runtimes|oracle\/real_bugs).*\.oracle\./],
+    inputs: [...usual, 'go', 'tools/bugs/'],
+  },
+  oracle: {
+    cpuMinutes: 10,
+    command: 'DETCD_THOROUGH=1 npm run test:oracle --',
+    tests: [/\.oracle\./],
+    inputs: ['etcd', 'cli'],
+  },
+  browser: {
+    cpuMinutes: 10,
+    command: 'npm run test:browser --',
+    tests: ['test/browser/'],
+    inputs: [...usual, 'viewer', 'lab', 'fleet', 'examples/'],
+    // The tour's test compares the page's quotations with the viewer.
+    pages: { 'docs/tutorials/': codeBlocks, 'docs/tutorials/read-a-timeline.md': /(_|\*\*|`+)[^]+?\1/g },
+  },
+  upstream: {
+    cpuMinutes: 15,
+    tests: below('test', 'upstream/ cli/newer_directories'),
+    inputs: [...usual, 'go'],
+  },
+  go: {
+    cpuMinutes: 10,
+    tests: below('test', 'runtimes/go/ faults/every_runtime etcd/fault_replay cli/init/boot'),
+    inputs: [...usual, 'go'],
+  },
+
+  // Suites that use the packed package.
+  fleet: {
+    cpuMinutes: 5,
+    // The package's test runs test/fleet against the installed copy.
+    command: packageTests,
+    tests: ['test/package/fleet', 'test/fleet/'],
+    inputs: [...usual, 'fleet', 'viewer', 'test/mutants/'],
+  },
+  tutorials: {
+    cpuMinutes: 5,
+    command: packageTests,
+    tests: ['test/package/tutorials'],
+    inputs: [...usual, 'fleet'],
+    pages: { 'docs/tutorials/': runnable },
+  },
+  guides: {
+    cpuMinutes: 20,
+    command: packageTests,
+    tests: ['test/package/guides'],
+    inputs: [...usual, 'go', 'fleet', 'lab', 'examples/'],
+    pages: {
+      'docs/how-to/': runnable,
+      'docs/reference/': runnable,
+      'docs/concepts/': runnable,
+      'docs/ARCHITECTURE.md': runnable,
+      'docs/README.md': runnable,
+    },
+  },
+  readme: {
+    cpuMinutes: 5,
+    command: packageTests,
+    tests: ['test/package/readme'],
+    inputs: [...usual, 'examples/'],
+    pages: { 'README.md': runnable, 'CONTRIBUTING.md': runnable },
+  },
+  package: {
+    cpuMinutes: 5,
+    command: packageTests,
+    tests: ['test/package/'],
+    inputs: [...usual, 'go', 'engines', 'viewer', 'fleet', 'lab', 'examples/'],
+  },
+  release: {
+    cpuMinutes: 12,
+    command: 'npm run release --',
+    tests: ['test/release/'],
+    inputs: [...usual, 'engines', 'fleet', 'tools/release/'],
+    pages: {
+      'docs/tutorials/': runnable,
+      'docs/README.md': /tutorials\/\S+\.md/g,
+      'docs/how-to/install.md': /`nodeLinker: .*?`/g,
+    },
+    needsEngines: true,
+  },
+
+  // All tiers of the other tests, by subject.
+  viewer: {
+    cpuMinutes: 8,
+    tests: [
+      ...below('test', 'viz/ cli/view cli/convert cli/report report/statements'),
+      ...below('test/search', 'explore/guided shrink/schedule_validation'),
+    ],
+    inputs: [...usual, 'viewer', 'lab'],
+  },
+  start: {
+    cpuMinutes: 4,
+    tests: below('test', 'tools/start report/readme_example'),
+    inputs: [...usual, 'viewer', 'fleet', 'lab', 'tools/start', 'tools/example'],
+    pages: { 'README.md': codeBlocks, [firstTutorial]: codeBlocks },
+  },
+  tools: {
+    cpuMinutes: 2,
+    tests: below('test', 'tools/ bench/ mutants/ soak/'),
+    inputs: [...usual, 'lab', 'tools/'],
+  },
+  'program-bugs': { cpuMinutes: 10, tests: ['test/bugs/programs'], inputs: [...usual, 'tools/bugs/'] },
+  'etcd-bugs': { cpuMinutes: 5, tests: ['test/bugs/'], inputs: ['etcd'] },
+  core: { cpuMinutes: 5, tests: below('test', 'api/ base/ raft/ server/ store/ client/'), inputs: ['etcd'] },
+  storage: { cpuMinutes: 5, tests: ['test/storage/'], inputs: ['etcd'] },
+  serve: { cpuMinutes: 5, tests: below('test', 'serve/ differential/'), inputs: ['etcd', 'cli'] },
+  etcd: { cpuMinutes: 15, tests: below('test', 'etcd/ models/'), inputs: ['etcd', 'tools/corpus_digests'] },
+  checkers: {
+    cpuMinutes: 8,
+    tests: ['test/checkers/'],
+    inputs: ['etcd', 'cli', 'examples/'],
+    pages: { 'docs/how-to/check-a-history.md': codeBlocks },
+  },
+  lab: { cpuMinutes: 5, tests: ['test/lab/'], inputs: ['lab', 'cli'] },
+  node: {
+    cpuMinutes: 5,
+    tests: below('test', 'runtimes/node/ node_suite/'),
+    inputs: usual,
+    pages: { [firstTutorial]: codeBlocks },
+  },
+  cli: { cpuMinutes: 8, tests: ['test/cli/'], inputs: [...usual, 'go', 'engines', 'lab', 'fleet'] },
+  search: { cpuMinutes: 8, tests: below('test', 'search/ pool/ watchdog/'), inputs: usual },
+  simulator: {
+    cpuMinutes: 10,
+    tests: ['test/'],
+    inputs: [...usual, 'go', 'engines'],
+    pages: { [firstTutorial]: codeBlocks, [protocolTutorial]: codeBlocks },
+  },
+
+  'examples-go': {
+    cpuMinutes: 12,
+    command: 'npm run test:examples --',
+    tests: below('examples', 'confd-go/ memberlist/ nats/ raft-store/'),
+    inputs: [...exampleInputs, 'etcd', 'go'],
+  },
+  'examples-engines': {
+    cpuMinutes: 10,
+    command: 'npm run test:examples --',
+    tests: below('examples', 'cache/ lost-update/ outbox/ queue/ redis-lock/ stale-replica/ write-skew/'),
+    inputs: [...exampleInputs, 'engines'],
+    needsEngines: true,
+  },
+  examples: {
+    cpuMinutes: 5,
+    command: 'npm run test:examples --',
+    tests: ['examples/'],
+    inputs: [...exampleInputs, 'etcd', 'test/etcd_process'],
+  },
+
+  // Other versions of Node, and other projects' code.
+  ...Object.fromEntries(
+    [22, 24].map((major) => [
+      `node-${major}`,
+      {
+        cpuMinutes: 2,
+        command: onNode(major, 'npm test --'),
+        tests: ['test/runtimes/node/'],
+        repeats: true,
+        inputs: usual,
+      },
+    ]),
+  ),
+  'node-26': {
+    cpuMinutes: 8,
+    command: onNode(26, 'npm run test:long --'),
+    tests: ['test/runtimes/node/'],
+    repeats: true,
+    inputs: usual,
+    pages: { [firstTutorial]: codeBlocks },
+  },
+  'node-suite': {
+    cpuMinutes: 26,
+    command: 'npm run node-suite && npm run node-suite -- --separate',
+    inputs: ['node', 'test/node_suite/'],
+  },
+  compatibility: {
+    cpuMinutes: 12,
+    // Several of the packages require Node 22 or later. Node 24 goes first, so that it builds their apps.
+    command: [24, 26, 22, 20].map((major) => onNode(major, 'npm run compatibility')).join(' && '),
+    inputs: [...usual, 'engines', 'tools/compatibility/'],
+    needsEngines: true,
+  },
+  'compatibility-go': {
+    cpuMinutes: 7,
+    command: 'npm run compatibility:go',
+    inputs: [...usual, 'go', 'engines', 'tools/go_compatibility/'],
+    needsEngines: true,
+  },
+  'fuzz-corpus': {
+    cpuMinutes: 1,
+    command: 'npm run fuzz -- test/fuzz/corpus/*',
+    inputs: ['etcd', 'cli', 'test/fuzz/'],
+  },
+};
