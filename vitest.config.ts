@@ -20,7 +20,7 @@ export default withCompiled({
     exclude: [...separateSuites, 'test/**/*.long.test.ts', 'test/long/**'],
     tags: tiers.map((tier) => ({ ...tier, ...(tier.name === 'long' && { skip: true }) })),
     reporters: [new TierReporter()],
-    setupFiles: ['test/seed.ts'],
+    setupFiles: ['test/seed.ts', 'test/quiet.ts'],
     // Timeouts detect hangs. They must not measure speed, because the machine may be busy.
     testTimeout: 120_000,
     hookTimeout: 120_000,

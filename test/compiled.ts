@@ -20,7 +20,7 @@ function resolveId(name: string, importer = root): string | null {
 
 export function withCompiled(config: ViteUserConfig): ViteUserConfig {
   if (process.env['DETCD_COMPILED'] !== '1') return config;
-  const external = [/\/dist\/(?:core|sim|scenarios|cli|fleet)\//];
+  const external = [/\/dist\/(?:core|sim|scenarios|cli|fleet)\//, /\/dist\/program\/(?!vitest)/];
   return {
     ...config,
     plugins: [{ name: 'compiled', enforce: 'pre', resolveId }],

@@ -10,7 +10,7 @@ on:
 permissions:
   contents: read
 jobs:
-  # Lists the shards, and builds the engines into the cache from which the other jobs restore them.
+  # Lists the suites, and builds the engines into the cache from which the other jobs restore them.
   prepare:
     timeout-minutes: 60
     runs-on: ubuntu-latest
@@ -18,11 +18,12 @@ jobs:
       image: node:20-bookworm # Debian 12 packages etcd 3.4 and Chromium
       options: --init --shm-size=2g
     outputs:
-      shards: ${{ steps.list.outputs.shards }}
+      suites: ${{ steps.list.outputs.suites }}
     steps:
       - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - id: list
-        run: echo "shards=$(node tools/test_full.mjs --list)" >>"$GITHUB_OUTPUT"
+        run: echo "suites=$(node tools/suites/main.mjs --no-cache --json)" >>"$GITHUB_OUTPUT"
       - uses: ./.github/actions/engines
   full:
     needs: prepare
@@ -30,7 +31,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include: ${{ fromJSON(needs.prepare.outputs.shards) }}
+        include: ${{ fromJSON(needs.prepare.outputs.suites) }}
     timeout-minutes: 120
     runs-on: ubuntu-latest
     container:
@@ -47,7 +48,7 @@ jobs:
           go-version: '1.26'
           cache: false
       - run: bash .ci/install-oracles
-      - if: matrix.name == 'node_suite'
+      - if: matrix.name == 'node-suite'
         run: bash .ci/fetch-node-source "$RUNNER_TEMP/node" && echo "DETCD_NODE_SOURCE=$RUNNER_TEMP/node" >>"$GITHUB_ENV"
       - if: matrix.needsEngines
         uses: ./.github/actions/engines
@@ -56,11 +57,11 @@ jobs:
         run: |
           micromamba create -qy -p "$RUNNER_TEMP/postgres" -c conda-forge postgresql=18
           echo "PG_CONFIG=$RUNNER_TEMP/postgres/bin/pg_config" >>"$GITHUB_ENV"
-      - run: npm run test:full ${{ matrix.name }}
+      - run: npm run test:full -- --no-cache ${{ matrix.name }}
         env:
           DETCD_REQUIRE_ENGINES: ${{ matrix.needsEngines && '1' || '' }}
           DETCD_REQUIRE_ORACLES: 1
-          DETCD_TEST_SEED: ${{ inputs.seed }}
+          DETCD_TEST_SEED: ${{ inputs.seed || github.run_number }}
       - if: matrix.name == 'release'
         uses: actions/upload-artifact@v4
         with:
@@ -74,4 +75,33 @@ jobs:
           name: runs-${{ matrix.name }}
           path: ${{ job.status == 'success' && 'runs/test-full' || 'runs' }}
           if-no-files-found: ignore
+          overwrite: true
+  soak:
+    timeout-minutes: 120
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - uses: actions/cache/restore@v4
+        with:
+          path: |
+            runs/soak/ledger.jsonl
+            runs/fuzz
+          key: soak-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: soak-
+      - run: npm run soak -- --time 90m
+      - if: always()
+        uses: actions/cache/save@v4
+        with:
+          path: |
+            runs/soak/ledger.jsonl
+            runs/fuzz
+          key: soak-${{ github.run_id }}-${{ github.run_attempt }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: runs-soak
+          path: runs
           overwrite: true

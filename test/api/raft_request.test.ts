@@ -113,7 +113,7 @@ describe('raft entries', () => {
     expect(decodeRaftRequest(bytes(wanted))).toEqual({ header, request });
   });
 
-  it('round-trip for every request kind', () => {
+  it('round-trip for every request kind', { tags: 'slow' }, () => {
     const requests = Object.entries(raftFields).map(([kind, { schema }]) =>
       messageOf(schema as unknown as Schema).map(
         (body) => ({ kind, [kind]: body }) as unknown as RaftRequest,

@@ -103,6 +103,7 @@ describe('the schemas', () => {
 describe('every message', () => {
   it.each(schemas.map((schema) => [schema.name, schema] as const))(
     '%s round-trips through protobuf and JSON',
+    { tags: 'slow' },
     (_name, schema) => {
       fc.assert(
         fc.property(messageOf(schema), (value) => {
@@ -114,7 +115,7 @@ describe('every message', () => {
     },
   );
 
-  it('has the same bytes when it is encoded in chunks of any size', () => {
+  it('has the same bytes when it is encoded in chunks of any size', { tags: 'slow' }, () => {
     for (const schema of schemas) {
       const property = fc.property(messageOf(schema), fc.constantFrom(1, 4, 50, 200), (value, chunkBytes) => {
         expect([...jsonChunks(schema, value, chunkBytes)].join('')).toBe(messageToJson(schema, value));

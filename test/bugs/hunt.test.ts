@@ -52,7 +52,7 @@ describe('detcd bugs', () => {
     expect(out).toContain('W2   watch-back-in-time');
   });
 
-  it('shows a bug’s guarantee, steps and violation', () => {
+  it('shows a bug’s guarantee, steps and violation', { tags: 'slow' }, () => {
     const { code, out } = detcdHere('bugs', 'run', 'R1', '--no-out');
     expect(out).toContain('guarantee');
     expect(out).toContain('steps (');

@@ -44,7 +44,7 @@ function secondsLeft(persistLeaseCheckpoints: boolean): number {
 }
 
 describe('lease checkpoints', () => {
-  it('preserve the remaining TTL across a restart only if they are persisted', () => {
+  it('preserve the remaining TTL across a restart only if they are persisted', { tags: 'slow' }, () => {
     expect(secondsLeft(true)).toBeLessThan(18);
     expect(secondsLeft(false)).toBeGreaterThan(18);
   });

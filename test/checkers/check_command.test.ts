@@ -358,7 +358,7 @@ describe('detcd check of sessions and recipes', () => {
 });
 
 describe('detcd check of long and of undecided histories', () => {
-  it('counts lines across read chunks', () => {
+  it('counts lines across read chunks', { tags: 'slow' }, () => {
     const long = realStoreHistory({ ...shape, operations: 2000 }, drawFrom(3));
     const text = writeJsonLines({ operations: long, watches: [] });
     writeFileSync(file('pieces.jsonl'), `${text}{"type":"operation"}`);

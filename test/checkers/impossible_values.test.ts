@@ -94,7 +94,7 @@ describe('an impossible value is named in the explanation', () => {
     });
   });
 
-  it('keys without revisions', () => {
+  it('keys without revisions', { tags: 'slow' }, () => {
     forHistories((draw, label) => {
       const shape = {
         operations: 10 + draw(190),

@@ -373,14 +373,18 @@ describe('properties that need a running cluster', () => {
     return run.services[0]?.instance.report?.();
   }
 
-  it.each(Object.entries(defects))('report a violation of %s', (id, defect) => {
+  it.each(Object.entries(defects))('report a violation of %s', { tags: 'slow' }, (id, defect) => {
     expect(report(defect)?.violations.map((violation) => violation.id)).toContain(id);
   });
 
-  it('are the only properties of the service without a mutant, and hold without a defect', () => {
-    const mutated = (Object.keys(mutants) as InvariantName[]).map((name) => invariantGuarantees[name].id);
-    const { checks = [], violations } = report() ?? {};
-    expect(checks.map(({ id }) => id).toSorted()).toEqual([...mutated, ...Object.keys(defects)].toSorted());
-    expect(violations).toEqual([]);
-  });
+  it(
+    'are the only properties of the service without a mutant, and hold without a defect',
+    { tags: 'slow' },
+    () => {
+      const mutated = (Object.keys(mutants) as InvariantName[]).map((name) => invariantGuarantees[name].id);
+      const { checks = [], violations } = report() ?? {};
+      expect(checks.map(({ id }) => id).toSorted()).toEqual([...mutated, ...Object.keys(defects)].toSorted());
+      expect(violations).toEqual([]);
+    },
+  );
 });

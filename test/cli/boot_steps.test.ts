@@ -26,7 +26,7 @@ it.each<[string, FaultStep[], unknown[]]>([
   ['a part of a sleep', [{ sleepMs: 1500 }], [sleep(500)]],
   ['a boundary', [tick(), { sleepMs: 900 }], [sleep(300)]],
   ['some occurrences of a boundary', [{ sleepMs: 600 }, tick(3)], [tick(2)]],
-])('a script does not wait for %s in the boot', (_, waits, left) => {
+])('a script does not wait for %s in the boot', { tags: 'slow' }, (_, waits, left) => {
   expect(fromNemesisStart(baseOf(), [...waits, kill])).toEqual([...left, kill]);
 });
 

@@ -196,7 +196,7 @@ describe('detcd', () => {
     expect(code).toBe(2);
   });
 
-  it('names a damaged or foreign file, with what was expected and found', () => {
+  it('names a damaged or foreign file, with what was expected and found', { tags: 'slow' }, () => {
     detcdHere('run', 'split-vote', ...short, '--out', join(folder, 'sound'));
     const sound = gunzipSync(readFileSync(join(folder, 'sound', 'trace.detcd')));
     const damaged = Buffer.from(sound);

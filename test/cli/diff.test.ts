@@ -31,46 +31,50 @@ function written(name: string, file: RunFile): string {
 }
 
 describe('detcd diff', () => {
-  it('reports identical runs', () => {
+  it('reports identical runs', { tags: 'slow' }, () => {
     const a = written('a', run());
     const { code, out } = detcdHere('diff', a, written('same', run()));
     expect(out).toContain('SAME');
     expect(code).toBe(0);
   });
 
-  it("accepts a run's output folder", () => {
+  it("accepts a run's output folder", { tags: 'slow' }, () => {
     mkdirSync(join(folder, 'run'));
     const trace = written(join('run', 'trace.detcd'), run());
     expect(detcdHere('diff', join(folder, 'run'), trace)).toMatchObject({ code: 0, err: '' });
     expect(detcdHere('diff', folder, trace).err).toContain('found a directory without trace.detcd');
   });
 
-  it('shows the first differing event, the events before it, and both continuations', () => {
-    const first = run();
-    const { faultSchedule } = first.info;
-    const crash = { kind: 'crash', member: 2, mode: 'drop', atNs: 1_500_000_000 } as const;
-    const second = run({ faultSchedule: [...faultSchedule, crash].sort((x, y) => x.atNs - y.atNs) });
-    const [a, b] = [written('a', first), written('b', second)];
-    const { code, out } = detcdHere('diff', a, b, '--rows', '3', '--json');
-    expect(code).toBe(1);
-    const found = JSON.parse(out) as Record<'before' | 'a' | 'b' | 'heads', string[]> & { event: number };
-    expect(found.before).toHaveLength(3);
-    expect(found.b[0]).toBe('1.500000 s world: crash n2, unsynced writes are lost');
-    expect(found.a[0]).not.toBe(found.b[0]);
-    expect(found.heads.join()).toMatch(/^fault \d+: .*at 1\.500 s {2}crash n2/);
-    // Cross-check the first differing event with a linear scan, which does not rely on digests.
-    let same = 0;
-    const facts = ({ trace }: RunFile, at: number): unknown =>
-      [trace.timesNs[at], trace.kinds[at], trace.lanes[at], trace.causes[at]].join();
-    while (facts(first, same) === facts(second, same)) same++;
-    expect(found.event).toBe(same);
-    const text = detcdHere('diff', a, b).out;
-    expect(text).toContain(`DIFFERENT  from event ${grouped(same)} on`);
-    expect(text).toContain(`\n  A ${found.a[0]}`);
-    expect(text).toContain(`\n  B ${found.b[0]}`);
-  });
+  it(
+    'shows the first differing event, the events before it, and both continuations',
+    { tags: 'slow' },
+    () => {
+      const first = run();
+      const { faultSchedule } = first.info;
+      const crash = { kind: 'crash', member: 2, mode: 'drop', atNs: 1_500_000_000 } as const;
+      const second = run({ faultSchedule: [...faultSchedule, crash].sort((x, y) => x.atNs - y.atNs) });
+      const [a, b] = [written('a', first), written('b', second)];
+      const { code, out } = detcdHere('diff', a, b, '--rows', '3', '--json');
+      expect(code).toBe(1);
+      const found = JSON.parse(out) as Record<'before' | 'a' | 'b' | 'heads', string[]> & { event: number };
+      expect(found.before).toHaveLength(3);
+      expect(found.b[0]).toBe('1.500000 s world: crash n2, unsynced writes are lost');
+      expect(found.a[0]).not.toBe(found.b[0]);
+      expect(found.heads.join()).toMatch(/^fault \d+: .*at 1\.500 s {2}crash n2/);
+      // Cross-check the first differing event with a linear scan, which does not rely on digests.
+      let same = 0;
+      const facts = ({ trace }: RunFile, at: number): unknown =>
+        [trace.timesNs[at], trace.kinds[at], trace.lanes[at], trace.causes[at]].join();
+      while (facts(first, same) === facts(second, same)) same++;
+      expect(found.event).toBe(same);
+      const text = detcdHere('diff', a, b).out;
+      expect(text).toContain(`DIFFERENT  from event ${grouped(same)} on`);
+      expect(text).toContain(`\n  A ${found.a[0]}`);
+      expect(text).toContain(`\n  B ${found.b[0]}`);
+    },
+  );
 
-  it('reports different options and seeds', () => {
+  it('reports different options and seeds', { tags: 'slow' }, () => {
     const [a, b] = [written('a', run()), written('other', run({ seed: '2', clients: 1 }))];
     const { out, code } = detcdHere('diff', a, b);
     expect(code).toBe(1);

@@ -20,7 +20,7 @@ describe('detcd fork with calls', () => {
 
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  it('makes the calls, and the fork replays to its digest', () => {
+  it('makes the calls, and the fork replays to its digest', { tags: 'slow' }, () => {
     const out = join(folder, 'forked');
     const forked = detcdHere('fork', trace, '--at', '2s', '--inject', put, '--inject', get, '--out', out);
     expect([forked.code, forked.err]).toEqual([0, '']);

@@ -26,6 +26,7 @@ function reportLines(info: RunInfo): string[] {
 describe('the report of a run', () => {
   it.each(sample(allScenarios, ({ name }) => quickScenarios.has(name)))(
     'fits 24 lines and ends with the verdict for $name',
+    { tags: 'slow' },
     (scenario) => {
       const durationMs = 'etcd' in scenario.machines ? 1000 : 15_000;
       const { info } = runScenario({ scenario, seed: '1', members: 3, clients: 3, durationMs });

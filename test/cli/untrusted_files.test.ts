@@ -169,7 +169,7 @@ describe('an untrusted file', () => {
     }
   });
 
-  it('in a damaged data directory is reported without a crash', () => {
+  it('in a damaged data directory is reported without a crash', { tags: 'slow' }, () => {
     const image: DiskImage = memberDirectory();
     fc.assert(
       fc.property(fc.nat(image.files.length - 1), damages, (which, damage) => {

@@ -86,4 +86,4 @@ it.each([
   '/docs/%2e%2e/package.json',
   '/examples/node_modules/.package-lock.json',
   '/package.json',
-])('does not serve %s', async (path) => expect(await readViewerFile(path)).toBeNull());
+])('does not serve %s', { tags: 'slow' }, async (path) => expect(await readViewerFile(path)).toBeNull());

@@ -33,7 +33,7 @@ function keyIsThere(cluster: Cluster): boolean {
 }
 
 describe('a lease that is kept alive', () => {
-  it('survives leader crashes for many times its TTL', () => {
+  it('survives leader crashes for many times its TTL', { tags: 'slow' }, () => {
     const cluster = ready('kept');
     let state: KeeperState | null = null;
     const holder = cluster.clients[1];
@@ -62,7 +62,7 @@ describe('a lease that is kept alive', () => {
     expect(keyIsThere(cluster)).toBe(false);
   });
 
-  it('is reported lost before the cluster revokes it, if the client is partitioned', () => {
+  it('is reported lost before the cluster revokes it, if the client is partitioned', { tags: 'slow' }, () => {
     const cluster = ready('lost');
     let lostNs = 0;
     const holder = cluster.clients[1];

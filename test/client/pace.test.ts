@@ -128,7 +128,7 @@ describe('a workload’s keys', () => {
     expect(shareOfFirst(etcdTraffic(options))).toBeLessThan(0.2);
   });
 
-  it('can be zipfian in the Kubernetes workload', () => {
+  it('can be zipfian in the Kubernetes workload', { tags: 'slow' }, () => {
     const workload = kubernetesTraffic({
       mix: kubernetesMixes.Kubernetes,
       keyChoice: { kind: 'zipfian' },

@@ -30,7 +30,7 @@ function hasValue({ topic, data }: ClientLog): boolean {
 }
 
 describe('traffic on the v2 API', () => {
-  it('is linearizable in a run with faults', () => {
+  it('is linearizable in a run with faults', { tags: 'slow' }, () => {
     const { verdict } = runScenario({ scenario: v2Keys, seed: '2', durationMs: 4000 }).info;
     expect(verdict.violations).toEqual([]);
     const check = verdict.checks.find(({ id }) => id === 'v2/linearizability');

@@ -32,7 +32,7 @@ describe.skipIf(process.platform === 'win32')('npm run engines', () => {
     expect(stderr).not.toMatch(/^\s+at /m);
   });
 
-  it('repeats a stage only if it failed or its inputs changed', () => {
+  it('repeats a stage only if it failed or its inputs changed', { tags: 'slow' }, () => {
     const script = `import { stage } from '${pathToFileURL(join(root, 'tools/engines/stage.mjs')).href}';
       const build = (inputs, work) => stage({ name: 'a', title: 'A', inputs }, async () => work()).catch(() => {});
       await build(1, () => { console.error('failed'); throw new Error(); });

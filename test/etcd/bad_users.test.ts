@@ -63,17 +63,21 @@ it('a killed client leaves no lease or watch behind', { tags: 'slow' }, () => {
   expect(left()).toEqual([0, 0, 0]);
 });
 
-it('forged messages expose a member that accepts messages addressed to another member', () => {
-  const { verdict } = runScenario(
-    withStoredFaults({
-      scenario: forgedMessages,
-      seed: '1',
-      durationMs: 3000,
-      bugs: ['message-to-another-member'],
-    }),
-  ).info;
-  expect(verdict.passed).toBe(false);
-});
+it(
+  'forged messages expose a member that accepts messages addressed to another member',
+  { tags: 'slow' },
+  () => {
+    const { verdict } = runScenario(
+      withStoredFaults({
+        scenario: forgedMessages,
+        seed: '1',
+        durationMs: 3000,
+        bugs: ['message-to-another-member'],
+      }),
+    ).info;
+    expect(verdict.passed).toBe(false);
+  },
+);
 
 it('adding a member at an address without a machine causes no violation', () => {
   let status = '';

@@ -27,7 +27,7 @@ describe('a clock', () => {
   it.each([
     ['fast', 500_000, 66.7],
     ['slow', -500_000, 200],
-  ] as const)('that runs %s changes the heartbeat interval', (_, ppm, everyMs) => {
+  ] as const)('that runs %s changes the heartbeat interval', { tags: 'slow' }, (_, ppm, everyMs) => {
     let leader = 0;
     const file = passed(
       scenarioWith(function* (nemesis) {
@@ -105,7 +105,7 @@ describe('a clock', () => {
     expect(kindsOf(run.close())).toEqual(['pause', 'clockFreeze', 'clockThaw', 'resume']);
   });
 
-  it('ignores faults that change nothing, and survives a crash', () => {
+  it('ignores faults that change nothing, and survives a crash', { tags: 'slow' }, () => {
     const file = passed(
       scenarioWith(function* (nemesis) {
         nemesis.clockDrift(1, 0);

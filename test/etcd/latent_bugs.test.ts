@@ -455,7 +455,7 @@ describe('the invariants detect a latent bug', () => {
     expect(found(4, adding)).toMatch(/^singleChanges: n1 drops a membership change at entry \d+/);
   });
 
-  it('a deposed leader that keeps expiring leases', () => {
+  it('a deposed leader that keeps expiring leases', { tags: 'slow' }, () => {
     const handedOver: Partial<EtcdScenario> = {
       machines: { etcd: etcd({ members: 3 }) },
       *nemesis(nemesis) {
@@ -570,7 +570,7 @@ describe('the invariants detect a latent bug', () => {
     );
   });
 
-  it('a leadership transfer that never starts', () => {
+  it('a leadership transfer that never starts', { tags: 'slow' }, () => {
     const transfer = scenarioWith(function* (nemesis) {
       yield* nemesis.sleep(1000);
       nemesis.sendAdmin('moveLeader', nemesis.followers()[0] ?? 0, nemesis.leader());
@@ -787,7 +787,7 @@ describe('the invariants detect a latent bug', () => {
     expect(found(3, early)).toMatch(/^justifiedRejections: n\d accepts a watch that it must reject/);
   });
 
-  it('control: a compaction that a snapshot interrupts gets a prompt response', () => {
+  it('control: a compaction that a snapshot interrupts gets a prompt response', { tags: 'slow' }, () => {
     const overtaken: Partial<EtcdScenario> = {
       machines: {
         etcd: etcd({
@@ -896,7 +896,7 @@ describe('the invariants detect a latent bug', () => {
     expect(violations[0]?.message).toContain('pages that no reader needs are not reused');
   });
 
-  it('a member that never publishes its name', () => {
+  it('a member that never publishes its name', { tags: 'slow' }, () => {
     vi.spyOn(VersionMonitor.prototype, 'publish').mockImplementation(nothing);
     expect(found(19, {})).toMatch(/^liveness: for 16 s, n1 has not published its name/);
   });

@@ -126,27 +126,31 @@ describe('a power loss', () => {
 });
 
 describe('failpoints armed at random', () => {
-  it('are a quarter of all sites, fire with probability 1/4 per pass, and can be disarmed', () => {
-    const drawn: ScheduledFault[] = [];
-    const file = passed(
-      scenarioWith(function* (nemesis) {
-        for (let i = 0; i < 12; i++) {
-          nemesis.armFailpoints([1]);
-          nemesis.disarmFailpoints([1]);
-        }
-        nemesis.armFailpoints([2]);
-        yield* nemesis.untilDown(2, 2000);
-        nemesis.disarmFailpoints();
-        nemesis.restart(2);
-      }),
-    );
-    for (const each of file.info.faultSchedule) if (each.kind === 'failpoint') drawn.push(each);
-    const share = drawn.length / (13 * failpointSites.length);
-    expect(share).toBeGreaterThan(0.15);
-    expect(share).toBeLessThan(0.35);
-    const skips = drawn.flatMap((each) => (each.kind === 'failpoint' ? [each.skip] : []));
-    expect(skips.reduce((sum, skip) => sum + skip, 0) / skips.length).toBeCloseTo(3, -0.5);
-    expect(rows(file, 'crash').length).toBeGreaterThan(0);
-    expect(rows(file, 'crash').every((row) => file.trace.lanes[row] === 2)).toBe(true);
-  });
+  it(
+    'are a quarter of all sites, fire with probability 1/4 per pass, and can be disarmed',
+    { tags: 'slow' },
+    () => {
+      const drawn: ScheduledFault[] = [];
+      const file = passed(
+        scenarioWith(function* (nemesis) {
+          for (let i = 0; i < 12; i++) {
+            nemesis.armFailpoints([1]);
+            nemesis.disarmFailpoints([1]);
+          }
+          nemesis.armFailpoints([2]);
+          yield* nemesis.untilDown(2, 2000);
+          nemesis.disarmFailpoints();
+          nemesis.restart(2);
+        }),
+      );
+      for (const each of file.info.faultSchedule) if (each.kind === 'failpoint') drawn.push(each);
+      const share = drawn.length / (13 * failpointSites.length);
+      expect(share).toBeGreaterThan(0.15);
+      expect(share).toBeLessThan(0.35);
+      const skips = drawn.flatMap((each) => (each.kind === 'failpoint' ? [each.skip] : []));
+      expect(skips.reduce((sum, skip) => sum + skip, 0) / skips.length).toBeCloseTo(3, -0.5);
+      expect(rows(file, 'crash').length).toBeGreaterThan(0);
+      expect(rows(file, 'crash').every((row) => file.trace.lanes[row] === 2)).toBe(true);
+    },
+  );
 });

@@ -18,6 +18,7 @@ const scripted = injectedBugs.flatMap(({ id, code, script }) =>
 
 it.each(sample(scripted, ({ code }) => code === 'W4' || code === 'W5'))(
   'the trace confirms each row in the explanation of $id',
+  { tags: 'slow' },
   ({ id, script: { scenario, seed } }) => {
     const { explanation } = explain({ scenario, seed, bugs: [id] }, { replays: 0 });
     expect(headlineOf(explanation.violation), 'it has a headline').toBeDefined();
@@ -43,7 +44,7 @@ describe('the checker', () => {
     ['a wrong time', (step) => ({ ...step, atNs: step.atNs - 200_000_000 })],
     ['an arrival before any packet', (step) => ({ ...step, fate: { ...step.fate, arrivedNs: step.atNs } })],
     ['the loss of a message that arrived', (step) => ({ ...step, fate: { ...step.fate, ...lost } })],
-  ])('rejects %s', (_name, falsify) => {
+  ])('rejects %s', { tags: 'slow' }, (_name, falsify) => {
     file ??= explain(lostResponse(undefined, { STRICT: '1' }), { replays: 0 });
     const { explanation } = file;
     const arrow = explanation.steps.findLast(

@@ -60,7 +60,7 @@ describe('a hang', () => {
     expect(decodeRunFile(encodeRunFile(file)).info.explanation?.diagnosis).toEqual(explanation.diagnosis);
   });
 
-  it("counts a response as a dead connection's last message", () => {
+  it("counts a response as a dead connection's last message", { tags: 'slow' }, () => {
     const files = {
       'store.cjs': `require('http').createServer((_, response) => setTimeout(() => response.end(), 600)).listen(80);`,
       'app.cjs': `setTimeout(() => require('net').connect(80, 'store').resume().write('GET / HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n'), 200);`,

@@ -39,11 +39,11 @@ it('shows the delete, the compaction and the watch that misses the delete', () =
   ]);
 });
 
-it('lists the keys in which two members differ', () => {
+it('lists the keys in which two members differ', { tags: 'slow' }, () => {
   expect(figureRows(explainBug('txn-reads-skipped'))[0]?.at(-1)).toMatch(/^> b +absent +x @5$/);
 });
 
-it('draws a lease from its grant to its revocation', () => {
+it('draws a lease from its grant to its revocation', { tags: 'slow' }, () => {
   expect(figureRows(explainBug('renews-dead-lease'))[0]).toEqual([
     expect.stringMatching(/^ {2}\[=+\] +granted by n3/),
     expect.stringMatching(/^ {3,}\[=+\] +renewed by n3/),

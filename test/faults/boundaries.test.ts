@@ -142,7 +142,7 @@ it('an unknown kind is a usage error', () => {
   expect(() => play(callbacks, killAt({ kind: 'fsync' }))).toThrow(/no kind "fsync"/);
 });
 
-it("a script can wait for etcd's own boundaries", () => {
+it("a script can wait for etcd's own boundaries", { tags: 'slow' }, () => {
   const request = requestOf({
     machines: { etcd: etcd() },
     durationMs: 4000,
@@ -170,7 +170,7 @@ it('a fault that lands late is still repaired after the same time', () => {
   expect((restart?.atNs ?? 0) - (kill?.atNs ?? 0)).toBe(20 * nsPerMs);
 });
 
-it('a triggered fault survives the removal of the faults that had shifted the run', () => {
+it('a triggered fault survives the removal of the faults that had shifted the run', { tags: 'slow' }, () => {
   const request = requestOf({
     machines: callbacks,
     durationMs: 2000,

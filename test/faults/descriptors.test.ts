@@ -41,7 +41,7 @@ it('the default nemesis finds a leak of sockets', { tags: 'slow' }, () => {
   expect(violations.map(({ fields }) => fields['text'])).toContainEqual(expect.stringContaining('EMFILE'));
 });
 
-it('the default nemesis spares a program whose sockets pile up only briefly', () => {
+it('the default nemesis spares a program whose sockets pile up only briefly', { tags: 'slow' }, () => {
   const { info, violations } = openFilesRun(`require('fs').openSync('/data');
     const dial = () => { const socket = require('net').connect(80, 'api', () => socket.destroy()); };
     setTimeout(dial, 100); setTimeout(() => Array.from({ length: 100 }, dial), 4000);`);

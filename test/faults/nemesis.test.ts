@@ -110,7 +110,7 @@ describe("a service's own fault", () => {
     },
   });
 
-  it('reaches the group that it names, and is healed', () => {
+  it('reaches the group that it names, and is healed', { tags: 'slow' }, () => {
     const { run, nemesis } = openMixed();
     nemesis.inject(heat, { machine: 'spare-1', level: 2 });
     expect([run.state.services['oven'], run.state.services['spare']]).toEqual([new Map(), new Map([[8, 2]])]);

@@ -71,7 +71,7 @@ describe('the default nemesis', () => {
     ]);
   });
 
-  it('does not wait in vain for half of an even group to elect a leader', () => {
+  it('does not wait in vain for half of an even group to elect a leader', { tags: 'slow' }, () => {
     const infos = runAll({
       machines: { raft: callback(elector, { count: 4 }) },
       nemesis: { faults: ['partition', 'network', 'crash'] },
@@ -82,11 +82,11 @@ describe('the default nemesis', () => {
     expect([sizes.includes(3), sizes.includes(2)]).toEqual([true, false]);
   });
 
-  it('leaves a group alone that has an exempt member', () => {
+  it('leaves a group alone that has an exempt member', { tags: 'slow' }, () => {
     expect(faultsOf(runAll({ nemesis: { exempt: ['raft-3'] } })).some(isAttack)).toBe(false);
   });
 
-  it('gives up on a group without elections', () => {
+  it('gives up on a group without elections', { tags: 'slow' }, () => {
     const fixed = callback(({ number, show }) => (show({ role: number === 1 ? 'leader' : 'follower' }), {}));
     const infos = runAll({ machines: { fixed }, durationMs: 40_000 });
     const lateAttacks = faultsOf(infos).filter((each) => isAttack(each) && each.atNs > 35e9);

@@ -85,7 +85,7 @@ it.for<[string, (nemesis: Nemesis) => unknown]>([
   ['reset', (nemesis) => nemesis.resetConnections('server', 'client')],
   ['partition', (nemesis) => nemesis.partitionOneWay('server', 'client')],
   ['power loss', (nemesis) => nemesis.crash('server', 'tear')],
-])("a %s can tear a server's greeting", ([, inject]) => {
+])("a %s can tear a server's greeting", { tags: 'slow' }, ([, inject]) => {
   const { logs } = simulated(
     {
       'server.js': `require('net').createServer((socket) => socket.on('error', () => {}).write('hello')).listen(7)`,

@@ -21,7 +21,7 @@ async function startDashboard(address: string, allowed: string[]): Promise<numbe
   return (server.address() as AddressInfo).port;
 }
 
-it('the dashboard accepts only loopback and allowed hosts', async () => {
+it('the dashboard accepts only loopback and allowed hosts', { tags: 'slow' }, async () => {
   const url = `http://127.0.0.1:${await startDashboard('0', ['Fleet.example'])}`;
   for (const host of ['localhost', '127.0.0.1:1', '[::1]:80', 'fleet.EXAMPLE:443'])
     expect(await request(`${url}/index.html`, host)).toMatchObject({ host, status: 200 });

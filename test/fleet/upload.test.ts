@@ -35,35 +35,39 @@ function createTarball(files: Record<string, string>): string {
   return join(cwd, 'build.tgz');
 }
 
-it('removes secrets and run output at any depth, and keeps source code with similar names', async () => {
-  const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
-  const kept = {
-    ...withContent('package.json src/env.ts src/secrets.ts src/runs/index.ts data/events.jsonl', '{}'),
-    ...withContent('src/env.d.ts src/token.ts env/data.json environment.md tokens.json', 'ghp_'),
-    'pem.js': `text.startsWith('-----BEGIN PRIVATE KEY-----')`,
-  };
-  const removed = {
-    ...withContent(
-      `.env .envrc a/b/.env.production a/PROD.ENV a/.npmrc .netrc a/id_ed25519 tls/server.key .aws/config
+it(
+  'removes secrets and run output at any depth, and keeps source code with similar names',
+  { tags: 'slow' },
+  async () => {
+    const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
+    const kept = {
+      ...withContent('package.json src/env.ts src/secrets.ts src/runs/index.ts data/events.jsonl', '{}'),
+      ...withContent('src/env.d.ts src/token.ts env/data.json environment.md tokens.json', 'ghp_'),
+      'pem.js': `text.startsWith('-----BEGIN PRIVATE KEY-----')`,
+    };
+    const removed = {
+      ...withContent(
+        `.env .envrc a/b/.env.production a/PROD.ENV a/.npmrc .netrc a/id_ed25519 tls/server.key .aws/config
        a/.git/config gcp-credentials.json secrets/token terraform.tfstate node_modules/a/.env
        runs/a.js a/runs/log.txt out/trace.detcd out/report.html default.etcd/member/wal
        team/postgres/PG_VERSION team/postgres/base/1 prod.env.local prod.env.bak prod.env~ #.env#
        env.production server.key.old token.txt auth.json .mcp.json .sentryclirc .pg_service.conf
        local.settings.json`,
-      marker,
-    ),
-    'project-1234.json': JSON.stringify({ key, marker }),
-    'deploy.js': `const token = 'ghp_${'a1B'.repeat(12)}';`,
-    'profile.ini': `aws_secret_access_key = ${'a'.repeat(40)}`,
-    'out/results.jsonl': JSON.stringify({ kind: 'detcd swarm', marker }),
-  };
-  const { files, excluded, tarball } = await pack(createTarball({ ...kept, ...removed }));
-  expect(files).toEqual(Object.keys(kept).sort());
-  expect(excluded.map(({ path }) => path)).toEqual(
-    [...Object.keys(removed), ...(hasLinks ? ['link'] : [])].sort(),
-  );
-  expect(gunzipSync(tarball).includes(marker)).toBe(false);
-});
+        marker,
+      ),
+      'project-1234.json': JSON.stringify({ key, marker }),
+      'deploy.js': `const token = 'ghp_${'a1B'.repeat(12)}';`,
+      'profile.ini': `aws_secret_access_key = ${'a'.repeat(40)}`,
+      'out/results.jsonl': JSON.stringify({ kind: 'detcd swarm', marker }),
+    };
+    const { files, excluded, tarball } = await pack(createTarball({ ...kept, ...removed }));
+    expect(files).toEqual(Object.keys(kept).sort());
+    expect(excluded.map(({ path }) => path)).toEqual(
+      [...Object.keys(removed), ...(hasLinks ? ['link'] : [])].sort(),
+    );
+    expect(gunzipSync(tarball).includes(marker)).toBe(false);
+  },
+);
 
 it.runIf(hasLinks)('is not bypassed by "files" or symbolic links', { tags: 'slow' }, async () => {
   const files = ['.env', 'settings', 'cloud/config'];

@@ -27,45 +27,53 @@ describe.each([
   ['callback', () => callback(() => ({}), { count: 1 })],
   ['node', program],
 ])('a scenario of %s', (_, service) => {
-  it('has a nemesis that can kill, invariants, liveness properties, goals, a model and a check', () => {
-    let crashes = -1;
-    const { checks, faultSchedule } = run({
-      machines: { app: service() },
-      durationMs: 1000,
-      *nemesis(nemesis) {
-        yield* nemesis.sleep(200);
-        nemesis.kill(1);
-      },
-      *workload() {},
-      model: { initial: 0, step: (state) => state },
-      always: { early: ({ nowMs }) => nowMs < 500 },
-      eventually: { late: ({ nowMs }) => nowMs > 1000 },
-      sometimes: { 'lost power': ({ summary }) => (crashes = summary.crashes) > 0 },
-      check: () => true,
-    });
-    expect([faultSchedule.map(({ kind }) => kind), crashes]).toEqual([['kill'], 0]);
-    expect(Object.fromEntries(checks.map(({ id, status }) => [id, status]))).toMatchObject({
-      'always/early': 'violated',
-      'eventually/late': 'passed',
-      // The workload makes no calls, so the linearizability check has nothing to check.
-      'history/linearizability': 'not exercised',
-      'scenario/check': 'passed',
-    });
-  });
+  it(
+    'has a nemesis that can kill, invariants, liveness properties, goals, a model and a check',
+    { tags: 'slow' },
+    () => {
+      let crashes = -1;
+      const { checks, faultSchedule } = run({
+        machines: { app: service() },
+        durationMs: 1000,
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(200);
+          nemesis.kill(1);
+        },
+        *workload() {},
+        model: { initial: 0, step: (state) => state },
+        always: { early: ({ nowMs }) => nowMs < 500 },
+        eventually: { late: ({ nowMs }) => nowMs > 1000 },
+        sometimes: { 'lost power': ({ summary }) => (crashes = summary.crashes) > 0 },
+        check: () => true,
+      });
+      expect([faultSchedule.map(({ kind }) => kind), crashes]).toEqual([['kill'], 0]);
+      expect(Object.fromEntries(checks.map(({ id, status }) => [id, status]))).toMatchObject({
+        'always/early': 'violated',
+        'eventually/late': 'passed',
+        // The workload makes no calls, so the linearizability check has nothing to check.
+        'history/linearizability': 'not exercised',
+        'scenario/check': 'passed',
+      });
+    },
+  );
 
-  it('is shrunk by simTest, which writes a timeline and leaves the message as it is', async () => {
-    const failing = {
-      machines: { app: service() },
-      durationMs: 1000,
-      *nemesis() {},
-      check: () => 'expected "5 s", got "5000 ms"',
-    };
-    await expect(
-      runSimTest(loader, 'a', { seeds: 1, shrinkAttempts: 2 }, failing, join(project({}), 'a.test.ts')),
-    ).rejects.toThrow(
-      /scenario\/check: expected "5 s", got "5000 ms"\n[^]*without any fault[^]*report: file:/,
-    );
-  });
+  it(
+    'is shrunk by simTest, which writes a timeline and leaves the message as it is',
+    { tags: 'slow' },
+    async () => {
+      const failing = {
+        machines: { app: service() },
+        durationMs: 1000,
+        *nemesis() {},
+        check: () => 'expected "5 s", got "5000 ms"',
+      };
+      await expect(
+        runSimTest(loader, 'a', { seeds: 1, shrinkAttempts: 2 }, failing, join(project({}), 'a.test.ts')),
+      ).rejects.toThrow(
+        /scenario\/check: expected "5 s", got "5000 ms"\n[^]*without any fault[^]*report: file:/,
+      );
+    },
+  );
 });
 
 it('injects a bug into an etcd that runs alongside a program', { tags: 'long' }, () => {

@@ -36,7 +36,7 @@ const fingerprintOf = (...args: Parameters<typeof load>) =>
   runScenario({ scenario: load(...args), seed: '1' }).info.fingerprint ?? {};
 
 describe('a fingerprint', () => {
-  it('is the same in another directory, and with cached modules', () => {
+  it('is the same in another directory, and with cached modules', { tags: 'slow' }, () => {
     const [one, other] = [project(files), join(project({}), 'deeper')];
     cpSync(one, other, { recursive: true });
     const first = fingerprintOf(one);

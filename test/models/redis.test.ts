@@ -42,26 +42,30 @@ function sent({ info, trace }: RunFile, type: string): number {
 }
 
 describe('Redis with Sentinel', () => {
-  it('loses acknowledged writes in a failover, and majority-side replicas need no full resync', () => {
-    const file = runScenario(
-      withStoredFaults({
-        scenario: scenarioNamed('redis-failover'),
-        seed: '1',
-        clients: 2,
-        durationMs: 12_000,
-      }),
-    );
-    const [check] = file.info.verdict.checks;
-    expect(check?.status).toBe('not guaranteed');
-    expect(check?.detail?.message).toMatch(
-      /^\d+ of \d+ acknowledged writes are gone: c\d's \d+ to \d+, acknowledged from /,
-    );
-    expect(file.info.verdict.passed).toBe(true);
-    // Each replica gets a full resync at startup. After the failover, only the partitioned machines get
-    // another.
-    expect(sent(file, 'fullresync')).toBeLessThanOrEqual(4 + 2);
-    expect(sent(file, 'continue')).toBeGreaterThanOrEqual(2);
-  });
+  it(
+    'loses acknowledged writes in a failover, and majority-side replicas need no full resync',
+    { tags: 'slow' },
+    () => {
+      const file = runScenario(
+        withStoredFaults({
+          scenario: scenarioNamed('redis-failover'),
+          seed: '1',
+          clients: 2,
+          durationMs: 12_000,
+        }),
+      );
+      const [check] = file.info.verdict.checks;
+      expect(check?.status).toBe('not guaranteed');
+      expect(check?.detail?.message).toMatch(
+        /^\d+ of \d+ acknowledged writes are gone: c\d's \d+ to \d+, acknowledged from /,
+      );
+      expect(file.info.verdict.passed).toBe(true);
+      // Each replica gets a full resync at startup. After the failover, only the partitioned machines get
+      // another.
+      expect(sent(file, 'fullresync')).toBeLessThanOrEqual(4 + 2);
+      expect(sent(file, 'continue')).toBeGreaterThanOrEqual(2);
+    },
+  );
 
   it('keeps writes synced before the response when all machines lose power', { tags: 'slow' }, () => {
     // Allow a few lost writes. A failover can still lose writes that the old primary had not replicated, and

@@ -8,7 +8,7 @@ import { runScenario } from '../../sim/run/run.ts';
 const seeds = Array.from({ length: runs(1, 100) }, (_, i) => String(i + 1));
 
 describe('gossip membership keeps its guarantees', () => {
-  it.each(swimScenarios)('$name', (scenario) => {
+  it.each(swimScenarios)('$name', { tags: 'slow' }, (scenario) => {
     const reached = new Set<string>();
     for (const seed of seeds) {
       const { info } = runScenario({ scenario, seed });

@@ -36,7 +36,7 @@ describe('anomalies that ZooKeeper allows are found and reported', () => {
     expect(seeds(20).some((seed) => pattern.test(lost(run(name, seed))))).toBe(true);
   });
 
-  it('a sync before each read prevents almost all stale reads', () => {
+  it('a sync before each read prevents almost all stale reads', { tags: 'slow' }, () => {
     const stale = seeds(runs(1, 100)).filter((seed) => lost(run('zookeeper-sync-reads', seed)) !== '');
     expect(stale.length).toBeLessThanOrEqual(runs(0, 10));
   });

@@ -56,7 +56,7 @@ async function readWithNode(text: string): Promise<object[]> {
 describe('requests', () => {
   itDecodesIncrementally(() => new HttpDecoder('request'), requests);
 
-  it("are read as Node's server reads them", async () => {
+  it("are read as Node's server reads them", { tags: 'slow' }, async () => {
     await fc.assert(
       fc.asyncProperty(requests, async (text) => {
         const found: { title: string; headers: string[]; body: string }[] = [];

@@ -13,7 +13,7 @@ describe.runIf(isAvailable)("transcripts of etcd's raft", () => {
   });
 
   for (const path of isPresent ? filesBelow(folder) : []) {
-    it(relative(folder, path), () => {
+    it(relative(folder, path), { tags: 'slow' }, () => {
       const { result } = playFile(path);
       expect(result, 'a transcript of a known kind').not.toBeNull();
       expect(result?.difference ?? null).toBeNull();

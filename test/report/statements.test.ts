@@ -206,7 +206,7 @@ describe('a run of Node programs', () => {
     },
   );
 
-  it('names an uncaught error on its flag', () => {
+  it('names an uncaught error on its flag', { tags: 'slow' }, () => {
     const flag = lostResponse({ STRICT: '1' }).flags.find(({ kind }) => kind === 'violation');
     expect(flag?.label).toMatch(/^counter threw RangeError/);
   });

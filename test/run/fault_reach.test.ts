@@ -48,7 +48,7 @@ it.for<[string, (nemesis: Nemesis) => unknown]>([
   expect([activityOf(inject, 1500).faults, activityOf(inject, 3000).faults]).toEqual([{}, { [family]: 1 }]);
 });
 
-it('a slow disk does not reach a blocking sync, which takes no time', () => {
+it('a slow disk does not reach a blocking sync, which takes no time', { tags: 'slow' }, () => {
   const source = `setInterval(() => require('fs').appendFileSync('/data/a', 'x', { flush: true }), 100)`;
   expect(activityOf(slowDisk, 3000, source).faults).toEqual({});
 });

@@ -66,7 +66,7 @@ describe('the printed entry of a crash', () => {
       "console.error(new TypeError('late')), process.exit(1)",
     ],
     ['exit codes', 'process.exit(3)', 'process.exit(4)'],
-  ])('leaves the second bug, also after lines have moved: %s', (_, first, second) => {
+  ])('leaves the second bug, also after lines have moved: %s', { tags: 'slow' }, (_, first, second) => {
     const entry = entryFor(crashing(first, second).violations[0]);
     const verdict = crashing(first, second, [entry], '\n\n');
     expect(verdict.knownFailures).toEqual([{ entry, runs: 1 }]);

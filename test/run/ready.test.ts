@@ -39,7 +39,7 @@ describe('the boot phase', () => {
     [{ url: 'http://localhost:3000/health' }, 30_500],
     [{ log: 'now serving' }, 30_500],
     [{ log: /^now s/g }, 30_500],
-  ])('waits for %o, and the faults still get their duration', (ready, readyMs) => {
+  ])('waits for %o, and the faults still get their duration', { tags: 'slow' }, (ready, readyMs) => {
     const { logs, info, violations } = simulated(files, (program) => ({
       machines: { api: program('api.mjs', { ready, env: { DELAY: '30000' } }), later: program('later.mjs') },
       durationMs: 2000,

@@ -75,7 +75,7 @@ describe('passes', () => {
     expect(result).toMatchObject({ passed: true, summary: { operations: { ok: 3 } } });
   });
 
-  it('a liveness property that needs the workload after healing', () => {
+  it('a liveness property that needs the workload after healing', { tags: 'slow' }, () => {
     const keys = new Set<string>();
     const result = run({
       ...base,

@@ -107,7 +107,7 @@ it('refuses a search that it would not complete', () => {
   expect(() => tryCrashPoints({ machines: { etcd: etcd() } })).toThrow(/has no crash points/);
 });
 
-it('simTest searches each seed', async () => {
+it('simTest searches each seed', { tags: 'slow' }, async () => {
   const options = { seeds: 3, crashPoints: true };
   const testPath = fileURLToPath(import.meta.url);
   expect((await runSimTest(loader, 'safe', options, logging(false), testPath)).summary).toContain(

@@ -58,7 +58,7 @@ describe('sharing', () => {
     expect(repeated).toEqual([JSON.stringify(shrunk.after.faultSchedule)]);
   });
 
-  it('gives the explanation that new runs give', () => {
+  it('gives the explanation that new runs give', { tags: 'slow' }, () => {
     const request = requestOf(neverRestarts);
     const shrunk = shrink(request, { attempts: Infinity, isExplained: true });
     const { explanation } = explainedShrunk(request, shrunk).info;

@@ -116,31 +116,35 @@ function send(
   }
 }
 
-it('arbitrary entries produce the same state on every member, including after a restart or a snapshot', () => {
-  for (let seed = 1; seed <= runs(1, 60); seed++) {
-    const random = new RandomStream(`${seed}/entries`);
-    const cluster = new LocalCluster(3, { config: { snapshotCount: 30, catchUpEntries: 5 } });
-    const leader = cluster.elect();
-    const [restarted, late] = cluster.members.filter((member) => member !== leader) as [
-      LocalMember,
-      LocalMember,
-    ];
-    send(cluster, random, 20);
-    late.isolated = true;
-    send(cluster, random, 20);
-    cluster.restart(restarted);
-    send(cluster, random, 60);
-    late.isolated = false;
-    send(cluster, random, 20, times(20, 'alarm'));
-    cluster.run(10_000);
-    const [expected, ...others] = cluster.members.map((member) => stateOf(member));
-    for (const other of others) expect(other, `seed ${seed}`).toEqual(expected);
-    expect(
-      cluster.members.flatMap(({ failures }) => failures),
-      `seed ${seed}`,
-    ).toEqual([]);
-  }
-}, 300_000);
+it(
+  'arbitrary entries produce the same state on every member, including after a restart or a snapshot',
+  { tags: 'slow', timeout: 300_000 },
+  () => {
+    for (let seed = 1; seed <= runs(1, 60); seed++) {
+      const random = new RandomStream(`${seed}/entries`);
+      const cluster = new LocalCluster(3, { config: { snapshotCount: 30, catchUpEntries: 5 } });
+      const leader = cluster.elect();
+      const [restarted, late] = cluster.members.filter((member) => member !== leader) as [
+        LocalMember,
+        LocalMember,
+      ];
+      send(cluster, random, 20);
+      late.isolated = true;
+      send(cluster, random, 20);
+      cluster.restart(restarted);
+      send(cluster, random, 60);
+      late.isolated = false;
+      send(cluster, random, 20, times(20, 'alarm'));
+      cluster.run(10_000);
+      const [expected, ...others] = cluster.members.map((member) => stateOf(member));
+      for (const other of others) expect(other, `seed ${seed}`).toEqual(expected);
+      expect(
+        cluster.members.flatMap(({ failures }) => failures),
+        `seed ${seed}`,
+      ).toEqual([]);
+    }
+  },
+);
 
 it('rejects messages with undecodable entries or snapshots before they reach Raft', () => {
   const { member, config } = new LocalCluster(3).elect();

@@ -35,7 +35,7 @@ describe('admission', () => {
     },
   );
 
-  it('rejects an encoded request above 1.5 MiB with "request is too large"', () => {
+  it('rejects an encoded request above 1.5 MiB with "request is too large"', { tags: 'slow' }, () => {
     const cluster = new LocalCluster(1);
     const leader = cluster.elect();
     expect(cluster.call(leader, put('x', 'v'.repeat(requestBytesMax)))).toEqual(errors.requestTooLarge);

@@ -174,7 +174,7 @@ const letters = new Map([
   [errors.permissionDenied, 'D'],
 ]);
 
-it('every request needs the same permissions as in etcd 3.5.36', () => {
+it('every request needs the same permissions as in etcd 3.5.36', { tags: 'slow' }, () => {
   const cluster = new LocalCluster(1);
   const member = cluster.elect();
   for (const request of setup()) expect(cluster.call(member, request).kind).not.toBe('error');

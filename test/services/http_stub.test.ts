@@ -49,8 +49,11 @@ it('a `state` that throws is a usage error that names the stub', () => {
 });
 
 describe('a Node program', () => {
-  it('reaches a stub with fetch, http and https, even if the stub is listed after it', () => {
-    const app = `import http from 'node:http'; import https from 'node:https'; import { text } from 'node:stream/consumers';
+  it(
+    'reaches a stub with fetch, http and https, even if the stub is listed after it',
+    { tags: 'slow' },
+    () => {
+      const app = `import http from 'node:http'; import https from 'node:https'; import { text } from 'node:stream/consumers';
       const show = async (response) => console.log(response.status, response.headers.get('x-id'), await response.text());
       await show(await fetch('https://api.example/a?q=caf%C3%A9+x&r', { method: 'POST', body: '{"n":"é"}' }));
       await show(await fetch('http://api.example/b', { method: 'PUT', body: new URLSearchParams({ 'a[b]': '1 2' }) }));
@@ -60,28 +63,36 @@ describe('a Node program', () => {
         request.on('continue', () => { request.write('[1,'); setTimeout(() => request.end('2]'), 50); });
         console.log(await text(await new Promise((resolve) => request.on('response', resolve))));
       }`;
-    const api = httpStub({ handle: ({ data }) => ({ headers: { 'X-Id': '7' }, body: data }) });
-    let requests: unknown;
-    const { logs, violations } = simulated({ 'app.mjs': app }, (program) => ({
-      machines: { app: program('app.mjs'), 'api.example': api },
-      check: ({ services }) => void ({ requests } = services['api.example'] as { requests: unknown }),
-    }));
-    expect(violations).toEqual([]);
-    expect(logs.filter(({ machine }) => machine === 'app').map(({ text }) => text.trim())).toEqual([
-      '200 7 {"n":"é"}',
-      '200 7 {"a[b]":"1 2"}',
-      '200 7',
-      '[1,2]',
-      '[1,2]',
-    ]);
-    expect(requests).toMatchObject([
-      { method: 'POST', path: '/a', query: { q: 'café x', r: '' }, from: 'app', handled: true, status: 200 },
-      { method: 'PUT', headers: { host: 'api.example' } },
-      { method: 'HEAD' },
-      { body: '[1,2]' },
-      { body: '[1,2]' },
-    ]);
-  });
+      const api = httpStub({ handle: ({ data }) => ({ headers: { 'X-Id': '7' }, body: data }) });
+      let requests: unknown;
+      const { logs, violations } = simulated({ 'app.mjs': app }, (program) => ({
+        machines: { app: program('app.mjs'), 'api.example': api },
+        check: ({ services }) => void ({ requests } = services['api.example'] as { requests: unknown }),
+      }));
+      expect(violations).toEqual([]);
+      expect(logs.filter(({ machine }) => machine === 'app').map(({ text }) => text.trim())).toEqual([
+        '200 7 {"n":"é"}',
+        '200 7 {"a[b]":"1 2"}',
+        '200 7',
+        '[1,2]',
+        '[1,2]',
+      ]);
+      expect(requests).toMatchObject([
+        {
+          method: 'POST',
+          path: '/a',
+          query: { q: 'café x', r: '' },
+          from: 'app',
+          handled: true,
+          status: 200,
+        },
+        { method: 'PUT', headers: { host: 'api.example' } },
+        { method: 'HEAD' },
+        { body: '[1,2]' },
+        { body: '[1,2]' },
+      ]);
+    },
+  );
 });
 
 describe('the request parser', () => {

@@ -72,7 +72,7 @@ describe('simTest', () => {
     finds: 'scenario/check',
   });
 
-  it('with `finds`, passes only on the violation that is sought', async () => {
+  it('with `finds`, passes only on the violation that is sought', { tags: 'slow' }, async () => {
     expect(await failureOf({ seeds: 3, finds: ({ fields }) => fields['text'] === 'there was a three' })).toBe(
       '',
     );
@@ -83,12 +83,16 @@ describe('simTest', () => {
     expect(() => simTest('x', { ...picky, seeds: 1, find: 'a' } as never)).toThrow('Did you mean finds?');
   });
 
-  it('gives each failing test its own timeline, even if the names and seeds are equal', async () => {
-    const messages = [await failureOf({ seeds: 3 }), await failureOf({ seeds: 3 })];
-    const [first, second] = messages.map((message) => /report: (.*)/.exec(message)?.[1]);
-    expect(first).toContain('/runs/store.test.ts/all-is-well-3');
-    expect(second).not.toBe(first);
-  });
+  it(
+    'gives each failing test its own timeline, even if the names and seeds are equal',
+    { tags: 'slow' },
+    async () => {
+      const messages = [await failureOf({ seeds: 3 }), await failureOf({ seeds: 3 })];
+      const [first, second] = messages.map((message) => /report: (.*)/.exec(message)?.[1]);
+      expect(first).toContain('/runs/store.test.ts/all-is-well-3');
+      expect(second).not.toBe(first);
+    },
+  );
 
   it('is inconclusive if its check read nothing, unless a single seed is being reproduced', async () => {
     const rare: Scenario = {
@@ -102,7 +106,7 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 2 }, rare)).toBe('');
   });
 
-  it('reports that shrinking ran out of attempts', async () => {
+  it('reports that shrinking ran out of attempts', { tags: 'slow' }, async () => {
     expect(await failureOf({ seeds: 3, shrinkAttempts: 0 })).toContain('`shrinkAttempts`');
     expect(await failureOf({ seeds: 3, shrinkAttempts: Infinity })).not.toContain('`shrinkAttempts`');
   });
@@ -145,21 +149,25 @@ describe('simTest', () => {
     expect(storedSeeds()).toEqual({ 'all is well': ['3'] });
   });
 
-  it('runs the stored seeds first, keeps the other entries, and adds a seed once', async () => {
-    mkdirSync(join(folder, 'testdata'));
-    writeFileSync(failuresPathOf(testPath), JSON.stringify({ other: ['1'], 'all is well': ['8', '5'] }));
-    await failureOf({ seeds: 9, from: 5, goals: false });
-    expect(started.slice(0, 4)).toEqual(['8', '5', '6', '7']);
-    expect(started).toContain('13');
-    const stored = { other: ['1'], 'all is well': ['8', '5', '13'] };
-    expect(storedSeeds()).toEqual(stored);
-    started.length = 0;
-    writeFileSync(failuresPathOf(testPath), JSON.stringify({ 'all is well': ['13'] }));
-    const again = await failureOf({ seeds: 9, from: 5 });
-    expect(again).toContain('picky seed 13');
-    expect(started).toEqual(['13']);
-    expect(storedSeeds()).toEqual({ 'all is well': ['13'] });
-  });
+  it(
+    'runs the stored seeds first, keeps the other entries, and adds a seed once',
+    { tags: 'slow' },
+    async () => {
+      mkdirSync(join(folder, 'testdata'));
+      writeFileSync(failuresPathOf(testPath), JSON.stringify({ other: ['1'], 'all is well': ['8', '5'] }));
+      await failureOf({ seeds: 9, from: 5, goals: false });
+      expect(started.slice(0, 4)).toEqual(['8', '5', '6', '7']);
+      expect(started).toContain('13');
+      const stored = { other: ['1'], 'all is well': ['8', '5', '13'] };
+      expect(storedSeeds()).toEqual(stored);
+      started.length = 0;
+      writeFileSync(failuresPathOf(testPath), JSON.stringify({ 'all is well': ['13'] }));
+      const again = await failureOf({ seeds: 9, from: 5 });
+      expect(again).toContain('picky seed 13');
+      expect(started).toEqual(['13']);
+      expect(storedSeeds()).toEqual({ 'all is well': ['13'] });
+    },
+  );
 
   it('runs only DETCD_SEED if that is set', async () => {
     process.env['DETCD_SEED'] = '42';

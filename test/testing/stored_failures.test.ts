@@ -324,14 +324,14 @@ describe('a replay', () => {
     expect(schedules[0]).toEqual(schedules[1]);
   });
 
-  it('reports that it exercised a fixed bug, without a warning', async () => {
+  it('reports that it exercised a fixed bug, without a warning', { tags: 'slow' }, async () => {
     store(killAfterCharge);
     const output = await outputOf(billing({ isFixed: true }));
     expect(output).toContain('stored failure of seed 1 (scenario/check): exercised in 9 runs');
     expect(output).not.toMatch(/warning|remove|delete/);
   });
 
-  it('does not call a known failure fixed', async () => {
+  it('does not call a known failure fixed', { tags: 'slow' }, async () => {
     store(killAfterCharge);
     const output = await outputOf({
       ...billing(),

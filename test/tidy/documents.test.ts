@@ -75,7 +75,7 @@ function patternOf(mention: string): RegExp {
   return new RegExp(`(?:^| )${words.join(' (?:.* )?')}(?: |$)`);
 }
 
-it('every inline command is run, or is listed with a reason', () => {
+it('every inline command is run, or is listed with a reason', { tags: 'slow' }, () => {
   const mentions = [...new Set(documents.flatMap(mentionsOf))];
   const blocks = documents
     .flatMap(blocksOf)

@@ -18,11 +18,16 @@ it('every test file that the gate names exists', () => {
 });
 
 it('`npm test` has tests in every test directory that mirrors the product', { tags: 'slow' }, () => {
-  const tests = sources(/\.test\.ts$/).map(({ path }) => path);
-  const suites = /^test\/(?:browser|long|oracle|package)\//;
-  const directories = (paths: string[]) => new Set(paths.filter((path) => !suites.test(path)).map(dirname));
-  const quick = directories(tests.filter((path) => !/\.(?:long|oracle|engine)\./.test(path)));
-  expect([...directories(tests)].filter((directory) => !quick.has(directory))).toEqual([]);
+  const tests = sources(/^test\/(?!browser|long|oracle|package|release).*\.test\.ts$/);
+  const hasUntaggedCase = (code: string): boolean =>
+    (code.match(/^ *it[.(]/gm)?.length ?? 1) > (code.match(/\btags: /g)?.length ?? 0);
+  const quick = tests.filter(
+    ({ path, code }) => !/\.(?:long|oracle|engine)\./.test(path) && hasUntaggedCase(code),
+  );
+  const directories = [...new Set(tests.map(({ path }) => `${dirname(path)}/`))];
+  expect(directories.filter((directory) => !quick.some(({ path }) => path.startsWith(directory)))).toEqual(
+    [],
+  );
 });
 
 describe.skipIf(process.platform !== 'linux')('.ci/run without the conformance data', () => {

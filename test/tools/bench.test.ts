@@ -17,7 +17,7 @@ function bench(...args: string[]) {
   return result;
 }
 
-it('npm run bench -- --help lists every benchmark, without building', () => {
+it('npm run bench -- --help lists every benchmark, without building', { tags: 'slow' }, () => {
   const { status, stdout } = bench('--help');
   const suites = readFileSync(join(root, 'test/bench/main.ts'), 'utf8').match(/\w+(?=: bench[A-Z])/g) ?? [];
   const others = [
@@ -42,7 +42,7 @@ it.each([
   [['speed'], 'there is no benchmark "speed"'],
   [['constructor'], 'there is no benchmark "constructor"'],
   [[], 'usage: npm run bench -- NAME'],
-])('npm run bench refuses %j without a stack trace', (args, problem) => {
+])('npm run bench refuses %j without a stack trace', { tags: 'slow' }, (args, problem) => {
   const { status, stderr } = bench(...args);
   expect(status).toBe(2);
   expect(stderr).toContain(problem);

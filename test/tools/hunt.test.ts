@@ -24,7 +24,7 @@ describe('a hunt', () => {
     });
   });
 
-  it('writes its record in the format of the committed one', async () => {
+  it('writes its record in the format of the committed one', { tags: 'slow' }, async () => {
     expect(await formatRecord(hunted)).toBe(readFileSync(recordPath, 'utf8'));
   });
 

@@ -85,7 +85,7 @@ describe('a known secret', () => {
       );
   });
 
-  it('is replaced however many others there are', () => {
+  it('is replaced however many others there are', { tags: 'slow' }, () => {
     const known = new KnownSecrets();
     for (let i = 0; i < 1000; i++) known.add(`session-${i}-x`);
     expect(known.replaceIn('a session-999-x b', '*')).toBe('a * b');

@@ -64,7 +64,7 @@ it(
   },
 );
 
-it('tells a request that was never sent from one that may have taken effect', () => {
+it('tells a request that was never sent from one that may have taken effect', { tags: 'slow' }, () => {
   withChannel((_, run, send) => {
     send(put('1'))();
     run.injector.apply({ kind: 'pause', member: 1 });

@@ -180,7 +180,7 @@ describe('the goal of a solved challenge', () => {
     expect(wrong).toEqual(['leader: none']);
   });
 
-  it('has the write that no member has any more', () => {
+  it('has the write that no member has any more', { tags: 'slow' }, () => {
     const { model, evidence, wrong } = solved('lost-write');
     expect([model.operations.byId(evidence.lostWrite ?? -1)?.label, wrong]).toEqual([
       'put x = 1',

@@ -86,7 +86,7 @@ const failover = (): RunModel =>
   ]);
 
 describe('chapters', () => {
-  it('have a fault with the outage and the election that follow it', () => {
+  it('have a fault with the outage and the election that follow it', { tags: 'slow' }, () => {
     expect(lines(failover())).toEqual([
       ['10 n1 is elected in term 2'],
       [

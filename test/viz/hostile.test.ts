@@ -31,7 +31,7 @@ const rows = fc.array(
 );
 
 describe('an untrusted trace with valid checksums', () => {
-  it('is either loaded or rejected with a format error, in bounded CPU time', () => {
+  it('is either loaded or rejected with a format error, in bounded CPU time', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(rows, (list) => {
         const trace = new Trace();

@@ -32,7 +32,7 @@ describe('the URL of a live run', () => {
 });
 
 describe('a live run', () => {
-  it('of the empty cluster sends only manual requests', () => {
+  it('of the empty cluster sends only manual requests', { tags: 'slow' }, () => {
     expect(findScenario('empty-cluster')?.clients).toBe(2);
     const start = at('#live=on');
     if (start === null) throw new Error('no live run');
@@ -47,7 +47,7 @@ describe('a live run', () => {
     expect(info.faultSchedule).toEqual([{ atNs: start.toNs + 1e9 + 1, ...put }]);
   });
 
-  it('reports a violation by its property id', () => {
+  it('reports a violation by its property id', { tags: 'slow' }, () => {
     const start = at(
       '#live=on&scenario=bug-respond-before-fsync&seed=1&bugs=respond-before-fsync&at=1300000000',
     );

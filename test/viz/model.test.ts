@@ -8,7 +8,7 @@ const file = syntheticRun({ events: 20_000, seed: 3 });
 const model = modelOf(file);
 
 describe('the model of a run', () => {
-  it('has a trace that survives encoding and decoding', () => {
+  it('has a trace that survives encoding and decoding', { tags: 'slow' }, () => {
     const back = decodeRunFile(encodeRunFile(file));
     expect(back.trace.digestText).toBe(file.trace.digestText);
   });

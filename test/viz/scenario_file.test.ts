@@ -23,7 +23,7 @@ describe('a run that is saved as a test', () => {
     expect(saved?.again.digest).toBe(saved?.original.digest);
   });
 
-  it('writes the fault schedule as nemesis calls', () => {
+  it('writes the fault schedule as nemesis calls', { tags: 'slow' }, () => {
     const info = infoWith([
       { atNs: 800_500_000, kind: 'crash', member: 2, mode: 'drop' },
       { atNs: 800_500_000, kind: 'note', text: "n2 isn't there" },

@@ -38,17 +38,21 @@ describe('the views of machines', () => {
     expect(file.info.digest).toBe(runScenario(request).info.digest);
   });
 
-  it('have etcd’s real election timers: they differ, and the first runs out when its member campaigns', () => {
-    const run = modelWithViews(requestOf('lesson-leaders-die', { durationMs: 2500 }));
-    const campaign = becomes('candidate')(run, -1);
-    const atNs = nsOf(run, campaign) - 1;
-    const left = run.members.map(({ id }) => {
-      const timer = run.views?.at(id, atNs)?.view.timer;
-      return timer === undefined ? Number.NaN : remainingMs(run, id, timer, atNs);
-    });
-    expect(left[(run.trace.lanes[campaign] as number) - 1]).toBeCloseTo(0, 2);
-    expect(new Set(left.map(Math.round)).size).toBe(5);
-  });
+  it(
+    'have etcd’s real election timers: they differ, and the first runs out when its member campaigns',
+    { tags: 'slow' },
+    () => {
+      const run = modelWithViews(requestOf('lesson-leaders-die', { durationMs: 2500 }));
+      const campaign = becomes('candidate')(run, -1);
+      const atNs = nsOf(run, campaign) - 1;
+      const left = run.members.map(({ id }) => {
+        const timer = run.views?.at(id, atNs)?.view.timer;
+        return timer === undefined ? Number.NaN : remainingMs(run, id, timer, atNs);
+      });
+      expect(left[(run.trace.lanes[campaign] as number) - 1]).toBeCloseTo(0, 2);
+      expect(new Set(left.map(Math.round)).size).toBe(5);
+    },
+  );
 
   const ownProtocol = (inspect: () => MachineView): RunRequest => {
     const machines = {
@@ -74,7 +78,7 @@ describe('the views of machines', () => {
   });
 });
 
-it("the views of the Redis model show the sentinel that won the failover's vote", () => {
+it("the views of the Redis model show the sentinel that won the failover's vote", { tags: 'slow' }, () => {
   const { machines, views, durationNs } = modelWithViews(requestOf('lesson-cut-redis'));
   const viewsAt = (atNs: number) => machines.map(({ id }) => views?.at(id, atNs)?.view ?? {});
   expect(viewsAt(1e9).map(({ monitor, votes }) => [monitor, votes])).toEqual(
@@ -105,7 +109,7 @@ describe('the sides of a partition', () => {
   });
 });
 
-it('"Show it" fits the window to a short chain of causes', () => {
+it('"Show it" fits the window to a short chain of causes', { tags: 'slow' }, () => {
   const request = requestOf('bug-respond-before-fsync', { bugs: ['respond-before-fsync'], durationMs: 1300 });
   const session = new Session(modelOf(explained(request, runScenario(request))));
   showViolation(session, 0);

@@ -56,15 +56,23 @@ const prefixes = Object.entries(subjects)
   .flatMap(([subject, paths]) => paths.map((prefix) => ({ subject, prefix })))
   .sort((a, b) => b.prefix.length - a.prefix.length);
 
+/** @type {Map<string, string>} */
+const knownSubjects = new Map();
+
 /**
  * Returns a file's subject. Each entry of `test`, `tools` and `examples` is a subject of its own, so that
  * helpers bring their programs and data with them.
  * @param {string} path
  */
-const subjectOf = (path) =>
-  prefixes.find(({ prefix }) => path.startsWith(prefix))?.subject ??
-  /^(?:test(?:\/runtimes|\/services)?|tools|examples)\/[^/]+/.exec(path)?.[0] ??
-  'shared';
+function subjectOf(path) {
+  const subject =
+    knownSubjects.get(path) ??
+    prefixes.find(({ prefix }) => path.startsWith(prefix))?.subject ??
+    /^(?:test(?:\/runtimes|\/services)?|tools|examples)\/[^/]+/.exec(path)?.[0] ??
+    'shared';
+  knownSubjects.set(path, subject);
+  return subject;
+}
 
 /** @param {string} path */
 const isTest = (path) => /^(?:test\/.*\.test\.ts|examples\/.*\.test\.[jt]s)$/.test(path);
@@ -76,7 +84,10 @@ export function testsOf(suite, tree) {
     tests.some((each) => (typeof each === 'string' ? path.startsWith(each) : each.test(path)));
   const candidates = suite.repeats ? [suite] : Object.values(suites).filter(({ repeats }) => !repeats);
   return [...tree.keys()]
-    .filter((path) => isTest(path) && candidates.find((each) => matches(each, path)) === suite)
+    .filter(
+      (path) =>
+        isTest(path) && matches(suite, path) && candidates.find((each) => matches(each, path)) === suite,
+    )
     .sort();
 }
 

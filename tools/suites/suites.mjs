@@ -28,7 +28,7 @@ export const subjects = {
     'sim/services/etcd/faults/index',
     ...below('sim/runtimes/node', 'bundler code_cache disk_cache host_inputs project_paths tsconfig'),
     ...below('tools', 'build cached_chunks license_texts program.vite run. scenario_index setup test.'),
-    ...below('test', 'compiled long/ seed testdata/ tiers timeouts'),
+    ...below('test', 'compiled long/ quiet seed testdata/ tiers timeouts'),
   ],
 };
 

@@ -201,7 +201,7 @@ describe('a history of', () => {
     expect(check(ednOf([...right, ...wrong.split('\n')]))).toEqual([model, 'failed']);
   });
 
-  it('a watch may have more events than a function can take arguments', () => {
+  it('a watch may have more events than a function can take arguments', { tags: 'slow' }, () => {
     const log = `{:revision 2, :log [${'1 '.repeat(130_000)}]}`;
     expect(check(ednOf(['0 invoke watch', `0 ok watch ${log}`]))).toEqual(['watch', 'passed']);
   });
@@ -268,48 +268,52 @@ describe("Maelstrom's counters", () => {
   });
 });
 
-it('a register may start as nil or 0, whichever explains the reads, in agreement with the definition', () => {
-  type RegisterCall = readonly [verb: string, ...rest: readonly number[]];
-  /** The initial value is undetermined until it is first observed. */
-  const unseen = -1;
-  const sample: Sample<number | null, RegisterCall, number | boolean | null> = {
-    initial: unseen,
-    transitions: (held, [verb, old = 0, next = old]) => {
-      if (verb === 'write') return [[null, old]];
-      const possible = held === unseen ? [null, 0] : [held];
-      if (verb === 'read') return possible.map((each) => [each, each] as const);
-      return possible.includes(old) ? [[true, next]] : [];
-    },
-    inputs: (draw) =>
-      [['read'], ['write', draw(2)], ['cas', draw(2), draw(2)]][draw(3)] as unknown as RegisterCall,
-    corrupt: ({ input }, draw) =>
-      input[0] === 'read' ? { output: [null, 0, 1][draw(3)] as number | null } : { callNs: 0, returnNs: 9 },
-  };
-  const line = (
-    type: string,
-    at: number,
-    [verb, ...rest]: RegisterCall,
-    value: number | boolean | null,
-  ): string => {
-    const argument = verb === 'cas' ? `[${rest.join(' ')}]` : String(rest[0]);
-    return `{:process ${at}, :type :${type}, :f :${verb}, :value ${verb === 'read' ? String(value ?? 'nil') : argument}}`;
-  };
-  expectAgreement(
-    sample,
-    (history) => {
-      const events = history.flatMap(({ input, output, callNs, returnNs }, at) => [
-        { ns: callNs, order: 0, text: line('invoke', at, input, null) },
-        ...(output === undefined ? [] : [{ ns: returnNs, order: 1, text: line('ok', at, input, output) }]),
-      ]);
-      events.sort((a, b) => a.ns - b.ns || a.order - b.order);
-      // Prepend a write that never completes and whose value is never read.
-      const first = line('invoke', 99, ['write', 9], null);
-      const [, verdict] = check([first, ...events.map(({ text }) => text)].join('\n'));
-      return verdict === (history.some(({ output }) => output !== undefined) ? 'passed' : 'inconclusive');
-    },
-    runs(300, 30_000),
-  );
-});
+it(
+  'a register may start as nil or 0, whichever explains the reads, in agreement with the definition',
+  { tags: 'slow' },
+  () => {
+    type RegisterCall = readonly [verb: string, ...rest: readonly number[]];
+    /** The initial value is undetermined until it is first observed. */
+    const unseen = -1;
+    const sample: Sample<number | null, RegisterCall, number | boolean | null> = {
+      initial: unseen,
+      transitions: (held, [verb, old = 0, next = old]) => {
+        if (verb === 'write') return [[null, old]];
+        const possible = held === unseen ? [null, 0] : [held];
+        if (verb === 'read') return possible.map((each) => [each, each] as const);
+        return possible.includes(old) ? [[true, next]] : [];
+      },
+      inputs: (draw) =>
+        [['read'], ['write', draw(2)], ['cas', draw(2), draw(2)]][draw(3)] as unknown as RegisterCall,
+      corrupt: ({ input }, draw) =>
+        input[0] === 'read' ? { output: [null, 0, 1][draw(3)] as number | null } : { callNs: 0, returnNs: 9 },
+    };
+    const line = (
+      type: string,
+      at: number,
+      [verb, ...rest]: RegisterCall,
+      value: number | boolean | null,
+    ): string => {
+      const argument = verb === 'cas' ? `[${rest.join(' ')}]` : String(rest[0]);
+      return `{:process ${at}, :type :${type}, :f :${verb}, :value ${verb === 'read' ? String(value ?? 'nil') : argument}}`;
+    };
+    expectAgreement(
+      sample,
+      (history) => {
+        const events = history.flatMap(({ input, output, callNs, returnNs }, at) => [
+          { ns: callNs, order: 0, text: line('invoke', at, input, null) },
+          ...(output === undefined ? [] : [{ ns: returnNs, order: 1, text: line('ok', at, input, output) }]),
+        ]);
+        events.sort((a, b) => a.ns - b.ns || a.order - b.order);
+        // Prepend a write that never completes and whose value is never read.
+        const first = line('invoke', 99, ['write', 9], null);
+        const [, verdict] = check([first, ...events.map(({ text }) => text)].join('\n'));
+        return verdict === (history.some(({ output }) => output !== undefined) ? 'passed' : 'inconclusive');
+      },
+      runs(300, 30_000),
+    );
+  },
+);
 
 describe('without a common clock', () => {
   /** Builds a history in which each process numbers its own events, so there is no order across processes. */
@@ -368,7 +372,7 @@ describe('unusual values', () => {
     ['write', 'watch'],
   ];
 
-  it('are checked, or rejected with a message', () => {
+  it('are checked, or rejected with a message', { tags: 'slow' }, () => {
     for (let seed = 1; seed <= runs(300, 30_000); seed++) {
       const draw = drawFrom(seed);
       const pick = <Item>(items: readonly Item[]): Item => items[draw(items.length)] as Item;

@@ -205,7 +205,7 @@ describe('many clients on one register with repeated values', () => {
     },
   );
 
-  it('get the right verdict when the search backtracks', () => {
+  it('get the right verdict when the search backtracks', { tags: 'slow' }, () => {
     for (let seed = 1; seed <= histories / 16; seed++) {
       const draw = drawFrom(seed);
       const size = { operations: 50 + draw(250), clients: 4 + draw(12), unknownPer1000: draw(3) * 30 };

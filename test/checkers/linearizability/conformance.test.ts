@@ -40,7 +40,7 @@ describe.runIf(isAvailable)('recorded histories', () => {
     }
   });
 
-  it("of Porcupine's key-value store get the known verdict", () => {
+  it("of Porcupine's key-value store get the known verdict", { tags: 'slow' }, () => {
     const files = readdirSync(resolve(root, 'kv')).sort();
     expect(files.length).toBeGreaterThan(0);
     for (const file of files) {

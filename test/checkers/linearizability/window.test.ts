@@ -59,7 +59,7 @@ describe('a counterexample in a long history has a few operations', () => {
     return explanation;
   };
 
-  it.each(["a user's register", 'counter'] as const)('a stale read of %s', (name) => {
+  it.each(["a user's register", 'counter'] as const)('a stale read of %s', { tags: 'slow' }, (name) => {
     const object: SampleObject = sampleObjects[name];
     const legal = legalHistory(object, shape, drawFrom(1));
     const reads = legal.filter(({ input }) => input.f === 'read');

@@ -29,7 +29,7 @@ describe('a cluster under faults', () => {
       else (console.log('start'), setInterval(() => console.log('tick'), 1000));`,
   };
 
-  it('a script can kill a child, and its parent learns of that', () => {
+  it('a script can kill a child, and its parent learns of that', { tags: 'slow' }, () => {
     const { logs, violations } = simulated(files, {
       *nemesis(nemesis) {
         yield* nemesis.sleep(500);

@@ -101,7 +101,7 @@ function runnerOf(scenario: CompleteScenario, crashPoints: { faults: ['kill'] } 
   return { runner, coverage };
 }
 
-it('counts a seed once, although the test repeats it', async () => {
+it('counts a seed once, although the test repeats it', { tags: 'slow' }, async () => {
   const files = { 'app.cjs': `console.log('hello'); // 1` };
   const { runner, coverage } = runnerOf(entryOnly(files));
   await runner.run('1');

@@ -11,7 +11,7 @@ const watcher = (port: number, host: string): string => `
   const watchdog = setTimeout(() => (console.log('timer'), process.exit()), 1000);
   require('net').connect(${port}, '${host}').on('data', () => (console.log('data'), watchdog.refresh()));`;
 
-it('after a pause, an overdue timer fires before the waiting data is read', () => {
+it('after a pause, an overdue timer fires before the waiting data is read', { tags: 'slow' }, () => {
   const { logs } = simulated(
     {
       'server.js': `require('net').createServer((s) => setInterval(() => s.write('.'), 100) && s.on('error', () => {})).listen(7)`,
@@ -55,7 +55,7 @@ it.runIf(process.platform === 'linux')(
   },
 );
 
-it('timers are usually less than a millisecond late, and sometimes several', () => {
+it('timers are usually less than a millisecond late, and sometimes several', { tags: 'slow' }, () => {
   const { logs } = simulated({
     'a.js': `const { setTimeout } = require('node:timers/promises'), late = [];
       (async () => {

@@ -80,14 +80,14 @@ describe('a failure stays a violation', () => {
     expect(JSON.stringify(violations)).not.toContain('mayFail');
   });
 
-  it('if the process exits with an error once it is ready', () => {
+  it('if the process exits with an error once it is ready', { tags: 'slow' }, () => {
     const app = 'listen(); setInterval(() => load().catch(() => process.exit(1)), 100);';
     expect(runApp(app, killStore, { ready: { port: 80 } }).violations).toMatchObject([
       { messageId: 'process/exit-after-ready' },
     ]);
   });
 
-  it('if a fault leaves the process in a crash loop, whose restarts back off', () => {
+  it('if a fault leaves the process in a crash loop, whose restarts back off', { tags: 'slow' }, () => {
     const app = `if (fs.existsSync('/data/lock')) process.exit(1);
       fs.writeFileSync('/data/lock', ''), listen();`;
     function* nemesis(each: Nemesis) {
@@ -105,7 +105,7 @@ describe('a failure stays a violation', () => {
     ).toBeLessThan(20);
   });
 
-  it('if the error is a bug in the code', () => {
+  it('if the error is a bug in the code', { tags: 'slow' }, () => {
     expect(
       runApp('load().catch(() => null).then((text) => text.length).then(work);').violations,
     ).toMatchObject([crash]);
@@ -117,7 +117,7 @@ describe('a failure stays a violation', () => {
     ]);
   });
 
-  it('if only its own restart precedes it', () => {
+  it('if only its own restart precedes it', { tags: 'slow' }, () => {
     const app = `load().then(() => {
       if (!fs.existsSync('/data/lock')) return fs.writeFileSync('/data/lock', ''), work();
       fs.rmSync('/data/lock');

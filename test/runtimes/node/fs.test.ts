@@ -135,7 +135,7 @@ describe('asynchronous calls', () => {
     expect(run(body)).toEqual(['true']);
   });
 
-  it.each(['w', 'a'])('do not interleave two large writes (flag %s)', (flags) => {
+  it.each(['w', 'a'])('do not interleave two large writes (flag %s)', { tags: 'slow' }, (flags) => {
     const body = `const file = await fs.promises.open('/data/a', '${flags}');
       await Promise.all(['a', 'b'].map((letter) => file.write(letter.repeat(1e6))));
       console.log(fs.readFileSync('/data/a', 'utf8').match(/a+|b+/g).length);`;

@@ -121,12 +121,12 @@ it('the pure bindings work without a warning', () => {
   expect([lines, info.warnings]).toEqual([['true false true'], undefined]);
 });
 
-it("process.dlopen rejects a module without exports, like Node's", () => {
+it("process.dlopen rejects a module without exports, like Node's", { tags: 'slow' }, () => {
   const { violations } = simulated({ 'a.js': `process.dlopen({ exports: undefined }, '/x.node')` });
   expect(violations[0]?.message).toContain('Cannot convert undefined or null to object');
 });
 
-it('a route to the host throws an error that names it, and the run gets a warning', () => {
+it('a route to the host throws an error that names it, and the run gets a warning', { tags: 'slow' }, () => {
   const calls = {
     "process.binding('fs')": `process.binding('fs')`,
     'process.report.writeReport': 'process.report.writeReport()',

@@ -57,7 +57,7 @@ describe("a socket on a file descriptor does not depend on the host's descriptor
     "require('net').createServer().listen({ fd: 900 })",
     "new (require('net').Socket)({ fd: 900 })",
     "require('dgram').createSocket('udp4').bind({ fd: 900 })",
-  ])('%s is refused', (code) => {
+  ])('%s is refused', { tags: 'slow' }, (code) => {
     const { violations } = simulated({ 'a.js': code });
     expect(violations[0]).toMatchObject({
       id: 'process/fully-simulated',

@@ -107,6 +107,7 @@ describe('a call to an address where nothing listens', () => {
 
   it.each(['https://app.example.com', 'http://169.254.169.254', 'http://telemetry:4318'])(
     'is a warning for the outside host %s',
+    { tags: 'slow' },
     (url) => {
       const { violations, info } = call(handled('http://store:5432') + handled(url));
       expect([violations, info.warnings]).toMatchObject([[], [{ messageId: 'node/outside-host' }]]);

@@ -83,7 +83,7 @@ describe.each(sample(['wal', 'delete'], 2))('two processes with journal_mode = %
     expect({ lines, violations }).toEqual({ lines: ['40 ok'], violations: [] });
   });
 
-  it('exclude each other, until the holder of the lock is killed', () => {
+  it('exclude each other, until the holder of the lock is killed', { tags: 'slow' }, () => {
     const { lines, info } = simulated({
       'app.cjs': `${opening(pragma, 100)}
         const write = () => {
@@ -100,17 +100,21 @@ describe.each(sample(['wal', 'delete'], 2))('two processes with journal_mode = %
   });
 });
 
-it("reads another process's commit while a second connection holds the same read lock", () => {
-  const { lines } = simulated({
-    'app.cjs': `${opening('pragma journal_mode = wal')}
+it(
+  "reads another process's commit while a second connection holds the same read lock",
+  { tags: 'slow' },
+  () => {
+    const { lines } = simulated({
+      'app.cjs': `${opening('pragma journal_mode = wal')}
       if (process.send) db.exec('insert into t values (null, 0)'), process.exit();
       const other = new DatabaseSync('/data/app.db');
       count();
       other.exec('begin; select * from t');
       require('node:child_process').fork(__filename).on('exit', () => console.log(count()));`,
-  });
-  expect(lines).toEqual(['1']);
-});
+    });
+    expect(lines).toEqual(['1']);
+  },
+);
 
 it('waits for a lock in virtual time in a worker thread', { tags: 'long' }, () => {
   const { lines } = simulated({

@@ -167,7 +167,7 @@ it('a workload sees `over`, and can use `windDownMs` to finish', () => {
   expect(result).toMatchObject({ passed: true, summary: { operations: { ok: 1 } } });
 });
 
-it('the default nemesis leaves the processes of the clients alone', () => {
+it('the default nemesis leaves the processes of the clients alone', { tags: 'slow' }, () => {
   const { result, data } = runClients(
     `module.exports = async (client) => {
       client.log('start');
@@ -180,7 +180,7 @@ it('the default nemesis leaves the processes of the clients alone', () => {
   expect(data).toEqual([{}]);
 });
 
-it('it runs against etcd, in place of the built-in clients', () => {
+it('it runs against etcd, in place of the built-in clients', { tags: 'slow' }, () => {
   const { violations, data } = runClients(
     `module.exports = async (client) => client.log('version', await client.operation('version', () =>
       once(require('http').get('http://etcd:2379/version'), 'response').then(([r]) => r.statusCode)));`,
@@ -191,7 +191,7 @@ it('it runs against etcd, in place of the built-in clients', () => {
 });
 
 describe('a workload that tests nothing fails', () => {
-  it('if its operations always throw, with the error', () => {
+  it('if its operations always throw, with the error', { tags: 'slow' }, () => {
     const { violations } = runClients(`module.exports = async (client) => {
       for (;;) { await client.operation('a', async () => null.x); await client.sleep(1000); }
     };`);

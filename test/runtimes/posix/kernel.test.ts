@@ -196,18 +196,22 @@ describe('scheduling', () => {
     expect(Number(lines[0])).toBeLessThan(300);
   });
 
-  it('interleaves processes as the seed says, whatever ran in the same memory before', () => {
-    const engine = scriptedEngine({ race });
-    const runSeeds = () =>
-      Array.from({ length: 12 }, (_, seed) =>
-        runPrograms(engine, ['race'], { request: { seed: String(seed) } }),
-      );
-    const [first, second] = [runSeeds(), runSeeds()];
-    expect(second.map(({ trace }) => trace.digestText)).toEqual(first.map(({ trace }) => trace.digestText));
-    const totals = first.map(({ lines }) => Number(lines[0]));
-    expect(Math.min(...totals)).toBeLessThan(40);
-    expect(new Set(totals).size).toBeGreaterThan(1);
-  });
+  it(
+    'interleaves processes as the seed says, whatever ran in the same memory before',
+    { tags: 'slow' },
+    () => {
+      const engine = scriptedEngine({ race });
+      const runSeeds = () =>
+        Array.from({ length: 12 }, (_, seed) =>
+          runPrograms(engine, ['race'], { request: { seed: String(seed) } }),
+        );
+      const [first, second] = [runSeeds(), runSeeds()];
+      expect(second.map(({ trace }) => trace.digestText)).toEqual(first.map(({ trace }) => trace.digestText));
+      const totals = first.map(({ lines }) => Number(lines[0]));
+      expect(Math.min(...totals)).toBeLessThan(40);
+      expect(new Set(totals).size).toBeGreaterThan(1);
+    },
+  );
 
   it('reuses one instance for all runs, also if the program is still running at the end', () => {
     const engine = scriptedEngine({ main: (guest) => guest.sleep(1e9) });
@@ -215,7 +219,7 @@ describe('scheduling', () => {
     expect(engine.instances).toBe(1);
   });
 
-  it('tells a program when its saved call stack is large', () => {
+  it('tells a program when its saved call stack is large', { tags: 'slow' }, () => {
     const { lines } = run((guest) => {
       guest.print(guest.call('is_stack_low'));
       // Each result is a word in the saved stack of a script.

@@ -90,7 +90,7 @@ describe('the network', () => {
     return found < 0 ? found : guest.call('__syscall_connect', fd, addressOf(guest, guest.load(ip))) || fd;
   }
 
-  it('has backpressure', () => {
+  it('has backpressure', { tags: 'slow' }, () => {
     const size = 2 * tcpBufferBytes;
     const engine = scriptedEngine({
       server(guest) {

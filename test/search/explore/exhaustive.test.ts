@@ -90,7 +90,7 @@ describe('the bounded model', () => {
     ]);
   });
 
-  it('always matches the raft core applying the same actions in sequence', () => {
+  it('always matches the raft core applying the same actions in sequence', { tags: 'slow' }, () => {
     const random = new RandomStream('explore');
     for (let path = 0; path < 8; path++) {
       const voters = [1, 2, 3] as NodeId[];
@@ -133,7 +133,7 @@ describe('exhaustive search', () => {
     expect(explore(small)).toEqual(found);
   });
 
-  it('visits fewer states with symmetry reduction, with the same result', () => {
+  it('visits fewer states with symmetry reduction, with the same result', { tags: 'slow' }, () => {
     const all = explore({ ...small, symmetry: false });
     const folded = explore(small);
     expect(all.violation).toBe(null);
@@ -157,14 +157,18 @@ describe('exhaustive search', () => {
     });
   });
 
-  it('finds a shortest path to the injected bug: two leaders in one term, because a vote was not synced', () => {
-    const bugs = new Set<BugId>(['respond-before-fsync']);
-    const { violation, depth } = explore({ ...small, depth: 10, bugs });
-    expect(violation?.message).toMatch(/^election safety: n\d and n\d lead in term 2$/);
-    expect(violation?.path).toHaveLength(7);
-    expect(depth).toBe(6);
-    expect(violation?.path.filter((each) => each.includes('loses power'))).toHaveLength(1);
-    // Without a crash the bug has no effect.
-    expect(explore({ ...small, bugs, bounds: { ...bounds, crashes: 0 } }).violation).toBe(null);
-  });
+  it(
+    'finds a shortest path to the injected bug: two leaders in one term, because a vote was not synced',
+    { tags: 'slow' },
+    () => {
+      const bugs = new Set<BugId>(['respond-before-fsync']);
+      const { violation, depth } = explore({ ...small, depth: 10, bugs });
+      expect(violation?.message).toMatch(/^election safety: n\d and n\d lead in term 2$/);
+      expect(violation?.path).toHaveLength(7);
+      expect(depth).toBe(6);
+      expect(violation?.path.filter((each) => each.includes('loses power'))).toHaveLength(1);
+      // Without a crash the bug has no effect.
+      expect(explore({ ...small, bugs, bounds: { ...bounds, crashes: 0 } }).violation).toBe(null);
+    },
+  );
 });

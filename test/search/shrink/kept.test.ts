@@ -64,7 +64,7 @@ describe('a workload that expects no refusal', () => {
       'an invariant',
       () => ({ workload: logging, always: { fresh: ({ logs }) => logs('stale').length === 0 } }),
     ],
-  ])('keeps the write that is lost: %s', (_, fields) => {
+  ])('keeps the write that is lost: %s', { tags: 'slow' }, (_, fields) => {
     const given = { ...base, ...fields() };
     const { file, kept } = shrunk({ ...given, machines: { store: register(3) } });
     expect(file.info.summary.operations.ok).toBe(6);

@@ -28,22 +28,26 @@ const numbered = (client: number, numbers: readonly number[]) =>
   rangesOf(numbers.map((number) => ({ number, atNs: of(client)[number - 1]?.atNs ?? 0 })));
 
 describe('a client with a partial workload', () => {
-  it('performs the kept operations unchanged and at their original times, without affecting other clients', () => {
-    expect(of(1).length).toBeGreaterThan(20);
-    const kept = [2, 3, 7, 15, 16];
-    const load = [{ client: 1, operations: numbered(1, kept) }];
-    expect(load[0]?.operations).toHaveLength(3);
-    const left = callsOf(load, 1);
-    // A swap's expected value depends on earlier reads, so compare only the randomly drawn key and value.
-    const drawn = (calls: typeof left) =>
-      calls.map(({ description }) => description.replace(/, if it is .*/, ''));
-    expect(drawn(left)).toEqual(drawn(of(1).filter((_, i) => kept.includes(i + 1))));
-    // The kept operations form contiguous ranges. Only the first operation of each range starts at its
-    // original time.
-    expect(left[0]?.atNs).toBe(of(1)[1]?.atNs);
-    expect(left[2]?.atNs).toBe(of(1)[6]?.atNs);
-    expect(drawn(callsOf(load, 2))).toEqual(drawn(of(2)));
-  });
+  it(
+    'performs the kept operations unchanged and at their original times, without affecting other clients',
+    { tags: 'slow' },
+    () => {
+      expect(of(1).length).toBeGreaterThan(20);
+      const kept = [2, 3, 7, 15, 16];
+      const load = [{ client: 1, operations: numbered(1, kept) }];
+      expect(load[0]?.operations).toHaveLength(3);
+      const left = callsOf(load, 1);
+      // A swap's expected value depends on earlier reads, so compare only the randomly drawn key and value.
+      const drawn = (calls: typeof left) =>
+        calls.map(({ description }) => description.replace(/, if it is .*/, ''));
+      expect(drawn(left)).toEqual(drawn(of(1).filter((_, i) => kept.includes(i + 1))));
+      // The kept operations form contiguous ranges. Only the first operation of each range starts at its
+      // original time.
+      expect(left[0]?.atNs).toBe(of(1)[1]?.atNs);
+      expect(left[2]?.atNs).toBe(of(1)[6]?.atNs);
+      expect(drawn(callsOf(load, 2))).toEqual(drawn(of(2)));
+    },
+  );
 
   it('stops after the last kept operation', () => {
     const left = callsOf([{ client: 2, operations: numbered(2, [1, 2, 3]) }], 2);

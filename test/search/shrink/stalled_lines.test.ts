@@ -29,7 +29,7 @@ function shrinkNeeding(needed: readonly string[]) {
   return shrink({ scenario, seed: '1', faultSchedule }, { attempts: 500 });
 }
 
-it('finds the few lines that matter', () => {
+it('finds the few lines that matter', { tags: 'slow' }, () => {
   const needed = ['server.go:7', 'server.go:190', 'server.go:333'];
   expect(shrinkNeeding(needed).after.faultSchedule).toMatchObject([{ lines: needed }]);
 });

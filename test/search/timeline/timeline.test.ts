@@ -171,7 +171,7 @@ describe('a fork', () => {
   const atNs = 1500 * nsPerMs;
   const rests: readonly ForkContinuation[] = ['recorded', 'nemesis'];
 
-  it.each(rests)('without new faults equals the original run (%s)', (rest) => {
+  it.each(rests)('without new faults equals the original run (%s)', { tags: 'slow' }, (rest) => {
     for (const of of [request, asList]) {
       const file = forkRun(of, recorded, { atNs, rest, faultSchedule: [] });
       expect(file.info.digest).toBe(whole.info.digest);
@@ -183,6 +183,7 @@ describe('a fork', () => {
 
   it.each([...rests, 'nothing'] as const)(
     'begins as the run did, differs after, and replays (%s)',
+    { tags: 'slow' },
     (rest) => {
       const file = forkRun(request, recorded, { atNs, rest, faultSchedule: [change] });
       expect(file.info.faultSchedule).toContainEqual(change);

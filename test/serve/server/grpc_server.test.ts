@@ -81,7 +81,7 @@ async function started(isExtensive = false) {
 }
 
 describe('a gRPC call', () => {
-  it('receives its messages intact and in order, however the bytes are split', async () => {
+  it('receives its messages intact and in order, however the bytes are split', { tags: 'slow' }, async () => {
     const { open } = await started();
     const texts = fc.array(fc.stringMatching(/^[a-z]{0,9}$/), { maxLength: 5 });
     const chunkSizes = fc.infiniteStream(fc.integer({ min: 1, max: 12 }));

@@ -108,7 +108,7 @@ const none = undefined as never;
 const served = [...memberMethods(none, none, none), ...lockMethods(none, none)];
 
 describe('the .proto files', () => {
-  it('are generated from the schemas (DETCD_UPDATE=1 rewrites them)', () => {
+  it('are generated from the schemas (DETCD_UPDATE=1 rewrites them)', { tags: 'slow' }, () => {
     const methods = rpcsOfAll.map(({ grpcPath, request, response }): ProtoMethod => {
       const method = served.find(({ definition: { path } }) => path === grpcPath) as (typeof served)[0];
       const { requestStream, responseStream } = method.definition;

@@ -49,7 +49,7 @@ describe('a served member', () => {
     await detcd.end();
   });
 
-  it('serves gRPC, JSON and the v2 API on one port', async () => {
+  it('serves gRPC, JSON and the v2 API on one port', { tags: 'slow' }, async () => {
     await call(client, rpcs.put, { key: fromText('a'), value: fromText('1') });
     const found = await fetch(`${detcd.url}/v3/kv/range`, { method: 'POST', body: '{"key":"YQ=="}' });
     expect(await found.json()).toMatchObject({ kvs: [{ key: 'YQ==', value: 'MQ==' }] });

@@ -82,13 +82,13 @@ describe('a correct server passes', () => {
     ['with 429 after a while', 'response.writeHead(isLate ? 429 : 200).end()', ['http/rate-limited']],
     ['with an endless stream', "response.write('data: 1\\n\\n')", []],
     ['after 20 s', 'setTimeout(() => response.end(), 20_000)', []],
-  ])('if it responds %s', (_, handler, warnings) => {
+  ])('if it responds %s', { tags: 'slow' }, (_, handler, warnings) => {
     const info = infoOf(service(handler));
     expect(info.verdict).toMatchObject({ passed: true, violations: [] });
     expect(warningsOf(info)).toEqual(warnings);
   });
 
-  it("if its power loss leaves the clients' connections half-open", () => {
+  it("if its power loss leaves the clients' connections half-open", { tags: 'slow' }, () => {
     const info = infoOf(service(viaStore, { nemesis: powerLoss('api') }));
     expect(info.verdict).toMatchObject({ passed: true, violations: [] });
     expect(info.summary.operations.unknown).toBeGreaterThan(0);
@@ -100,14 +100,14 @@ describe('a correct server passes', () => {
     expect(warningsOf(info)).toEqual(['http/peer-down']);
   });
 
-  it('if it requires a header', () => {
+  it('if it requires a header', { tags: 'slow' }, () => {
     const handler = "response.writeHead(request.headers.authorization === 'Bearer a' ? 200 : 401).end()";
     expect(warningsOf(infoOf(service(handler, { headers: { Authorization: 'Bearer a' } })))).toEqual([]);
   });
 });
 
 describe('a violation', () => {
-  it('names the route that is no longer served, even on one machine of several', () => {
+  it('names the route that is no longer served, even on one machine of several', { tags: 'slow' }, () => {
     const handler =
       "response.writeHead(isLate && request.url === '/b' && process.env.HOSTNAME === 'api-2' ? 500 : 200).end()";
     expect(infoOf(service(handler, { paths: ['/a', '/b'], count: 2 })).verdict.violations).toMatchObject([
@@ -156,17 +156,21 @@ it.each([
   [507, 200, []],
   [500, 1900, []],
   [500, 200, ['http/serves-again']],
-])('a write that fails with %i from 1 s on, with a fault at %i ms, violates %j', (status, atMs, ids) => {
-  const openApi = join(project({ 'a.yaml': 'openapi: 3.0.0\npaths: { /a: { post: {} } }' }), 'a.yaml');
-  const info = infoOf(
-    service(`response.writeHead(isLate ? ${status} : 201).end()`, {
-      openApi,
-      *nemesis(nemesis) {
-        yield* nemesis.sleep(atMs);
-        nemesis.kill('store');
-      },
-    }),
-  );
-  expect(info.verdict.violations.map(({ id }) => id)).toEqual(ids);
-  expect(warningsOf(info)).toEqual(ids.length === 0 ? ['http/failing-write'] : []);
-});
+])(
+  'a write that fails with %i from 1 s on, with a fault at %i ms, violates %j',
+  { tags: 'slow' },
+  (status, atMs, ids) => {
+    const openApi = join(project({ 'a.yaml': 'openapi: 3.0.0\npaths: { /a: { post: {} } }' }), 'a.yaml');
+    const info = infoOf(
+      service(`response.writeHead(isLate ? ${status} : 201).end()`, {
+        openApi,
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(atMs);
+          nemesis.kill('store');
+        },
+      }),
+    );
+    expect(info.verdict.violations.map(({ id }) => id)).toEqual(ids);
+    expect(warningsOf(info)).toEqual(ids.length === 0 ? ['http/failing-write'] : []);
+  },
+);

@@ -115,7 +115,7 @@ describe('the consistent index', () => {
     expect(found(bench)).toEqual([2, 4, 1]);
   });
 
-  it('causes no write if it is already saved', () => {
+  it('causes no write if it is already saved', { tags: 'slow' }, () => {
     const { bench, index, backend } = opened();
     apply(backend, index, 1);
     backend.commit();

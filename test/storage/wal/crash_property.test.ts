@@ -93,7 +93,7 @@ class Run {
   }
 }
 
-it('recovers every acknowledged record and no unwritten one, after any crash', { tags: 'slow' }, () => {
+it('recovers every acknowledged record and no unwritten one, after any crash', () => {
   const seen = { lost: 0, cut: 0, segments: 0, vanished: 0 };
   fc.assert(
     fc.property(

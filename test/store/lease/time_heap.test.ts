@@ -18,7 +18,7 @@ function compare(a: Item, b: Item): number {
 }
 
 describe('time heap against a sorted list', () => {
-  it('gives the earliest first, equal times by id', () => {
+  it('gives the earliest first, equal times by id', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
         const heap = new TimeHeap();

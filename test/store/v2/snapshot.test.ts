@@ -81,7 +81,7 @@ describe('the v2 store in a snapshot', () => {
       expect(each.get('/a')).toContain(`"value":"a${'\ufffd'.repeat(5)}|`);
   });
 
-  it('a wrapped history keeps its ring buffer positions', () => {
+  it('a wrapped history keeps its ring buffer positions', { tags: 'slow' }, () => {
     const bench = new Bench();
     for (let i = 0; i < 1005; i++) bench.put('/a', `${i}`);
     expect(bench.saved()).toContain('"Size":1000,"Front":5,"Back":5,"Capacity":1000},"StartIndex":6');

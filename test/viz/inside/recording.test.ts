@@ -105,18 +105,22 @@ describe('cutting the power', () => {
 
   const steps = kinds.slice(0, kinds.indexOf('metaSynced') + 1).map((kind, index) => ({ kind, index }));
 
-  it.for(sample(steps, 3))('after $kind leaves exactly what that step showed on disk', ({ kind, index }) => {
-    const fork = cutAt(index, 'drop');
-    const { state, atNs } = leader.recording.steps[index] as MemberStep;
-    const crashIndex = kindsOf(fork).indexOf('crash');
-    expect(crashIndex).toBe(kind === 'request' ? index : index + 1);
-    expect(kindsOf(fork).slice(0, crashIndex)).toEqual(kinds.slice(0, crashIndex));
-    expect(first(fork, 'crash').atNs - atNs).toBeLessThanOrEqual(1);
-    const restarted = first(fork, 'readWal').state.memory;
-    const durable = state.wal.records.findLast(({ entry, isDurable }) => entry !== undefined && isDurable);
-    expect(restarted?.entries.at(-1)).toEqual(durable?.entry);
-    expect(restarted?.consistentIndex).toBe(state.database.consistentIndex);
-  });
+  it.for(sample(steps, 3))(
+    'after $kind leaves exactly what that step showed on disk',
+    { tags: 'slow' },
+    ({ kind, index }) => {
+      const fork = cutAt(index, 'drop');
+      const { state, atNs } = leader.recording.steps[index] as MemberStep;
+      const crashIndex = kindsOf(fork).indexOf('crash');
+      expect(crashIndex).toBe(kind === 'request' ? index : index + 1);
+      expect(kindsOf(fork).slice(0, crashIndex)).toEqual(kinds.slice(0, crashIndex));
+      expect(first(fork, 'crash').atNs - atNs).toBeLessThanOrEqual(1);
+      const restarted = first(fork, 'readWal').state.memory;
+      const durable = state.wal.records.findLast(({ entry, isDurable }) => entry !== undefined && isDurable);
+      expect(restarted?.entries.at(-1)).toEqual(durable?.entry);
+      expect(restarted?.consistentIndex).toBe(state.database.consistentIndex);
+    },
+  );
 
   const returns = /^The lost entry 18 returns from the new leader, n\d$/;
   const recoveries = [
@@ -129,6 +133,7 @@ describe('cutting the power', () => {
 
   it.for(sample(recoveries, ({ kind }) => kind === 'walWrite'))(
     'after $kind is followed by captions that say what became of the entry',
+    { tags: 'slow' },
     ({ kind, expected }) => {
       const request = withPowerLoss(leader, kinds.indexOf(kind), 'drop');
       const fork = recorded({ ...request, toNs: request.toNs - 2_000_000_000 });
@@ -143,7 +148,7 @@ describe('cutting the power', () => {
     },
   );
 
-  it('names all lost entries, although a recording has only the newest', () => {
+  it('names all lost entries, although a recording has only the newest', { tags: 'slow' }, () => {
     const step = first(cutAt(kinds.indexOf('walWrite'), 'drop'), 'readWal');
     const missing = [41, 42].map((index) => ({ index, term: 2, label: 'put x = 2' }));
     expect(captionOf({ ...step, change: { kind: 'readWal', missing } }, 1).title).toMatch(

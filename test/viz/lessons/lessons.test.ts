@@ -81,6 +81,7 @@ describe('lessons', () => {
 
   it.each(sample(short, (lesson) => lesson === election || lesson === leaseExpiry))(
     '$id holds at every step',
+    { tags: 'slow' },
     (lesson) => {
       checkLesson(lesson);
     },
@@ -107,7 +108,7 @@ describe('lessons', () => {
     );
   });
 
-  it('on watches distinguish a killed process from a silent machine crash', () => {
+  it('on watches distinguish a killed process from a silent machine crash', { tags: 'slow' }, () => {
     expect(textOf(watchResume)).toMatch(
       /process of n\d is killed.*Only \d+(?:\.\d+)? ms after.*whole machine dies.*after 2 s.*DialKeepAliveTime/,
     );

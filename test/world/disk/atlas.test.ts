@@ -72,29 +72,33 @@ describe('the fault atlas', () => {
     expect(atlas.exceeded).toBe(true);
   });
 
-  it('never allows the loss of an acknowledged entry, for all quorums of small clusters', () => {
-    const kinds = Object.keys(failureModeOfDamage) as DamageKind[];
-    const fault = fc.tuple(fc.constantFrom(...kinds), fc.integer({ min: 1, max: 6 }));
-    fc.assert(
-      fc.property(fc.integer({ min: 1, max: 6 }), fc.array(fault, { maxLength: 12 }), (count, faults) => {
-        const atlas = new Atlas(voters(count), 'recoverable');
-        for (const [kind, member] of faults) if (member <= count) atlas.damage(kind, [member]);
-        const modes = new Map(atlas.damaged().map((each) => [each.member, each.failureMode]));
-        const quorum = Math.floor(count / 2) + 1;
-        const subsets = Array.from({ length: 2 ** count }, (_, bits) =>
-          voters(count).filter((member) => (bits >> (member - 1)) & 1),
-        ).filter((members) => members.length === quorum);
-        const up = (member: number) => modes.get(member) !== 'stops';
-        expect(subsets.some((members) => members.every(up))).toBe(true);
-        // For any acknowledging quorum and any voting quorum, some voter still has the entry.
-        for (const acked of subsets) {
-          const holders = acked.filter((member) => !modes.has(member));
-          for (const voting of subsets.filter((members) => members.every(up))) {
-            expect(holders.some((member) => voting.includes(member))).toBe(true);
+  it(
+    'never allows the loss of an acknowledged entry, for all quorums of small clusters',
+    { tags: 'slow' },
+    () => {
+      const kinds = Object.keys(failureModeOfDamage) as DamageKind[];
+      const fault = fc.tuple(fc.constantFrom(...kinds), fc.integer({ min: 1, max: 6 }));
+      fc.assert(
+        fc.property(fc.integer({ min: 1, max: 6 }), fc.array(fault, { maxLength: 12 }), (count, faults) => {
+          const atlas = new Atlas(voters(count), 'recoverable');
+          for (const [kind, member] of faults) if (member <= count) atlas.damage(kind, [member]);
+          const modes = new Map(atlas.damaged().map((each) => [each.member, each.failureMode]));
+          const quorum = Math.floor(count / 2) + 1;
+          const subsets = Array.from({ length: 2 ** count }, (_, bits) =>
+            voters(count).filter((member) => (bits >> (member - 1)) & 1),
+          ).filter((members) => members.length === quorum);
+          const up = (member: number) => modes.get(member) !== 'stops';
+          expect(subsets.some((members) => members.every(up))).toBe(true);
+          // For any acknowledging quorum and any voting quorum, some voter still has the entry.
+          for (const acked of subsets) {
+            const holders = acked.filter((member) => !modes.has(member));
+            for (const voting of subsets.filter((members) => members.every(up))) {
+              expect(holders.some((member) => voting.includes(member))).toBe(true);
+            }
           }
-        }
-      }),
-      { numRuns: 200 },
-    );
-  });
+        }),
+        { numRuns: 200 },
+      );
+    },
+  );
 });
