@@ -2,7 +2,7 @@ import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { version } from '../../core/version.ts';
-import { root, sources } from './sources.ts';
+import { commentsOf, root, sources } from './sources.ts';
 
 /**
  * Matches a repository path in a document. NAME and leader_naps are placeholders for the reader's own files.
@@ -19,7 +19,7 @@ describe('repository hygiene', () => {
   });
 
   it('there are no unfinished markers, focused tests or suppressed type errors', () => {
-    const pattern = /\bTODO\b|\bFIXME\b|\bXXX\b|not implemented|\.only\(|@ts-ignore|@ts-nocheck|\bas any\b/;
+    const pattern = /\bTODO\b|\bFIXME\b|\bXXX\b|\.only\(|@ts-ignore|@ts-nocheck|\bas any\b/;
     const found = sources(/\.(ts|mjs)$/)
       .filter((source) => source.path !== 'test/tidy/hygiene.test.ts')
       .flatMap((source) =>
@@ -29,6 +29,16 @@ describe('repository hygiene', () => {
           .filter(([line]) => pattern.test(line))
           .map(([line, index]) => `${source.path}:${index + 1}: ${line.trim()}`),
       );
+    expect(found.join('\n')).toBe('');
+  });
+
+  // Code may contain these words, because the errors of other programs do.
+  it('no comment says "not implemented"', () => {
+    const marked = (text: string) => commentsOf(text).filter((each) => each.includes('not implemented'));
+    expect(marked(`f(/not implemented/, '// not implemented'); // not implemented`)).toHaveLength(1);
+    const found = sources(/\.(ts|mjs)$/)
+      .filter(({ path }) => path !== 'test/tidy/hygiene.test.ts')
+      .flatMap(({ path, text }) => marked(text).map((comment) => `${path}: ${comment}`));
     expect(found.join('\n')).toBe('');
   });
 

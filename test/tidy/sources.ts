@@ -47,6 +47,11 @@ function withoutComments(text: string): string {
   return text.replace(trivia, (match) => match.replace(/[^\n]/g, ' '));
 }
 
+/** Returns the comments in a source text. */
+export function commentsOf(text: string): string[] {
+  return text.match(trivia)?.filter((match) => match.startsWith('/')) ?? [];
+}
+
 const importPattern =
   /(?:^|\n)\s*(?:import|export)\s[^;]*?from\s+'([^']+)'|(?:^|\n)\s*import\s+'([^']+)'|import\('([^']+)'\)/g;
 

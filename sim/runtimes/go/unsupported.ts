@@ -35,19 +35,19 @@ const errorTexts: Readonly<Record<string, RegExp>> = {
   '/proc': /\/proc\b/,
   '/sys': /\/sys\/(?!unix)/,
 };
-const enosysText = /function not\simplemented/i;
+const enosysText = /function not implemented/i;
 
 /** The errors that reveal a missing feature although the program made no call that the simulator saw. */
 const symptoms: readonly (readonly [feature: string, text: RegExp])[] = [
   ['cgo', /CGO_ENABLED=0|requires cgo/],
-  ['plugins', /plugin: not\simplemented/],
+  ['plugins', /plugin: not implemented/],
   ['more than 4 GiB of memory', /^fatal error: (?:runtime: )?out of memory/],
   [
     'code for Linux that does not compile to WebAssembly',
-    /(?:not\simplemented|not supported|unsupported)(?: [a-z]+){0,3}:? "?(?:wasip1|wasm)\b/i,
+    /(?:not implemented|not supported|unsupported)(?: [a-z]+){0,3}:? "?(?:wasip1|wasm)\b/i,
   ],
   // A program's own message, in which other words come before these, must not match.
-  ['a system call', /(?:^|[:=] ?"?)function not\simplemented/i],
+  ['a system call', /(?:^|[:=] ?"?)function not implemented/i],
   [
     'a file of a Linux installation',
     /open \/(?:etc\/(?:resolv\.conf|hostname|passwd|group|services|os-release|machine-id)|dev\/shm|usr\/share\/zoneinfo)\S*: no such file/,
