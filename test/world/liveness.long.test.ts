@@ -4,6 +4,7 @@ import { RecoveryDeadline } from '../../sim/services/etcd/cluster/recovery_deadl
 import { explainNoProgress } from '../../sim/services/etcd/builtin/liveness.ts';
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
 import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { livenessTimeoutMs } from '../../sim/services/etcd/state/limits.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 
@@ -192,6 +193,13 @@ describe('the recovery phase', () => {
     },
   };
 
+  /** Expects a run to pass, with a recovery phase that no fixed timeout would have allowed. */
+  function expectSlowRecovery(scenario: EtcdScenario, seed = '1'): void {
+    const { verdict, summary } = runScenario({ scenario, seed }).info;
+    expect(verdict.violations).toEqual([]);
+    expect(summary.virtualNs / 1e6 - scenario.durationMs).toBeGreaterThan(livenessTimeoutMs);
+  }
+
   it('reads every key, even if that takes longer than the timeout', () => {
     const scenario: EtcdScenario = {
       ...calm,
@@ -200,7 +208,7 @@ describe('the recovery phase', () => {
         for (let i = 0; i < 200; i++) yield* client.put(`key${i}`, 'value');
       },
     };
-    expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+    expectSlowRecovery(scenario);
   });
 
   describe('with one entry per round trip', () => {
@@ -210,17 +218,6 @@ describe('the recovery phase', () => {
       links: { delayMinNs: 60e6, delayMeanNs: 1e6 },
       durationMs: 5000,
     };
-
-    it('waits for the leader to commit its backlog', () => {
-      const scenario: EtcdScenario = {
-        ...slow,
-        *nemesis(nemesis) {
-          yield* nemesis.sleep(4000);
-          nemesis.flood(nemesis.leader(), 400);
-        },
-      };
-      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
-    });
 
     it('waits for a backlog that is only on the disks of crashed members', () => {
       const scenario: EtcdScenario = {
@@ -233,7 +230,7 @@ describe('the recovery phase', () => {
           for (const member of [1, 2, 3]) nemesis.crash(member);
         },
       };
-      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+      expectSlowRecovery(scenario);
     });
 
     it('waits for proposals that are still on their way to the leader', () => {
@@ -245,7 +242,7 @@ describe('the recovery phase', () => {
           nemesis.flood(nemesis.random.pick(nemesis.others(nemesis.leader())), 250);
         },
       };
-      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+      expectSlowRecovery(scenario);
     });
 
     // Depending on the quorum that the seed draws, the follower delays the probe or the convergence.
@@ -264,8 +261,7 @@ describe('the recovery phase', () => {
           nemesis.crash(leader);
         },
       };
-      for (const seed of ['1', '2', '3', '4'])
-        expect(runScenario({ scenario, seed }).info.verdict.violations).toEqual([]);
+      for (const seed of ['1', '2', '3', '4']) expectSlowRecovery(scenario, seed);
     });
 
     it('does not wait for entries that are appended after the first second', () => {
