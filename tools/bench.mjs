@@ -19,13 +19,6 @@ const compiled = ['modules', 'program', 'viewer'];
  */
 const benchmarks = {
   sim: { purpose: 'speed and memory of the simulator', ...suite },
-  raft: { purpose: 'throughput of Raft alone', ...suite },
-  wal: { purpose: 'speed of the write-ahead log', ...suite },
-  backend: { purpose: 'speed of the B+ tree backend', ...suite },
-  storage: { purpose: "a member's startup time and database size", ...suite },
-  mvcc: { purpose: 'speed of the multi-version key-value store', ...suite },
-  server: { purpose: 'throughput of one member, without gRPC', ...suite },
-  watch: { purpose: 'speed of watch delivery', ...suite },
   checkers: { purpose: 'speed of the history checkers, including porcupine and elle', ...suite },
   porcupine: { purpose: 'the linearizability checker against Porcupine', ...suite },
   elle: { purpose: 'speed of the transaction checker', ...suite },

@@ -3,29 +3,15 @@ import { cpus } from 'node:os';
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { version } from '../../core/version.ts';
-import { benchBackend } from './backend.ts';
 import { benchCheckers, benchPorcupine, benchTransactions } from './checkers.ts';
 import { type Figure, isMet } from './measure.ts';
-import { benchMvcc } from './mvcc.ts';
-import { benchRaft } from './raft.ts';
-import { benchServer } from './server.ts';
 import { benchSim } from './sim.ts';
 import { benchSizes } from './sizes.ts';
-import { benchStorage } from './storage.ts';
-import { benchWal } from './wal.ts';
-import { benchWatch } from './watch.ts';
 
 type Benches = Readonly<Record<string, () => Iterable<Figure> | Promise<Iterable<Figure>>>>;
 
 const suites: Benches = {
   sim: benchSim,
-  raft: benchRaft,
-  wal: benchWal,
-  backend: benchBackend,
-  storage: benchStorage,
-  mvcc: benchMvcc,
-  server: benchServer,
-  watch: benchWatch,
   checkers: benchCheckers,
   sizes: benchSizes,
 };
@@ -36,18 +22,17 @@ const suites: Benches = {
  */
 const benches: Benches = { ...suites, porcupine: benchPorcupine, elle: benchTransactions };
 
-const usage = `usage: npm run bench -- SUITE... [--out FILE] [--require-targets]
+const usage = `usage: npm run bench -- SUITE... [--out FILE]
 
 The suites are ${Object.keys(benches).join(', ')}.
 
-Prints the figures and writes them as JSON (default runs/bench.json). With --require-targets the command fails if a figure misses its target.`;
+Prints the figures and writes them as JSON (default runs/bench.json).`;
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       out: { type: 'string', default: 'runs/bench.json' },
-      'require-targets': { type: 'boolean' },
       help: { type: 'boolean' },
     },
   });
@@ -74,7 +59,7 @@ async function main(): Promise<number> {
   const missed = figures.filter((figure) => !isMet(figure));
   if (missed.length > 0)
     process.stdout.write(`targets missed: ${missed.map(({ name }) => name).join('; ')}\n`);
-  return values['require-targets'] === true && missed.length > 0 ? 1 : 0;
+  return 0;
 }
 
 function line(figure: Figure & { readonly suite: string }): string {

@@ -12,18 +12,6 @@ export function isMet({ value, target, lower = false }: Figure): boolean {
   return target === undefined || (lower ? value <= target : value >= target);
 }
 
-/** Runs `work` `times` times after one warm-up and returns the fastest wall time in seconds. */
-export function fastestSeconds(times: number, work: () => void): number {
-  work();
-  let fastest = Infinity;
-  for (let i = 0; i < times; i++) {
-    const start = performance.now();
-    work();
-    fastest = Math.min(fastest, (performance.now() - start) / 1000);
-  }
-  return fastest;
-}
-
 /** CPU time of this process, including GC and JIT. Other processes affect it less than wall time. */
 export function cpuSecondsOf(work: () => void): number {
   const start = process.cpuUsage();

@@ -10,7 +10,7 @@ import { Backend, ConsistentIndex } from '../../core/storage/backend/backend.ts'
 import { Buckets } from '../../core/storage/backend/bucket_names.ts';
 import { MvccStore } from '../../core/store/mvcc/store.ts';
 import { V2Store } from '../../core/store/v2/store.ts';
-import { MemoryDisk } from '../bench/memory_disk.ts';
+import { MemoryDisk } from './memory_disk.ts';
 
 /** Summarizes the state on which two stores with the same log must agree: revisions, HashKV and digest. */
 export function stateText(store: MvccStore): string {
