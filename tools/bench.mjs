@@ -41,29 +41,9 @@ const benchmarks = {
     entry: 'dist/test/fleet/bench.js',
   },
   bugs: {
-    purpose: 'seeds until the default faults expose each buggy program',
+    purpose: 'runs and CPU time until a search finds each bug of a set, optionally against another commit',
     targets: ['program', 'report'],
-    entry: 'tools/bugs/main.mjs',
-  },
-  regressions: {
-    purpose: 'share of stored failures that survive harmless edits to each buggy program',
-    targets: ['program', 'report'],
-    entry: 'tools/bugs/regressions.mjs',
-  },
-  lab: {
-    purpose: "seeds until the lab's stages find each mutant of the reference solution",
-    targets: ['modules', 'quick-program'],
-    entry: 'dist/test/lab/bench.js',
-  },
-  hunt: {
-    purpose: "runs until a random search finds each of etcd's known bugs; updates the record",
-    targets: ['modules', 'program'],
-    entry: 'tools/hunt.mjs',
-  },
-  mutants: {
-    purpose: 'share of the mutants of core that a swarm finds',
-    targets: compiled,
-    entry: 'dist/test/mutants/main.js',
+    entry: 'dist/test/bench/bugs/main.js',
   },
   work: {
     purpose: 'noise-free counts of the work of fixed runs, against their record',
@@ -71,7 +51,7 @@ const benchmarks = {
     entry: 'tools/work_count/main.mjs',
   },
   verdict: {
-    purpose: 'time to a verdict, optionally against another commit',
+    purpose: 'time to a passing verdict, optionally against another commit',
     targets: ['program', 'report'],
     entry: 'tools/verdict/main.mjs',
   },

@@ -276,8 +276,11 @@ async function compile(source, outDir, rewrite = (code) => code) {
 }
 
 async function compileModules() {
+  // The scripts in `tools` are not compiled, so they are one level further from a module in `dist`.
+  const rewrite = (/** @type {string} */ code) =>
+    code.replaceAll(/(?<=from ")(?:\.\.\/)+tools\/.*\.mjs"/g, '../$&');
   for (const source of /** @type {Recipe} */ (targets.modules).sources)
-    await compile(source, `dist/${source}`);
+    await compile(source, `dist/${source}`, rewrite);
 }
 
 /** The fleet is a package of its own, so it imports detcd by name. */

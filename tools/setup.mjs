@@ -45,10 +45,12 @@ export function run(command, args, { okCodes = [0], ...options } = {}) {
  * @param {string} cwd
  */
 function npm(args, cwd) {
+  /** @type {import('node:child_process').StdioOptions} The caller's stdout may be JSON. */
+  const stdio = ['inherit', 2, 2];
   // npm sets npm_execpath for the scripts it runs; without it, npm is looked up on the PATH.
   const script = process.env.npm_execpath;
-  if (script?.endsWith('npm-cli.js')) run(process.execPath, [script, ...args], { cwd });
-  else run('npm', args, { cwd, shell: process.platform === 'win32' });
+  if (script?.endsWith('npm-cli.js')) run(process.execPath, [script, ...args], { cwd, stdio });
+  else run('npm', args, { cwd, stdio, shell: process.platform === 'win32' });
 }
 
 export function install(folder = root) {

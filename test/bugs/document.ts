@@ -16,7 +16,7 @@ export function bugsDocument(): string {
 }
 
 function intro(entries: readonly GalleryEntry[]): string {
-  const when = ` Last search: \`${hunted.command}\` at commit ${hunted.commits.join(', ')}, on ${hunted.date}.`;
+  const when = ` Last search: \`${hunted.command}\` at commit ${hunted.commit}, on ${hunted.date}.`;
   return `# Known bugs
 
 Real bugs of etcd, raft and bbolt that detcd can inject. Each is a flag that inverts one condition in the correct code. A script reproduces each with minimal faults, and a random search measures how many runs it takes to find the bug without the script. No checker reads the flags. This file is generated from the bugs'

@@ -1,6 +1,6 @@
 /**
  * Checks the explanations of etcd's known bugs against their traces: `explain` does that for every caller.
- * test/long/bug_benchmark.test.ts does the same for the programs of the benchmark.
+ * test/bugs/programs.long.test.ts does the same for the programs of the benchmark.
  */
 import { describe, expect, it } from 'vitest';
 import { injectedBugs } from '../../scenarios/bugs/registry.ts';

@@ -229,12 +229,11 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
     const { db, submitted, worker } = await fleetOf('mutants', folder);
     execFileSync(process.execPath, [
       join(root, 'tools/run.mjs'),
-      'test/mutants/main.ts',
-      'storage/wal',
+      'test/mutants/pack.ts',
+      '--only=storage/wal',
       '--sample=4',
       // One short run finds some of this sample's mutants, but not all.
-      '--seed=2',
-      '--pack',
+      '--sample-seed=2',
       join(folder, 'build'),
     ]);
     submitted('power-failure', '--duration=3s', '--seeds=1', '--build=build');

@@ -1,4 +1,4 @@
-/** A smaller version of `npm run bench -- lab`. */
+/** The lab passes correct solutions and finds the mutants. `npm run bench -- bugs lab` measures how soon. */
 import { expect, it } from 'vitest';
 import { stageNames } from '../../scenarios/lab/stages.ts';
 import { designs } from './designs.ts';

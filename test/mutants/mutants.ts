@@ -6,7 +6,7 @@
  * text replacements, each built into its own program.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
@@ -44,8 +44,8 @@ export interface SampledMutant extends Mutant {
 
 export const sourceOf = (file: string): string => readFileSync(join(root, file), 'utf8');
 
-export function byHand(): readonly Mutant[] {
-  return JSON.parse(sourceOf('test/mutants/by_hand.json')) as Mutant[];
+export function byHand(checkout = root): readonly Mutant[] {
+  return JSON.parse(readFileSync(join(checkout, 'test/mutants/by_hand.json'), 'utf8')) as Mutant[];
 }
 
 /** The mutators to use. The others change only strings or produce code that would not type-check. */
@@ -127,20 +127,29 @@ function switched(id: number, { original, mutated }: Mutant): string {
   return `(mutation.isOn(${id}) ? (${mutated}) : (${watched}))`;
 }
 
-/** Bundles runner.ts into `outDir`, passing each source file through `change`. Returns the program's path. */
+/**
+ * Bundles `entry`, a file of this directory, with the sources of `checkout`. It passes each source file
+ * through `change`, and returns the bundle's path.
+ */
 export async function buildProgram(
   outDir: string,
   change: (file: string, source: string) => string,
-  [ssr, name] = ['test/mutants/runner.ts', 'runner.mjs'],
+  { checkout = root, entry = 'library.ts', name = 'library.mjs' } = {},
 ): Promise<string> {
-  const { build } = await import('vite');
-  const transform = (source: string, id: string): string => change(id.slice(root.length), source);
+  const { build, normalizePath } = await import('vite');
+  const ssr = join(root, 'test/mutants', entry);
+  const resolveId = (path: string, importer = ''): string | null =>
+    join(importer) === ssr && path.startsWith('../')
+      ? normalizePath(join(checkout, 'test/mutants', path))
+      : null;
+  const transform = (source: string, id: string): string =>
+    change(normalizePath(relative(checkout, id)), source);
   const rolldownOptions = { treeshake: false, output: { entryFileNames: name, minify: false } };
   await build({
     root,
     configFile: false,
     logLevel: 'error',
-    plugins: [{ name: 'mutants', enforce: 'pre', transform }],
+    plugins: [{ name: 'mutants', enforce: 'pre', resolveId, transform }],
     ssr: { noExternal: true },
     build: { ssr, outDir, minify: false, rolldownOptions },
   });

@@ -11,7 +11,7 @@ export const counts = {
   surely: new Map<number, number>(),
 };
 
-const active = Number(process.env['DETCD_MUTANT'] ?? process.argv[2]);
+const active = Number(process.env['DETCD_MUTANT']);
 
 function count(counted: Map<number, number>, id: number): void {
   if (active < 0) counted.set(id, (counted.get(id) ?? 0) + 1);

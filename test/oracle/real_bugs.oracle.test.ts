@@ -1,13 +1,14 @@
 /** The confirmations of docs/concepts/real-bugs.md, which run on real Node. */
 import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
+import { install } from '../../tools/setup.mjs';
 import { hasEtcd } from '../etcd_process.ts';
 import { root } from '../tidy/sources.ts';
 
 const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
 
-// The benchmark installs its packages, even if it runs no seed.
-beforeAll(() => expect(node('tools/bugs/main.mjs', 'qos2', '--seeds', '0').status).toBe(0));
+beforeAll(() => install(join(root, 'tools/bugs')));
 
 it.for([
   ['etcd-watch', '1 5'],

@@ -78,9 +78,7 @@ npm run bench -- elle  # until transactions: .* ms
 npm run bench -- --help
 npm run bench -- real  # until s a run
 npm run bench -- page 1000  # until before the first round
-node tools/run.mjs test/serve/server/blocking.ts  # until 100,000 puts
-npm run bench -- mutants --sample 1 --seed 2 --runs 1 --tries 1
-npm run bench -- mutants --by-hand vote-ignores-log-length --runs 1`;
+node tools/run.mjs test/serve/server/blocking.ts  # until 100,000 puts`;
 
 /** A script that spends most of its time waiting, so it runs concurrently with the other scripts. */
 export const waitingScript = 'npm run bench -- fleet 2';
@@ -102,22 +100,25 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run translations': 'the long suite runs the same file',
   ...Object.fromEntries(realBugCommands),
   'node tools/bugs/empty_retry.mjs': 'test/oracle/real_bugs.oracle.test.ts runs it',
-  'npm run bench -- bugs': 'takes long, and test/long/bug_benchmark.test.ts runs its cases',
+  'npm run bench -- bugs': 'takes long, and test/bugs/programs.long.test.ts runs its cases',
   'npm run bench -- work --update REASON': 'rewrites the committed record',
   'npm run bench -- work --calibrate': 'takes minutes',
-  'npm run bench -- lab': 'takes minutes, and test/lab/solutions.long.test.ts runs its cases',
+  'npm run bench -- bugs lab': 'takes minutes, and test/lab/solutions.long.test.ts runs its cases',
   'npm run bench -- page experiments':
     'takes a minute, and test/browser/experiments.test.ts uses the controls',
   'npm run bench -- verdict --against REF':
-    'takes hours, and test/bench/verdict.test.ts tests how it measures',
-  'npm run bench -- regressions': 'takes half an hour',
+    'takes minutes, and test/bench/verdict.test.ts tests how it measures',
+  'npm run bench -- bugs stored': 'takes long, and test/bench/bugs/sets.long.test.ts runs a case',
+  'npm run bench -- bugs mutants': 'takes hours, and test/bench/bugs/sets.long.test.ts runs a case',
+  'npm run bench -- bugs random-mutants': 'takes long, and test/bench/bugs/sets.long.test.ts runs a case',
+  'npm run bench -- bugs SET --against REF': 'takes long, and test/bench/bugs/sets.long.test.ts runs a case',
   'npm run record -- NAME': 'rewrites a committed record',
   'npm run record -- all': 'rewrites the committed records, and takes hours',
   'npm run engines': 'takes minutes, and tools/test_full.mjs runs it',
   'npm run engines -- valkey': 'takes minutes, like `npm run engines`',
   'detcd swarm --etcd ../etcd --stop-on-failure': 'needs a checkout of etcd',
   'detcd swarm snapshot-storm --seeds 40 --etcd ../etcd': 'needs a checkout of etcd',
-  'npm run scoreboard':
+  'npm run bench -- bugs upstream':
     'builds twenty releases of etcd, and test/upstream/etcd.long.test.ts has some of its rows',
   'detcd view --host': 'test/cli/view.test.ts runs it',
   'npm run compatibility': 'tools/test_full.mjs runs it',
@@ -132,7 +133,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm pack': 'installed.ts runs it',
   'npm pack --workspace fleet': 'installed.ts packs all workspaces',
   'npm run fuzz -- large': 'the fuzz tier runs every target',
-  'npm run bench -- mutants --pack DIR': 'test/fleet/fleet.long.test.ts runs it',
+  'node tools/run.mjs test/mutants/pack.ts DIR': 'test/fleet/fleet.long.test.ts runs it',
   'npm install @vitest/coverage-v8@4': 'installed.ts installs it, with others',
   'npm run format': 'takes a minute, and `npm run lint` runs it with --check',
   'node --cpu-prof dist/bench/main.js sim': 'takes minutes before it prints anything',

@@ -2,7 +2,7 @@ import { compareStrings } from '../../core/base/bytes.ts';
 import { type BytesOnDemand, bytesOf, type Disk, type Token } from '../../core/ports.ts';
 import type { Backend } from '../../core/storage/backend/backend.ts';
 
-/** An in-memory disk whose syncs complete on `settle`, which keeps disk speed out of the results. */
+/** An in-memory disk whose syncs complete on `settle`. */
 export class MemoryDisk implements Disk {
   private readonly files = new Map<string, { bytes: Uint8Array; size: number }>();
   private done: Token[] = [];

@@ -17,7 +17,7 @@ import { root } from '../tidy/sources.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const pages = pagesWithRecords().map((path) => relative(root, path));
-const names = Object.keys(measurements);
+const names = Object.keys(measurements).filter((name) => measurements[name]?.module === undefined);
 
 it.each(pages)('%s shows its records', async (page) => {
   expect(read(page).replaceAll(recordBlock, ''), 'a malformed block').not.toMatch(/<!--.*record/);
@@ -31,14 +31,13 @@ it('each measurement has one record, and one block in the docs', () => {
   expect(recorded.toSorted()).toEqual(names.toSorted());
 });
 
-it.each(names)('the record of %s names a commit and the current command', (name) => {
+it.each(names)('the record of %s names a commit', (name) => {
   expect(readRecord(name), `commit the code, and run \`npm run record -- ${name}\``).toMatchObject({
-    command: measurements[name]?.command,
     commit: expect.stringMatching(/^[\da-f]{8,}$/),
   });
 });
 
-it.each(['known-bugs', 'compatibility', 'go-compatibility', 'upstream-scoreboard'])(
+it.each(['known-bugs', 'compatibility', 'go-compatibility'])(
   'the generated page %s comes from committed code',
   (name) => {
     const text = read(`docs/reference/${name}.md`);
@@ -54,14 +53,19 @@ it('an edited figure is replaced by the recorded one', async () => {
   expect(await withRecords(join(root, page), edited)).toBe(read(page));
 });
 
-it.each(names)('%s is not published if its benchmark was skipped', (name) => {
+// A command that prints JSON fails instead.
+const scraped = names.filter((name) => measurements[name]?.view === undefined);
+
+it.each(scraped)('%s is not published if its benchmark was skipped', (name) => {
   const output = ['skipped: a program is not installed'];
   expect(() => formatRecord(name, { ...readRecord(name), output })).toThrow('has nothing that matches');
 });
 
 it('a benchmark is not published if one of its rows was skipped', () => {
   const record = readRecord('runtimes');
-  const output = record.output.map((line) => line.replace(/^go .*/, 'go: skipped: Go is not installed'));
+  const output = (record.output ?? []).map((line) =>
+    line.replace(/^go .*/, 'go: skipped: Go is not installed'),
+  );
   expect(() => formatRecord('runtimes', { ...record, output })).toThrow('is incomplete: go: skipped');
 });
 

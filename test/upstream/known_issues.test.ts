@@ -24,7 +24,6 @@ import {
 import type { RunFacts } from '../../sim/services/etcd/workload/scenario.ts';
 import { knownFailuresSchema } from '../../sim/trace/known_failure.ts';
 import { createViolation, type Violation } from '../../sim/trace/violation.ts';
-import { documentPath, formatScoreboard, resultsPath } from '../../tools/scoreboard/document.mjs';
 import { rows } from '../../tools/scoreboard/rows.mjs';
 import { root } from '../tidy/sources.ts';
 
@@ -218,19 +217,11 @@ describe('the documents (DETCD_UPDATE=1 regenerates them)', () => {
     expectFile(filepath, await format(text, { ...(await resolveConfig(filepath)), filepath }));
   });
 
-  it(
-    'have the recorded scoreboard, whose releases agree with the known issues',
-    { tags: 'slow' },
-    async () => {
-      const results = JSON.parse(readFileSync(resultsPath, 'utf8')) as Parameters<typeof formatScoreboard>[0];
-      expect(new Set(Object.keys(results))).toEqual(new Set(rows.map(({ name }) => name)));
-      expectFile(documentPath, await formatScoreboard(results));
-      for (const { name, affected, fixed } of rows.filter(({ revert }) => revert === undefined)) {
-        const issue = knownIssues.find(({ id }) => id === `etcd-${Number.parseInt(name, 10)}`) as KnownIssue;
-        const has = (version: string | null): boolean =>
-          version !== null && affects(issue, releaseOf(version));
-        expect([name, has(affected), has(fixed)]).toEqual([name, true, false]);
-      }
-    },
-  );
+  it('have a scoreboard whose releases agree with the known issues', () => {
+    for (const { name, affected, fixed } of rows.filter(({ revert }) => revert === undefined)) {
+      const issue = knownIssues.find(({ id }) => id === `etcd-${Number.parseInt(name, 10)}`) as KnownIssue;
+      const has = (version: string | null): boolean => version !== null && affects(issue, releaseOf(version));
+      expect([name, has(affected), has(fixed)]).toEqual([name, true, false]);
+    }
+  });
 });

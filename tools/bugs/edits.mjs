@@ -1,4 +1,4 @@
-// The harmless edits of `npm run bench -- regressions`. Each takes the source of one program and returns it
+// The harmless edits of `npm run bench -- bugs stored`. Each takes the source of one program and returns it
 // changed, or unchanged if the edit does not apply. None of them fixes a bug, but most shift the whole run.
 
 /** The first line of the function that is the program of a `callback` case. */

@@ -6,6 +6,8 @@ const notCode = [
   '*.md',
   'docs',
   'tools/records/results',
+  'scenarios/bugs/hunted.ts',
+  'test/testdata/fault_schedules.jsonl',
   'tools/*/results.json',
   'tools/compatibility/applications.json',
 ];

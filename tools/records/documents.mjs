@@ -9,10 +9,13 @@ import { measurements } from './measurements.mjs';
  * @typedef {object} MeasurementRecord
  * @property {string} command
  * @property {string} commit
- * @property {string} date YYYY-MM-DD.
- * @property {string} node The version of Node.
- * @property {number} cores
- * @property {string[]} output The lines of the command's stdout.
+ * @property {string} [date] YYYY-MM-DD.
+ * @property {string} [node] The version of Node.
+ * @property {string} [go] The version of Go.
+ * @property {number} [cores]
+ * @property {string[]} [output] The lines of the command's stdout, unless that is JSON.
+ * @property {import('./bug_report.mjs').BugReport} [report] The command's JSON.
+ * @property {string} [note] How the record differs from the command's output.
  */
 
 /** Matches a generated block. Its group is the measurement's name. */
@@ -35,8 +38,13 @@ export function pagesWithRecords() {
     .filter((path) => path.endsWith('.md') && readFileSync(path, 'utf8').includes('<!-- record:'));
 }
 
-/** @param {string[]} cells */
-const tableRow = (cells) => `| ${cells.join(' | ')} |`;
+/** @param {import('./bug_report.mjs').Table} table */
+function formatTable([columns = [], ...rows]) {
+  const alignment = columns.map((_, at) =>
+    at > 0 && rows.some((row) => /^\d/.test(String(row[at]))) ? '-:' : '-',
+  );
+  return [columns, alignment, ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
+}
 
 /**
  * Returns the Markdown of a record. Throws if the output lacks the figures, or if a part of the benchmark was
@@ -44,8 +52,8 @@ const tableRow = (cells) => `| ${cells.join(' | ')} |`;
  * @param {string} name
  * @param {MeasurementRecord} record
  */
-export function formatRecord(name, { command, commit, date, node, cores, output }) {
-  const { table, lines = [] } = measurements[name] ?? {};
+export function formatRecord(name, { command, commit, date, node, go, cores, output = [], report }) {
+  const { table, lines = [], view } = measurements[name] ?? {};
   const text = output.join('\n');
   const skipped = output.find((line) => line.includes(': skipped: '));
   if (skipped !== undefined) throw new Error(`the output of \`${command}\` is incomplete: ${skipped}`);
@@ -56,16 +64,14 @@ export function formatRecord(name, { command, commit, date, node, cores, output 
       throw new Error(`the output of \`${command}\` has nothing that matches ${pattern}.`);
     return matches;
   };
-  const parts = [];
-  if (table !== undefined) {
-    const alignment = table.columns.map((_, at) => (at === 0 ? '-' : '-:'));
-    const rows = matchesOf(table.row).map((match) => match.slice(1));
-    parts.push([table.columns, alignment, ...rows].map(tableRow).join('\n'));
-  }
+  const parts = view === undefined || report === undefined ? [] : view(report);
+  if (table !== undefined)
+    parts.push([table.columns, ...matchesOf(table.row).map((match) => match.slice(1))]);
   const shown = lines.flatMap(matchesOf);
   if (shown.length > 0) parts.push(['```text', ...shown.map(([line]) => line), '```'].join('\n'));
-  parts.push(`_From \`${command}\` at commit ${commit}, on ${date}, with Node ${node} and ${cores} cores._`);
-  return parts.join('\n\n');
+  const machine = [node && `Node ${node}`, go, cores && `${cores} cores`].filter(Boolean).join(' and ');
+  parts.push(`_From \`${command}\` at commit ${commit}, ${date ? `on ${date}, ` : ''}with ${machine}._`);
+  return parts.map((part) => (typeof part === 'string' ? part : formatTable(part))).join('\n\n');
 }
 
 /**

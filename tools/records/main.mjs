@@ -1,11 +1,11 @@
 // `npm run record -- NAME...`: runs the commands of measurements.mjs, stores their output in results/, and
 // writes the figures into the docs.
-import { spawnSync } from 'node:child_process';
+import { execSync, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname } from 'node:path';
 import { build } from '../build_targets.mjs';
-import { fail, install, root } from '../setup.mjs';
+import { fail, install, root, run } from '../setup.mjs';
 import { measuredCommit } from './commit.mjs';
 import { measurements } from './measurements.mjs';
 
@@ -38,7 +38,9 @@ for (const name of names) {
   const commit = measuredCommit();
   if (commit === 'uncommitted') fail(`${name} is not measured. Commit or stash your changes first.`);
   await build('program', 'report');
-  const { command } = /** @type {import('./measurements.mjs').Measurement} */ (measurements[name]);
+  const { command, usesGo, module } = /** @type {import('./measurements.mjs').Measurement} */ (
+    measurements[name]
+  );
   process.stdout.write(`=== ${name}: ${command}\n`);
   const { status, stdout } = spawnSync(command, {
     cwd: root,
@@ -48,23 +50,27 @@ for (const name of names) {
     encoding: 'utf8',
     maxBuffer: Infinity,
   });
-  process.stdout.write(stdout);
+  const isJson = command.endsWith(' --json');
+  if (!isJson) process.stdout.write(stdout);
   if (status !== 0) fail(`${name} is not recorded, because its command has failed.`);
+  const text = stdout.replaceAll(root, '.').trimEnd();
   const record = {
     command,
     commit,
     date: new Date().toISOString().slice(0, 10),
     node: process.versions.node,
     cores: availableParallelism(),
-    output: stdout.replaceAll(root, '.').trimEnd().split('\n'),
+    ...(usesGo && { go: execSync('go env GOVERSION', { encoding: 'utf8' }).trim() }),
+    ...(isJson ? { report: JSON.parse(text) } : { output: text.split('\n') }),
   };
   try {
     formatRecord(name, record);
   } catch (error) {
     fail(`${name} is not recorded: ${/** @type {Error} */ (error).message}`);
   }
-  const path = recordPathOf(name);
+  const path = module?.path ?? recordPathOf(name);
   mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, await formatted(JSON.stringify(record, null, 2), path));
+  writeFileSync(path, await formatted(module?.source(record) ?? JSON.stringify(record), path));
+  if (module) run(module.update, [], { shell: true, env: { ...process.env, DETCD_UPDATE: '1' } });
 }
 for (const path of pagesWithRecords()) writeFileSync(path, await withRecords(path));

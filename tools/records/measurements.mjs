@@ -1,5 +1,7 @@
 // The measurements that the docs publish. A page shows one between the lines `<!-- record: NAME -->` and
 // `<!-- end of record -->`. `npm run record -- NAME` measures it again.
+import { firstFailures, mutantScores, scoreboard, seedsByCase } from './bug_report.mjs';
+import { huntedPath, huntedSource } from './hunted.mjs';
 
 /**
  * @typedef {object} Measurement
@@ -8,6 +10,11 @@
  *   group.
  * @property {RegExp[]} [lines] The matches in the output are shown as they are, after the table. Each pattern must
  *   match.
+ * @property {import('./bug_report.mjs').ReportView} [view] Shows the JSON of a command that ends in `--json`.
+ * @property {true} [usesGo] Whether the record names the version of Go.
+ * @property {{ path: string, source: typeof huntedSource, update: string }} [module] For a record that is a source
+ *   file, and has no block in the docs. `update` is the shell command that writes the files which derive from it,
+ *   given DETCD_UPDATE=1.
  */
 
 /**
@@ -26,11 +33,8 @@ function aligned(...columns) {
 /** @type {Record<string, Measurement>} */
 export const measurements = {
   'first-failure': {
-    command: 'npm run bench -- verdict programs known --lanes 2',
-    table: {
-      columns: ['Set', 'Bugs', 'Budget in CPU seconds', 'Found', 'Median CPU seconds'],
-      row: /^([A-Z]+) *$[^]*?^found of (\d+), in (\d+) CPU s each +(\d+)\nmedian.* (\S+)$/gm,
-    },
+    command: 'npm run bench -- bugs programs known --cpu 20 --twins 0 --jobs 2 --json',
+    view: firstFailures,
   },
   runtimes: {
     command: 'npm run bench -- verdict runtimes scaling',
@@ -69,14 +73,24 @@ export const measurements = {
     command: 'npm run bench -- fleet',
     lines: [/^\d+ workers: \S+ ms a batch/gm, /^waiting for .*/gm, /^\d+ bytes .*/gm],
   },
-  programs: {
-    command: 'npm run bench -- bugs --seeds 50',
-    table: { columns: ['Case', 'Seeds to the first failure'], row: /^(\w+\/\S+) +(\S+) /gm },
-    lines: [/^found \d.*/gm],
+  programs: { command: 'npm run bench -- bugs programs --warm --json', view: seedsByCase },
+  'known-bugs': {
+    command: 'npm run bench -- bugs known --warm --jobs 2 --json',
+    module: {
+      path: huntedPath,
+      source: huntedSource,
+      update:
+        'npx vitest run test/bugs/document.test.ts && npm run test:long -- test/bugs/found.long.test.ts',
+    },
+  },
+  scoreboard: {
+    command: 'npm run bench -- bugs upstream --cpu 600 --twins 10 --json',
+    view: scoreboard,
+    usesGo: true,
   },
   'random-mutants': {
-    command: 'npm run bench -- mutants --sample 150 --seed 7 --runs 150 --tries 10',
-    table: aligned('Directory', 'Found', 'Unseen', 'No difference', 'Never reached', 'Score'),
+    command: 'npm run bench -- bugs random-mutants --sample-seed 7 --jobs 2 --json',
+    view: mutantScores,
   },
   soak: {
     command: 'npx detcd swarm --seeds 5000 --from 940001',

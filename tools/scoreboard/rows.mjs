@@ -2,7 +2,7 @@
 
 /**
  * @typedef {object} Row
- * @property {string} name The key in results.json: the number of etcd's issue, with a suffix if it has two rows.
+ * @property {string} name The number of etcd's issue, with a suffix if it has two rows.
  * @property {string} title
  * @property {string} affected The last release that has the bug, on the branch that is tested.
  * @property {string | null} fixed The first release that has the fix, or null if there is none.

@@ -1,0 +1,43 @@
+/**
+ * The process that simulates for a `SimulatorProcess`. It loads nothing but the library that its argument
+ * names, and uses only the public API, so it can also measure another commit.
+ */
+import { pathToFileURL } from 'node:url';
+import type * as Library from '../../../sim/api/library.ts';
+import type { Inspection, PlannedRun } from './case.ts';
+
+export type ChildRequest =
+  { readonly run: PlannedRun & { readonly file?: string } } | { readonly inspect: Inspection };
+
+export interface ChildResponse {
+  /** The CPU time of all threads since the previous response. */
+  readonly cpuSeconds: number;
+  readonly result?: Pick<Library.Run, 'passed' | 'violations' | 'checks'>;
+  readonly steps?: readonly string[];
+  readonly error?: { readonly name: string; readonly message: string };
+}
+
+const load = (path: string) => import(pathToFileURL(path).href);
+let lastRun: Library.Run;
+let lastUsage: NodeJS.CpuUsage | undefined;
+
+async function handle(request: ChildRequest): Promise<Partial<ChildResponse>> {
+  const library: typeof Library = await load(process.argv[2] as string);
+  if ('run' in request) {
+    const { file, scenario, ...options } = request.run;
+    lastRun = library.run(file === undefined ? scenario : (await load(file)).default, options);
+    return { result: lastRun };
+  }
+  const { save, shrink } = request.inspect;
+  if (save !== undefined) lastRun.save(save);
+  return shrink === true ? { steps: library.shrink(lastRun, { attempts: 200 }).steps } : {};
+}
+
+async function respond(request: ChildRequest): Promise<void> {
+  const response = await handle(request).catch(({ name, message }: Error) => ({ error: { name, message } }));
+  const { user, system } = process.cpuUsage(lastUsage);
+  lastUsage = process.cpuUsage();
+  process.send?.({ ...response, cpuSeconds: (user + system) / 1e6 } satisfies ChildResponse);
+}
+
+process.on('message', (request: ChildRequest) => void respond(request));

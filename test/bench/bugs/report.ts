@@ -1,0 +1,56 @@
+/** Summarizes and formats the results of searches. */
+import type { CaseResult, SetResult } from '../../../tools/records/bug_report.mjs';
+
+const isFound = ({ outcome }: CaseResult): boolean => outcome === 'found';
+
+export function summarize(set: Pick<SetResult, 'name' | 'seeds' | 'cpu'>, cases: CaseResult[]): SetResult {
+  const times = cases
+    .filter(isFound)
+    .map(({ cpuSeconds }) => cpuSeconds)
+    .sort((a, b) => a - b);
+  // The missed bugs would follow the end of `times`.
+  const [lower = 0, upper] = [times[(cases.length - 1) >> 1], times[cases.length >> 1]];
+  return {
+    ...set,
+    found: times.length,
+    medianCpuSeconds: upper === undefined ? null : (lower + upper) / 2,
+    cases,
+  };
+}
+
+/** Returns the bugs that `before` found from some first seed, and `now` from none, as `SET/NAME`. */
+export function lostBugs(before: readonly SetResult[], now: readonly SetResult[]): string[] {
+  const foundIn = (sets: readonly SetResult[]) =>
+    new Set(sets.flatMap((set) => set.cases.filter(isFound).map(({ name }) => `${set.name}/${name}`)));
+  const kept = foundIn(now);
+  return [...foundIn(before)].filter((name) => !kept.has(name));
+}
+
+const formatRow = (label: string, outcome: string, ...cells: (string | number)[]): string =>
+  `${outcome.padEnd(13)}${cells.map((cell) => String(cell).padStart(8)).join('')}  ${label}`;
+
+export const formatHeading = (set: string): string =>
+  formatRow(`case of ${set}`, 'outcome', 'from', 'runs', 'CPU s', 'twin ok');
+
+export function formatCase(label: string, result: CaseResult): string {
+  const { outcome, from, runs, cpuSeconds, twinRuns, failure, falsePositives, rate } = result;
+  const kinds = { 'FALSE POSITIVE': falsePositives, 'not the expected bug': result.otherFailures };
+  const details = [
+    result.error,
+    failure && `${failure.id} in ${failure.scenario ?? 'the run'} with seed ${failure.seed}`,
+    rate && `${rate.failingRuns} of ${rate.runs} runs show the bug`,
+    ...(result.shrunkSteps ?? []),
+    ...Object.entries(kinds).flatMap(([kind, failures]) =>
+      failures.slice(0, 3).map(({ seed, id, message }) => `${kind}, seed ${seed}: ${id}: ${message}`),
+    ),
+  ];
+  const twin = `${twinRuns - falsePositives.length}/${twinRuns}`;
+  const row = formatRow(label, outcome, from, runs, cpuSeconds.toFixed(1), twin);
+  return [row, ...details.filter(Boolean)].join('\n      ');
+}
+
+export function formatTotals({ found, cases, medianCpuSeconds }: SetResult): string {
+  const median = medianCpuSeconds === null ? '' : `, in a median of ${medianCpuSeconds.toFixed(1)} CPU s`;
+  const falsePositives = cases.flatMap((each) => each.falsePositives).length;
+  return `found ${found} of ${cases.length}${median}; false positives: ${falsePositives}`;
+}

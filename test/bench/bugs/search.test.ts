@@ -1,0 +1,97 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { Variant } from './case.ts';
+import { lostBugs, summarize } from './report.ts';
+import { emptyResult, search, type SearchOptions } from './search.ts';
+import { SimulatorProcess } from './simulator_process.ts';
+
+/** Returns a variant that takes a CPU second for each run, and fails in these seeds. */
+const failingIn =
+  (ids: Record<number, string>): Variant =>
+  ({ seed }) =>
+    Promise.resolve({
+      cpuSeconds: 1,
+      failures: ids[seed] === undefined ? [] : [{ id: ids[seed], message: '' }],
+    });
+
+describe('a search', () => {
+  it.each<[string, Partial<SearchOptions>, object]>([
+    [
+      'stops at the expected failure',
+      {},
+      { outcome: 'found', runs: 4, cpuSeconds: 4, failure: { seed: 4 }, otherFailures: [{ seed: 2 }] },
+    ],
+    ['starts at the first seed', { from: 5 }, { runs: 2, failure: { seed: 6 } }],
+    ['keeps its budget of runs', { seeds: 3 }, { outcome: 'missed', runs: 3, failure: null }],
+    ['ignores a failure after its CPU budget', { seeds: null, cpu: 3.5 }, { outcome: 'missed', runs: 3 }],
+    ['counts all failures for a rate', { rate: true }, { runs: 4, rate: { runs: 9, failingRuns: 2 } }],
+    [
+      'gives the twin the failing seed, and then the first ones',
+      { twins: 3 },
+      { twinRuns: 3, falsePositives: [{ seed: 4 }, { seed: 2 }] },
+    ],
+    [
+      'can run only the twin',
+      { seeds: 0, twins: 3 },
+      { runs: 0, falsePositives: [{ seed: 2 }, { seed: 3 }] },
+    ],
+  ])('%s', async (_, options, expected) => {
+    const result = await search(
+      {
+        buggy: failingIn({ 2: 'other', 4: 'bug', 6: 'bug' }),
+        fixed: failingIn({ 2: 'other', 3: 'other', 4: 'bug' }),
+        isExpected: ({ id }) => id === 'bug',
+      },
+      { from: 1, seeds: 9, cpu: null, twins: 0, ...options },
+    );
+    expect(result).toMatchObject(expected);
+  });
+});
+
+describe('a report', () => {
+  /** A case without CPU seconds was missed. */
+  const setOf = (...cases: [name: string, cpuSeconds?: number][]) =>
+    summarize(
+      { name: 'set', seeds: 1, cpu: null },
+      cases.map(([name, cpuSeconds]) => ({
+        ...emptyResult(),
+        name,
+        from: 1,
+        ...(cpuSeconds && { outcome: 'found', cpuSeconds }),
+      })),
+    );
+
+  it('counts a missed bug as infinitely slow', () => {
+    expect(setOf(['a'], ['b', 10], ['c', 1], ['d', 2])).toMatchObject({ found: 3, medianCpuSeconds: 6 });
+    expect(setOf(['a'], ['b', 1]).medianCpuSeconds).toBeNull();
+  });
+
+  it('calls a bug lost if no first seed finds it any more', () => {
+    const [before, now] = [setOf(['a', 1], ['b', 1], ['c']), setOf(['a'], ['a', 1], ['b'], ['c'])];
+    expect(lostBugs([before], [now])).toEqual(['set/b']);
+  });
+});
+
+it('a crash, an endless loop and a missing verdict fail only their own run', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'detcd-library-'));
+  const library = join(folder, 'library.mjs');
+  writeFileSync(
+    library,
+    'export const run = (code) => ({ passed: eval(code), violations: [], checks: [] });',
+  );
+  const simulator = new SimulatorProcess();
+  onTestFinished(() => {
+    simulator.stop();
+    rmSync(folder, { recursive: true });
+  });
+  const failureOf = async (scenario: string, runMsMax = Infinity) =>
+    (await simulator.variantOf('.', { library, runMsMax })({ scenario, seed: 1 })).failures[0]?.id;
+  expect(await failureOf('process.exit()')).toBe('run/no-exception');
+  expect(await failureOf('null.field')).toBe('run/no-exception');
+  expect(await failureOf('for (;;);', 50)).toBe('run/terminates');
+  expect(await failureOf('false')).toBe('inconclusive');
+  expect(await failureOf('true')).toBeUndefined();
+  await expect(failureOf('throw { name: "UsageError", message: "no Go" }')).rejects.toThrow('no Go');
+});

@@ -1,0 +1,69 @@
+/** The search for one bug, and the check of its twin. */
+import type { FailedRun, RunFailure, SearchResult } from '../../../tools/records/bug_report.mjs';
+import type { Bug, Inspection, PlannedRun } from './case.ts';
+
+/** The help in main.ts describes the options. A null budget is unlimited. */
+export interface SearchOptions extends Inspection {
+  readonly from: number;
+  readonly seeds: number | null;
+  readonly cpu: number | null;
+  readonly twins: number;
+  readonly rate?: boolean;
+}
+
+const failedRun = (run: PlannedRun, { id, message }: RunFailure): FailedRun => ({ ...run, id, message });
+
+/** Returns the result of a search that has made no run. */
+export function emptyResult(): SearchResult {
+  return {
+    outcome: 'missed',
+    runs: 0,
+    cpuSeconds: 0,
+    wallMs: 0,
+    failure: null,
+    otherFailures: [],
+    twinRuns: 0,
+    falsePositives: [],
+  };
+}
+
+/** Runs the buggy variant until it shows the bug or a budget is spent, and then runs the twin. */
+export async function search(bug: Bug, options: SearchOptions): Promise<SearchResult> {
+  const { from, seeds, cpu, twins, rate = false } = options;
+  const { plan = (index) => ({ seed: from + index }) } = bug;
+  const result = emptyResult();
+  const startMs = performance.now();
+  let [runs, failingRuns, cpuSeconds] = [0, 0, 0];
+  while (runs !== seeds && (rate || failingRuns === 0)) {
+    const run = plan(runs);
+    if (run === undefined) break;
+    const outcome = await bug.buggy(run);
+    cpuSeconds += outcome.cpuSeconds;
+    if (cpu !== null && cpuSeconds > cpu) break;
+    runs++;
+    const expected = outcome.failures.find((failure) => bug.isExpected(failure, outcome));
+    if (expected !== undefined) failingRuns++;
+    else if (outcome.failures[0] !== undefined)
+      result.otherFailures.push(failedRun(run, outcome.failures[0]));
+    if (result.failure !== null) continue;
+    result.runs = runs;
+    result.cpuSeconds = Number(cpuSeconds.toFixed(2));
+    result.wallMs = Math.round(performance.now() - startMs);
+    if (expected === undefined) continue;
+    result.failure = failedRun(run, expected);
+    const steps = await outcome.inspect?.(options);
+    if (steps !== undefined) result.shrunkSteps = steps;
+  }
+  result.outcome = result.failure === null ? (bug.explainMiss?.() ?? 'missed') : 'found';
+  if (rate) result.rate = { runs, failingRuns };
+
+  // The failing run comes first: if the twin fails in it too, the failure was not due to the bug.
+  const indexes = new Set([result.failure === null ? 0 : result.runs - 1, ...Array(twins).keys()]);
+  for (const run of [...indexes].slice(0, twins).map(plan)) {
+    if (run === undefined || bug.fixed === undefined) break;
+    const [failure] = (await bug.fixed(run)).failures;
+    result.twinRuns++;
+    if (failure !== undefined) result.falsePositives.push(failedRun(run, failure));
+  }
+  return result;
+}

@@ -1,0 +1,46 @@
+/** `npm run bench -- bugs`, on a cheap case of each set but `upstream`, which downloads etcd. */
+import { expect, it } from 'vitest';
+import { reportOf, runDriver } from './run_driver.ts';
+
+it.each([
+  'scripted/no-drain',
+  'stored/wall-clock-ids/request',
+  'stored/wall-clock-ids/exported',
+  'known/rename-not-synced',
+  'mutants/vote-ignores-log-length',
+  'lab/candidate-timer',
+])('%s is found, and its twin passes', (name) => {
+  expect(reportOf(name).sets).toMatchObject([
+    { cases: [{ outcome: 'found', twinRuns: 1, falsePositives: [] }] },
+  ]);
+});
+
+it('each random mutant is found, or has a reason why not', () => {
+  const outcome = expect.toBeOneOf(['found', 'unseen', 'no difference', 'never reached']);
+  const { sets } = reportOf('random-mutants/storage/snap', '--sample=2', '--seeds=1');
+  expect(sets).toMatchObject([{ cases: [{ outcome }, { outcome }] }]);
+});
+
+it('a program is searched from each first seed, in both checkouts', () => {
+  const cases = [1, 101].map((from) => ({ from, outcome: 'found', shrunkSteps: expect.any(Array) }));
+  expect(reportOf('wall-clock-ids', '--from=1,101', '--against=.', '--shrink', '--warm')).toMatchObject({
+    sets: [{ name: 'programs', cases }],
+    against: { sets: [{ cases }], lost: [] },
+  });
+});
+
+it('a missed bug does not fail the command, but a case that cannot run does', () => {
+  expect(runDriver('known/rename-not-synced', '--seeds=0', '--twins=0').status).toBe(0);
+  expect(runDriver('known/rename-not-synced', '--save=package.json').status).toBe(1);
+});
+
+it.each([
+  ['--fast', "unknown option '--fast'"],
+  ['--from=1,x', '--from: expected a whole number'],
+  ['known/X1', 'no case of known matches "X1"'],
+  ['(', '"(" is not a regular expression'],
+])('%s is refused without a stack trace', (argument, problem) => {
+  const { status, stderr } = runDriver(argument);
+  expect([status, stderr]).toEqual([2, expect.stringContaining(problem)]);
+  expect(stderr).not.toMatch(/^\s+at /m);
+});

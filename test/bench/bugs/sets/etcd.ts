@@ -1,0 +1,55 @@
+/** The bugs that etcd really had. */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { isCaught, scenariosToSearch } from '../../../../scenarios/bugs/hunt.ts';
+import { injectedBugs } from '../../../../scenarios/bugs/registry.ts';
+import type * as Library from '../../../../sim/api/library.ts';
+import { writeCheckout } from '../../../../tools/scoreboard/checkout.mjs';
+import { rows } from '../../../../tools/scoreboard/rows.mjs';
+import { newPath } from '../../../../tools/verdict/measure.mjs';
+import { type BugCase, type BugSet, inTurn, isViolation } from '../case.ts';
+
+export const known: BugSet = {
+  description: "the bugs that detcd's etcd can inject, in the scenarios that suit each",
+  seeds: 150,
+  cases: () =>
+    injectedBugs.flatMap(({ script, ...bug }): BugCase | [] => {
+      if (script === null) return [];
+      return {
+        name: bug.id,
+        prepare: ({ from, simulate }) => ({
+          buggy: simulate({ bugs: [bug.id], runMsMax: 120_000 }),
+          fixed: simulate({}),
+          isExpected: ({ id }) => isCaught(bug, [id]),
+          plan: inTurn(scenariosToSearch(script), from),
+        }),
+      };
+    }),
+};
+
+export const upstream: BugSet = {
+  description: "etcd's track record, on its own releases; needs Go",
+  seeds: 100,
+  cases: () =>
+    rows.map(({ name, affected, fixed, scenario, messageId, revert }) => ({
+      name,
+      async prepare({ checkout, from, simulate }) {
+        const issue = `etcd-${Number.parseInt(name, 10)}`;
+        const [version, bugs] = revert === undefined ? [affected, [issue]] : [newPath(), []];
+        if (revert !== undefined) writeCheckout(affected, revert, version);
+        const { etcd }: typeof Library = await import(
+          pathToFileURL(join(checkout, 'dist/program/library.js')).href
+        );
+        for (const each of [version, fixed ?? version]) etcd({ version: each }).prepare?.();
+        return {
+          buggy: simulate({ etcd: version, bugs }),
+          ...(fixed !== null && { fixed: simulate({ etcd: fixed, bugs }) }),
+          isExpected: (failure) =>
+            isViolation(failure) &&
+            (revert !== undefined || failure.cause?.['issue'] === issue) &&
+            (messageId === undefined || failure.messageId === messageId),
+          plan: inTurn([scenario], from),
+        };
+      },
+    })),
+};

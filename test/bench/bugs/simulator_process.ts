@@ -1,0 +1,89 @@
+import { type ChildProcess, fork } from 'node:child_process';
+import { join } from 'node:path';
+import { setActiveTimeout } from '../../../sim/pool/worker_pool.ts';
+import { root } from '../../../tools/setup.mjs';
+import { endingAtExit } from '../../../tools/verdict/measure.mjs';
+import type { Inspection, RunOutcome, Simulation, Variant } from './case.ts';
+import type { ChildRequest, ChildResponse } from './child.ts';
+
+/**
+ * Runs variants in a child process, one run at a time. That isolates their CPU time, and a mutant's crash or
+ * endless loop. The process starts on demand, and again whenever the library or the mutant changes.
+ */
+export class SimulatorProcess {
+  private current: { readonly key: string; readonly child: ChildProcess } | undefined;
+
+  variantOf(checkout: string, simulation: Simulation): Variant {
+    const {
+      library = join(checkout, 'dist/program/library.js'),
+      mutant,
+      runMsMax = 600_000,
+      ...options
+    } = simulation;
+    const isMutated = simulation.library !== undefined;
+    // A mutant may allocate without end.
+    const execArgv = isMutated ? ['--max-old-space-size=1500'] : [];
+    return async (run) => {
+      const child = this.start(checkout, library, execArgv, mutant);
+      const response = await this.request(child, { run: { ...options, ...run } }, runMsMax);
+      const { cpuSeconds, result, error } = response;
+      if (error?.name === 'UsageError') throw new Error(error.message);
+      const inspect = async (inspection: Inspection) => {
+        const inspected = await this.request(child, { inspect: inspection }, Infinity);
+        if (inspected.error !== undefined) throw new Error(inspected.error.message);
+        return inspected.steps;
+      };
+      const canInspect = result !== undefined && !isMutated;
+      return { failures: failuresOf(response), cpuSeconds, result, ...(canInspect && { inspect }) };
+    };
+  }
+
+  stop(): void {
+    this.current?.child.kill('SIGKILL');
+    this.current = undefined;
+  }
+
+  private start(cwd: string, library: string, execArgv: string[], mutant?: number): ChildProcess {
+    const key = `${mutant} ${library}`;
+    if (this.current?.key === key && this.current.child.connected) return this.current.child;
+    this.stop();
+    const child = fork(join(root, 'dist/test/bench/bugs/child.js'), [library], {
+      cwd,
+      env: { ...process.env, DETCD_MUTANT: String(mutant ?? -1) },
+      execArgv,
+      stdio: 'ignore',
+    });
+    this.current = { key, child: endingAtExit(child) };
+    return child;
+  }
+
+  private request(child: ChildProcess, request: ChildRequest, msMax: number): Promise<ChildResponse> {
+    const startMs = performance.now();
+    return new Promise((resolve) => {
+      const end = (response: ChildResponse): void => {
+        cancelTimeout();
+        child.off('message', end).off('exit', onExit);
+        resolve(response);
+      };
+      // A lost process cannot report its CPU time, so its wall time counts.
+      const lose = (name: string, message: string): void => {
+        this.stop();
+        end({ error: { name, message }, cpuSeconds: (performance.now() - startMs) / 1000 });
+      };
+      const onExit = (): void =>
+        lose('Error', `the process ended with ${child.signalCode ?? child.exitCode}`);
+      const cancelTimeout = setActiveTimeout(msMax, () => lose('TimeoutError', `no result in ${msMax} ms`));
+      child.on('message', end).on('exit', onExit).send(request);
+    });
+  }
+}
+
+function failuresOf({ result, error }: ChildResponse): RunOutcome['failures'] {
+  if (result === undefined) {
+    const id = error?.name === 'TimeoutError' ? 'run/terminates' : 'run/no-exception';
+    return [{ id, message: error?.message ?? '' }];
+  }
+  if (result.passed || result.violations.length > 0) return result.violations;
+  const undecided = result.checks.find(({ status }) => status === 'unknown');
+  return [{ id: 'inconclusive', message: undecided?.detail?.message ?? '' }];
+}

@@ -1,0 +1,104 @@
+// The JSON of `npm run bench -- bugs`, and the tables that the docs make of it.
+import { rows } from '../scoreboard/rows.mjs';
+
+/**
+ * @typedef {object} BugReport
+ * @property {SetResult[]} sets One for each argument of the command.
+ * @property {{ ref: string, sets: SetResult[], lost: string[] }} [against] The results of `--against`, and the
+ *   bugs that only it has found.
+ *
+ * @typedef {object} SetResult
+ * @property {string} name
+ * @property {number | null} seeds The budget of each search in runs, or null if it had none.
+ * @property {number | null} cpu The same in CPU seconds.
+ * @property {number} found
+ * @property {number | null} medianCpuSeconds A missed bug counts as infinitely slow. Null if the median is.
+ * @property {CaseResult[]} cases One for each case and first seed.
+ *
+ * @typedef {SearchResult & { name: string, from: number, error?: string }} CaseResult
+ *
+ * @typedef {object} SearchResult
+ * @property {'found' | 'error' | MissOutcome} outcome
+ * @property {number} runs The runs up to the first that showed the bug, or else all that ended within the budget.
+ * @property {number} cpuSeconds Their CPU time.
+ * @property {number} wallMs Their wall time.
+ * @property {FailedRun | null} failure The first run that showed the bug.
+ * @property {FailedRun[]} otherFailures The runs that failed in another way.
+ * @property {number} twinRuns
+ * @property {FailedRun[]} falsePositives The twin's runs that did not pass.
+ * @property {{ runs: number, failingRuns: number }} [rate] With `--rate`: all runs, and those that showed the bug.
+ * @property {readonly string[]} [shrunkSteps] With `--shrink`.
+ *
+ * @typedef {'missed' | 'not stored' | 'unseen' | 'no difference' | 'never reached'} MissOutcome
+ * @typedef {{ seed: number, scenario?: string }} RunId `scenario` is set if it is a built-in one.
+ * @typedef {{ id: string, message: string }} RunFailure
+ * @typedef {RunId & RunFailure} FailedRun
+ */
+
+/** @typedef {(string | number)[][]} Table The first row has the headings. */
+/** @typedef {(report: BugReport) => (Table | string)[]} ReportView Returns tables and paragraphs. */
+
+/** @type {ReportView} */
+export const firstFailures = ({ sets }) => [
+  [
+    ['Set', 'Bugs', 'Budget in CPU seconds', 'Found', 'Median CPU seconds'],
+    ...sets.map(({ name, cases, cpu, found, medianCpuSeconds }) => [
+      name,
+      cases.length,
+      cpu ?? 'none',
+      found,
+      medianCpuSeconds?.toFixed(1) ?? 'missed',
+    ]),
+  ],
+];
+
+/** @type {ReportView} */
+export const seedsByCase = ({ sets }) =>
+  sets.flatMap(({ cases, found, seeds }) => [
+    [
+      ['Case', 'Seeds to the first failure'],
+      ...cases.map(({ name, outcome, runs }) => [name, outcome === 'found' ? runs : 'MISSED']),
+    ],
+    `The search found ${found} of ${cases.length} within ${seeds} seeds.`,
+  ]);
+
+/** @type {ReportView} */
+export function mutantScores({ sets }) {
+  const all = sets.flatMap(({ cases }) => cases);
+  const outcomes = ['Found', 'Unseen', 'No difference', 'Never reached'];
+  const directories = all.map(({ name }) => name.slice(0, name.lastIndexOf('/', name.indexOf(':'))));
+  const scores = [...new Set(directories.toSorted()), 'all'].map((directory) => {
+    const own = all.filter((_, at) => directory === 'all' || directories[at] === directory);
+    const counts = outcomes.map((each) => own.filter(({ outcome }) => outcome === each.toLowerCase()).length);
+    return [directory, ...counts, `${Math.round((100 * (counts[0] ?? 0)) / own.length)} %`];
+  });
+  return [[['Directory', ...outcomes, 'Score'], ...scores]];
+}
+
+/** @type {ReportView} */
+export function scoreboard({ sets }) {
+  const recorded = sets
+    .flatMap(({ cases }) => cases)
+    .flatMap((result) => {
+      const row = rows.find(({ name }) => name === result.name);
+      return row === undefined ? [] : { ...row, ...result, issue: Number.parseInt(row.name, 10) };
+    });
+  const table = recorded.map(({ issue, failure, fixed, twinRuns, falsePositives, ...row }) => [
+    `[#${issue}](https://github.com/etcd-io/etcd/issues/${issue}) ${row.title}`,
+    row.revert === undefined ? row.affected : `None: ${row.affected} with the fix reverted`,
+    `\`${row.scenario}\``,
+    failure === null ? `Not in ${row.runs} seeds` : `Seed ${failure.seed}`,
+    `${Math.round(row.cpuSeconds)} s`,
+    fixed === null ? 'No fix yet' : `${fixed}: ${twinRuns - falsePositives.length} of ${twinRuns} pass`,
+  ]);
+  const evidence = recorded.flatMap(({ issue, failure }) => {
+    const shortened = failure?.message.replace(/(?<=^.{100}).{20,}(?=.{140}$)/, ' ... ');
+    return failure === null ? [] : `- **#${issue}**, \`${failure.id}\`: \`${shortened}\``;
+  });
+  return [
+    `detcd reproduces ${evidence.length} of the ${rows.length} bugs.`,
+    [['Issue', 'Last affected release', 'Scenario', 'First failure', 'CPU time', 'With the fix'], ...table],
+    '## Evidence',
+    evidence.join('\n'),
+  ];
+}
