@@ -59,7 +59,8 @@ simTest('bug', { ...scenario, ...${JSON.stringify(options)} });
   }
 
   node(args: string[], env = {}) {
-    return measure(this.folder, args, { DETCD_JOBS: '1', ...env });
+    // The tests run under node:test, even if vitest has started the benchmark.
+    return measure(this.folder, args, { DETCD_JOBS: '1', VITEST: undefined, ...env });
   }
 
   /** Returns the first failure that a test file has stored, if it was shrunk to steps. */
@@ -81,7 +82,8 @@ type VariantsOf = (context: CaseContext, violation?: string) => Pick<Bug, 'buggy
 function casesOf(name: string): BugCase[] {
   const store = shared(async ({ checkout, from }) => {
     const project = new Project(checkout, name, { seeds: 200, from });
-    await project.node(['bug.test.mjs']);
+    const { code, output } = await project.node(['bug.test.mjs']);
+    if (code !== 0 && !existsSync(join(project.folder, 'testdata/bug.seeds.json'))) throw new Error(output);
     return { project, entry: project.failureOf('bug.test.mjs') };
   });
   const replaying = async (context: CaseContext, options = {}, needsSettings = false): Promise<Project> => {
