@@ -34,7 +34,7 @@ export async function search(bug: Bug, options: SearchOptions): Promise<SearchRe
   const result = emptyResult();
   const startMs = performance.now();
   let [runs, failingRuns, cpuSeconds] = [0, 0, 0];
-  while (runs !== seeds && (rate || failingRuns === 0)) {
+  while (runs !== seeds) {
     const run = plan(runs);
     if (run === undefined) break;
     const outcome = await bug.buggy(run);
@@ -53,6 +53,7 @@ export async function search(bug: Bug, options: SearchOptions): Promise<SearchRe
     result.failure = failedRun(run, expected);
     const steps = await outcome.inspect?.(options);
     if (steps !== undefined) result.shrunkSteps = steps;
+    if (!rate) break;
   }
   result.outcome = result.failure === null ? (bug.explainMiss?.() ?? 'missed') : 'found';
   if (rate) result.rate = { runs, failingRuns };
