@@ -105,6 +105,24 @@ describe('asynchronous calls', () => {
     await file.close();
     return fs.readFileSync('/data/a', 'utf8');`);
 
+  it('write and read a whole file', () => {
+    const body = `await fs.promises.writeFile('/data/note', 'hello');
+      console.log(await fs.promises.readFile('/data/note', 'utf8'));`;
+    expect(run(body)).toEqual(['hello']);
+  });
+
+  it('let `readFile` see the empty file of a `writeFile` in progress', { tags: 'slow' }, () => {
+    const body = `fs.writeFileSync('/data/a', 'old');
+      return (await Promise.all([fs.promises.writeFile('/data/a', 'new'), fs.promises.readFile('/data/a', 'utf8')]))[1];`;
+    expect(run(outcomesOf(body))[0]).toMatch(/^,new/);
+  });
+
+  it('mix two concurrent calls of `writeFile`', { tags: 'slow' }, () => {
+    const body = `await Promise.all(['long', 'S'].map((text) => fs.promises.writeFile('/data/a', text)));
+      return fs.readFileSync('/data/a', 'utf8');`;
+    expect(run(outcomesOf(body))[0]).toContain('Song');
+  });
+
   it('take effect in any order', { tags: 'slow' }, () => expect(run(twoWrites)).toEqual(['ab,ba']));
 
   it('keep their order on a pool of one thread', { tags: 'slow' }, () =>
@@ -145,14 +163,15 @@ describe('asynchronous calls', () => {
   it('that were submitted before `process.exit` take effect, as in the real Node', { tags: 'slow' }, () => {
     const body = `const file = fs.openSync('a', 'w');
       for (let i = 0; i < 9; i++) fs.write(file, 'x', () => {});
-      fs.writeFile('b', 'lost', () => {});
+      fs.writeFile('b', 'text', () => {});
       process.exit();`;
     const left: (string | null)[] = [];
     run(body, { check: ({ file }) => void left.splice(0, 2, file('a', '/app/a'), file('a', '/app/b')) });
     const cwd = project({});
     execFileSync(process.execPath, ['-e', body], { cwd });
     expect(left).toEqual(['a', 'b'].map((name) => readFileSync(join(cwd, name), 'utf8')));
-    expect(left).toEqual(['x'.repeat(9), '']);
+    // In Node 26, `writeFile` is a single request.
+    expect(left).toEqual(['x'.repeat(9), Number.parseInt(process.versions.node, 10) < 26 ? '' : 'text']);
   });
 });
 
@@ -165,9 +184,11 @@ describe('faults', () => {
   });
 
   it.each([
-    ['truncate', 0],
-    ['write', 256 * 1024],
-  ] as const)('a kill after a %s inside `writeFileSync` leaves %i bytes', (kind, size) => {
+    ['truncate', 'writeFileSync', 0],
+    ['write', 'writeFileSync', 256 * 1024],
+    ['truncate', 'promises.writeFile', 0],
+    ['write', 'promises.writeFile', 256 * 1024],
+  ] as const)('a kill after a %s inside `%s` leaves %i bytes', (kind, write, size) => {
     let left: string | null = null;
     const fields: Scenario = {
       *nemesis(nemesis) {
@@ -178,18 +199,21 @@ describe('faults', () => {
     };
     const body = `if (fs.readFileSync('/data/a', 'utf8') !== 'old') return;
       await sleep(1000);
-      fs.writeFileSync('/data/a', 'x'.repeat(1e6));`;
+      fs.${write}('/data/a', 'x'.repeat(5e5));`;
     run(body, fields, { files: { '/data/a': 'old' } });
     expect(left).toHaveLength(size);
   });
 
-  it('a full disk shortens `writeSync`, and fails `writeFileSync` after a part', () => {
-    const body = `await sleep(1000);
+  it.each(['writeFileSync', 'promises.writeFile'])(
+    'a full disk shortens `writeSync`, and fails `%s` after a part',
+    (write) => {
+      const body = `await sleep(1000);
       console.log(fs.writeSync(fs.openSync('/data/a', 'w'), Buffer.alloc(10_000)));
-      try { fs.writeFileSync('/data/a', 'x'.repeat(10_000)); } catch (error) { console.log(error.code); }
+      try { await fs.${write}('/data/a', 'x'.repeat(10_000)); } catch (error) { console.log(error.code); }
       console.log(fs.statSync('/data/a').size);`;
-    expect(run(body, withDisk({ fullAtBytes: 9000 }))).toEqual(['8192', 'ENOSPC', '8192']);
-  });
+      expect(run(body, withDisk({ fullAtBytes: 9000 }))).toEqual(['8192', 'ENOSPC', '8192']);
+    },
+  );
 
   it('`openFilesMax` fails `open` until a descriptor is closed, which is then reused', () => {
     const body = `await sleep(1000);

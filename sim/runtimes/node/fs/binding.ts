@@ -13,6 +13,7 @@ import { requireInternal } from '../internals.ts';
 import { type Callback, type NodeProcess, notSimulatedStub } from '../process.ts';
 import { dispatch } from '../protocol.ts';
 import { codedError, encodeName, fileError, type NativePath, textOf } from './errors.ts';
+import { fileJobs } from './file_jobs.ts';
 import { direntTypes, FileCalls, Requests } from './requests.ts';
 import { type Steps, ThreadPool } from './thread_pool.ts';
 import { FSEvent, StatWatcher } from './watchers.ts';
@@ -21,6 +22,10 @@ const kUsePromises = Symbol('fs_use_promises_symbol');
 
 class FSReqCallback {
   oncomplete: Callback | undefined;
+
+  cancel(): void {
+    // As for a request that a thread has already taken, it completes. Node ignores the result.
+  }
 }
 
 const { validateInt32 } = requireInternal('internal/validators') as {
@@ -65,11 +70,9 @@ function native(pool: ThreadPool, name: string, request: (...args: never[]) => u
       return new Promise((resolve, reject) =>
         pool.submit(steps, (error, result) => (error === null ? resolve(result) : reject(error))),
       );
-    return pool.submit(steps, (error, result) => {
-      // As in Node, an error from the thread pool has no stack frames.
-      if (error !== null) error.stack = `${error.name}: ${error.message}`;
-      callback.oncomplete?.(error, ...(result === undefined ? [] : [result]));
-    });
+    return pool.submit(steps, (error, result) =>
+      callback.oncomplete?.(error, ...(result === undefined ? [] : [result])),
+    );
   };
 }
 
@@ -88,10 +91,8 @@ export function bindingsOf(process: NodeProcess): Record<string, object> {
   const fs: Record<string, unknown> = {};
   for (const name of Object.getOwnPropertyNames(Requests.prototype).slice(1))
     fs[name] = native(pool, name, (...args) => dispatch(requests, [name, args]));
-  const openFileHandle = (
-    ...args: Parameters<Requests['open']>
-  ): NativeFileHandle & Record<string, unknown> => {
-    const fd = requests.open(...args);
+  // Node 26 calls this with `new`.
+  function fileHandleOf(fd: number): NativeFileHandle & Record<string, unknown> {
     return {
       fd,
       read: (into) => dispatch(fs, ['readBuffers', [fd, [into], -1, kUsePromises]]) as Promise<number>,
@@ -99,6 +100,11 @@ export function bindingsOf(process: NodeProcess): Record<string, object> {
       closeSync: () => requests.close(fd),
       getAsyncId: () => fd,
     };
+  }
+  const openFileHandle = (...args: Parameters<Requests['open']>) => fileHandleOf(requests.open(...args));
+  const mkstemp = (prefix: NativePath, encoding: BufferEncoding, request: unknown): unknown[] => {
+    const [path, fd] = requests.mkstemp(prefix, encoding);
+    return [path, request === kUsePromises ? fileHandleOf(fd) : fd];
   };
   const opendir = (path: NativePath): object => {
     const descriptor = calls.as('opendir', path).open(calls.absolute(path), { read: true, directory: true });
@@ -113,8 +119,10 @@ export function bindingsOf(process: NodeProcess): Record<string, object> {
       close: native(pool, 'closedir', () => requests.close(descriptor)),
     };
   };
-  Object.assign(fs, copyHelpers(calls, requests, pool), {
+  Object.assign(fs, copyHelpers(calls, requests, pool), fileJobs(calls, requests, pool), {
     openFileHandle: native(pool, 'openFileHandle', openFileHandle),
+    mkstemp: native(pool, 'mkstemp', mkstemp),
+    FileHandle: fileHandleOf,
     FSReqCallback,
     kUsePromises,
     // Node sets a property on the prototype of each handle, so every process needs classes of its own.

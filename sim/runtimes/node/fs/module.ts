@@ -14,7 +14,7 @@ import type * as NodeFs from 'node:fs';
 import { ReadableStream } from 'node:stream/web';
 import { defineBuiltin } from '../builtins.ts';
 import { instantiateBuiltin, requireInternal } from '../internals.ts';
-import type { Callback, NodeProcess } from '../process.ts';
+import { type Callback, type NodeProcess, replace } from '../process.ts';
 import { dispatch } from '../protocol.ts';
 import { bindingsOf, type NativeFileHandle } from './binding.ts';
 import { codedError, orUndefined } from './errors.ts';
@@ -104,7 +104,7 @@ class FsModules {
 
 /** Changes the few exports of Node's modules that cannot stay as they are. */
 function adjust(id: string, exports: Exports): void {
-  const { toUnixTimestamp, cpSyncFn } = exports as Record<string, Callback | undefined>;
+  const { toUnixTimestamp } = exports as Record<string, Callback | undefined>;
   // For a negative time, Node reads the real clock.
   if (id === 'internal/fs/utils')
     exports['toUnixTimestamp'] = (time: unknown, name: unknown) =>
@@ -113,9 +113,13 @@ function adjust(id: string, exports: Exports): void {
         name,
       );
   // With a filter, Node 22 and later copy a directory in JavaScript, as Node 20 always does.
-  if (id === 'internal/fs/cp/cp-sync')
-    exports['cpSyncFn'] = (from: unknown, to: unknown, options: Exports) =>
-      cpSyncFn?.(from, to, { ...options, filter: options['filter'] ?? (() => true) });
+  if (id.startsWith('internal/fs/cp/'))
+    replace(
+      exports,
+      'cpFn' in exports ? 'cpFn' : 'cpSyncFn',
+      (copy) => (from: unknown, to: unknown, options: Exports) =>
+        copy(from, to, { ...options, filter: options['filter'] ?? (() => true) }),
+    );
 }
 
 /** The stream of `FileHandle.readableWebStream` on Node 20, where it reads the native handle directly. */

@@ -344,13 +344,24 @@ export class Requests {
   }
 
   mkdtemp(prefix: NativePath, encoding: Encoding): string | Buffer {
-    const files = this.#calls.as('mkdtemp', `${textOf(prefix)}XXXXXX`);
+    const path = this.#unusedPath(prefix);
+    this.#calls
+      .as('mkdtemp', `${textOf(prefix)}XXXXXX`)
+      .mkdir(this.#calls.absolute(path), this.#masked(0o700));
+    return encodeName(path, encoding);
+  }
+
+  mkstemp(prefix: NativePath, encoding: Encoding): [path: string | Buffer, descriptor: number] {
+    const path = this.#unusedPath(prefix);
+    const files = this.#calls.as('mkstemp', `${textOf(prefix)}XXXXXX`);
+    return [encodeName(path, encoding), this.#open(path, O_RDWR | O_CREAT | O_EXCL, 0o600, files)];
+  }
+
+  #unusedPath(prefix: NativePath): string {
     for (;;) {
       const suffix = this.#process.random.below(36 ** 6).toString(36);
       const path = textOf(prefix) + suffix.padStart(6, '0');
-      if (this.#calls.find(path, false) !== undefined) continue;
-      files.mkdir(this.#calls.absolute(path), this.#masked(0o700));
-      return encodeName(path, encoding);
+      if (this.#calls.find(path, false) === undefined) return path;
     }
   }
 
@@ -437,6 +448,30 @@ export class Requests {
     const entries = this.#calls.as('scandir', path).readdir(this.#calls.absolute(path));
     const names = entries.map(({ name }) => encodeName(name, encoding));
     return withTypes ? [names, entries.map(({ type }) => direntTypes[type])] : names;
+  }
+
+  /**
+   * Lists a tree breadth first, and follows links. Returns the relative paths or, `withTypes`, the names,
+   * their types, the number of entries in each directory, and the directories' relative paths.
+   */
+  readdirRecursive(root: NativePath, encoding: Encoding, withTypes: boolean): unknown[] {
+    const calls = this.#calls;
+    const pathOf = (relative: string): string =>
+      relative === '' ? textOf(root) : `${textOf(root).replace(/\/$/, '')}/${relative}`;
+    const directories = [''];
+    const [names, types, counts]: [unknown[], number[], number[]] = [[], [], []];
+    for (const directory of directories) {
+      const entries = calls.as('scandir', pathOf(directory)).readdir(calls.absolute(pathOf(directory)));
+      counts.push(entries.length);
+      for (const { name, type } of entries) {
+        const relative = directory === '' ? name : `${directory}/${name}`;
+        names.push(encodeName(withTypes ? name : relative, encoding));
+        types.push(direntTypes[type]);
+        const targetType = type === 'symlink' ? calls.find(pathOf(relative))?.type : type;
+        if (targetType === 'directory') directories.push(relative);
+      }
+    }
+    return withTypes ? [names, types, counts, directories.map((each) => encodeName(each, encoding))] : names;
   }
 
   readlink(path: NativePath, encoding: Encoding): string | Buffer {

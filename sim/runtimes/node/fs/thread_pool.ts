@@ -40,7 +40,7 @@ export class ThreadPool {
     this.process = process;
     this.random = process.random.fork('thread pool');
     // libuv joins its threads at exit, so requests that were submitted still take effect. Their callbacks do
-    // not run, which is why `writeFile` followed by `process.exit` leaves an empty file.
+    // not run, which is why `writeFile` followed by `process.exit` leaves an empty file before Node 26.
     process.atExit.push(() => {
       for (const { steps } of [...this.running, ...this.queue]) {
         try {
@@ -74,6 +74,11 @@ export class ThreadPool {
     this.startNext();
   }
 
+  /** Draws the time between two system calls of one job. */
+  drawGapNs(): number {
+    return wakeUpNs / 2 + this.random.exponential(wakeUpNs);
+  }
+
   private startNext(): void {
     const job = this.running.size < this.threads ? this.queue.shift() : undefined;
     if (job === undefined) return;
@@ -104,6 +109,9 @@ export class ThreadPool {
   private finish(job: Job, ...outcome: Parameters<Job['complete']>): void {
     this.running.delete(job);
     if (this.process.isOver) return;
+    // As in Node, an error from the thread pool has no stack frames.
+    const [error] = outcome;
+    if (error !== null) error.stack = `${error.name}: ${error.message}`;
     this.process.later(() => job.complete(...outcome), wakeUpNs / 2 + this.random.exponential(wakeUpNs / 2));
     this.startNext();
   }
