@@ -40,6 +40,7 @@ import { callerOf } from '../load/user_code.ts';
 import { explained, explainedShrunk } from '../report/explained_run.ts';
 import { formatMarkdown, formatText } from '../report/explanation_text.ts';
 import type { Explanation } from '../trace/explanation.ts';
+import { warnOfUntestedNode } from '../runtimes/node/versions.ts';
 
 export { go, type GoMachine, type GoOptions } from '../runtimes/go/go.ts';
 export { hasGo } from '../runtimes/go/toolchain.ts';
@@ -406,3 +407,5 @@ function recordingOf(recorded: Run | string, scenario: ScenarioInput | undefined
     request: { scenario: load(scenario ?? file.info.scenario, caller), ...recordedRequest(file.info) },
   };
 }
+
+warnOfUntestedNode();

@@ -8,6 +8,7 @@ import { vitestCoverageReporter } from '../testing/vitest_coverage.ts';
 import { ScenarioLoader } from '../load/loader.ts';
 import { readVitestModules } from '../load/vitest_modules.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
+import { warnOfUntestedNode } from '../runtimes/node/versions.ts';
 export { SimTestError } from '../testing/running_test.ts';
 export type { SimTestOptions } from '../testing/options.ts';
 
@@ -38,3 +39,5 @@ export const simTest: SimTest = simTestOf(
     coverageReporter: vitestCoverageReporter,
   },
 );
+
+warnOfUntestedNode();
