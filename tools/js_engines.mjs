@@ -15,7 +15,9 @@ const platform = process.platform === 'win32' ? 'win' : process.platform;
 const suffix = process.platform === 'win32' ? '.exe' : '';
 
 /** The major versions of Node to test, except the version that runs this script. */
-const nodeVersions = ['20', '22', '24'].filter((version) => version !== process.versions.node.split('.')[0]);
+const nodeVersions = ['20', '22', '24', '26'].filter(
+  (version) => version !== process.versions.node.split('.')[0],
+);
 export const engines = [
   ...nodeVersions.map((version) => ({
     name: `Node.js ${version}`,

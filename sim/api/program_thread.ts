@@ -5,7 +5,12 @@
 import { workerData } from 'node:worker_threads';
 import { Channel } from '../runtimes/node/channel.ts';
 import { installTurns } from '../runtimes/node/process.ts';
-import { installDates, installLocale, installReadlineClock } from '../runtimes/node/determinism/dates.ts';
+import {
+  installDates,
+  installLocale,
+  installReadlineClock,
+  installTemporal,
+} from '../runtimes/node/determinism/dates.ts';
 import { installTimers } from '../runtimes/node/event_loop.ts';
 import { installLinux } from '../runtimes/node/linux.ts';
 import { installNetwork } from '../runtimes/node/net/bindings.ts';
@@ -15,6 +20,7 @@ try {
   installTurns();
   installTimers();
   installDates(globalThis);
+  installTemporal(globalThis);
   installLocale(globalThis);
   installReadlineClock();
   installNetwork();

@@ -20,6 +20,7 @@ const forbidden: Functions = [
   ['performance', 'now'],
   ['crypto', 'randomUUID'],
   ['crypto', 'getRandomValues'],
+  ...Object.getOwnPropertyNames(holderOf('Temporal.Now')).map((name) => ['Temporal.Now', name] as const),
 ];
 
 /** Thrown when code uses entropy, real time or the event loop during a run. */
@@ -27,10 +28,11 @@ export class DeterminismError extends Error {
   override readonly name = 'DeterminismError';
 }
 
-function holderOf(name: string): Holder {
-  return name === 'globalThis'
-    ? (globalThis as unknown as Holder)
-    : ((globalThis as unknown as Holder)[name] as Holder);
+/** Returns the object at a path such as `Temporal.Now`, or an empty one if this engine lacks it. */
+function holderOf(path: string): Holder {
+  let holder = globalThis as unknown as Holder;
+  for (const name of path.split('.')) holder = (holder[name] ?? {}) as Holder;
+  return holder;
 }
 
 let isSuspended = false;
@@ -51,8 +53,8 @@ export function withoutGuard<Result>(work: () => Result): Result {
  * Playwright and fs-extra load, replaces it with a function that reads the clock. Returns the undo.
  */
 function exemptClosing(): () => void {
-  const host = holderOf('process') as { getBuiltinModule?(name: string): Holder } | undefined;
-  const fs = host?.getBuiltinModule?.('node:fs');
+  const host = holderOf('process') as { getBuiltinModule?(name: string): Holder };
+  const fs = host.getBuiltinModule?.('node:fs');
   if (fs === undefined) return () => undefined;
   const close = fs['closeSync'] as (descriptor: number) => void;
   fs['closeSync'] = (descriptor: number) => withoutGuard(() => close(descriptor));

@@ -308,6 +308,11 @@ export class TcpSockets {
     });
   }
 
+  /** Returns a free ephemeral port. */
+  allocatePort(): number {
+    return this.tcp.ports.allocate(this.owner.machine.number);
+  }
+
   /**
    * Listens on a port, or on an ephemeral one for 0, and calls `accept` for each new connection. Returns null
    * if the port is in use (EADDRINUSE).

@@ -285,7 +285,7 @@ describe('determinism', () => {
       'differs between engines or runs',
     ],
     [/\*\*(?!\s*\d+\b)/, 'the ** operator on non-literals is Math.pow'],
-    [/\bDate\b|\bIntl\b|\.localeCompare\b|\.toLocale\w+\b/, 'depends on the machine'],
+    [/\bDate\b|\bTemporal\b|\bIntl\b|\.localeCompare\b|\.toLocale\w+\b/, 'depends on the machine'],
     [/\.(?:sort|toSorted)\(\s*\)/, 'sorts must name their comparator'],
     [/\bWeakRef\b|\bFinalizationRegistry\b/, 'depends on the garbage collector'],
   ];

@@ -20,14 +20,16 @@ import type { RandomStream } from '../../world/random.ts';
 import { drawLatenessNs } from '../../world/time.ts';
 import { timeoutMsMin } from '../../world/timeouts.ts';
 import { defineBuiltin } from './builtins.ts';
-import { instantiateBuiltin, requireInternal } from './internals.ts';
+import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import {
   type ActiveHandle,
   type Callback,
   captureStack,
   current,
+  currentOrNone,
   Exit,
   type NodeProcess,
+  replace,
 } from './process.ts';
 import type { CallbackId } from './protocol.ts';
 
@@ -204,7 +206,7 @@ export class EventLoop implements ActiveHandle {
   }
 
   /** libuv's time: whole milliseconds. A timer can therefore fire up to 1 ms before its delay has passed. */
-  private get nowMs(): number {
+  get nowMs(): number {
     const { nowNs, startedNs } = this.process;
     return Math.floor(nowNs / nsPerMs) - Math.floor(startedNs / nsPerMs);
   }
@@ -341,6 +343,9 @@ export function installTimers(): void {
   // internal uses run without virtual time passing.
   const { setImmediate, clearImmediate } = timers;
   Object.assign(timers, functions, { setImmediate, clearImmediate });
+  // `util.throttle` reads the loop's clock here, and so does the HTTP agent, to expire its idle sockets.
+  const binding = internalBinding('timers') as object;
+  replace(binding, 'getLibuvNow', (real) => () => currentOrNone()?.own(loopOf).nowMs ?? real.call(binding));
   defineBuiltin('timers', (process) => {
     const loop = process.own(loopOf);
     return { ...loop.timers, ...functions, promises: loop.promises };

@@ -7,8 +7,17 @@
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { defineBuiltin, overrideBuiltin } from './builtins.ts';
-import { internalBinding, requireInternal } from './internals.ts';
-import { current, locationOf, type NodeProcess, notSimulatedStub, unavailableError } from './process.ts';
+import { hasFlag, nodeFlagsOf } from './flags.ts';
+import { defineGlobal } from './globals.ts';
+import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
+import {
+  current,
+  locationOf,
+  type NodeProcess,
+  notSimulatedStub,
+  replace,
+  unavailableError,
+} from './process.ts';
 
 const realDisk = msg('node/advice-real-disk', 'it would write to the real disk');
 const realProcess = msg('node/advice-real-process', 'it would reach the process that runs the simulation');
@@ -67,8 +76,18 @@ export function closeProcessRoutes({ api }: NodeProcess, loadAddOn: (filename: s
 export function installHostAccess(): void {
   overrideBuiltin('v8', () => ({
     ...unavailable('v8', ['writeHeapSnapshot'], realDisk),
-    ...unavailable('v8', ['getHeapSnapshot', 'queryObjects', 'GCProfiler', 'startCpuProfile'], realProcess),
-    ...ignored('v8', ['setFlagsFromString', 'setHeapSnapshotNearHeapLimit', 'takeCoverage', 'stopCoverage']),
+    ...unavailable(
+      'v8',
+      ['getHeapSnapshot', 'queryObjects', 'GCProfiler', 'startCpuProfile', 'startHeapProfile'],
+      realProcess,
+    ),
+    ...ignored('v8', [
+      'setFlagsFromString',
+      'setHeapSnapshotNearHeapLimit',
+      'setHeapProfileNearHeapLimit',
+      'takeCoverage',
+      'stopCoverage',
+    ]),
   }));
   for (const name of ['inspector', 'inspector/promises'])
     overrideBuiltin(name, (_, real) => ({
@@ -80,6 +99,10 @@ export function installHostAccess(): void {
   overrideBuiltin('os', () => ({ getPriority: () => 0, ...ignored('os', ['setPriority']) }));
   overrideBuiltin('crypto', () => ({ ...unavailable('crypto', ['setEngine', 'setFips'], realProcess) }));
   overrideBuiltin('vm', () => unavailable('vm', ['measureMemory'], realProcess));
+  overrideBuiltin('util', (_, real) => ('setTraceSigInt' in real ? ignored('util', ['setTraceSigInt']) : {}));
+  refuseZipArchives();
+  installWebStorage();
+  installRootCertificates();
   defineBuiltin('wasi', () => unavailable('wasi', ['WASI'], realDisk));
   defineBuiltin('trace_events', () => ({
     getEnabledCategories: () => undefined,
@@ -87,7 +110,7 @@ export function installHostAccess(): void {
   }));
   // Loading the real `repl` would also load `domain` for the whole thread.
   defineBuiltin('repl', () => unavailable('repl', ['start', 'REPLServer'], realProcess));
-  for (const name of ['test', 'test/reporters'])
+  for (const name of ['test', 'test/reporters', 'ffi'])
     defineBuiltin(name, () => {
       throw unavailableError(`node:${name}`, realProcess);
     });
@@ -99,6 +122,44 @@ export function installHostAccess(): void {
         apply: notSimulatedStub(`tty.${name}`, realProcess),
       });
     return { isatty: () => false, ReadStream: refuse('ReadStream'), WriteStream: refuse('WriteStream') };
+  });
+}
+
+/** The experimental ZIP archives of Node 26 use the real disk and the real clock. */
+function refuseZipArchives(): void {
+  const zlib = requireInternal('zlib') as object;
+  for (const name of Object.keys(zlib).filter((each) => /^zip|Zip/.test(each)))
+    replace(zlib, name, (real) => {
+      const stub = notSimulatedStub(`zlib.${name}`);
+      const statics = Object.getOwnPropertyNames(real).filter((key) => !(key in stub));
+      return Object.assign(stub, Object.fromEntries(statics.map((key) => [key, stub])));
+    });
+}
+
+/** Node's `sessionStorage` belongs to the thread, and its `localStorage` is a real file that a flag names. */
+function installWebStorage(): void {
+  if (!('sessionStorage' in globalThis)) return;
+  defineGlobal('sessionStorage', () =>
+    Reflect.get(instantiateBuiltin('internal/webstorage') as object, 'sessionStorage'),
+  );
+  defineGlobal('localStorage', ({ api }) =>
+    hasFlag(nodeFlagsOf(api.env as Record<string, string>, api.execArgv), '--localstorage-file')
+      ? notSimulatedStub('localStorage', realDisk)()
+      : undefined,
+  );
+}
+
+/** A machine has only Node's bundled certificates, and each process has its own list of defaults. */
+function installRootCertificates(): void {
+  const tls = requireInternal('tls') as { readonly rootCertificates: readonly string[] };
+  if (!('getCACertificates' in tls)) return;
+  const storeOf = () => ({ defaults: tls.rootCertificates });
+  replace(tls, 'getCACertificates', (real) => (type = 'default') => {
+    if (type === 'default') return current().own(storeOf).defaults;
+    return type === 'system' || type === 'extra' ? [] : real(type);
+  });
+  replace(tls, 'setDefaultCACertificates', () => (certificates: readonly (string | Uint8Array)[]) => {
+    current().own(storeOf).defaults = certificates.map((each) => Buffer.from(each).toString());
   });
 }
 

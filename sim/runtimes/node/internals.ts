@@ -1,7 +1,7 @@
 /**
  * Access to Node's internals, so that the runtime can simulate beneath Node's own modules. The worker thread
  * is started with `--expose-internals` for this. Programs cannot reach them: their loader knows only the
- * public modules. Use only internals that Node 20, 22 and 24 have in common.
+ * public modules. Use only internals that the versions in versions.ts have in common.
  */
 import { createRequire } from 'node:module';
 import thread from 'node:process';

@@ -86,6 +86,7 @@ function tcpCalls(process: RemoteProcess) {
       descriptors.add('socket');
       return { port: listener.port };
     },
+    allocatePort: (): number => tcp.allocatePort(),
     stopListening(onAccept: number): void {
       listeners.get(onAccept)?.close();
       if (listeners.delete(onAccept)) descriptors.remove();

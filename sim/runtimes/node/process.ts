@@ -34,7 +34,7 @@ import {
 } from './protocol.ts';
 import type { Escape, FatalError, Located, SystemCalls } from './system_calls.ts';
 import { creationOf, keepOrigin, trackCallSites, withCallSite } from './call_sites.ts';
-import { requireInternal } from './internals.ts';
+import { internalBinding, requireInternal } from './internals.ts';
 
 /** A function of the program or of Node, whose arguments are only passed on. */
 export type Callback = (...args: unknown[]) => unknown;
@@ -136,6 +136,8 @@ export class NodeProcess {
   isLoading = false;
   /** See `process.setUncaughtExceptionCaptureCallback`. */
   captureUncaught: Callback | null = null;
+  /** See `process.addUncaughtExceptionCaptureCallback`. The latest comes first. */
+  readonly addedCaptures: Callback[] = [];
   /** The value of `--unhandled-rejections`. */
   rejectionMode = 'throw';
   /** Set by `markOver`. */
@@ -276,6 +278,7 @@ export class NodeProcess {
           : error;
       this.api.emit('uncaughtExceptionMonitor', shown, origin);
       if (this.captureUncaught !== null) this.captureUncaught(shown);
+      else if (this.addedCaptures.some((capture) => capture(shown) === true)) return;
       else if (!this.api.emit('uncaughtException', shown, origin)) this.fail(1, error, escape);
     } catch (handlerError) {
       // Node emits no 'exit' event after an error in the handler itself.
@@ -406,6 +409,11 @@ let realWorkCount = 0;
 let heartbeat: (isSlow?: boolean) => void = () => undefined;
 let resumeTurn: (() => void) | null = null;
 const { setImmediate: nextRound } = timers;
+/**
+ * Index 1 counts the thread's pending immediates. A module that loads before `installTurns` keeps the real
+ * `setImmediate`, as that of Blob streams does, and its work must not outlast the turn.
+ */
+const { immediateInfo } = internalBinding('timers') as { readonly immediateInfo: Uint32Array };
 
 /** Sends a heartbeat to the simulation's thread, to show that this worker thread is not stuck. */
 export function sendHeartbeat(isSlow?: boolean): void {
@@ -484,7 +492,7 @@ export function takeTurns<Result>(
     const round = (): void => {
       resumeTurn = realWorkCount > 0 ? round : null;
       if (realWorkCount > 0) return;
-      idleCount = hadActivity ? 0 : idleCount + 1;
+      idleCount = hadActivity || immediateInfo[1] !== 0 ? 0 : idleCount + 1;
       hadActivity = false;
       if (running !== null && idleCount < running.idleIterations) return void nextRound(round);
       try {

@@ -181,6 +181,12 @@ function addExiting(process: NodeProcess): void {
         throw new codes.ERR_UNCAUGHT_EXCEPTION_CAPTURE_ALREADY_SET();
       process.captureUncaught = callback as Callback | null;
     },
+    ...('addUncaughtExceptionCaptureCallback' in thread && {
+      addUncaughtExceptionCaptureCallback(callback: unknown): void {
+        if (typeof callback !== 'function') throw new codes.ERR_INVALID_ARG_TYPE('fn', 'Function', callback);
+        process.addedCaptures.unshift(callback as Callback);
+      },
+    }),
   });
 }
 

@@ -223,12 +223,10 @@ function createModule(process: NodeProcess): object {
   const { members, environmentData } = process.own(threadOf);
   reach(process, 'worker classes', () => [Worker, MessageChannel, MessagePort, BroadcastChannel]);
   const unsupported = ['moveMessagePortToContext', 'postMessageToThread'].filter((name) => name in real);
-  const refuseLocks = notSimulatedStub('worker_threads.locks');
   return {
     ...real,
     ...members,
     ...Object.fromEntries(unsupported.map((name) => [name, notSimulatedStub(`worker_threads.${name}`)])),
-    ...('locks' in real && { locks: { request: refuseLocks, query: refuseLocks } }),
     Worker,
     MessageChannel,
     MessagePort,
@@ -245,6 +243,10 @@ export function installWorkerThreads(): void {
   for (const name of Object.getOwnPropertyNames(real.Worker.prototype))
     if (/^(?:get|start|cpu)/.test(name))
       Reflect.set(Worker.prototype, name, notSimulatedStub(`Worker.${name}`));
+  // This is also `navigator.locks`. Its locks belong to the real process.
+  if ('locks' in real)
+    for (const name of ['request', 'query'])
+      Reflect.set(Object.getPrototypeOf(real.locks), name, notSimulatedStub(`locks.${name}`));
   defineBuiltin('worker_threads', createModule);
   onProcessStart(reportErrorsToParent);
   for (const [name, value] of Object.entries({ MessageChannel, MessagePort, BroadcastChannel })) {

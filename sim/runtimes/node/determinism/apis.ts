@@ -19,7 +19,7 @@ import { type Callback, current, currentOrNone, awaitRealWork, replace, markActi
 import { overrideBuiltin } from '../builtins.ts';
 import { installBuffers } from './buffers.ts';
 import { installSeededCrypto } from './crypto.ts';
-import { currentLocale, installDates, installLocale } from './dates.ts';
+import { currentLocale, installDates, installLocale, installTemporal } from './dates.ts';
 import { installPerformance } from './performance.ts';
 import { installUtil } from './util.ts';
 import { requireInternal } from '../internals.ts';
@@ -122,6 +122,7 @@ function installContexts(): void {
     const isGiven = (name: string): boolean => sandbox !== global && name in sandbox;
     if (!isGiven('Math')) global.Math.random = fraction;
     if (!['Date', 'Intl', 'String', 'Number', 'BigInt'].some(isGiven)) installLocale(global);
+    if (!isGiven('Temporal')) installTemporal(global);
     if (isGiven('Date')) return;
     installDates(global);
     // Node copies an assignment to a global into the sandbox.
@@ -136,6 +137,12 @@ function installContexts(): void {
         return run.call(this, sandbox, options);
       },
   );
+  // With `vm.constants.DONT_CONTEXTIFY`, the caller gets the new globals without running a script.
+  replace(vm, 'createContext', (create) => (sandbox: unknown, options: unknown) => {
+    const context = create(sandbox, options) as object;
+    if (typeof sandbox === 'symbol') prepare(context);
+    return context;
+  });
   replace(
     vm,
     'compileFunction',
@@ -285,6 +292,15 @@ function installMachine(): void {
     getHeapSpaceStatistics: () => [],
     getHeapCodeStatistics: () => code,
   });
+  if ('getCppHeapStatistics' in v8)
+    replace(v8, 'getCppHeapStatistics', () => (level = 'detailed') => ({
+      committed_size_bytes: 0,
+      resident_size_bytes: 0,
+      used_size_bytes: 0,
+      space_statistics: [],
+      type_names: [],
+      detail_level: level,
+    }));
   const variable = (name: string): string | undefined => currentOrNone()?.api.env?.[name];
   const host = {
     hostname: () => currentOrNone()?.name ?? '',

@@ -7,7 +7,7 @@ import buffers from 'node:buffer';
 import { types } from 'node:util';
 import { markAsUntransferable } from 'node:worker_threads';
 import { requireInternal } from '../internals.ts';
-import { currentOrNone, type NodeProcess, replace } from '../process.ts';
+import { type Callback, currentOrNone, type NodeProcess, replace } from '../process.ts';
 
 const { FastBuffer } = requireInternal('internal/buffer') as {
   readonly FastBuffer: new (memory: ArrayBuffer, offset: number, length: number) => Buffer;
@@ -47,16 +47,15 @@ const memoryOf = (process: NodeProcess): Memory => new Memory(process);
 
 /** Replaces the functions of `Buffer` that use the pool or leave memory uninitialized. */
 export function installBuffers(): void {
-  replace(
-    Buffer,
-    'allocUnsafe',
-    (real) => (size: number) => currentOrNone()?.own(memoryOf).allocatePooled(size) ?? real(size),
-  );
-  replace(
-    Buffer,
-    'allocUnsafeSlow',
-    (real) => (size: number) => currentOrNone()?.own(memoryOf).allocate(size) ?? real(size),
-  );
+  for (const name of ['allocUnsafe', 'allocUnsafeSlow'])
+    replace(Buffer, name, (real) => (size: number, alignment: unknown) => {
+      const memory = currentOrNone()?.own(memoryOf);
+      if (memory === undefined) return real(size, alignment);
+      if (alignment === undefined && name === 'allocUnsafe') return memory.allocatePooled(size);
+      // Node 26 checks this argument. An offset of 0 suits every alignment.
+      if (alignment !== undefined) real(size, alignment);
+      return memory.allocate(size);
+    });
   if ('SlowBuffer' in buffers)
     replace(
       buffers,
@@ -67,12 +66,16 @@ export function installBuffers(): void {
           construct: (_, [size]) => Buffer.allocUnsafeSlow(size),
         }),
     );
-  replace(Buffer, 'from', (real) => (value: unknown, encodingOrOffset: unknown, length: unknown) => {
-    const [buffer, process] = [real(value, encodingOrOffset, length) as Buffer, currentOrNone()];
+  const movingToOwnPool = (real: Callback) => (value: unknown, second: unknown, third: unknown) => {
+    const [buffer, process] = [real(value, second, third) as Buffer, currentOrNone()];
     const isView = typeof value !== 'string' && types.isAnyArrayBuffer(value);
     if (process === null || isView || buffer.length >= poolSize / 2) return buffer;
     const copy = process.own(memoryOf).allocatePooled(buffer.length);
     copy.set(buffer);
     return copy;
-  });
+  };
+  // Before Node 24, `concat` calls `Buffer.allocUnsafe`, and needs no second copy.
+  for (const name of ['from', 'copyBytesFrom', 'concat'])
+    if (!String(Reflect.get(Buffer, name)).includes('Buffer.allocUnsafe('))
+      replace(Buffer, name, movingToOwnPool);
 }

@@ -285,6 +285,9 @@ function installWebCrypto(): void {
         bytesFrom(random, symmetricKeySize),
       );
     }
+    // A hybrid key, such as MLKEM768-X25519, has no KeyObject.
+    if (made.privateKey.algorithm.name.startsWith('MLKEM'))
+      return orUnseeded('crypto.subtle.generateKey', null, () => made);
     const { asymmetricKeyType = '', asymmetricKeyDetails: details } = crypto.KeyObject.from(made.privateKey);
     const key = privateKeyFrom(random, asymmetricKeyType, {
       ...details,
@@ -304,6 +307,7 @@ function installWebCrypto(): void {
     const [random, result, bytes] = [nextStream(), real.call(subtle, algorithm, key, data), copyOf(data)];
     const signature = (await result) as ArrayBuffer;
     const { name } = key.algorithm;
+    if (name.includes('-DSA-')) warnUnseeded('crypto.subtle.sign');
     if (name !== 'ECDSA' && name !== 'RSA-PSS') return signature;
     const options = {
       key,

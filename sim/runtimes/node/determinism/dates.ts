@@ -1,6 +1,6 @@
 /**
- * `Date` and `Intl` on the current machine's clock, in its time zone and its locale. They come from TZ and
- * from LC_ALL, LC_MESSAGES or LANG in the process's environment, and default to UTC and en-US.
+ * `Date`, `Temporal` and `Intl` on the current machine's clock, in its time zone and its locale. They come
+ * from TZ and from LC_ALL, LC_MESSAGES or LANG in the process's environment, and default to UTC and en-US.
  *
  * V8 has one zone and one locale for all threads, and the test runner's must not change. So each method that
  * uses local time is defined through its UTC counterpart, and each use of `Intl` gets explicit arguments.
@@ -190,10 +190,11 @@ function adaptArguments(holder: object, name: string, adapt: (...args: unknown[]
   });
 }
 
+const dated = (locales: unknown, options: unknown): unknown[] => [withLocale(locales), withZone(options)];
+const localized = (locales: unknown, options: unknown): unknown[] => [withLocale(locales), options];
+
 /** Makes `Intl` and the `toLocale` methods of a realm use the machine's locale and time zone. */
 export function installLocale(global: typeof globalThis): void {
-  const dated = (locales: unknown, options: unknown): unknown[] => [withLocale(locales), withZone(options)];
-  const localized = (locales: unknown, options: unknown): unknown[] => [withLocale(locales), options];
   for (const name of Object.getOwnPropertyNames(global.Intl))
     if ('supportedLocalesOf' in Object(Reflect.get(global.Intl, name)))
       adaptArguments(global.Intl, name, name === 'DateTimeFormat' ? dated : localized);
@@ -227,6 +228,33 @@ export function installLocale(global: typeof globalThis): void {
 export function installReadlineClock(): void {
   const id = 'internal/readline/interface';
   Object.assign(requireInternal(id) as object, instantiateBuiltin(id, { primordials: { DateNow: wallMs } }));
+}
+
+/** Node's type definitions lack Temporal. */
+interface TemporalApi {
+  readonly Now: object;
+  readonly Instant: new (epochNs: bigint) => {
+    toZonedDateTimeISO(zone: unknown): Record<`toPlain${'Date' | 'Time' | 'DateTime'}`, () => object>;
+  };
+}
+
+/** Gives a realm's `Temporal`, if it has one, the machine's clock, time zone and locale. */
+export function installTemporal(global: typeof globalThis): void {
+  const temporal = Reflect.get(global, 'Temporal') as TemporalApi | undefined;
+  if (temporal === undefined) return;
+  const { Now, Instant } = temporal;
+  const timeZoneId = (): string => currentZone().name;
+  const instant = () => new Instant(BigInt(wallMs()) * 1_000_000n);
+  const zonedDateTimeISO = (zone: unknown = timeZoneId()) => instant().toZonedDateTimeISO(zone);
+  Object.assign(Now, { timeZoneId, instant, zonedDateTimeISO });
+  for (const part of ['Date', 'Time', 'DateTime'] as const)
+    replace(Now, `plain${part}ISO`, () => (zone: unknown) => zonedDateTimeISO(zone)[`toPlain${part}`]());
+  for (const name of Object.getOwnPropertyNames(temporal)) {
+    const { prototype } = Reflect.get(temporal, name) as { readonly prototype?: object };
+    // A ZonedDateTime has its own zone, and rejects the option.
+    if (prototype !== undefined)
+      adaptArguments(prototype, 'toLocaleString', name === 'ZonedDateTime' ? localized : dated);
+  }
 }
 
 /** Replaces `Date` in the thread's realm, or in a `vm` context. */

@@ -8,7 +8,14 @@ import { builtinOf, defineBuiltin } from '../builtins.ts';
 import { defineGlobal } from '../globals.ts';
 import { instantiateBuiltin, internalBinding } from '../internals.ts';
 import { reach } from '../isolation.ts';
-import { current, currentOrNone, type NodeProcess, replace } from '../process.ts';
+import {
+  awaitRealWork,
+  current,
+  currentOrNone,
+  type NodeProcess,
+  notSimulatedStub,
+  replace,
+} from '../process.ts';
 
 const binding = internalBinding('performance') as Record<'observerCounts' | 'milestones', { length: number }>;
 const noop = (): void => undefined;
@@ -28,7 +35,12 @@ function createPerfHooks(process: NodeProcess): object {
     // Node's samples include the interval between them.
     const histogram = perfHooks.createHistogram();
     histogram.record(resolution * 1e6);
-    return Object.assign(histogram, { enable: () => true, disable: () => true, reset: noop });
+    return Object.assign(histogram, {
+      enable: () => true,
+      disable: () => true,
+      reset: noop,
+      [Symbol.dispose]: noop,
+    });
   };
   const instances = new Map<string, { exports: object }>(
     Object.entries({
@@ -51,6 +63,7 @@ function createPerfHooks(process: NodeProcess): object {
     uvMetricsInfo: () => [0, 0, 0],
     setupObservers: noop,
     installGarbageCollectionTracking: noop,
+    updateGarbageCollectionTracking: noop,
     removeGarbageCollectionTracking: noop,
   };
   const modules = (id: string): object | undefined => {
@@ -66,6 +79,16 @@ function createPerfHooks(process: NodeProcess): object {
   const hooks = modules('perf_hooks') as typeof perfHooks;
   // `fetch` reports each request here, and Node warns once it has buffered 250.
   Object.assign(hooks.performance, { markResourceTiming: noop });
+  // Such a window would move with the real clock.
+  if ('createSlidingWindowHistogram' in hooks)
+    replace(
+      hooks,
+      'createSlidingWindowHistogram',
+      (real) => (options?: { chunkDuration?: number }) =>
+        options?.chunkDuration === undefined
+          ? real(options)
+          : notSimulatedStub('a histogram with chunkDuration')(),
+    );
   return hooks;
 }
 
@@ -83,6 +106,16 @@ export function installPerformance(): void {
         previousNs.set(this, nowNs);
       },
   );
+  // This estimate is computed on the thread pool.
+  if ('qrde' in histograms)
+    replace(
+      Object.getPrototypeOf(histograms),
+      'qrde',
+      (real) =>
+        function (this: object, options: unknown) {
+          return awaitRealWork(real.call(this, options) as Promise<unknown>);
+        },
+    );
   replace(perfHooks.performance, 'now', () => () => currentOrNone()?.uptimeMs ?? 0);
   for (const name of Object.keys(perfHooks).filter(
     (each) => /^performance/i.test(each) && each in globalThis,

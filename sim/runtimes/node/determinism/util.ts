@@ -4,8 +4,8 @@
  */
 import util from 'node:util';
 import { builtinOf, defineBuiltin, overrideBuiltin } from '../builtins.ts';
-import { instantiateBuiltin } from '../internals.ts';
-import type { Callback, NodeProcess } from '../process.ts';
+import { instantiateBuiltin, internalBinding } from '../internals.ts';
+import { type Callback, type NodeProcess, replace } from '../process.ts';
 
 const internalUtilOf = ({ api }: NodeProcess) =>
   instantiateBuiltin('internal/util', { process: api }) as Record<'deprecate', Callback>;
@@ -20,6 +20,19 @@ function debuglogOf({ api }: NodeProcess): Callback {
 
 /** Gives each process its own versions of these members. */
 export function installUtil(): void {
+  // The thread's instances have loaded early, and hold the real timers.
+  for (const name of ['debounce', 'throttle'].filter((each) => each in util))
+    Object.defineProperty(util, name, { value: instantiateBuiltin(`internal/util/${name}`) });
+  // V8's ids count the scripts of the whole thread. The wrapper adds a frame, and Node allows 200.
+  if ('getCallSites' in util)
+    replace(
+      internalBinding('util') as object,
+      'getCallSites',
+      (real) => (count: number) =>
+        (real(Math.min(count + 1, 200)) as object[])
+          .slice(1)
+          .map((site) => Object.assign(site, { scriptId: '0' })),
+    );
   overrideBuiltin('util', (process) => {
     const debuglog: Callback = (...args) => process.own(debuglogOf)(...args);
     const log = (...args: unknown[]): void => {

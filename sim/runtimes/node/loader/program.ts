@@ -28,7 +28,7 @@ import { compileModule } from './compile.ts';
 import { importExtensions, Loader, parseSpecifier } from './loader.ts';
 import { type PeekResult, Resolver } from './resolve.ts';
 import { installStackTraces } from './stacks.ts';
-import { type Callback, current, currentOrNone, type NodeProcess } from '../process.ts';
+import { type Callback, current, currentOrNone, type NodeProcess, notSimulatedStub } from '../process.ts';
 import { populateProcessApi } from '../process_object.ts';
 import { hostNameMark, type ProgramFiles, type ProgramOptions } from '../protocol.ts';
 
@@ -236,6 +236,23 @@ function undiciOf(process: NodeProcess): Readonly<Record<string, unknown>> {
   return loader.Module._load(filename) as Record<string, unknown>;
 }
 
+/** Replaces the members of `node:http` that lead to Node's own copy of undici. */
+function hideUndiciInHttp(): void {
+  const http = requireReal('node:http') as object;
+  const classOf = () => current().own(undiciOf)['WebSocket'] as Callback;
+  // A getter would load undici for every ES import of the module.
+  const WebSocket: Callback = new Proxy(function () {}, {
+    get: (_, key): unknown => currentOrNone() && Reflect.get(classOf(), key),
+    construct: (_, args, made) => Reflect.construct(classOf(), args, made),
+  });
+  if ('WebSocket' in http) Object.defineProperty(http, 'WebSocket', { get: () => WebSocket });
+  if ('setGlobalProxyFromEnv' in http)
+    http.setGlobalProxyFromEnv = (env = thread.env) =>
+      Object.entries(env).some(([name, value]) => /^https?_proxy$/i.test(name) && value)
+        ? notSimulatedStub('http.setGlobalProxyFromEnv with a proxy')()
+        : () => undefined;
+}
+
 /**
  * Routes every `import()` of the thread to the current process's loader, also from `eval`, `new Function` and
  * `vm`. The runtime itself cannot use `import()` afterwards.
@@ -261,6 +278,7 @@ export function installModules(): void {
     defineGlobal(name, (process) => builtinOf(process, name), Reflect.get(globalThis, name));
   for (const name of fetchGlobals)
     if (name in globalThis) defineGlobal(name, (process) => process.own(undiciOf)[name]);
+  hideUndiciInHttp();
   // Node loads its own undici when these are first inspected.
   for (const name of ['MessageEvent', 'CloseEvent']) Reflect.get(globalThis, name);
   // Node's undici leaves its connection pool where a program's copy would find it.

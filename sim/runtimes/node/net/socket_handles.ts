@@ -338,6 +338,8 @@ export class TcpHandle extends SocketHandle {
 
   getsockname(into: object): number {
     const { socket, bound, process } = this;
+    // `net.BoundSocket` asks for its port before it listens or connects.
+    if (socket === null && bound?.port === 0) bound.port = process.system.call.allocatePort();
     const place = socket?.local ?? (bound && { machine: process.spec.machine, ...bound });
     if (place === null) return errno('EBADF');
     Object.assign(into, formatAddress(place, this.isIPv6));

@@ -638,8 +638,13 @@ const constants = [
 
 /** Makes `node:sqlite` available to programs. */
 export function installNodeSqlite(): void {
+  // Node 26 adds these methods, and the names without `Sync`.
+  Object.assign(DatabaseSync.prototype, { createModule: notSimulatedStub('Database.createModule') });
+  for (const name of ['stat', 'resetStats'])
+    Reflect.set(StatementSync.prototype, name, notSimulatedStub(`Statement.${name}`));
+  const classes = { Database: DatabaseSync, DatabaseSync, Statement: StatementSync, StatementSync, Session };
   defineBuiltin('sqlite', (process) => {
     reach(process, 'sqlite', () => [DatabaseSync, StatementSync, Session]);
-    return { DatabaseSync, StatementSync, Session, constants: Object.fromEntries(constants), backup };
+    return { ...classes, constants: Object.fromEntries(constants), backup };
   });
 }

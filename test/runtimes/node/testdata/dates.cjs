@@ -11,5 +11,8 @@ console.log(+new Date(2026, 10, 1, 1, 30), +new (class extends Date {})(99, 0), 
 console.log(+new Date(/.+/.exec('2026-03-08 12:00')), +new Date(new Date(5)), +new Date(Object(5)), new Date(0).setYear(99));
 console.log((1234.5).toLocaleString(), ['z', 'ä'].toSorted((a, b) => a.localeCompare(b)).join());
 console.log(Intl.DateTimeFormat(undefined, { timeStyle: 'short' }).format(0), new Intl.NumberFormat().format(1e6));
+const time = globalThis.Temporal?.ZonedDateTime.from('2026-03-09T02:30[Europe/Paris]');
+const parts = time ? [time, time.toInstant(), time.toPlainDateTime(), time.toPlainDate(), time.toPlainTime(), Temporal.Duration.from('PT100000H')] : [];
+for (const each of parts) console.log(each.toLocaleString());
 process.env.TZ = 'Asia/Tokyo';
 console.log(new Date(0).getHours(), require('vm').runInNewContext('new Date(0).getHours()'));
