@@ -76,14 +76,32 @@ jobs:
           path: ${{ job.status == 'success' && 'runs/test-full' || 'runs' }}
           if-no-files-found: ignore
           overwrite: true
-  soak:
-    timeout-minutes: 120
+  latest-node:
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [22, 24, 26]
+    timeout-minutes: 40
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 26
+          node-version: ${{ matrix.node }}
+          check-latest: true
+      - run: npm test
+      - run: npm run test:slow
+  soak:
+    needs: prepare
+    timeout-minutes: 120
+    runs-on: ubuntu-latest
+    container:
+      image: node:20-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: ./.github/actions/engines
       - uses: actions/cache/restore@v4
         with:
           path: |

@@ -70,29 +70,10 @@ etcdctl --endpoints 127.0.0.1:22579 snapshot save saved.db
 etcdctl --endpoints 127.0.0.1:22579 endpoint hashkv`,
 };
 
-/** The npm scripts that the docs mention. They run in this checkout, where the tests are already compiled. */
-export const scripts = `
-npm run bench -- checkers  # until linearizability: .* ms
-npm run bench -- porcupine  # until Porcupine
-npm run bench -- elle  # until transactions: .* ms
-npm run bench -- --help
-npm run bench -- real  # until s a run
-npm run bench -- page 1000  # until before the first round
-node tools/run.mjs test/serve/server/blocking.ts  # until 100,000 puts`;
-
-/** A script that spends most of its time waiting, so it runs concurrently with the other scripts. */
-export const waitingScript = 'npm run bench -- fleet 2';
-
 /** The commands of docs/concepts/real-bugs.md. */
-const realBugCommands = Object.entries({
-  'etcd-watch': ' --seeds 200',
-  qos2: ' --seeds 200',
-  'split-utf8': '',
-  'lost-ack': '',
-  'atomic-rename': '',
-}).flatMap(([name, options]): [string, string][] => [
-  [`npm run bench -- bugs ${name}${options}`, 'installs the library, and takes up to minutes'],
-  [`node tools/bugs/libraries/${name}/real.mjs`, 'test/oracle/real_bugs.oracle.test.ts runs it'],
+const realBugCommands = ['etcd-watch', 'qos2', 'split-utf8', 'lost-ack', 'atomic-rename'].map((name) => [
+  `node tools/bugs/libraries/${name}/real.mjs`,
+  'test/oracle/real_bugs.oracle.test.ts runs it',
 ]);
 
 /** The inline commands that are not run, each with the reason. */
@@ -100,39 +81,21 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run translations': 'the long suite runs the same file',
   ...Object.fromEntries(realBugCommands),
   'node tools/bugs/empty_retry.mjs': 'test/oracle/real_bugs.oracle.test.ts runs it',
-  'npm run bench -- bugs': 'takes long, and test/bugs/programs.long.test.ts runs its cases',
-  'npm run bench -- work --update REASON': 'rewrites the committed record',
-  'npm run bench -- work --calibrate': 'takes minutes',
-  'npm run bench -- bugs lab': 'takes minutes, and test/lab/solutions.long.test.ts runs its cases',
-  'npm run bench -- page experiments':
-    'takes a minute, and test/browser/experiments.test.ts uses the controls',
-  'npm run bench -- verdict --against REF':
-    'takes minutes, and test/bench/verdict.test.ts tests how it measures',
-  'npm run bench -- bugs stored': 'takes long, and test/bench/bugs/sets.long.test.ts runs a case',
-  'npm run bench -- bugs mutants': 'takes hours, and test/bench/bugs/sets.long.test.ts runs a case',
-  'npm run bench -- bugs random-mutants': 'takes long, and test/bench/bugs/sets.long.test.ts runs a case',
-  'npm run bench -- bugs SET --against REF': 'takes long, and test/bench/bugs/sets.long.test.ts runs a case',
-  'npm run record -- NAME': 'rewrites a committed record',
-  'npm run record -- all': 'rewrites the committed records, and takes hours',
-  'npm run engines': 'takes minutes, and tools/test_full.mjs runs it',
   'npm run engines -- valkey': 'takes minutes, like `npm run engines`',
   'detcd swarm --etcd ../etcd --stop-on-failure': 'needs a checkout of etcd',
   'detcd swarm snapshot-storm --seeds 40 --etcd ../etcd': 'needs a checkout of etcd',
-  'npm run bench -- bugs upstream':
-    'builds twenty releases of etcd, and test/upstream/etcd.long.test.ts has some of its rows',
   'detcd view --host': 'test/cli/view.test.ts runs it',
-  'npm run compatibility': 'tools/test_full.mjs runs it',
-  'npm run compatibility:go': 'tools/test_full.mjs runs it',
-  'npm run node-suite': 'tools/test_full.mjs runs it',
-  'npm run test:full -- --help': 'test/tidy/tiers.test.ts runs the script',
-  'npm run test:full -- --resume': 'test/tidy/tiers.test.ts runs it',
+  'npm run test:full': 'test/tidy/suites.test.ts runs it',
+  'npm run test:full -- --no-cache': 'test/tidy/suites.test.ts runs it',
+  'npm run soak': 'is a search, and test/soak has its tests',
+  'npm run soak -- --time 30m': 'is a search, and test/soak has its tests',
   'npm run pictures': 'rewrites the committed pictures, and the browser tier runs the same file',
   'npm run site': 'site.test.ts runs it',
   'npm run engines -- postgres --pack .': '`npm run release` packs both engines',
   'npm run engines -- valkey --pack .': '`npm run release` packs both engines',
   'npm pack': 'installed.ts runs it',
   'npm pack --workspace fleet': 'installed.ts packs all workspaces',
-  'npm run fuzz -- large': 'the fuzz tier runs every target',
+  'npm run fuzz -- large': 'the soak runs every target',
   'node tools/run.mjs test/mutants/pack.ts DIR': 'test/fleet/fleet.long.test.ts runs it',
   'npm install @vitest/coverage-v8@4': 'installed.ts installs it, with others',
   'npm run format': 'takes a minute, and `npm run lint` runs it with --check',

@@ -3,18 +3,13 @@ import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { Command } from 'commander';
 import { parseDurationMs } from '../../cli/shared/flags.ts';
-import { packageRoot } from '../../core/host/package_root.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import type * as Cases from '../../tools/bugs/cases.mjs';
-import type * as Setup from '../../tools/setup.mjs';
+import { caseNames } from '../../tools/bugs/cases.mjs';
+import { install } from '../../tools/setup.mjs';
 import { Ledger } from './ledger.ts';
 import { catalogueGoals, searchesOf, shell } from './searches.ts';
 import { soak } from './soak.ts';
-
-// This module runs from dist, which has no copy of the tools.
-const { caseNames } = (await import(new URL('tools/bugs/cases.mjs', packageRoot).href)) as typeof Cases;
-const { install } = (await import(new URL('tools/setup.mjs', packageRoot).href)) as typeof Setup;
 
 const directory = 'runs/soak';
 const command: Command = new Command('npm run soak --')

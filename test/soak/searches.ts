@@ -4,8 +4,10 @@ import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { pathToFileURL } from 'node:url';
 import { shellQuote } from '../../core/host/printing.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
+import type { Scenario } from '../../sim/api/library.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import type { reportJson } from '../../sim/report/swarm_report.ts';
 import type { Ledger, SearchOutcome } from './ledger.ts';
@@ -73,6 +75,23 @@ async function fuzz(seed: number, timeMs: number): Promise<SearchOutcome> {
   return { ...outcome, failures };
 }
 
+/** Returns the scenario files whose optional tools, such as a database engine, are installed. */
+async function runnable(files: readonly string[]): Promise<string[]> {
+  const kept = [];
+  for (const file of files) {
+    const { default: scenario } = (await import(pathToFileURL(file).href)) as { default: Scenario };
+    try {
+      for (const service of Object.values(scenario.machines)) service.prepare?.();
+      kept.push(file);
+    } catch (error) {
+      // The scenario uses the bundle, which has its own copy of the class.
+      if (!(error instanceof Error) || error.name !== 'UsageError') throw error;
+      process.stdout.write(`SKIPPED ${file}: ${error.message}\n`);
+    }
+  }
+  return kept;
+}
+
 export const catalogueGoals = catalogue.flatMap(({ name, sometimes = {} }) =>
   Object.keys(sometimes).map((goal) => ({ scenario: name, goal })),
 );
@@ -87,7 +106,8 @@ export function searchesOf(ledger: Ledger, directory: string, cases: readonly st
     return {
       name: `twins/${set}`,
       weight: (3 * files.length) / cases.length,
-      run: (seed, timeMs) => swarm([...files, '--no-canary'], directory, seed, timeMs),
+      run: async (seed, timeMs) =>
+        swarm([...(await runnable(files)), '--no-canary'], directory, seed, timeMs),
     };
   });
   return [

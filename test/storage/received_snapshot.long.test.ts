@@ -162,7 +162,7 @@ describe('a snapshot is received', () => {
     expect(follower.node.state).toBe(leader.reference.at(30));
   });
 
-  it.runIf(isThorough)('at any point of a random run', () => {
+  it('at any point of a random run', () => {
     const seen = emptyFollowerCoverage();
     for (let run = 1; run <= runs(3, 15); run++) {
       searchFollower(leader, new RandomStream(`follower ${run}`), runs(9, 30), 1, seen);

@@ -21,7 +21,7 @@ export const subjects = {
   viewer: ['viz/'],
   fleet: ['fleet/'],
   lab: ['lab/', 'scenarios/lab/', 'cli/lab/'],
-  project: ['docs/', '.ci/', '.github/', '.oxlintrc', '.prettier', 'LICENSE'],
+  project: ['docs/', '.ci/', '.github/', '.oxlintrc', '.prettier', 'LICENSE', 'tools/records/results/'],
   // These files are exceptions from the subjects above, or build and start every suite.
   shared: [
     ...below('core', 'base/ host/ bugs limits ports version raft/message_names'),
@@ -82,8 +82,14 @@ const exampleInputs = [
   'tools/test_examples',
   ...below('examples', 'package shrinking vitest'),
 ];
+/**
+ * The other versions of Node are exact, because a command is part of its suite's key. The nightly workflow also
+ * tries the latest ones.
+ * @type {Record<number, string>}
+ */
+const nodeVersions = { 20: '20.20.2', 22: '22.24.0', 24: '24.24.0', 26: '26.15.1' };
 /** @type {(major: number, command: string) => string} */
-const onNode = (major, command) => `npx --yes -p node@${major} ${command}`;
+const onNode = (major, command) => `npx --yes -p node@${nodeVersions[major]} ${command}`;
 
 /** @type {Record<string, Suite>} */
 export const suites = {
@@ -218,9 +224,14 @@ export const suites = {
   tools: {
     cpuMinutes: 2,
     tests: below('test', 'tools/ bench/ mutants/ soak/'),
-    inputs: [...usual, 'lab', 'tools/'],
+    inputs: [...usual, 'lab', 'tools/', 'test/bench/bugs/'],
   },
-  'program-bugs': { cpuMinutes: 10, tests: ['test/bugs/programs'], inputs: [...usual, 'tools/bugs/'] },
+  'program-bugs': {
+    cpuMinutes: 10,
+    tests: ['test/bugs/programs'],
+    inputs: [...usual, 'engines', 'test/bench/bugs/'],
+    needsEngines: true,
+  },
   'etcd-bugs': { cpuMinutes: 5, tests: ['test/bugs/'], inputs: ['etcd'] },
   core: { cpuMinutes: 5, tests: below('test', 'api/ base/ raft/ server/ store/ client/'), inputs: ['etcd'] },
   storage: { cpuMinutes: 5, tests: ['test/storage/'], inputs: ['etcd'] },
