@@ -30,15 +30,22 @@ function walk(directory: string): string[] {
     });
 }
 
+/** The test files of a worker share these, so the tree is read once. */
+let paths: readonly string[] | undefined;
+const known = new Map<string, Source>();
+
 export function sources(pattern: RegExp = /\.ts$/): Source[] {
-  return directories
+  paths ??= directories
     .flatMap((directory) => walk(join(root, directory)))
-    .map((path) => relative(root, path).replaceAll('\\', '/'))
-    .filter((path) => pattern.test(path))
-    .map((path) => {
-      const text = readFileSync(join(root, path), 'utf8');
-      return { path, text, code: withoutComments(text) };
-    });
+    .map((path) => relative(root, path).replaceAll('\\', '/'));
+  return paths.filter((path) => pattern.test(path)).map((path) => known.get(path) ?? readSource(path));
+}
+
+function readSource(path: string): Source {
+  const text = readFileSync(join(root, path), 'utf8');
+  const source = { path, text, code: withoutComments(text) };
+  known.set(path, source);
+  return source;
 }
 
 const trivia = /\/\*[\s\S]*?\*\/|\/\/[^\n]*|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"/g;

@@ -6,7 +6,6 @@ import { fileURLToPath } from 'node:url';
 import util from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { DeterminismError, deterministic } from '../../../sim/world/guard.ts';
-import { itLong } from '../../runs.ts';
 import { root } from '../../tidy/sources.ts';
 import { project, simulated } from './project.ts';
 
@@ -140,14 +139,14 @@ describe('an untested major version', () => {
     ]);
   });
 
-  itLong('gets one warning from a command with threads', () => {
+  it('gets one warning from a command with threads', { tags: 'long' }, () => {
     expect(warningsOf(21, join(root, 'bin/detcd.mjs'), 'swarm', 'scenario.mjs', '--seeds', '4')).toHaveLength(
       1,
     );
   });
 
   for (const pool of ['forks', 'threads'])
-    itLong(`gets one warning from two files of simTest, in vitest's ${pool}`, () => {
+    it(`gets one warning from two files of simTest, in vitest's ${pool}`, { tags: 'long' }, () => {
       expect(
         warningsOf(21, join(root, 'node_modules/vitest/vitest.mjs'), 'run', '--pool', pool),
       ).toHaveLength(1);
