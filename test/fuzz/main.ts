@@ -174,6 +174,7 @@ async function replay(attacksFor: (target: Target) => readonly Attack[], members
   const target = await Target.begin(members);
   await firstToBreak(target, attacksFor(target));
   print(`          ${await target.end()}`);
+  if (target.spent !== null && target.failures.length === 0) inconclusiveRounds++;
   for (const { what } of target.failures) if (isNew(what)) print(`FAILED  ${what}`);
 }
 

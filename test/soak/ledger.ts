@@ -20,6 +20,8 @@ const outcomeSchema = z.object({
   failures: z.array(failureSchema),
   /** The reasons why the absence of failures proves nothing. */
   inconclusive: z.array(z.string()),
+  /** The scenarios that need a tool which is not installed. */
+  skipped: z.array(z.string()).optional(),
   /** Each goal was reached in `reached` of `of` runs. */
   goals: z.array(z.object({ scenario: z.string(), goal: z.string(), reached: z.number(), of: z.number() })),
 });
@@ -64,12 +66,14 @@ export class Ledger {
     return this.entries.findLast((entry) => entry.kind === 'search')?.nextSeed;
   }
 
-  /** The failures whose replay has not passed since they were found. */
-  get openFailures(): Failure[] {
-    const open = new Map<string, Failure>();
+  /** The failures whose replay has not passed since they were found, each with the commit that found it. */
+  get openFailures(): (Failure & { commit: string })[] {
+    const open = new Map<string, Failure & { commit: string }>();
     for (const entry of this.entries) {
       if (entry.kind === 'fix') open.delete(entry.reproduce);
-      else for (const failure of entry.failures) open.set(failure.reproduce, failure);
+      else
+        for (const failure of entry.failures)
+          open.set(failure.reproduce, { ...failure, commit: entry.commit });
     }
     return [...open.values()];
   }

@@ -48,7 +48,9 @@ const interruption = new AbortController();
 process.on('SIGINT', () => interruption.abort());
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 print(`searching for ${time}: ${searches.map(({ name }) => name).join(', ')}`);
-const git = spawnSync('git', ['describe', '--always', '--dirty', '--abbrev=8'], { encoding: 'utf8' });
+const git = spawnSync('git', ['describe', '--always', '--dirty', '--abbrev=8', '--exclude=*'], {
+  encoding: 'utf8',
+});
 process.exitCode = await soak({
   ledger,
   searches,

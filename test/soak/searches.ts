@@ -38,14 +38,19 @@ export async function swarm(
   if (stdout === '')
     return { ...emptyOutcome, nextSeed: firstSeed, inconclusive: [`no report from: ${command}`] };
   const report = JSON.parse(stdout) as ReturnType<typeof reportJson>;
+  const wholeSwarm = `${command} --seeds ${report.runs}`;
   const failures = report.failures.flatMap(({ id, message, runs }) =>
-    runs.map(({ scenario, reproduce }) => ({ message: `${scenario}: ${id}: ${message}`, reproduce })),
+    runs.map(({ scenario, reproduce }) => ({
+      message: `${scenario}: ${id}: ${message}`,
+      // One run in a new process cannot show state that leaks between runs.
+      reproduce: id === 'run/deterministic' ? wholeSwarm : reproduce,
+    })),
   );
   // A swarm also fails without a failed run, for example if it misses its canary.
   if (code === exitCodes.failed && failures.length === 0)
     failures.push({
       message: report.reasons.map(({ message }) => message).join('; '),
-      reproduce: `${command} --seeds ${report.runs}`,
+      reproduce: wholeSwarm,
     });
   return {
     nextSeed: firstSeed + Math.max(0, ...report.scenarios.map(({ runs }) => runs)),
@@ -54,6 +59,13 @@ export async function swarm(
     inconclusive: report.inconclusive.map(({ scenario = 'swarm', message }) => `${scenario}: ${message}`),
     goals: report.scenarios.flatMap(({ scenario, goals }) => goals.map((goal) => ({ scenario, ...goal }))),
   };
+}
+
+/** Makes a swarm of `count` scenarios inconclusive unless it ran each of them. */
+export function covering(count: number, outcome: SearchOutcome): SearchOutcome {
+  if (outcome.runs >= count) return outcome;
+  const reason = `only ${outcome.runs} of ${count} scenarios ran. Give it more --time.`;
+  return { ...outcome, inconclusive: [...outcome.inconclusive, reason] };
 }
 
 async function fuzz(seed: number, timeMs: number): Promise<SearchOutcome> {
@@ -67,8 +79,8 @@ async function fuzz(seed: number, timeMs: number): Promise<SearchOutcome> {
     .map((name) => `runs/fuzz/${name}`);
   if (code !== exitCodes.failed && saved.length === 0)
     return { ...outcome, inconclusive: ['it was stopped, or the machine is too busy'] };
-  // The fuzzer saves no input if none reproduces the failure alone.
-  const failures = (saved.length > 0 ? saved : [options]).map((args) => ({
+  // The fuzzer saves no input for a failure that needs several, so the whole seed is replayed too.
+  const failures = [...saved, options].map((args) => ({
     message: `the fuzzer failed on seed ${seed}`,
     reproduce: `npm run fuzz -- ${args}`,
   }));
@@ -106,14 +118,22 @@ export function searchesOf(ledger: Ledger, directory: string, cases: readonly st
     return {
       name: `twins/${set}`,
       weight: (3 * files.length) / cases.length,
-      run: async (seed, timeMs) =>
-        swarm([...(await runnable(files)), '--no-canary'], directory, seed, timeMs),
+      async run(seed, timeMs) {
+        const kept = await runnable(files);
+        const outcome = await swarm([...kept, '--no-canary'], directory, seed, timeMs);
+        return { ...covering(kept.length, outcome), skipped: files.filter((file) => !kept.includes(file)) };
+      },
     };
   });
   return [
     // The fuzzer overruns its time by its final checks, so it goes first and the others adapt.
     { name: 'fuzzer', weight: 1, run: fuzz },
-    { name: 'catalogue', weight: 5, run: (seed, timeMs) => swarm(['--canary'], directory, seed, timeMs) },
+    {
+      name: 'catalogue',
+      weight: 5,
+      run: async (seed, timeMs) =>
+        covering(catalogue.length, await swarm(['--canary'], directory, seed, timeMs)),
+    },
     {
       name: 'catalogue/goals',
       weight: 1,

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
 import { Ledger, type SearchOutcome } from './ledger.ts';
-import { shell, swarm } from './searches.ts';
+import { covering, shell, swarm } from './searches.ts';
 import { missesMax, type Search, soak, type SoakOptions } from './soak.ts';
 
 let directory: string;
@@ -40,7 +40,7 @@ const session = (outcome: Partial<SearchOutcome> = {}, options: Partial<SoakOpti
     searches: [search(outcome)],
     goals: [goal],
     timeMs: 4 * hourMs,
-    commit: 'abc',
+    commit: 'abc-dirty',
     interrupted: new AbortController().signal,
     isFixed: () => expect.unreachable('no failure is open'),
     print: () => undefined,
@@ -55,6 +55,17 @@ it('keeps a failure open until its replay passes, and continues with new seeds',
   expect(await session()).toBe(0);
   expect(calls.map(({ seed }) => seed - (calls[0]?.seed ?? 0))).toEqual([0, 10, 20, 30]);
   expect(readFileSync(path(), 'utf8').startsWith(first)).toBe(true);
+});
+
+it('does not close a failure on the commit that found it', async () => {
+  const on = (commit: string) => ({ commit, isFixed: () => Promise.resolve(true) });
+  await session({ failures: [{ message: 'lost write', reproduce: 'detcd run' }] }, on('abc'));
+  expect([await session({}, on('abc')), await session({}, on('def'))]).toEqual([1, 0]);
+});
+
+it('is inconclusive if the time was too short for every scenario', async () => {
+  const outcome = { nextSeed: 2, runs: 5, failures: [], inconclusive: [], goals: [] };
+  expect([await session(covering(5, outcome)), await session(covering(6, outcome))]).toEqual([0, 3]);
 });
 
 it('starts each new ledger at another seed', async () => {

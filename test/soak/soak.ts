@@ -18,6 +18,7 @@ export interface SoakOptions {
   readonly goals: readonly { readonly scenario: string; readonly goal: string }[];
   /** The wall time of all searches together. */
   readonly timeMs: number;
+  /** The commit's hash, followed by `-dirty` if there are uncommitted changes. */
   readonly commit: string;
   readonly interrupted: AbortSignal;
   readonly isFixed: (failure: Failure) => Promise<boolean>;
@@ -36,6 +37,8 @@ export async function soak(options: SoakOptions): Promise<number> {
   const stamp = () => ({ date: new Date().toISOString(), commit });
   for (const failure of ledger.openFailures) {
     if (interrupted.aborted) break;
+    // On the same code, a replay that passes shows a flaky failure, not a fix.
+    if (failure.commit === commit && /^[\da-f]+$/.test(commit)) continue;
     const isFixed = await options.isFixed(failure);
     if (isFixed) ledger.append({ kind: 'fix', ...stamp(), reproduce: failure.reproduce });
     print(`${isFixed ? 'passes now' : 'still fails'}: ${failure.reproduce}`);
@@ -43,7 +46,7 @@ export async function soak(options: SoakOptions): Promise<number> {
 
   const endMs = performance.now() + options.timeMs;
   const inconclusive: string[] = [];
-  let runs = 0;
+  let [runs, skipped] = [0, 0];
   for (const [at, search] of searches.entries()) {
     if (interrupted.aborted) break;
     const { name, weight } = search;
@@ -58,6 +61,7 @@ export async function soak(options: SoakOptions): Promise<number> {
     );
     inconclusive.push(...outcome.inconclusive.map((reason) => `${name}: ${reason}`));
     runs += outcome.runs;
+    skipped += outcome.skipped?.length ?? 0;
   }
   if (interrupted.aborted) inconclusive.push('the soak was interrupted');
   else if (runs === 0) inconclusive.push('nothing ran');
@@ -76,6 +80,8 @@ export async function soak(options: SoakOptions): Promise<number> {
   for (const failure of failures) print(`FAILED  ${failure}`);
   if (failures.length > 0) return exitCodes.failed;
   if (inconclusive.length > 0) return exitCodes.inconclusive;
-  print(`PASSED  no failure in ${plural(runs, 'run')}`);
+  print(
+    `PASSED  no failure in ${plural(runs, 'run')}${skipped === 0 ? '' : `, ${plural(skipped, 'scenario')} skipped`}`,
+  );
   return exitCodes.passed;
 }

@@ -42,6 +42,12 @@ describe.runIf(canRun)('the suites of this repository', { tags: 'slow' }, () => 
     expect([new Set(run), run.length]).toEqual([new Set(all), all.length]);
   });
 
+  it('have each program and data file of the tests as an input', () => {
+    const narrow = inputs.filter(({ size }) => size < tree.size);
+    const data = [...tree.keys()].filter((path) => /^test\/.*\/(?:testdata|programs)\//.test(path));
+    expect(data.filter((path) => !narrow.some((each) => each.has(path)))).toEqual([]);
+  });
+
   it('name only paths that exist', () => {
     const prefixes = [
       ...Object.values(subjects).flat(),

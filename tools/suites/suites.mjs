@@ -21,7 +21,8 @@ export const subjects = {
   viewer: ['viz/'],
   fleet: ['fleet/'],
   lab: ['lab/', 'scenarios/lab/', 'cli/lab/'],
-  project: ['docs/', '.ci/', '.github/', '.oxlintrc', '.prettier', 'LICENSE', 'tools/records/results/'],
+  pictures: ['docs/'],
+  project: ['.ci/', '.github/', '.oxlintrc', '.prettier', 'LICENSE', 'tools/records/results/'],
   // These files are exceptions from the subjects above, or build and start every suite.
   shared: [
     ...below('core', 'base/ host/ bugs limits ports version raft/message_names'),
@@ -37,7 +38,7 @@ export const subjects = {
  * that has the file among its inputs, so a suite that skipped tests runs again once their tool is installed.
  */
 export const probes = {
-  'sim/runtimes/go/build.ts': 'go version',
+  'sim/runtimes/go/build.ts': 'go env GOVERSION GOFLAGS GOEXPERIMENT',
   'sim/runtimes/posix/engine.ts':
     'cd "${DETCD_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/detcd}/engines" && readlink postgres valkey',
   'test/services/postgres/suites.engine.test.ts': '"${PG_CONFIG:-pg_config}" --version',
@@ -67,6 +68,7 @@ function below(directory, names) {
 }
 
 const everything = /[^]+/g;
+const tableRows = /^\|.*/gm;
 const codeBlocks = /^```\w+\n[^]*?^```$/gm;
 /** The blocks and the inline commands that test/package/documents.ts runs. */
 const runnable = /^```(?!text)\w+\n[^]*?^```$|`npx\sdetcd\s[^`]+`/gm;
@@ -184,7 +186,11 @@ export const suites = {
     cpuMinutes: 5,
     command: packageTests,
     tests: ['test/package/readme'],
-    inputs: [...usual, 'examples/'],
+    inputs: [
+      ...usual,
+      'examples/',
+      ...below('test', 'etcd/corpus serve/server/proto bugs/document faults/records'),
+    ],
     pages: { 'README.md': runnable, 'CONTRIBUTING.md': runnable },
   },
   package: {
@@ -213,7 +219,7 @@ export const suites = {
       ...below('test', 'viz/ cli/view cli/convert cli/report report/statements'),
       ...below('test/search', 'explore/guided shrink/schedule_validation'),
     ],
-    inputs: [...usual, 'viewer', 'lab'],
+    inputs: [...usual, 'viewer', 'lab', 'pictures'],
   },
   start: {
     cpuMinutes: 4,
@@ -251,11 +257,15 @@ export const suites = {
     pages: { [firstTutorial]: codeBlocks },
   },
   cli: { cpuMinutes: 8, tests: ['test/cli/'], inputs: [...usual, 'go', 'engines', 'lab', 'fleet'] },
-  search: { cpuMinutes: 8, tests: below('test', 'search/ pool/ watchdog/'), inputs: usual },
+  search: {
+    cpuMinutes: 8,
+    tests: below('test', 'search/ pool/ watchdog/'),
+    inputs: [...usual, 'test/faults/testdata/'],
+  },
   simulator: {
     cpuMinutes: 10,
     tests: ['test/'],
-    inputs: [...usual, 'go', 'engines'],
+    inputs: [...usual, 'go', 'engines', 'test/services/testdata/'],
     pages: { [firstTutorial]: codeBlocks, [protocolTutorial]: codeBlocks },
   },
 
@@ -310,12 +320,14 @@ export const suites = {
     // Several of the packages require Node 22 or later. Node 24 goes first, so that it builds their apps.
     command: [24, 26, 22, 20].map((major) => onNode(major, 'npm run compatibility')).join(' && '),
     inputs: [...usual, 'engines', 'tools/compatibility/'],
+    pages: { 'docs/reference/compatibility.md': tableRows },
     needsEngines: true,
   },
   'compatibility-go': {
     cpuMinutes: 7,
     command: 'npm run compatibility:go',
     inputs: [...usual, 'go', 'engines', 'tools/go_compatibility/'],
+    pages: { 'docs/reference/go-compatibility.md': tableRows },
     needsEngines: true,
   },
   'fuzz-corpus': {
