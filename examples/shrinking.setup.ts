@@ -53,7 +53,7 @@ async function checkShrinking(name: string, cwd: string): Promise<void> {
   const seed = foundSeed(name);
   const { default: scenario } = await import(join(cwd, file));
   const { id, messageId } =
-    run(scenario, { seed }).violations[0] ?? expect.unreachable(`seed ${seed} passes`);
+    run(scenario, { seed: Number(seed) }).violations[0] ?? expect.unreachable(`seed ${seed} passes`);
 
   const shrunk = detcd('shrink', file, '--seed', seed, '--attempts', '25', '--jobs', '1', '--out', 'shrunk');
   expect(shrunk.violation).toMatchObject({ id, messageId });

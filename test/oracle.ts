@@ -18,7 +18,7 @@ export function hasOracle(what: string, present: boolean, remedy: string): boole
   if (present || oraclesRequired) return true;
   const before = process.env[reportedVariable]?.split('\n') ?? [];
   if (!before.includes(what)) {
-    process.stderr.write(`SKIPPED: ${what} not found; ${remedy}\n`);
+    process.stderr.write(`\nSKIPPED: ${what} not found; ${remedy}\n`);
     process.env[reportedVariable] = [...before, what].join('\n');
   }
   return false;

@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -57,7 +57,9 @@ export function install(folder = root) {
   const wanted = join(folder, 'package-lock.json');
   const installed = join(folder, 'node_modules', '.package-lock.json');
   if (existsSync(installed) && statSync(installed).mtimeMs >= statSync(wanted).mtimeMs) return;
-  process.stderr.write('installing dependencies (npm ci) ...\n');
+  process.stderr.write(
+    `installing dependencies (npm ci${folder === root ? '' : ` in ${relative(root, folder)}`}) ...\n`,
+  );
   // The first two flags override NODE_ENV=production, and the settings of an outer `npm pack --dry-run`.
   npm(
     [

@@ -35,11 +35,15 @@ it('the dashboard accepts only loopback and allowed hosts', { tags: 'slow' }, as
 });
 
 // Only Linux routes all of 127.0.0.0/8 by default.
-it.runIf(process.platform === 'linux')('the dashboard accepts a Kubernetes probe by IP address', async () => {
-  const url = `http://127.0.0.2:${await startDashboard('0.0.0.0:0', [])}/index.html`;
-  expect((await request(url, '127.0.0.2')).status).toBe(200);
-  expect((await request(url, 'evil.example')).status).toBe(403);
-});
+it.runIf(process.platform === 'linux')(
+  'the dashboard accepts a Kubernetes probe by IP address',
+  { tags: 'slow' },
+  async () => {
+    const url = `http://127.0.0.2:${await startDashboard('0.0.0.0:0', [])}/index.html`;
+    expect((await request(url, '127.0.0.2')).status).toBe(200);
+    expect((await request(url, 'evil.example')).status).toBe(403);
+  },
+);
 
 it('view rejects other hosts', { tags: 'slow' }, async () => {
   const server = spawn(process.execPath, [bin, 'view', '--no-open']);

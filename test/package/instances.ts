@@ -87,6 +87,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'detcd view --host': 'test/cli/view.test.ts runs it',
   'npm run test:full': 'test/tidy/suites.test.ts runs it',
   'npm run test:full -- --no-cache': 'test/tidy/suites.test.ts runs it',
+  'npm run test:full -- --plan --since origin/main': 'test/tidy/suites.test.ts runs it',
   'npm run soak': 'is a search, and test/soak has its tests',
   'npm run soak -- --time 30m': 'is a search, and test/soak has its tests',
   'npm run pictures': 'rewrites the committed pictures, and the browser tier runs the same file',

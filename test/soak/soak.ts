@@ -54,7 +54,10 @@ export async function soak(options: SoakOptions): Promise<number> {
     // A random start gives each new ledger its own seeds.
     const firstSeed = ledger.nextSeed ?? randomInt(1e6, 1e9);
     const outcome = await search.run(firstSeed, Math.max(0, share * (endMs - performance.now())));
-    if (outcome === null) continue;
+    if (outcome === null) {
+      print(`${name.padEnd(17)}nothing to search for`);
+      continue;
+    }
     ledger.append({ kind: 'search', ...stamp(), name, firstSeed, ...outcome });
     print(
       `${name.padEnd(17)}${plural(outcome.runs, 'run')} from seed ${firstSeed}, ${plural(outcome.failures.length, 'failure')}`,

@@ -165,6 +165,7 @@ describe.runIf(canRun)('npm run test:full', { tags: 'slow' }, () => {
 
   it.each([
     [['orcale'], {}, '"orcale"'],
+    [[], { npm_config_plan: 'true' }, '-- --plan'],
     [['--since', 'mian'], {}, '--since mian'],
     [[], { DETCD_TEST_SEED: 'x' }, 'DETCD_TEST_SEED=x'],
   ])('rejects %j %j', (args, variables, problem) => {

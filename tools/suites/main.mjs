@@ -31,7 +31,7 @@ Prints the suites that have not passed on their current inputs, with their cost,
   --since REF   assume that all suites passed at this commit, such as main
   --no-cache    also run the suites that have passed
 
-Suites: ${Object.keys(suites).sort().join(', ')}`;
+The suites, whose tests tools/suites/suites.mjs lists: ${Object.keys(suites).sort().join(', ')}`;
 
 /** @param {string} line */
 const print = (line) => process.stdout.write(`${line}\n`);
@@ -168,6 +168,10 @@ if (options.values.help) {
 }
 const unknown = options.positionals.find((name) => !Object.hasOwn(suites, name));
 if (unknown !== undefined) fail(`there is no suite "${unknown}".\n\n${usage}`);
+// npm keeps an option that lacks the `--` before it, and all suites would run.
+for (const name of ['plan', 'since', 'json'])
+  if (process.env[`npm_config_${name}`])
+    fail(`npm has taken --${name}. Write: npm run test:full -- --${name}`);
 if (!/^\d{1,9}$/.test(seed)) fail(`DETCD_TEST_SEED=${seed}: expected a whole number of up to 9 digits.`);
 if (process.platform === 'win32') fail('npm run test:full needs a POSIX shell. On Windows, use WSL.');
 if (!existsSync(join(root, '.git')))
@@ -193,6 +197,8 @@ const others = ['cached', 'unaffected'].flatMap((status) => {
 });
 const cpuMinutes = due.reduce((sum, { suite }) => sum + suite.cpuMinutes, 0);
 print(`Suites: ${due.length} to run (about ${cpuMinutes} CPU min)${others.join('')}`);
+if (due.length === Object.keys(suites).length && !options.values.since && !options.values['no-cache'])
+  print('No pass is cached. To run only what your change affects: npm run test:full -- --since origin/main');
 if (options.values.plan || due.length === 0) process.exit(0);
 
 for (const directory of [resultsDirectory, passesDirectory]) mkdirSync(directory, { recursive: true });
