@@ -1,24 +1,16 @@
 // `npm test [-- FILE... OPTIONS]`: installs, builds and runs the quick tests. Named files also run their slow
 // tests (test/tiers.ts). Options go to vitest. Types are checked by `npm run lint`, not here.
 import { build } from './build_targets.mjs';
-import { fail, root, run } from './setup.mjs';
+import { root, run } from './setup.mjs';
 
 await build('modules', 'program', 'report', 'fleet');
 const args = ['run', ...process.argv.slice(2)];
 const { parseCLI } = await import('vitest/node');
-const { filter, options } = parseOptions();
+// With `--help`, parsing would print the help a second time.
+const { filter, options } = parseCLI(['vitest', ...args.filter((arg) => !/^(?:-h|--help)$/.test(arg))]);
 // No quick test needs the whole viewer. A named file that does need it builds it on demand.
 if (options.config || options.tagsFilter) await build('viewer');
 else if (filter.length === 0 && !options.testNamePattern) args.push('--tagsFilter=!slow');
 // Make the tests import the compiled code instead of the sources (see test/compiled.ts).
 process.env.DETCD_COMPILED = '1';
 run(process.execPath, [`${root}/node_modules/vitest/vitest.mjs`, ...args]);
-
-function parseOptions() {
-  try {
-    // vitest would print its help twice.
-    return parseCLI(['vitest', ...args.filter((arg) => !/^(?:-h|--help)$/.test(arg))]);
-  } catch (error) {
-    return fail(`${/** @type {Error} */ (error).message}. \`npx vitest --help\` lists the options.`);
-  }
-}

@@ -163,9 +163,14 @@ describe.runIf(canRun)('npm run test:full', { tags: 'slow' }, () => {
     expect(testFull().ran).toEqual(lab);
   });
 
+  it('refuses `--plan` if npm has taken it', () => {
+    write(cwd, { 'package.json': '{ "scripts": { "full": "node tools/suites/main.mjs lab" } }' });
+    const { stderr } = spawnSync('npm', ['run', 'full', '--plan'], { cwd, encoding: 'utf8' });
+    expect(stderr).toContain('npm run test:full -- --plan');
+  });
+
   it.each([
     [['orcale'], {}, '"orcale"'],
-    [[], { npm_config_plan: 'true' }, '-- --plan'],
     [['--since', 'mian'], {}, '--since mian'],
     [[], { DETCD_TEST_SEED: 'x' }, 'DETCD_TEST_SEED=x'],
   ])('rejects %j %j', (args, variables, problem) => {

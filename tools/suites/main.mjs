@@ -78,14 +78,18 @@ function passFileOf({ command }, inputs) {
   return join(passesDirectory, hash.digest('hex'));
 }
 
-/** @param {string} path A report of vitest's JSON reporter. */
-function skippedIn(path) {
+/**
+ * @param {string} path A report of vitest's JSON reporter.
+ * @param {boolean} hasLongTier Whether the long cases were to run.
+ */
+function skippedIn(path, hasLongTier) {
   if (!existsSync(path)) return [];
-  /** @type {{ testResults: { name: string, assertionResults: { status: string, fullName: string }[] }[] }} */
+  /** @type {{ testResults: { name: string, assertionResults: { status: string, fullName: string, tags: string[] }[] }[] }} */
   const { testResults } = JSON.parse(readFileSync(path, 'utf8'));
   return testResults.flatMap(({ name, assertionResults }) =>
     assertionResults
       .filter(({ status }) => status !== 'passed' && status !== 'failed')
+      .filter(({ tags }) => hasLongTier || !tags.includes('long'))
       .map(({ fullName }) => `${name.slice(root.length + 1)}: ${fullName}`),
   );
 }
@@ -110,7 +114,7 @@ function execute(name, { command = 'npm run test:long --' }, tests) {
     passed: status === 0,
     wallSeconds: Math.round((performance.now() - startMs) / 1000),
     cpuSeconds: Math.round(times.reduce((sum, [, min, s]) => sum + 60 * Number(min) + Number(s), 0)),
-    skipped: skippedIn(report),
+    skipped: skippedIn(report, !command.includes('npm test ')),
   };
 }
 
@@ -168,9 +172,10 @@ if (options.values.help) {
 }
 const unknown = options.positionals.find((name) => !Object.hasOwn(suites, name));
 if (unknown !== undefined) fail(`there is no suite "${unknown}".\n\n${usage}`);
-// npm keeps an option that lacks the `--` before it, and all suites would run.
-for (const name of ['plan', 'since', 'json'])
-  if (process.env[`npm_config_${name}`])
+// npm keeps an option that lacks the `--` before it, and all suites would run. It reads `--plan` as four
+// short options, of which the first is `--parseable`.
+for (const [name, setting] of Object.entries({ plan: 'parseable', since: 'since', json: 'json' }))
+  if (process.env[`npm_config_${setting}`])
     fail(`npm has taken --${name}. Write: npm run test:full -- --${name}`);
 if (!/^\d{1,9}$/.test(seed)) fail(`DETCD_TEST_SEED=${seed}: expected a whole number of up to 9 digits.`);
 if (process.platform === 'win32') fail('npm run test:full needs a POSIX shell. On Windows, use WSL.');
