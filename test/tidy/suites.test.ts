@@ -142,6 +142,14 @@ describe.runIf(canRun)('npm run test:full', { tags: 'slow' }, () => {
     expect(testFull().ran).toEqual(both);
   });
 
+  it('expects a suite to cost as much as its last pass', () => {
+    write(cwd, { 'runs/test-full/lab.json': '{ "passed": true, "cpuSeconds": 6000 }' });
+    expect(JSON.parse(testFull(['--json']).stdout)).toMatchObject([
+      { name: 'go' },
+      { name: 'lab', cpuMinutes: 100 },
+    ]);
+  });
+
   it('continues after a failure, which also removes an earlier pass', () => {
     testFull();
     expect(testFull(['--no-cache'], { NPM: 'case "$*" in *lab/a.test*) exit 1;; esac' })).toMatchObject({

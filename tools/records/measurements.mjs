@@ -93,8 +93,8 @@ export const measurements = {
     view: mutantScores,
   },
   soak: {
-    command: 'npx detcd swarm --seeds 5000 --from 940001',
-    lines: [/^ {2}goals .*/gm, /^ {2}canary .*/gm, /^PASSED .*/gm],
+    command: 'npm run soak -- --time 2h',
+    lines: [/^(?:PASSED|\S+ +[\d,]+ runs? from seed) .*/gm],
   },
   guided: {
     command: 'npx detcd explore --guided everything-at-once --runs 150 --members 3 --clients 2 --duration 6s',

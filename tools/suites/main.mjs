@@ -140,6 +140,17 @@ const describe = (name, { passed, wallSeconds, cpuSeconds, skipped }) =>
   (skipped.length === 0 ? '' : `, ${skipped.length} skipped (runs/test-full/${name}.json)`);
 
 /**
+ * Returns the cost of a suite's last run in this clone if that passed, and otherwise its estimate.
+ * @type {(name: string, suite: Suite) => number}
+ */
+function cpuMinutesOf(name, suite) {
+  const path = join(resultsDirectory, `${name}.json`);
+  /** @type {Result | null} */
+  const last = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : null;
+  return last?.passed ? Math.ceil(last.cpuSeconds / 60) : suite.cpuMinutes;
+}
+
+/**
  * Returns each chosen suite with its status, cheapest first.
  * @param {ReturnType<typeof parseOptions>} options
  */
@@ -154,14 +165,14 @@ function createPlan({ positionals: names, values: { since, 'no-cache': isUncache
   }
   return Object.entries(suites)
     .filter(([name]) => names.length === 0 || names.includes(name))
-    .sort(([, a], [, b]) => a.cpuMinutes - b.cpuMinutes)
     .map(([name, suite]) => {
       const inputs = inputsOf(suite, tree);
       const changes = base && changesBetween(inputsOf(suite, base), inputs);
       const isCached = !isUncached && existsSync(passFileOf(suite, inputs));
       const status = isCached ? 'cached' : changes?.length === 0 ? 'unaffected' : 'due';
-      return { name, suite, status, changes: changes ?? [] };
-    });
+      return { name, suite, status, changes: changes ?? [], cpuMinutes: cpuMinutesOf(name, suite) };
+    })
+    .sort((a, b) => a.cpuMinutes - b.cpuMinutes);
 }
 
 requireNode();
@@ -187,21 +198,21 @@ const due = plan.filter(({ status }) => status === 'due');
 if (options.values.json) {
   print(
     JSON.stringify(
-      due.map(({ name, suite: { cpuMinutes, needsEngines } }) => ({ name, cpuMinutes, needsEngines })),
+      due.map(({ name, cpuMinutes, suite: { needsEngines } }) => ({ name, cpuMinutes, needsEngines })),
     ),
   );
   process.exit(0);
 }
-for (const { name, suite, changes } of due) {
+for (const { name, cpuMinutes, changes } of due) {
   const reason = `${changes[0] ?? ''}${changes.length > 1 ? ` and ${changes.length - 1} more` : ''}`;
-  print(`  ${name.padEnd(18)}${String(suite.cpuMinutes).padStart(3)} min  ${reason}`.trimEnd());
+  print(`  ${name.padEnd(18)}${String(cpuMinutes).padStart(3)} min  ${reason}`.trimEnd());
 }
 const others = ['cached', 'unaffected'].flatMap((status) => {
   const { length } = plan.filter((each) => each.status === status);
   return length === 0 ? [] : `, ${length} ${status}`;
 });
-const cpuMinutes = due.reduce((sum, { suite }) => sum + suite.cpuMinutes, 0);
-print(`Suites: ${due.length} to run (about ${cpuMinutes} CPU min)${others.join('')}`);
+const totalMinutes = due.reduce((sum, { cpuMinutes }) => sum + cpuMinutes, 0);
+print(`Suites: ${due.length} to run (about ${totalMinutes} CPU min)${others.join('')}`);
 if (due.length === Object.keys(suites).length && !options.values.since && !options.values['no-cache'])
   print('No pass is cached. To run only what your change affects: npm run test:full -- --since origin/main');
 if (options.values.plan || due.length === 0) process.exit(0);

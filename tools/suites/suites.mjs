@@ -53,7 +53,7 @@ export const probes = {
 
 /**
  * @typedef {object} Suite
- * @property {number} cpuMinutes The expected cost, with warm build caches.
+ * @property {number} cpuMinutes An estimate of the cost, for a clone in which the suite has not passed yet.
  * @property {string} [command] A shell command (default: `npm run test:long --`). It receives the test files.
  * @property {(string | RegExp)[]} [tests] A test file belongs to the first suite that matches it.
  * @property {true} [repeats] Set if the suite runs its tests although they belong to other suites.
@@ -124,7 +124,7 @@ export const suites = {
     needsEngines: true,
   },
   'oracle-programs': {
-    cpuMinutes: 2,
+    cpuMinutes: 1,
     command: 'DETCD_THOROUGH=1 npm run test:oracle --',
     tests: [/^test\/(?:runtimes|oracle\/real_bugs).*\.oracle\./],
     inputs: [...usual, 'go', 'tools/bugs/'],
@@ -163,14 +163,14 @@ export const suites = {
     inputs: [...usual, 'fleet', 'viewer', 'test/mutants/'],
   },
   tutorials: {
-    cpuMinutes: 5,
+    cpuMinutes: 8,
     command: packageTests,
     tests: ['test/package/tutorials'],
     inputs: [...usual, 'fleet'],
     pages: { 'docs/tutorials/': runnable },
   },
   guides: {
-    cpuMinutes: 20,
+    cpuMinutes: 21,
     command: packageTests,
     tests: ['test/package/guides'],
     inputs: [...usual, 'go', 'fleet', 'lab', 'examples/'],
@@ -183,7 +183,7 @@ export const suites = {
     },
   },
   readme: {
-    cpuMinutes: 5,
+    cpuMinutes: 4,
     command: packageTests,
     tests: ['test/package/readme'],
     inputs: [
@@ -222,25 +222,25 @@ export const suites = {
     inputs: [...usual, 'viewer', 'lab', 'pictures'],
   },
   start: {
-    cpuMinutes: 4,
+    cpuMinutes: 5,
     tests: below('test', 'tools/start report/readme_example'),
     inputs: [...usual, 'viewer', 'fleet', 'lab', 'tools/start', 'tools/example'],
     pages: { 'README.md': codeBlocks, [firstTutorial]: codeBlocks },
   },
   tools: {
-    cpuMinutes: 2,
+    cpuMinutes: 3,
     tests: below('test', 'tools/ bench/ mutants/ soak/'),
     inputs: [...usual, 'lab', 'tools/', 'test/bench/bugs/'],
   },
   'program-bugs': {
-    cpuMinutes: 10,
+    cpuMinutes: 8,
     tests: ['test/bugs/programs'],
     inputs: [...usual, 'engines', 'test/bench/bugs/'],
     needsEngines: true,
   },
   'etcd-bugs': { cpuMinutes: 5, tests: ['test/bugs/'], inputs: ['etcd'] },
-  core: { cpuMinutes: 5, tests: below('test', 'api/ base/ raft/ server/ store/ client/'), inputs: ['etcd'] },
-  storage: { cpuMinutes: 5, tests: ['test/storage/'], inputs: ['etcd'] },
+  core: { cpuMinutes: 3, tests: below('test', 'api/ base/ raft/ server/ store/ client/'), inputs: ['etcd'] },
+  storage: { cpuMinutes: 7, tests: ['test/storage/'], inputs: ['etcd'] },
   serve: { cpuMinutes: 5, tests: below('test', 'serve/ differential/'), inputs: ['etcd', 'cli'] },
   etcd: { cpuMinutes: 15, tests: below('test', 'etcd/ models/'), inputs: ['etcd', 'tools/corpus_digests'] },
   checkers: {
@@ -251,7 +251,7 @@ export const suites = {
   },
   lab: { cpuMinutes: 5, tests: ['test/lab/'], inputs: ['lab', 'cli'] },
   node: {
-    cpuMinutes: 5,
+    cpuMinutes: 8,
     tests: below('test', 'runtimes/node/ node_suite/'),
     inputs: usual,
     pages: { [firstTutorial]: codeBlocks },
@@ -263,7 +263,7 @@ export const suites = {
     inputs: [...usual, 'test/faults/testdata/'],
   },
   simulator: {
-    cpuMinutes: 10,
+    cpuMinutes: 12,
     tests: ['test/'],
     inputs: [...usual, 'go', 'engines', 'test/services/testdata/'],
     pages: { [firstTutorial]: codeBlocks, [protocolTutorial]: codeBlocks },
@@ -276,14 +276,14 @@ export const suites = {
     inputs: [...exampleInputs, 'etcd', 'go'],
   },
   'examples-engines': {
-    cpuMinutes: 10,
+    cpuMinutes: 12,
     command: 'npm run test:examples --',
     tests: below('examples', 'cache/ lost-update/ outbox/ queue/ redis-lock/ stale-replica/ write-skew/'),
     inputs: [...exampleInputs, 'engines'],
     needsEngines: true,
   },
   examples: {
-    cpuMinutes: 5,
+    cpuMinutes: 8,
     command: 'npm run test:examples --',
     tests: ['examples/'],
     inputs: [...exampleInputs, 'etcd', 'test/etcd_process'],
@@ -294,7 +294,7 @@ export const suites = {
     [22, 24].map((major) => [
       `node-${major}`,
       {
-        cpuMinutes: 2,
+        cpuMinutes: 1,
         command: onNode(major, 'npm test --'),
         tests: ['test/runtimes/node/'],
         repeats: true,
