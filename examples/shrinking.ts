@@ -7,8 +7,8 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { run } from 'detcd';
-import { afterAll, expect } from 'vitest';
+import { hasGo, run } from 'detcd';
+import { expect, onTestFinished, test } from 'vitest';
 
 const examples = import.meta.dirname;
 const bin = join(examples, 'node_modules/detcd/bin/detcd.mjs');
@@ -27,6 +27,7 @@ function foundSeed(name: string): string {
 /** Copies an example, and turns its test file into a scenario file for the test that has `finds`. */
 function scenarioFolder(name: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-shrinking-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
   cpSync(join(examples, name), folder, { recursive: true, filter: (path) => !path.endsWith('node_modules') });
   symlinkSync(join(examples, 'node_modules'), join(folder, 'node_modules'), 'junction');
   const source = readFileSync(testFileOf(name), 'utf8').replaceAll(/^import .*vitest';$/gm, '');
@@ -39,7 +40,10 @@ function scenarioFolder(name: string): string {
   return folder;
 }
 
-async function checkShrinking(name: string, cwd: string): Promise<void> {
+test('the shrunk failure needs its faults', { timeout: 1_200_000 }, async ({ task, skip }) => {
+  const name = basename(dirname(task.file.filepath));
+  if (readFileSync(testFileOf(name), 'utf8').includes('hasGo') && !hasGo()) skip('needs Go');
+  const cwd = scenarioFolder(name);
   const file = `./${name}.scenario.ts`;
   const detcd = (...args: string[]) => {
     const { status, stdout, stderr } = spawnSync(process.execPath, [bin, ...args, '--json'], {
@@ -69,12 +73,4 @@ async function checkShrinking(name: string, cwd: string): Promise<void> {
   const schedule = `"faultSchedule":${JSON.stringify(shrunk.info.faultSchedule)}`;
   writeFileSync(control, readFileSync(control, 'utf8').replace(schedule, '"faultSchedule":[]'));
   expect(detcd('replay', control, '--scenario', file).verdict).toMatchObject({ passed: true });
-}
-
-const { testPath = '' } = expect.getState();
-const example = basename(dirname(testPath));
-if (testPath === testFileOf(example) && readFileSync(testPath, 'utf8').includes('finds:'))
-  afterAll(() => {
-    const folder = scenarioFolder(example);
-    return checkShrinking(example, folder).finally(() => rmSync(folder, { recursive: true }));
-  }, 1_200_000);
+});
