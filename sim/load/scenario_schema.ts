@@ -51,6 +51,7 @@ const serviceShape = {
   collapsed: z.boolean().optional(),
   faultsDuringBoot: z.boolean().optional(),
   recoveryMs: milliseconds.optional(),
+  recoverWithinMs: milliseconds.optional(),
   faults: z.array(z.object({ kind: z.string(), apply: plainFunction })).optional(),
   bugs: z.array(z.string()).optional(),
   clientRules: z
@@ -104,6 +105,7 @@ export const scenarioSchema: z.ZodObject = z
     primary: z.string(),
     durationMs: wholeNumber(1, durationMsMax),
     recoveryMs: milliseconds,
+    recoverWithinMs: milliseconds,
     links,
     input: arbitrary,
     workload: scriptOrProgram,

@@ -54,7 +54,8 @@ import {
 } from './verdict/properties.ts';
 import { listenersOf, ReadyCheck } from './verdict/ready_check.ts';
 import { Reads } from './verdict/reads.ts';
-import { awaitNetwork, livenessDeadlineMs } from './verdict/recovery.ts';
+import { awaitNetwork, livenessDeadlineMs } from './recovery/deadline.ts';
+import { RecoveryGoals } from './recovery/goals.ts';
 import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
 import { readiness, rootCauseFirst } from './verdict/root_cause.ts';
 import type { CompleteScenario, RunState } from './scenario/scenario.ts';
@@ -152,6 +153,7 @@ export class Run {
   /** Set if the workload is a program. */
   private readonly program: WorkloadRuntime | undefined;
   private readonly knownFailures: KnownFailures;
+  private readonly recovery: RecoveryGoals;
   private readonly readyCheck: ReadyCheck;
   /** The duration of the boot and setup phases, if `durationMs` counts from their end. */
   private bootMs = 0;
@@ -180,6 +182,7 @@ export class Run {
       : request;
     this.world = world;
     this.injector = injector;
+    this.recovery = new RecoveryGoals(world, scenario);
     this.input = scenario.input && DrawnInput.draw(scenario.input, world.random, request.inputPath);
     if (this.input !== undefined) world.addEvent('note', `input ${this.input.text}`);
     this.services = layout.groups.map((group) => {
@@ -706,6 +709,7 @@ export class Run {
         elections,
         crashes,
         revision: 0,
+        ...(this.recovery.longest && { recovery: this.recovery.longest }),
       },
     );
   }

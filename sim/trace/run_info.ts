@@ -21,6 +21,34 @@ import type { KnownFailure, KnownFailureCount } from './known_failure.ts';
 export interface RunWarning extends StructuredMessage {
   /** The line of the program that caused it, if that is known. */
   readonly location?: SourceLine;
+  /**
+   * Set if it limits what a pass means: a failure was `excused` by its cause, a part of the test was
+   * `leftOut`, or a property went `unchecked`.
+   */
+  readonly kind?: 'excused' | 'leftOut' | 'unchecked';
+  /** The trace events that show the cause of an excused failure. */
+  readonly evidence?: readonly number[];
+}
+
+/** An error that a program logged or threw, with all its repetitions. */
+export interface LoggedError {
+  /** The program's name in `machines`. */
+  readonly service: string;
+  /** The first line of its first occurrence, such as `TypeError: x is not a function`. */
+  readonly text: string;
+  /** The frames of its stack that are the user's, innermost first. */
+  readonly stack: readonly string[];
+  /** The value that equal errors share, in all runs. */
+  readonly key: string;
+  readonly count: number;
+}
+
+/** The time that something needed to work again once the faults were healed. */
+export interface RecoveryTime {
+  /** A kind of operation, a process, a service or a property. */
+  readonly subject: string;
+  /** The virtual time that it needed. */
+  readonly durationNs: number;
 }
 
 export interface RunInfo {
@@ -63,6 +91,8 @@ export interface RunInfo {
   readonly messageTypes?: readonly string[];
   /** Differences from a real machine that the run met and survived. Absent if there are none. */
   readonly warnings?: readonly RunWarning[];
+  /** The programs' distinct errors. Absent if there are none. */
+  readonly errors?: readonly LoggedError[];
   /** The add-ons, addresses and APIs that programs missed in the simulation. Absent if there are none. */
   readonly obstacles?: readonly Obstacle[];
   /**
@@ -235,6 +265,8 @@ export interface RunSummary {
   readonly crashes: number;
   /** etcd's final store revision, or 0 without etcd. */
   readonly revision: number;
+  /** The longest recovery. Absent if the run had no fault, or nothing that had to recover. */
+  readonly recovery?: RecoveryTime;
   /** The name of each failpoint (a named place in the code) that fired. Absent if none did. */
   readonly firedFailpoints?: readonly string[];
 }

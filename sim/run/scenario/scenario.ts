@@ -77,6 +77,11 @@ export interface Scenario<
    * Virtual time from the end of the workload until the final reads (default: the most that a service needs).
    */
   readonly recoveryMs?: number;
+  /**
+   * The deadline of every liveness check, from the time when the faults are healed (default: derived from
+   * the length of the faults and the programs' timeouts, and at least 30,000).
+   */
+  readonly recoverWithinMs?: number;
   /** The network without faults (default: a lossless LAN). */
   readonly links?: Partial<LinkParameters>;
 

@@ -13,7 +13,7 @@ import {
   type Violation,
 } from '../../trace/violation.ts';
 import { evaluate, type Failure } from './findings.ts';
-import { livenessDeadlineMs } from './recovery.ts';
+import { livenessDeadlineMs } from '../recovery/deadline.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { CheckReport, Invariant } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';

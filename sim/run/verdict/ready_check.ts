@@ -13,7 +13,7 @@ import { ProcessMachine } from '../machines/process_machine.ts';
 import type { GatedProcess, ReadyCondition } from '../machines/readiness.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';
-import { livenessDeadlineMs } from './recovery.ts';
+import { livenessDeadlineMs } from '../recovery/deadline.ts';
 import { readiness } from './root_cause.ts';
 
 const defaultWithinMs = 120_000;

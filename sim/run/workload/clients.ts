@@ -13,6 +13,7 @@ import type { Operation } from '../../checkers/history/operation.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { formatShortTime } from '../../faults/schedule.ts';
 import { dropReasons, Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
+import { dispositionOf } from '../../trace/served.ts';
 import { msg } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 import type { RandomStream } from '../../world/random.ts';
@@ -483,7 +484,13 @@ export class ScriptClients implements ClientPool<Client> {
           id,
           statusNames.indexOf(outcome.status),
           0,
-          trace.string(JSON.stringify({ description })),
+          trace.string(
+            JSON.stringify({
+              description,
+              ...(result.status === 'ok' &&
+                dispositionOf(result.response) === 'errored' && { isError: true }),
+            }),
+          ),
         );
         if (result.status === 'ok') [state.hasResponse, state.waitingSinceNs] = [true, null];
         // Under sequential consistency, a client's program order still applies after an unknown outcome.

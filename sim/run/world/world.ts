@@ -511,9 +511,18 @@ export class World implements Topology {
   }
 
   /** Records a warning, unless the run already has an equal one. It is not part of the trace. */
-  warn(message: StructuredMessage, { location }: Pick<RunWarning, 'location'> = {}): void {
+  warn(
+    message: StructuredMessage,
+    { location, kind, evidence }: Omit<RunWarning, keyof StructuredMessage> = {},
+  ): void {
     const key = JSON.stringify([message.messageId, message.fields]);
-    if (!this.warnings.has(key)) this.warnings.set(key, { ...message, ...(location && { location }) });
+    if (!this.warnings.has(key))
+      this.warnings.set(key, {
+        ...message,
+        ...(location && { location }),
+        ...(kind && { kind }),
+        ...(evidence && { evidence }),
+      });
   }
 
   /**

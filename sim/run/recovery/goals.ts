@@ -1,0 +1,127 @@
+/**
+ * The one loop of the recovery phase: run the world until every goal is met or has missed its deadline.
+ *
+ * A goal is something that must happen once the faults are healed: a process is ready, a kind of operation
+ * is served, a leader is elected. Its deadline is the first of these that exists:
+ *
+ *     the user's for this goal     `withinMs` of an `eventually` property
+ *     the user's for all goals     the scenario's `recoverWithinMs`
+ *     the service's                derived from its configuration, such as its election timeout
+ *     the default                  derived from the faults and the programs' timeouts (deadline.ts)
+ *
+ * The last two restart whenever the goal's backlog reaches a new low. That happens only finitely often, so a
+ * system that is busy without recovering still misses them.
+ */
+import { nsPerMs } from '../../../core/limits.ts';
+import type { RecoveryTime } from '../../trace/run_info.ts';
+import type { World } from '../world/world.ts';
+import { livenessDeadlineMs } from './deadline.ts';
+
+/** Something that must happen in the recovery phase. */
+export interface RecoveryGoal {
+  /** The name under which its time is reported, such as `GET /orders`. Without one, it is not reported. */
+  readonly subject?: string;
+  /** The deadline that the user has given this goal (default: none). */
+  readonly withinMs?: number | undefined;
+  /** The deadline that follows from the service's configuration (default: the runner's). */
+  readonly defaultMs?: number;
+  /** Whether it holds now. It is called after every event, until it returns true. */
+  isMet(): boolean;
+  /** Counts the work that is left, such as entries to apply (default: progress is not measured). */
+  backlog?(): number;
+  /** Reports the violation. `waitedMs` is the time since the goal was set. */
+  onMissed(waitedMs: number): void;
+}
+
+interface WatchedGoal {
+  readonly goal: RecoveryGoal;
+  readonly startNs: number;
+  /** When the backlog reached `lowestBacklog`. */
+  progressNs: number;
+  lowestBacklog: number;
+  status: 'pending' | 'met' | 'missed';
+}
+
+/** The recovery goals of one run. */
+export class RecoveryGoals {
+  /** The goal that took longest to be met. */
+  longest: RecoveryTime | undefined;
+  private readonly world: World;
+  private readonly limits: { readonly durationMs: number; readonly recoverWithinMs?: number };
+  private readonly pending = new Set<WatchedGoal>();
+  private isObserving = false;
+
+  constructor(world: World, limits: RecoveryGoals['limits']) {
+    this.world = world;
+    this.limits = limits;
+  }
+
+  /** The deadline of a goal that has none of its own. The default can grow during the run. */
+  get deadlineMs(): number {
+    return this.limits.recoverWithinMs ?? livenessDeadlineMs(this.world, this.limits.durationMs);
+  }
+
+  /** Starts a goal's deadline now, without running the world. */
+  watch(goal: RecoveryGoal): Readonly<Pick<WatchedGoal, 'status'>> {
+    const { world, pending } = this;
+    const { nowNs } = world.scheduler;
+    const watched: WatchedGoal = {
+      goal,
+      startNs: nowNs,
+      progressNs: nowNs,
+      lowestBacklog: Infinity,
+      status: 'pending',
+    };
+    if (!this.isObserving) world.observe(() => pending.forEach((each) => this.poll(each)));
+    this.isObserving = true;
+    pending.add(watched);
+    this.expire(watched);
+    return watched;
+  }
+
+  /** Runs the world until each goal in turn is met. Returns false as soon as one misses its deadline. */
+  reach(goals: Iterable<RecoveryGoal>): boolean {
+    for (const goal of goals) {
+      const watched = this.watch(goal);
+      if (watched.status === 'pending') this.world.run(Infinity, () => watched.status !== 'pending');
+      if (watched.status === 'missed') return false;
+    }
+    return true;
+  }
+
+  /** Runs the world until no goal is pending. */
+  settle(): void {
+    if (this.pending.size > 0) this.world.run(Infinity, () => this.pending.size === 0);
+  }
+
+  private poll(watched: WatchedGoal): void {
+    const { goal, startNs } = watched;
+    const { nowNs } = this.world.scheduler;
+    if (goal.isMet()) {
+      watched.status = 'met';
+      this.pending.delete(watched);
+      if (goal.subject !== undefined && nowNs - startNs > (this.longest?.durationNs ?? -1))
+        this.longest = { subject: goal.subject, durationNs: nowNs - startNs };
+      return;
+    }
+    const backlog = goal.backlog?.() ?? Infinity;
+    if (backlog < watched.lowestBacklog) [watched.lowestBacklog, watched.progressNs] = [backlog, nowNs];
+  }
+
+  private expire(watched: WatchedGoal): void {
+    const { world } = this;
+    if (this.pending.has(watched) && !world.isOver) this.poll(watched);
+    if (!this.pending.has(watched) || world.isOver) return;
+    const { goal, startNs, progressNs } = watched;
+    const userMs = goal.withinMs ?? this.limits.recoverWithinMs;
+    const dueNs =
+      userMs === undefined
+        ? progressNs + (goal.defaultMs ?? this.deadlineMs) * nsPerMs
+        : startNs + userMs * nsPerMs;
+    const { nowNs } = world.scheduler;
+    if (nowNs < dueNs) return world.after(Math.ceil(dueNs - nowNs), () => this.expire(watched));
+    watched.status = 'missed';
+    this.pending.delete(watched);
+    goal.onMissed((nowNs - startNs) / nsPerMs);
+  }
+}

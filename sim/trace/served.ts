@@ -1,0 +1,35 @@
+/**
+ * The one definition of a served operation, for the checks, the terminal and the charts. An operation is
+ * served if the system gave its answer, even if that answer is no:
+ *
+ *     succeeded    a status below 400, or any other value                    served
+ *     rejected     a status such as 404 or 409, or `{ ok: false }`           served
+ *     errored      a status from 500 on, 408, 429, or `{ error: ... }`       not served
+ *     unanswered   it was refused, timed out or threw                        not served
+ *
+ * To a model, the first three are all responses.
+ */
+
+/** The ways in which an operation can end. */
+export type Disposition = 'succeeded' | 'rejected' | 'errored' | 'unanswered';
+
+/** Whether an operation that ended in this way was served. */
+export function isServed(disposition: Disposition): boolean {
+  return disposition === 'succeeded' || disposition === 'rejected';
+}
+
+/** Returns the HTTP status that a response carries in `status` or `statusCode`, if any. */
+export function httpStatusOf(response: unknown): number | undefined {
+  const { status, statusCode } = Object(response) as Record<string, unknown>;
+  const code = statusCode ?? status;
+  return typeof code === 'number' && code >= 100 && code < 600 ? code : undefined;
+}
+
+/** Classifies a response. `status` is that of the HTTP response from which it was made. */
+export function dispositionOf(response: unknown, status = httpStatusOf(response) ?? 200): Disposition {
+  if (status >= 500 || status === 408 || status === 429) return 'errored';
+  if (status >= 400) return 'rejected';
+  const { error, err, ok, success } = Object(response) as Record<string, unknown>;
+  if (error || err) return 'errored';
+  return ok === false || success === false ? 'rejected' : 'succeeded';
+}
