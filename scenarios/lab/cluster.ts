@@ -79,7 +79,8 @@ function reportOf({ id, guarantee }: Property, found: Violation | undefined, oth
 
 /** Adds the paper's rule to the violations of the workload's generic checks. */
 function withHelp(violation: Violation): Violation {
-  if (!['workload/progress', 'workload/final-reads'].includes(violation.id)) return violation;
+  if (!['workload/progress', 'workload/serves-again', 'workload/final-reads'].includes(violation.id))
+    return violation;
   const { rule, stage } = labProperties.progress;
   return { ...violation, details: [...violation.details, ...helpFor(rule, stage)] };
 }

@@ -51,7 +51,6 @@ const serviceShape = {
   collapsed: z.boolean().optional(),
   faultsDuringBoot: z.boolean().optional(),
   recoveryMs: milliseconds.optional(),
-  recoverWithinMs: milliseconds.optional(),
   faults: z.array(z.object({ kind: z.string(), apply: plainFunction })).optional(),
   bugs: z.array(z.string()).optional(),
   clientRules: z
@@ -105,7 +104,7 @@ export const scenarioSchema: z.ZodObject = z
     primary: z.string(),
     durationMs: wholeNumber(1, durationMsMax),
     recoveryMs: milliseconds,
-    recoverWithinMs: milliseconds,
+    recoverWithinMs: wholeNumber(1, durationMsMax),
     links,
     input: arbitrary,
     workload: scriptOrProgram,

@@ -40,7 +40,7 @@ import { DrawnInput } from './workload/input.ts';
 import { layoutOf, type ServiceGroup } from './scenario/layout.ts';
 import { VirtualMachine } from './machines/machine.ts';
 import { warningsOf } from './machines/obstacles.ts';
-import { commonKindOf, countOperations } from './verdict/operation_kinds.ts';
+import { countOperations } from './verdict/operation_kinds.ts';
 import { paced } from './workload/pace.ts';
 import { limitOperations } from './workload/partial_workload.ts';
 import { ProcessMachine } from './machines/process_machine.ts';
@@ -54,8 +54,9 @@ import {
 } from './verdict/properties.ts';
 import { listenersOf, ReadyCheck } from './verdict/ready_check.ts';
 import { Reads } from './verdict/reads.ts';
-import { awaitNetwork, livenessDeadlineMs } from './recovery/deadline.ts';
+import { awaitNetwork } from './recovery/deadline.ts';
 import { RecoveryGoals } from './recovery/goals.ts';
+import { ServedAgain } from './recovery/served_again.ts';
 import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
 import { readiness, rootCauseFirst } from './verdict/root_cause.ts';
 import type { CompleteScenario, RunState } from './scenario/scenario.ts';
@@ -162,6 +163,7 @@ export class Run {
   private readonly goals: readonly { readonly goal: string; holds(this: void, state: RunState): unknown }[];
   /** The service that the boot or setup phase is waiting for. */
   private awaited: string | null = null;
+  private servedAgain: ServedAgain | undefined;
   private woundDown = false;
   private bootOutlastedFaults = false;
 
@@ -225,14 +227,8 @@ export class Run {
     world.knownFailuresOf = (violation) => this.knownFailures.matching(violation);
     this.clients =
       this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
-      new ScriptClients(world, primary.members, scenario.consistency === 'sequential', (inputs) =>
-        commonKindOf(inputs, scenario.operationKind),
-      );
-    const context = {
-      world,
-      injector,
-      livenessDeadlineMs: () => livenessDeadlineMs(world, scenario.durationMs),
-    };
+      new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
+    const context = { world, injector, recovery: this.recovery };
     const program = typeof scenario.workload === 'object' ? scenario.workload.create(context) : undefined;
     this.program = program;
     this.phases = new WorkloadPhases(world, this.clients, {
@@ -372,7 +368,7 @@ export class Run {
         guarantee: 'It holds after every event.',
         check: () => holds(this.state),
       });
-    if (this.goals.length > 0) world.observe(() => this.evaluateGoals());
+    if (this.goals.length > 0) world.observe(() => world.isOver || this.evaluateGoals());
     if (this.request.faultSchedule === undefined) this.startNemesis();
     this.startWorkload();
   }
@@ -461,22 +457,29 @@ export class Run {
           msg('service/not-ready', '{service} never became ready', { service: this.awaited }),
         );
       world.healedNs = this.nowNs;
+      const servedAgain = (this.servedAgain = this.watchWorkload());
+      this.readyCheck.watchRecovery(this.recovery, this.bootMs);
       for (const { instance } of services) instance.afterHealing?.();
       // Nothing can recover, and a process that keeps restarting costs real time.
       const { hasFailed } = this.readyCheck;
       const awaitLiveness = watchLiveness(
         world,
+        this.recovery,
         hasFailed ? { ...scenario, eventually: {} } : scenario,
         this.state,
       );
-      // A liveness property may need the workload. With `windDownMs`, the scripts decide when they end.
+      servedAgain?.settle();
+      // With `windDownMs`, the scripts decide when they end.
       if (windDownMs === 0) awaitLiveness();
-      this.woundDown = this.clients.finish(windDownMs, () => livenessDeadlineMs(world, scenario.durationMs));
+      servedAgain?.settleRelapses();
+      this.woundDown = this.clients.finish(windDownMs);
       if (recoveryMs > 0 && !hasFailed) world.run(this.nowNs + recoveryMs * nsPerMs);
-      awaitLiveness();
+      this.recovery.settle();
       if (this.awaited === null && !hasFailed) {
-        this.readyCheck.awaitRecovery(scenario.durationMs, this.bootMs);
-        this.phases.finalReads();
+        // A process may notice a fault only after it has been ready again.
+        this.readyCheck.watchRecovery(this.recovery, this.bootMs);
+        this.recovery.settle();
+        this.phases.finalReads(Math.max(this.recovery.defaultMs, this.recovery.deadlineMs));
       }
       this.program?.report();
       for (const { instance } of services) instance.finalReads?.();
@@ -510,6 +513,23 @@ export class Run {
 
   private waitFor(condition: () => boolean, timeoutNs = settleTimeoutNs): void {
     if (!condition()) this.world.run(this.nowNs + timeoutNs, condition);
+  }
+
+  /** A service that has clients of its own also states their goals. */
+  private watchWorkload(): ServedAgain | undefined {
+    const {
+      world,
+      clients,
+      recovery,
+      request: { scenario },
+    } = this;
+    const hasRun = scenario.workload !== undefined && !this.isBooting && !this.hasBootFailed;
+    if (!hasRun || !(clients instanceof ScriptClients)) return undefined;
+    return new ServedAgain(world, recovery, clients, this.firstFaultNs, scenario.operationKind);
+  }
+
+  private get firstFaultNs(): number {
+    return findQuietPeriods(this.injector.record, this.injector.faults, this.world)[0].toNs;
   }
 
   // --- checks
@@ -555,7 +575,7 @@ export class Run {
     const servers = services.filter(({ service }) =>
       withoutCombinations({ service }).some(({ collapsed }) => collapsed === true),
     );
-    world.end(servers.flatMap(({ machines }) => machines));
+    const resume = world.end(servers.flatMap(({ machines }) => machines));
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
     if (scenario.expectsRequests === true && this.isIdle() && !this.hasBootFailed)
@@ -579,11 +599,14 @@ export class Run {
       ...historyReports,
       modelReport,
       checkFinalState(world, scenario, state, isGuaranteed),
+    ];
+    this.evaluateGoals();
+    if (reports.every(({ violations }) => violations.length === 0)) this.servedAgain?.conclude(resume);
+    reports.push(
       reportDeclared(world),
       ...services.flatMap(({ instance }) => instance.report?.() ?? []),
       ...(this.bootOutlastedFaults && injectsFaults(scenario) ? [noFaultPhase] : []),
-    ];
-    this.evaluateGoals();
+    );
     const checks = reports.flatMap((report) => report.checks);
     const found = this.violationsOf(reports).map((each) => withEvidence(world, each));
     const verdict = {
@@ -636,7 +659,7 @@ export class Run {
       ...(idleFaults.length > 0 && { idleFaults }),
       expectsFaults: rejectsVacuousPass && injectsFaults(scenario),
       reads,
-      operations: countOperations(world, history, operationKind, quiet, this.clients.errors),
+      operations: countOperations(world, history, operationKind, quiet, this.clients.ended),
       ...(unexercised && { unexercisedModel: unexercised.id }),
       ...(seen.size > 0 && { pairs: { seen: [...seen.keys()], tried: [...tried] } }),
       ...(downPrograms.length > 0 && { downPrograms }),
@@ -709,7 +732,7 @@ export class Run {
         elections,
         crashes,
         revision: 0,
-        ...(this.recovery.longest && { recovery: this.recovery.longest }),
+        ...(this.recovery.longest && this.firstFaultNs < Infinity && { recovery: this.recovery.longest }),
       },
     );
   }

@@ -12,7 +12,6 @@
  * a peer that never responds, because its client only sends reports at intervals.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import { msg, type StructuredMessage } from '../base/message.ts';
 import type { SocketAddress } from './ports.ts';
 
 /** Ordinary faults outlast a shorter timer anyway. */
@@ -54,20 +53,6 @@ export class Timeouts {
   /** The distinct timeouts so far, in ascending order. */
   get allMs(): number[] {
     return [...this.durationsMs].sort((a, b) => a - b);
-  }
-
-  /** Returns the details of a missed liveness deadline: the timeout that it allowed for, if there is one. */
-  describeAllowance(): StructuredMessage[] {
-    const seconds = this.longestMs / 1000;
-    return seconds === 0
-      ? []
-      : [
-          msg(
-            'liveness/longest-timeout',
-            'The deadline allowed for the longest timeout of the programs, {seconds} s.',
-            { seconds },
-          ),
-        ];
   }
 
   /** Records a timeout. Returns false, and ignores it, if it is too short or too long. */

@@ -227,6 +227,11 @@ export class ProcessHost {
    */
   hasDoneIo = false;
   /**
+   * The machine that it last connected to or exchanged data with, or 0.
+   * @internal
+   */
+  lastPeer = 0;
+  /**
    * When it was sent SIGTERM, in true time.
    * @internal
    */
@@ -369,6 +374,7 @@ export class ProcessHost {
   /** @internal */
   onConnect(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined {
     this.root.startObserver?.onCall(remote.machine);
+    this.lastPeer = remote.machine;
     return connectionTaps.get(this.world)?.get(`${remote.machine}:${remote.port}`)?.(this, local.port);
   }
 
@@ -400,6 +406,7 @@ export class ProcessHost {
     direction: 'write' | 'read',
     bytes: Uint8Array,
   ): void {
+    this.lastPeer = remote.machine;
     this.world.timeouts.onIo(local, direction);
     if (direction === 'write') this.root.startObserver?.onCall(remote.machine);
     else this.root.startObserver?.onResponse(remote.machine);

@@ -13,6 +13,7 @@
  * system that is busy without recovering still misses them.
  */
 import { nsPerMs } from '../../../core/limits.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { RecoveryTime } from '../../trace/run_info.ts';
 import type { World } from '../world/world.ts';
 import { livenessDeadlineMs } from './deadline.ts';
@@ -49,16 +50,42 @@ export class RecoveryGoals {
   private readonly world: World;
   private readonly limits: { readonly durationMs: number; readonly recoverWithinMs?: number };
   private readonly pending = new Set<WatchedGoal>();
-  private isObserving = false;
+  private readonly pollAll = (): void => this.pending.forEach((each) => this.poll(each));
 
   constructor(world: World, limits: RecoveryGoals['limits']) {
     this.world = world;
     this.limits = limits;
   }
 
-  /** The deadline of a goal that has none of its own. The default can grow during the run. */
+  /** The default deadline. It can grow during the run. */
+  get defaultMs(): number {
+    return livenessDeadlineMs(this.world, this.limits.durationMs);
+  }
+
+  /** The deadline of a goal that has none of its own. */
   get deadlineMs(): number {
-    return this.limits.recoverWithinMs ?? livenessDeadlineMs(this.world, this.limits.durationMs);
+    return this.limits.recoverWithinMs ?? this.defaultMs;
+  }
+
+  /** Returns the details of a violation that say where `deadlineMs` comes from. */
+  describeDeadline(): StructuredMessage[] {
+    const seconds = this.world.timeouts.longestMs / 1000;
+    if (this.limits.recoverWithinMs !== undefined)
+      return [msg('liveness/limit', "The deadline is the scenario's `recoverWithinMs`.")];
+    return [
+      seconds === 0
+        ? msg('liveness/default', 'Set `recoverWithinMs` if the recovery may take longer.')
+        : msg(
+            'liveness/longest-timeout',
+            'The deadline allowed for the longest timeout of the programs, {seconds} s. `recoverWithinMs` sets another.',
+            { seconds },
+          ),
+    ];
+  }
+
+  /** Records the time that something needed to recover. */
+  record(subject: string, durationNs: number): void {
+    if (durationNs > (this.longest?.durationNs ?? -1)) this.longest = { subject, durationNs };
   }
 
   /** Starts a goal's deadline now, without running the world. */
@@ -72,8 +99,7 @@ export class RecoveryGoals {
       lowestBacklog: Infinity,
       status: 'pending',
     };
-    if (!this.isObserving) world.observe(() => pending.forEach((each) => this.poll(each)));
-    this.isObserving = true;
+    world.observe(this.pollAll);
     pending.add(watched);
     this.expire(watched);
     return watched;
@@ -89,9 +115,11 @@ export class RecoveryGoals {
     return true;
   }
 
-  /** Runs the world until no goal is pending. */
-  settle(): void {
-    if (this.pending.size > 0) this.world.run(Infinity, () => this.pending.size === 0);
+  /** Runs the world until none of these goals is pending (default: all). The list may grow meanwhile. */
+  settle(goals: Iterable<Pick<WatchedGoal, 'status'>> = this.pending, untilNs = Infinity): boolean {
+    const isSettled = (): boolean => [...goals].every(({ status }) => status !== 'pending');
+    if (!isSettled()) this.world.run(untilNs, isSettled);
+    return isSettled();
   }
 
   private poll(watched: WatchedGoal): void {
@@ -100,8 +128,7 @@ export class RecoveryGoals {
     if (goal.isMet()) {
       watched.status = 'met';
       this.pending.delete(watched);
-      if (goal.subject !== undefined && nowNs - startNs > (this.longest?.durationNs ?? -1))
-        this.longest = { subject: goal.subject, durationNs: nowNs - startNs };
+      if (goal.subject !== undefined) this.record(goal.subject, nowNs - startNs);
       return;
     }
     const backlog = goal.backlog?.() ?? Infinity;
@@ -110,8 +137,8 @@ export class RecoveryGoals {
 
   private expire(watched: WatchedGoal): void {
     const { world } = this;
-    if (this.pending.has(watched) && !world.isOver) this.poll(watched);
-    if (!this.pending.has(watched) || world.isOver) return;
+    if (this.pending.has(watched)) this.poll(watched);
+    if (!this.pending.has(watched)) return;
     const { goal, startNs, progressNs } = watched;
     const userMs = goal.withinMs ?? this.limits.recoverWithinMs;
     const dueNs =

@@ -97,7 +97,7 @@ export interface Scenario<
   readonly workload?: Callback<PrimaryClient, Script> | WorkloadProgram;
   /** The script that the first client runs before the workload and the faults start. It has 30 s. */
   setup?(this: void, client: PrimaryClient): Script;
-  /** The script that each client runs after recovery, before the checks. It has 30 s. */
+  /** The script that each client runs after recovery, before the checks. It has at least 30 s. */
   finalReads?(this: void, client: PrimaryClient): Script;
   /** The number of clients (default 3 with a workload, and 1 with only `setup` or `finalReads`). */
   readonly clients?: number;
@@ -187,8 +187,7 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
 export interface Liveness<Of extends Machines = Machines, Input = unknown> {
   /**
    * The deadline. It starts once the faults are healed and TCP has retransmitted the segments that they
-   * dropped. The default allows for exponential backoff: three times the fault phase, and at least
-   * 30,000. It also allows for four times the longest timeout of a program, up to 10 minutes.
+   * dropped. The default is the scenario's `recoverWithinMs`.
    */
   readonly withinMs?: number;
   /** Returns true once the property holds. A string explains why it does not hold yet. */

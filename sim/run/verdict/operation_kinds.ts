@@ -15,13 +15,16 @@ import { describeValue, UsageError } from '../../base/input.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import type { KindOutcomes, QuietOutcomes } from '../../trace/activity.ts';
-import { errorStatusOf, type HttpRequest } from '../workload/http_client.ts';
+import { dispositionOf } from '../../trace/served.ts';
+import { parseHttpUrl } from '../machines/http_exchange.ts';
+import type { Attempt } from '../workload/attempt.ts';
+import type { HttpRequest } from '../workload/http_client.ts';
 import type { Scenario } from '../scenario/scenario.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { World } from '../world/world.ts';
 import type { QuietPeriod } from './fault_counts.ts';
 
-type AnyOperation = Operation<unknown, unknown>;
+type AnyOperation = Operation<unknown, unknown> & { readonly attempt?: Attempt | undefined };
 
 /** If at least this many attempts all fail, a fault or two cannot explain it. */
 export const attemptsTelling = 10;
@@ -30,6 +33,7 @@ export const attemptsTelling = 10;
 const kindFields = ['op', 'operation', 'f', 'kind', 'type', 'command', 'cmd', 'action', 'method', 'verb'];
 /** More kinds or routes than this means that they contain data, such as keys. */
 const kindsMax = 16;
+const segmentsMax = 16;
 const otherKind = 'request';
 const responseCharsMax = 120;
 /** The time that a system may need for its first response, as for an election. */
@@ -38,20 +42,23 @@ const warmUpNsMax = 5 * nsPerSecond;
 /** Groups a history by kind. Throws UsageError if `operationKind` returns neither a string nor null. */
 export function countOperations(
   world: World,
-  history: readonly AnyOperation[],
+  recorded: readonly AnyOperation[],
   operationKind: Scenario['operationKind'],
   periods: readonly QuietPeriod[],
-  errors: ReadonlyMap<number, string> = new Map(),
+  attempts: readonly Attempt[] = [],
 ): KindOutcomes[] {
+  if (recorded.length === 0) return [];
+  const byId = new Map(attempts.map((each) => [each.id, each]));
+  const history = recorded.map((each) => ({ ...each, attempt: byId.get(each.id) }));
   const count = (kind: string, operations: readonly AnyOperation[], succeeded = isSuccess): KindOutcomes => {
     const successes = operations.filter(succeeded).length;
-    const failure = successes === 0 && { failure: explainFailure(world, operations, errors) };
+    const failure = successes === 0 && { failure: explainFailure(world, operations) };
     return { kind, attempts: operations.length, successes, ...failure };
   };
   const countKind = (kind: string, operations: readonly AnyOperation[]): KindOutcomes => {
     // By kind, because reads may work again well before writes do.
     const own = periods.flatMap((period) => operationsWithin(period, operations));
-    return { ...count(kind, operations), ...(own.length > 0 && { quiet: countUnknown(own, errors) }) };
+    return { ...count(kind, operations), ...(own.length > 0 && { quiet: countUnknown(own) }) };
   };
   if (operationKind !== undefined)
     return [...groupByInput(history, (input) => checkKind(operationKind(input)))].map((group) =>
@@ -70,18 +77,27 @@ export function countOperations(
   });
 }
 
-/** Returns the kind of these inputs, with their route if they share one. Returns null if the kinds differ. */
-export function commonKindOf(
+/**
+ * Returns a function that names the kind of an input, as finely as is possible without mistaking the data in
+ * these inputs for kinds. A health check must not stand in for the route next to it.
+ */
+export function finestKindOf(
   inputs: readonly unknown[],
   operationKind: Scenario['operationKind'],
-): string | null {
-  const common = (nameOf: (input: unknown) => string | null): string | null => {
-    const [name = null, ...others] = new Set(inputs.map(nameOf));
-    return others.length === 0 ? name : null;
+  { dns, lanes }: World,
+): (input: unknown) => string | null {
+  if (operationKind !== undefined) return (input) => checkKind(operationKind(input));
+  const serviceOf = (input: unknown): string =>
+    (isHttp(input) && lanes[dns.resolve(parseHttpUrl(input.url)?.name ?? '')[0] ?? 0]?.group) || '';
+  const namesService = new Set(inputs.map(serviceOf)).size > 1;
+  const withSegments = (count: number) => (input: unknown) => {
+    const route = routeOf(input)
+      ?.split('/', 1 + count)
+      .join('/');
+    return route ? `${kindOf(input)} ${namesService ? serviceOf(input) : ''}${route}` : kindOf(input);
   };
-  if (operationKind !== undefined) return common((input) => checkKind(operationKind(input)));
-  const [kind, route] = [common(kindOf), common(routeOf)];
-  return kind === null || route === null ? kind : `${kind} ${route}`;
+  const candidates = [segmentsMax, 3, 2, 1, 0].map(withSegments);
+  return candidates.find((nameOf) => new Set(inputs.map(nameOf)).size <= 4 * kindsMax) ?? shapeOf;
 }
 
 /**
@@ -101,15 +117,12 @@ function operationsWithin({ fromNs, toNs }: QuietPeriod, history: readonly AnyOp
   return within;
 }
 
-function countUnknown(
-  operations: readonly AnyOperation[],
-  errors: ReadonlyMap<number, string>,
-): QuietOutcomes {
+function countUnknown(operations: readonly AnyOperation[]): QuietOutcomes {
   const unknown = operations.filter(({ outcome }) => outcome.status === 'unknown');
   const counts = { attempts: operations.length, unknown: unknown.length };
   const last = unknown.at(-1);
   if (last === undefined || 2 * unknown.length <= operations.length) return counts;
-  const [request, error] = [requestText(last.input), errors.get(last.id)];
+  const [request, error] = [requestText(last.input), last.attempt?.outcome];
   const afterNs = (last.returnNs ?? 0) - last.callNs;
   const cause =
     error === undefined
@@ -169,8 +182,11 @@ function shapeOf(input: unknown): string {
 
 /** The path without its query. A segment with a digit is an id, unless it is a version such as `v1`. */
 function routeOf(input: unknown): string | null {
-  if (!isHttp(input)) return null;
-  const path = /^(?:\w+:\/\/[^/?#]*)?([^?#]*)/.exec(input.url)?.[1] || '/';
+  // An async workload may describe a request as `GET /orders` or `{ path: '/orders' }`.
+  const { url, path: given = url ?? input } = Object(input) as Record<string, unknown>;
+  const found = typeof given === 'string' && /^(?:[A-Z]+ )?(?:\w+:\/\/[^/?#]*|(?=\/))([^?#\s]*)/.exec(given);
+  if (!found) return null;
+  const path = found[1] || '/';
   return path.replaceAll(/[^/]+/g, (segment) =>
     /\d/.test(segment) && !/^v\d+$/.test(segment) ? '*' : segment,
   );
@@ -179,11 +195,8 @@ function routeOf(input: unknown): string | null {
 // --- Deciding whether an operation succeeded, and explaining failures
 
 /** A response that reports an error is `ok` in the history, but it is not a success. */
-function isSuccess(operation: AnyOperation): boolean {
-  const { outcome } = operation;
-  if (outcome.status !== 'ok' || errorStatusOf(operation) !== undefined) return false;
-  const { error, err, ok, success } = Object(outcome.output) as Record<string, unknown>;
-  return !error && !err && ok !== false && success !== false;
+function isSuccess({ outcome, attempt }: AnyOperation): boolean {
+  return outcome.status === 'ok' && (attempt?.disposition ?? dispositionOf(outcome.output)) === 'succeeded';
 }
 
 /**
@@ -191,19 +204,15 @@ function isSuccess(operation: AnyOperation): boolean {
  * key that is never written. It does not count as a success of the HTTP method.
  */
 function isRouteServed(operation: AnyOperation): boolean {
-  const isLookup = isHttp(operation.input) && /^(?:GET|HEAD|DELETE)$/i.test(operation.input.method);
-  return isSuccess(operation) || (isLookup && errorStatusOf(operation) === 404);
+  const isLookup = !/^(?:POST|PUT|PATCH)$/i.test(kindOf(operation.input));
+  return isSuccess(operation) || (isLookup && operation.attempt?.status === 404);
 }
 
 /**
  * Explains why none of the operations succeeded. It prefers to quote an error response, because refusals and
  * timeouts may only be due to faults.
  */
-function explainFailure(
-  world: World,
-  operations: readonly AnyOperation[],
-  errors: ReadonlyMap<number, string>,
-): StructuredMessage {
+function explainFailure(world: World, operations: readonly AnyOperation[]): StructuredMessage {
   const response = operations.findLast(({ outcome }) => outcome.status === 'ok');
   if (response?.outcome.status === 'ok')
     return msg('operations/error-response', '{request} got {response}', {
@@ -212,7 +221,7 @@ function explainFailure(
     });
   const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;
   const counts = { refusals, timeouts: operations.length - refusals };
-  const error = operations.flatMap(({ id }) => errors.get(id) ?? []).at(-1);
+  const error = operations.flatMap(({ attempt }) => attempt?.outcome ?? []).at(-1);
   return (
     explainNoListener(world, operations.at(-1)?.input) ??
     (error === undefined

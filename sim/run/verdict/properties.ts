@@ -13,7 +13,7 @@ import {
   type Violation,
 } from '../../trace/violation.ts';
 import { evaluate, type Failure } from './findings.ts';
-import { livenessDeadlineMs } from '../recovery/deadline.ts';
+import type { RecoveryGoals } from '../recovery/goals.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { CheckReport, Invariant } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';
@@ -46,7 +46,7 @@ export function watchInvariant(world: World, invariant: Invariant): void {
   world.declare(invariant);
   let isWatched = true;
   world.observe(() => {
-    if (!isWatched) return;
+    if (!isWatched || world.isOver) return;
     const failures = failuresOf(world, invariant.id, () => invariant.check());
     if (failures.length === 0) return;
     isWatched = false;
@@ -68,63 +68,77 @@ function asFinding(result: unknown): unknown {
     : msg('scenario/returned', 'it returned {value}', { value: dataText(result) });
 }
 
-/** Starts the deadlines of `eventually` now. Returns a function that runs the world until all are decided. */
+/**
+ * Starts the deadlines of `eventually` now. Returns a function that runs the world, with the workload, until
+ * they are decided.
+ *
+ * One property needs the workload ("a request succeeds again"), and another needs its absence ("every job is
+ * done"). So the workload is held for a part of the deadline, unless the property has a deadline of its own:
+ *
+ *     workload   |--|          |--------|
+ *     deadline   |----------------------|
+ */
 export function watchLiveness(
   world: World,
-  { eventually = {}, durationMs }: CompleteScenario,
+  goals: RecoveryGoals,
+  { eventually = {}, workload, windDownMs = 0 }: CompleteScenario,
   state: RunState,
 ): () => void {
-  const pending = new Set(Object.keys(eventually));
-  const startNs = world.scheduler.nowNs;
-  for (const [name, given] of Object.entries(eventually)) {
-    const { holds, withinMs: givenMs } = typeof given === 'function' ? { holds: given } : given;
-    const property = {
-      id: `eventually/${name}`,
-      guarantee: 'It holds before its deadline, once the faults are healed.',
-    };
-    const poll = (): Failure | undefined => {
-      const failure = pending.has(name)
-        ? failuresOf(world, property.id, () => asFinding(holds(state)))[0]
-        : undefined;
-      if (failure === undefined) pending.delete(name);
-      return failure;
-    };
-    world.declare(property);
-    world.observe(poll);
-    poll();
-    const expire = (): void => {
-      const withinMs = givenMs ?? livenessDeadlineMs(world, durationMs);
-      const leftNs = startNs + withinMs * nsPerMs - world.scheduler.nowNs;
-      if (leftNs > 0) return world.after(leftNs, expire);
-      const failure = poll();
-      pending.delete(name);
-      if (failure === undefined) return;
-      const allowance = givenMs === undefined ? world.timeouts.describeAllowance() : [];
-      const { messageId, fields, message, ...context } = failure;
-      const reason = { messageId, fields, message };
+  const { scheduler, counts } = world;
+  const [startNs, responses] = [scheduler.nowNs, counts.operations.ok];
+  const properties = Object.entries(eventually).map(([name, given]) => {
+    const { holds, withinMs } = typeof given === 'function' ? { holds: given } : given;
+    const id = `eventually/${name}`;
+    const property = { id, guarantee: 'It holds before its deadline, once the faults are healed.' };
+    let failure: Failure | undefined;
+    const isMet = (): boolean =>
+      (failure = failuresOf(world, id, () => asFinding(holds(state)))[0]) === undefined;
+    const onMissed = (waitedMs: number): void => {
+      const { messageId, fields, message, details = [], ...context } = failure as Failure;
+      const hints = [
+        ...(withinMs === undefined ? goals.describeDeadline() : []),
+        ...(workload !== undefined && windDownMs === 0 && counts.operations.ok > responses
+          ? [newWorkHint]
+          : []),
+      ];
       world.report(
         property,
         msg(
           'scenario/deadline',
           '"{name}" did not hold within {withinMs} ms after the faults were healed: {reason}',
-          { name, withinMs, reason },
+          { name, withinMs: waitedMs, reason: { messageId, fields, message } },
         ),
-        { ...context, details: [...(context.details ?? []), ...allowance] },
+        { ...context, details: [...details, ...hints] },
       );
     };
-    world.after((givenMs ?? livenessDeadlineMs(world, durationMs)) * nsPerMs, expire);
-  }
+    world.declare(property);
+    return { withinMs, watched: goals.watch({ subject: id, withinMs, isMet, onMissed }) };
+  });
   return () => {
-    if (pending.size > 0) world.run(Infinity, () => pending.size === 0);
+    const all = properties.map(({ watched }) => watched);
+    const leftNs = (): number => startNs + goals.deadlineMs * nsPerMs - scheduler.nowNs;
+    goals.settle(properties.flatMap(({ withinMs, watched }) => (withinMs === undefined ? [] : watched)));
+    if (goals.settle(all, scheduler.nowNs + leftNs() / 10)) return;
+    world.workloadHeldUntilNs = scheduler.nowNs + Math.floor(leftNs() / 2);
+    goals.settle(all);
+    world.workloadHeldUntilNs = 0;
   };
 }
 
+const newWorkHint = msg(
+  'scenario/new-work',
+  'New work kept arriving from the workload. If it has to end first, set `windDownMs`, and let it return on `client.over`.',
+);
+
 /** Reports the properties that were declared to the world. */
-export function reportDeclared({ properties, violations }: World): CheckReport {
-  const checks = [...properties.values()].map((property): CheckResult => ({
-    ...property,
-    status: violations.some(({ id }) => id === property.id) ? 'violated' : 'passed',
-  }));
+export function reportDeclared({ properties, violations, undecided }: World): CheckReport {
+  const checks = [...properties.values()].map((property): CheckResult => {
+    const detail = undecided.get(property.id);
+    if (violations.some(({ id }) => id === property.id)) return { ...property, status: 'violated' };
+    return detail === undefined
+      ? { ...property, status: 'passed' }
+      : { ...property, status: 'unknown', detail };
+  });
   return { checks, violations };
 }
 

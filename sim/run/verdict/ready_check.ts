@@ -13,14 +13,12 @@ import { ProcessMachine } from '../machines/process_machine.ts';
 import type { GatedProcess, ReadyCondition } from '../machines/readiness.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';
-import { livenessDeadlineMs } from '../recovery/deadline.ts';
+import type { RecoveryGoals } from '../recovery/goals.ts';
 import { readiness } from './root_cause.ts';
 
 const defaultWithinMs = 120_000;
 /** Without a fault, further starts would fail in the same way, and each costs real time. */
 const failedStartsMax = 5;
-/** The least time that a process has to start again, besides the duration of the first boot. */
-const restartMs = 10_000;
 const linesShown = 5;
 
 const limitMsOf = (processes: readonly GatedProcess[]): number =>
@@ -82,41 +80,49 @@ export class ReadyCheck {
     }
   }
 
-  /** Runs the world until every process is ready again after the faults. Reports those that are not. */
-  awaitRecovery(scenarioDurationMs: number, bootMs: number): void {
-    const { world, groups } = this;
-    if (this.limitMs === 0 || this.hasFailed) return;
-    for (const each of this.processesOf(groups)) each.readiness?.probe();
-    const waiting = (): GatedProcess[] =>
-      this.processesOf(groups).filter((each) => each.readiness?.holds !== true);
-    const isDecided = (): boolean => waiting().every(({ isFinished }) => isFinished);
-    const earliestNs = world.scheduler.nowNs + restartMs * nsPerMs;
-    // It can grow meanwhile, because a process may set a longer timeout.
-    const deadlineNs = (): number =>
-      Math.max(earliestNs, world.healedNs + livenessDeadlineMs(world, scenarioDurationMs) * nsPerMs) +
-      bootMs * nsPerMs;
-    for (let dueNs = 0; !isDecided() && dueNs < deadlineNs();) world.run((dueNs = deadlineNs()), isDecided);
-    if (!isDecided()) world.run(deadlineNs());
-    for (const each of waiting()) {
-      const fields = { ...this.fieldsOf(each), seconds: secondsSince(world, world.healedNs) };
-      if (each.isFinished)
-        this.report(each, msg('ready/ended', '{process} has exited, and is not restarted', fields), [
-          msg(
-            'ready/ended-hint',
-            "A process with `ready` must keep running. If its supervisor restarts it after any exit, pass `restart: 'always'`.",
-          ),
-        ]);
-      else
-        this.report(
-          each,
-          msg(
-            'ready/not-again',
-            '{process} was not ready again {seconds} s after all faults had ended: it did not {condition}',
-            fields,
-          ),
-          world.timeouts.describeAllowance(),
-        );
+  /** Starts the deadline by which each process must be ready again. By default it allows for another boot. */
+  watchRecovery(goals: RecoveryGoals, bootMs: number): void {
+    if (this.world.violations.some(({ id }) => id === readiness.id)) return;
+    for (const { name, machine, readiness: start } of this.processesOf(this.groups)) {
+      const isMet = (isLate = false): boolean => {
+        const { gatedProcesses } = this.world.endpoints[machine] as ProcessMachine;
+        const gated = gatedProcesses.find((each) => each.name === name);
+        if (gated === undefined || gated.readiness?.holds === true) return true;
+        if (isLate || gated.isFinished) this.reportNotReady(gated, goals);
+        return gated.isFinished;
+      };
+      start?.probe();
+      goals.watch({
+        subject: name,
+        get defaultMs() {
+          return goals.defaultMs + bootMs;
+        },
+        isMet,
+        onMissed: () => isMet(true),
+      });
     }
+  }
+
+  private reportNotReady(each: GatedProcess, goals: RecoveryGoals): void {
+    const { world } = this;
+    const fields = { ...this.fieldsOf(each), seconds: secondsSince(world, world.healedNs) };
+    if (each.isFinished)
+      this.report(each, msg('ready/ended', '{process} has exited, and is not restarted', fields), [
+        msg(
+          'ready/ended-hint',
+          "A process with `ready` must keep running. If its supervisor restarts it after any exit, pass `restart: 'always'`.",
+        ),
+      ]);
+    else
+      this.report(
+        each,
+        msg(
+          'ready/not-again',
+          '{process} was not ready again {seconds} s after all faults had ended: it did not {condition}',
+          fields,
+        ),
+        goals.describeDeadline(),
+      );
   }
 
   private processesOf(groups: readonly MachineGroup[]): GatedProcess[] {

@@ -7,15 +7,12 @@
  *     machine                          +--> requestDeliver, responseSend
  */
 import * as z from 'zod';
-import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
+import { nsPerMs } from '../../../core/limits.ts';
 import { checkInput } from '../../base/input.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
-import { formatShortTime } from '../../faults/schedule.ts';
 import { dropReasons, Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
-import { dispositionOf } from '../../trace/served.ts';
-import { msg } from '../../base/message.ts';
-import type { Property } from '../../trace/violation.ts';
+import { dispositionOf, httpStatusOf, isServed } from '../../trace/served.ts';
 import type { RandomStream } from '../../world/random.ts';
 import {
   isSleep,
@@ -31,7 +28,7 @@ import { type HttpRequest, type HttpResponse, sendHttp } from './http_client.ts'
 import { type ProcessHost, refused } from '../machines/process.ts';
 import { ProcessMachine } from '../machines/process_machine.ts';
 import type { World } from '../world/world.ts';
-import { groupBy } from '../../base/group_by.ts';
+import type { Attempt, RouteFacts } from './attempt.ts';
 
 /** The API of a workload script: `const result = yield* client.request(1, { get: 'x' })`. */
 export interface Client {
@@ -93,27 +90,23 @@ export type WorkloadPhase = 'setup' | 'workload' | 'finalReads';
 export interface ClientPool<ScriptClient> {
   /** See `RunInfo.unscriptedOperations` (default: none). */
   readonly unscriptedOperations?: readonly number[];
-  /** The errors that operations threw, by operation id (default: none). */
-  readonly errors?: ReadonlyMap<number, string>;
+  /**
+   * The operations that have ended, in that order (default: only the history is known).
+   * @internal
+   */
+  readonly ended?: readonly Attempt[];
   /** Starts each client's script. It is called once for each phase that the scenario has. */
   start(workload: (client: ScriptClient, number: number) => Script, phase: WorkloadPhase): void;
-  /**
-   * Ends the workload once the faults are healed. Returns whether all scripts finished within `windDownMs`.
-   * A client that is retrying has `deadlineMs()` to get a response. That deadline can grow meanwhile.
-   */
-  finish(windDownMs: number, deadlineMs: () => number): boolean;
+  /** Ends the workload after the faults. Returns whether all scripts finished within `windDownMs`. */
+  finish(windDownMs: number): boolean;
   /** Whether any script of the `workload` phase did more than sleep. */
   hasRequested(): boolean;
   /** The operations for the scenario's `model`. */
   history(): readonly Operation<unknown, unknown>[];
 }
 
-const progress: Property = {
-  id: 'workload/progress',
-  guarantee:
-    'When all faults have ended, every client gets a response within a bounded virtual time (liveness).',
-};
-const progressMs = 20_000;
+/** The time that the operations in progress get when the workload ends. */
+const drainMs = 20_000;
 /** Validates `RequestOptions`. */
 export const requestOptions = z.strictObject({
   timeoutMs: z.number().min(0).optional(),
@@ -127,15 +120,20 @@ const fetchOptions = requestOptions
 export interface PendingOperation {
   readonly id: number;
   readonly event: number;
-  /** `reason` says why an operation did not succeed. */
-  readonly complete: (result: RequestResult, reason?: string) => void;
+  /** `reason` says why there is no response. `status` is that of the operation's HTTP call, or 0 if that failed. */
+  readonly complete: (result: RequestResult, reason?: string, status?: number) => void;
 }
 
 /** The value that a script yields to perform an operation. */
-interface OperationWait {
+export interface OperationWait {
   readonly kind: 'operation';
   readonly input: unknown;
   readonly options: RequestOptions;
+  /** The machine that it goes to (default: the one that the client has last used when it ends). */
+  readonly server?: number;
+  readonly route?: RouteFacts;
+  /** Returns another one like it: see `Attempt.repeat`. */
+  readonly repeat?: (server: number) => OperationWait;
   /** It may return a function that cleans up when the operation ends. */
   readonly send: (host: ProcessHost, operation: PendingOperation) => (() => void) | void;
 }
@@ -174,18 +172,8 @@ interface ClientState {
    */
   process: number;
   isFinished: boolean;
-  /** Whether the client has received a response since the faults were healed. */
-  hasResponse: boolean;
-  /** When its last operation ended, or Infinity while one is pending. */
-  busyUntilNs: number;
-  /** When it started the first operation since its last success, or null if it has not. */
-  waitingSinceNs: number | null;
   /** The number of pending operations. Only a program can have several. */
   pending: number;
-  /** The reason why its last operation did not succeed, if that is known. */
-  reason: string | undefined;
-  /** The inputs of its last operation or, once the faults are healed, of all that it has invoked since. */
-  inputs: unknown[];
   /** The program that its process runs, if any. */
   program: RunningProgram | null;
 }
@@ -193,11 +181,15 @@ interface ClientState {
 /** The default client pool. */
 export class ScriptClients implements ClientPool<Client> {
   readonly machines: readonly ProcessMachine[];
-  readonly errors = new Map<number, string>();
+  readonly ended: Attempt[] = [];
+  /** The operations in progress, oldest first. */
+  readonly pending = new Set<Attempt>();
+  readonly unscriptedOperations: number[] = [];
+  /** Called when an operation has ended. */
+  onEnd: ((attempt: Attempt) => void) | undefined;
   private readonly world: World;
   private readonly members: readonly number[];
   private readonly isSequential: boolean;
-  private readonly commonKindOf: (inputs: readonly unknown[]) => string | null;
   private readonly states: readonly ClientState[];
   private readonly clients: readonly Client[];
   private readonly operations: Operation<unknown, unknown>[] = [];
@@ -207,29 +199,15 @@ export class ScriptClients implements ClientPool<Client> {
   private isOver = false;
   private requested = false;
 
-  /**
-   * `members` are the machine numbers of the primary service. `commonKindOf` names the kind of some
-   * operations, or returns null if they differ.
-   */
-  constructor(
-    world: World,
-    members: readonly number[],
-    isSequential: boolean,
-    commonKindOf: ScriptClients['commonKindOf'],
-  ) {
-    this.commonKindOf = commonKindOf;
+  /** `members` are the machine numbers of the primary service. */
+  constructor(world: World, members: readonly number[], isSequential: boolean) {
     this.world = world;
     this.members = members;
     this.isSequential = isSequential;
     this.states = Array.from({ length: world.sizes.clients }, (_, i) => ({
       process: i + 1,
       isFinished: false,
-      hasResponse: false,
-      busyUntilNs: 0,
-      waitingSinceNs: null,
       pending: 0,
-      reason: undefined,
-      inputs: [],
       program: null,
     }));
     this.clients = this.states.map((_, i) => this.createClient(i + 1));
@@ -239,6 +217,7 @@ export class ScriptClients implements ClientPool<Client> {
           state.process += this.states.length;
           state.pending = 0;
           state.program = null;
+          for (const each of this.pending) if (each.client === host.name) this.pending.delete(each);
         });
         this.runScript(host, i);
         return {};
@@ -252,7 +231,6 @@ export class ScriptClients implements ClientPool<Client> {
   start(workload: (client: Client, number: number) => Script, phase: WorkloadPhase): void {
     this.workload = workload;
     this.phase = phase;
-    if (phase === 'workload') this.world.declare(progress);
     for (const state of this.states) state.isFinished = false;
     for (const [i, machine] of this.machines.entries()) {
       const [host] = machine.hosts;
@@ -262,53 +240,16 @@ export class ScriptClients implements ClientPool<Client> {
     }
   }
 
-  finish(windDownMs: number, deadlineMs: () => number): boolean {
+  /** The names of the clients whose scripts have neither returned nor failed. */
+  get running(): string[] {
+    return this.machines
+      .filter(({ isFinished }, i) => !isFinished && this.states[i]?.isFinished === false)
+      .map(({ number }) => this.world.nameOf(number));
+  }
+
+  finish(windDownMs: number): boolean {
     if (this.workload === null) return false;
     const { states, world } = this;
-    const startNs = world.scheduler.nowNs;
-    for (const state of states) state.hasResponse = false;
-    for (const state of states) state.inputs = state.inputs.slice(-1);
-    const isWaiting = (state: ClientState): boolean => !state.isFinished && !state.hasResponse;
-    world.run(world.scheduler.nowNs + progressMs * nsPerMs, () => !states.some(isWaiting));
-    // A client that only slept was not waiting for the system.
-    const isRetrying = (state: ClientState): boolean => isWaiting(state) && state.busyUntilNs > startNs;
-    let waitedMs = 0;
-    while (states.some(isRetrying) && waitedMs < deadlineMs()) {
-      waitedMs = deadlineMs();
-      world.run(startNs + waitedMs * nsPerMs, () => !states.some(isRetrying));
-    }
-    // Clients that wait for different operations may have met different bugs.
-    // The first input is from before the wait, so it counts only if the client is still in that operation.
-    const awaitedBy = ({ inputs }: ClientState): string =>
-      this.commonKindOf(inputs.length > 1 ? inputs.slice(1) : inputs) ?? 'several';
-    for (const [operation, stuck] of groupBy(states.filter(isRetrying), awaitedBy)) {
-      const clients = stuck.map((state) => `c${states.indexOf(state) + 1}`);
-      const fields = { clients, seconds: waitedMs / 1000 };
-      const waits = stuck.map(({ waitingSinceNs }, i) =>
-        msg('workload/waited', '{client} has waited for {seconds} s in all, since {time}.', {
-          client: clients[i] as string,
-          seconds: Math.floor((startNs - (waitingSinceNs ?? startNs)) / nsPerSecond + waitedMs / 1000),
-          time: formatShortTime(waitingSinceNs ?? startNs),
-        }),
-      );
-      const errors = states.flatMap(({ reason }, i) =>
-        reason !== undefined && clients.includes(`c${i + 1}`)
-          ? msg('workload/last-error', 'The last error of {client}: {reason}', {
-              client: `c${i + 1}`,
-              reason,
-            })
-          : [],
-      );
-      world.report(
-        progress,
-        msg(
-          'workload/no-response',
-          'no operation of {clients} succeeded within {seconds} s after all faults had ended',
-          fields,
-        ),
-        { details: [...errors, ...waits, ...world.timeouts.describeAllowance()], cause: { operation } },
-      );
-    }
     this.isOver = windDownMs > 0;
     if (this.isOver) for (const { program } of states) program?.windDown();
     const areFinished = (): boolean => states.every(({ isFinished }) => isFinished);
@@ -319,7 +260,7 @@ export class ScriptClients implements ClientPool<Client> {
       else program.stop();
     // A program's final reads may compare the system with the outcomes of all its operations.
     const areIdle = (): boolean => states.every(({ pending }) => pending === 0);
-    if (!areIdle()) world.run(world.scheduler.nowNs + progressMs * nsPerMs, areIdle);
+    if (!areIdle()) world.run(world.scheduler.nowNs + drainMs * nsPerMs, areIdle);
     return hasWoundDown;
   }
 
@@ -348,6 +289,7 @@ export class ScriptClients implements ClientPool<Client> {
           kind: 'operation',
           input,
           options,
+          server: server.number,
           send: (host, operation) => sendRequest(host, server, input, operation),
         });
       },
@@ -359,13 +301,19 @@ export class ScriptClients implements ClientPool<Client> {
           ...(headers && { headers: { ...headers } }),
           ...(body !== undefined && { body }),
         };
-        const send: OperationWait['send'] = (host, { event, complete }) => {
-          host.machine.cause = event;
-          return sendHttp(host, input, (response) =>
-            complete(typeof response === 'string' ? { status: response } : { status: 'ok', response }),
-          );
-        };
-        return perform({ kind: 'operation', input, options, send });
+        const waitFor = (server?: number): OperationWait => ({
+          kind: 'operation',
+          input,
+          options,
+          repeat: waitFor,
+          send(host, { event, complete }) {
+            host.machine.cause = event;
+            return sendHttp(host, input, server, (response) =>
+              complete(typeof response === 'string' ? { status: response } : { status: 'ok', response }),
+            );
+          },
+        });
+        return perform(waitFor());
       },
       sleep,
       log: (topic, fields) =>
@@ -388,7 +336,6 @@ export class ScriptClients implements ClientPool<Client> {
     const { scheduler } = this.world;
     const [client, state] = [this.clients[index] as Client, this.states[index] as ClientState];
     const runner = new ScriptRunner(this.workload(client, client.number));
-    state.busyUntilNs = 0;
     const proceed = (wait: ScriptWait | null): void => {
       state.isFinished = wait === null;
       if (wait === null) return;
@@ -413,21 +360,30 @@ export class ScriptClients implements ClientPool<Client> {
     proceed(runner.resume(scheduler.nowNs, undefined));
   }
 
+  /** Sends an operation that no script waits for. */
+  private repeat(state: ClientState, wait: OperationWait): void {
+    const [host] = this.machines[this.states.indexOf(state)]?.hosts ?? [];
+    host?.post(() => this.invoke(host, state, { ...wait, options: { ...wait.options, inHistory: false } }));
+  }
+
   /** Records an operation in the history and the trace, sends it, and calls back with its outcome. */
   private invoke(
     host: ProcessHost,
     state: ClientState,
     wait: OperationWait,
-    then: (result: RequestResult) => void,
+    then?: (result: RequestResult) => void,
   ): void {
     const { trace, scheduler, counts } = this.world;
     const {
       input,
+      route,
+      repeat,
       options: { inHistory = true, timeoutMs = 1000 },
     } = wait;
     const { number: lane, cause } = host.machine;
-    this.requested ||= this.phase === 'workload';
-    if (this.phase === 'workload') this.world.activeClients.add(lane);
+    const isScripted = this.phase === 'workload' && then !== undefined;
+    this.requested ||= isScripted;
+    if (isScripted) this.world.activeClients.add(lane);
     // In a history, the operations of one process must not overlap. So a concurrent one gets a new process
     // id.
     if (state.pending++ > 0) state.process += this.states.length;
@@ -453,17 +409,35 @@ export class ScriptClients implements ClientPool<Client> {
     const index = this.operations.length;
     if (inHistory)
       this.operations.push({ ...call, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } });
-    let isPending = true;
-    state.busyUntilNs = Infinity;
-    state.waitingSinceNs ??= scheduler.nowNs;
-    if (this.world.healedNs === Infinity) state.inputs[0] = input;
-    else state.inputs.push(input);
-    const complete = (result: RequestResult, reason?: string): void => {
-      if (!isPending || host.hasEnded) return;
-      isPending = false;
-      if (--state.pending === 0) state.busyUntilNs = scheduler.nowNs;
-      state.reason = reason;
-      if (reason !== undefined) this.errors.set(id, reason);
+    if (then === undefined) this.unscriptedOperations.push(id);
+    const attempt: Attempt = {
+      id,
+      client: host.name,
+      isScripted,
+      input,
+      event,
+      startNs: scheduler.nowNs,
+      route,
+      repeat: repeat && ((server) => this.repeat(state, repeat(server))),
+      server: wait.server ?? 0,
+      endNs: Infinity,
+      disposition: 'pending',
+    };
+    this.pending.add(attempt);
+    const complete: PendingOperation['complete'] = (result, reason, status) => {
+      if (!this.pending.delete(attempt)) return;
+      state.pending--;
+      const response = result.status === 'ok' ? result.response : undefined;
+      attempt.server ||= host.lastPeer;
+      attempt.endNs = scheduler.nowNs;
+      attempt.status = httpStatusOf(response) ?? (status || undefined);
+      // A workload may throw on a status that it does not expect, or catch a connection's error.
+      const isAnswered = result.status === 'ok' ? status !== 0 : (status ?? 0) >= 400;
+      attempt.disposition = isAnswered ? dispositionOf(response, attempt.status) : 'unanswered';
+      const isError = !isServed(attempt.disposition);
+      attempt.outcome = result.status === 'ok' ? dataText(response) : reason;
+      this.ended.push(attempt);
+      this.onEnd?.(attempt);
       cleanUp?.();
       host.enter(trace.length - 1, () => {
         // To a model, undefined means that the response is unknown, which would excuse anything.
@@ -475,7 +449,7 @@ export class ScriptClients implements ClientPool<Client> {
         if (inHistory) this.operations[index] = returned;
         counts.operations[outcome.status]++;
         const failure = reason === undefined ? result.status : `${result.status}: ${reason}`;
-        const description = result.status === 'ok' ? dataText(result.response) : failure;
+        const description = result.status === 'ok' ? attempt.outcome : failure;
         // What the script does next follows from this outcome.
         host.machine.cause = trace.add(
           Kind.return,
@@ -487,15 +461,13 @@ export class ScriptClients implements ClientPool<Client> {
           trace.string(
             JSON.stringify({
               description,
-              ...(result.status === 'ok' &&
-                dispositionOf(result.response) === 'errored' && { isError: true }),
+              ...(isError === (result.status === 'ok') && { isError }),
             }),
           ),
         );
-        if (result.status === 'ok') [state.hasResponse, state.waitingSinceNs] = [true, null];
         // Under sequential consistency, a client's program order still applies after an unknown outcome.
         if (result.status === 'unknown' && !this.isSequential) state.process += this.states.length;
-        then(result);
+        then?.(result);
       });
     };
     host.setTimer(timeoutMs * nsPerMs, () => complete({ status: 'unknown' }));

@@ -4,7 +4,6 @@ import { UsageError } from '../../base/input.ts';
 import type { HttpDecoder } from '../../protocols/http1.ts';
 import { parseHttpUrl, startExchange } from '../machines/http_exchange.ts';
 import type { ProcessHost } from '../machines/process.ts';
-import { type Operation } from '../../checkers/history/operation.ts';
 
 /** An HTTP request, as recorded in the history. */
 export interface HttpRequest {
@@ -29,11 +28,12 @@ export interface HttpResponse {
 /**
  * Sends a request. `then` gets `refused` if no connection was made, and `unknown` if it ended without a
  * complete response. Returns a function that closes the connection. Throws UsageError if no machine has the
- * URL's host.
+ * URL's host. `server` replaces that host by a machine, or if it is 0 by any machine of the same service.
  */
 export function sendHttp(
   host: ProcessHost,
   { url, ...request }: HttpRequest,
+  server: number | undefined,
   then: (result: HttpResponse | 'refused' | 'unknown') => void,
 ): () => void {
   const target = parseHttpUrl(url);
@@ -44,11 +44,12 @@ export function sendHttp(
     );
   const {
     machine,
-    world: { recorder },
+    world: { recorder, dns, lanes },
   } = host;
+  const candidates = server === 0 ? dns.resolve(lanes[machines[0] ?? 0]?.group ?? target.name) : machines;
   const stream = startExchange(
     host,
-    { machine: host.random.pick(machines), port: target.port },
+    { machine: server || host.random.pick(candidates), port: target.port },
     { ...target, ...request },
     {
       onData: (responses, hasEnded) => void (hasEnded && then(readResponse(responses) ?? 'unknown')),
@@ -69,17 +70,4 @@ function readResponse(responses: HttpDecoder): HttpResponse | null {
     else if (status >= 200) return { status, body: toText(body as ByteString) };
   }
   return null;
-}
-
-/** The response's HTTP status, if it is an error. An async workload may give a request any input. */
-export function errorStatusOf({ outcome }: Operation<unknown, unknown>): number | undefined {
-  if (outcome.status !== 'ok') return undefined;
-  const { status, statusCode } = Object(outcome.output) as Record<string, unknown>;
-  const code = statusCode ?? status;
-  return typeof code === 'number' && code >= 400 && code < 600 ? code : undefined;
-}
-
-/** Whether the response has an HTTP status from 500 on. Unlike a 404 or a 409, that is never an answer. */
-export function isServerError(operation: Operation<unknown, unknown>): boolean {
-  return (errorStatusOf(operation) ?? 0) >= 500;
 }

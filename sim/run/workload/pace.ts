@@ -14,8 +14,9 @@ const tickCount = 40;
  * Returns the earliest start of an operation that is ready at `readyNs`. The result is its own earliest
  * start, so a shrunk run keeps the recorded times.
  */
-export function pacedStartNs({ slowdown, faultsEndNs }: World, readyNs: number): number {
-  if (slowdown === null || readyNs >= Math.min(slowdown.endNs, faultsEndNs)) return readyNs;
+export function pacedStartNs({ slowdown, faultsEndNs, workloadHeldUntilNs }: World, readyNs: number): number {
+  if (slowdown === null || readyNs >= Math.min(slowdown.endNs, faultsEndNs))
+    return Math.max(readyNs, workloadHeldUntilNs);
   const { startNs, endNs } = slowdown;
   const tickNs = Math.ceil((endNs - startNs) / tickCount);
   return Math.min(startNs + Math.ceil((readyNs - startNs) / tickNs) * tickNs, endNs, faultsEndNs);

@@ -15,7 +15,6 @@ import { argument, Kind, statusNames } from '../../trace/kinds.ts';
 import type { Property, Violation } from '../../trace/violation.ts';
 import { type Script, until } from '../../world/script.ts';
 import type { ClientPool } from './clients.ts';
-import { isServerError } from './http_client.ts';
 import { noFailure } from '../machines/process.ts';
 import type { World } from '../world/world.ts';
 
@@ -28,7 +27,7 @@ const finalReadsComplete: Property = {
   id: 'workload/final-reads',
   guarantee: "The workload's final reads complete once the system has recovered (liveness).",
 };
-const deadlineMs = 30_000;
+const setupMs = 30_000;
 
 /** The scripts of the two phases. */
 export interface PhaseScripts {
@@ -71,28 +70,24 @@ export class WorkloadPhases {
     return this.scripts.setup !== undefined;
   }
 
-  private get limitMs(): number {
-    return this.scripts.checksOwnPhases === true ? durationMsMax : deadlineMs;
-  }
-
   /** Runs the setup, as a part of the boot script. */
   *setup(): Script {
-    const run = this.start('setup', setupCompletes);
+    const run = this.start('setup', setupCompletes, setupMs);
     if (run === null) return;
-    yield* until(run.hasEnded, this.limitMs);
+    yield* until(run.hasEnded, this.scripts.checksOwnPhases === true ? durationMsMax : setupMs);
     this.hasSetupFailed = !run.conclude();
   }
 
   /** Runs the world until the final reads have ended. */
-  finalReads(): void {
+  finalReads(deadlineMs: number): void {
     const { world } = this;
-    const run = this.hasSetupFailed ? null : this.start('finalReads', finalReadsComplete);
+    const run = this.hasSetupFailed ? null : this.start('finalReads', finalReadsComplete, deadlineMs);
     if (run === null) return;
-    if (!run.hasEnded()) world.run(world.scheduler.nowNs + this.limitMs * nsPerMs, run.hasEnded);
+    if (!run.hasEnded()) world.run(world.scheduler.nowNs + deadlineMs * nsPerMs, run.hasEnded);
     run.conclude();
   }
 
-  private start(phase: Phase, property: Property): PhaseRun | null {
+  private start(phase: Phase, property: Property, deadlineMs: number): PhaseRun | null {
     const { world } = this;
     const script = this.scripts[phase];
     if (script === undefined) return null;
@@ -162,8 +157,8 @@ export class WorkloadPhases {
     }
     for (const id of invoked) this.operations.push(id);
     if (invoked.size === 0) return null;
-    for (const operation of this.clients.history())
-      if (isServerError(operation)) answered.delete(operation.id);
+    for (const { id, disposition } of this.clients.ended ?? [])
+      if (disposition === 'errored') answered.delete(id);
     if (answered.size > 0) return null;
     return msg(
       'workload/phase-unanswered',

@@ -15,6 +15,7 @@ import type { KeptOperations } from '../../trace/run_info.ts';
 import type { Script } from '../../world/script.ts';
 import {
   type ClientLink,
+  type OperationWait,
   type PendingOperation,
   type ProgramWait,
   type RequestOptions,
@@ -26,6 +27,7 @@ import { pacedStartNs } from './pace.ts';
 import { OperationLimit } from './partial_workload.ts';
 import type { ProcessHost } from '../machines/process.ts';
 import type { FaultInjector } from '../machines/fault_injector.ts';
+import type { RecoveryGoals } from '../recovery/goals.ts';
 import { type World } from '../world/world.ts';
 
 /** A scenario's `workload` that is a program on each client's machine: `nodeWorkload` or `httpWorkload`. */
@@ -55,8 +57,7 @@ export interface WorkloadProgram {
 export interface WorkloadContext {
   readonly world: World;
   readonly injector: FaultInjector;
-  /** Returns the time that a correct system may need after the faults. It can grow during the run. */
-  readonly livenessDeadlineMs: () => number;
+  readonly recovery: RecoveryGoals;
 }
 
 /** Executes a workload program in one run. */
@@ -131,6 +132,7 @@ export class ProgramClient {
     options: RequestOptions,
     start: (complete: PendingOperation['complete']) => void,
     then: (status: RequestResult['status']) => void,
+    facts: Pick<OperationWait, 'server' | 'route' | 'repeat'> = {},
   ): void {
     checkInput(requestOptions, options, 'client.operation()');
     if (this.isStopped) return;
@@ -144,6 +146,7 @@ export class ProgramClient {
       const startNs = scheduler.nowNs;
       this.link.invoke(
         {
+          ...facts,
           kind: 'operation',
           input,
           options,

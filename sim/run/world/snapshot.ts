@@ -59,7 +59,7 @@ export interface Snapshot extends Moment {
 
 /** Whether the property with this id requires something to happen before a deadline. */
 export function isLiveness(id: string): boolean {
-  return /^(?:eventually\/|http\/(?:no-hang|serves-again)$|workload\/(?:progress|setup|final-reads)$|service\/ready$)/.test(
+  return /^(?:eventually\/|http\/no-hang$|workload\/(?:progress|serves-again|setup|final-reads)$|service\/ready$)/.test(
     id,
   );
 }

@@ -229,6 +229,16 @@ export class World implements Topology {
    */
   slowdown: { readonly startNs: number; readonly endNs: number } | null = null;
   /**
+   * The time before which no operation of the workload starts, so that the system can finish its work.
+   * @internal
+   */
+  workloadHeldUntilNs = 0;
+  /**
+   * The reasons why declared properties could not be decided, by id.
+   * @internal
+   */
+  readonly undecided = new Map<string, StructuredMessage>();
+  /**
    * The clients that have started an operation, by endpoint.
    * @internal
    */
@@ -324,20 +334,29 @@ export class World implements Topology {
 
   /**
    * Ends the run. A check may still query a server, which takes events and time. So that the check sees one
-   * instant of the run, only the `servers` handle events from now on, and no observer is called.
+   * instant of the run, only the `servers` handle events from now on, and no observer is called. Returns a
+   * function that lets all machines go on, unseen by the scenario's properties.
    * @internal
    */
-  end(servers: readonly number[]): void {
+  end(servers: readonly number[]): () => void {
+    const { scheduler, routes } = this;
     if (this.violations.length === 0) this.recorder?.takeSnapshot('');
     this.isOver = true;
-    this.observers.length = 0;
+    const observers = this.observers.splice(0);
+    const [before, deferred] = [[...routes], [] as Parameters<Endpoint['onEvent']>[]];
     for (const { id } of this.lanes)
-      if (!servers.includes(id)) this.routes[id] = { onEvent: () => undefined };
+      if (!servers.includes(id)) routes[id] = { onEvent: (...event) => deferred.push(event) };
+    return () => {
+      this.observers.push(...observers);
+      routes.splice(0, routes.length, ...before);
+      for (const [kind, a, b, payload, target] of deferred)
+        scheduler.schedule(scheduler.nowNs, kind, target, a, b, payload);
+    };
   }
 
-  /** Calls `observer` after every event. */
+  /** Calls `observer` after every event, once even if it is added again. */
   observe(observer: () => void): void {
-    this.observers.push(observer);
+    if (!this.observers.includes(observer)) this.observers.push(observer);
   }
 
   /** Runs a task after a delay in true time, whatever happens to any machine. */
@@ -488,6 +507,15 @@ export class World implements Topology {
   /** Lists a property in the verdict, even if it is never violated. */
   declare({ id, guarantee }: Property): void {
     this.properties.set(id, { id, guarantee });
+  }
+
+  /**
+   * Makes the run inconclusive, unless it has a violation.
+   * @internal
+   */
+  leaveUndecided(property: Property, reason: StructuredMessage): void {
+    this.declare(property);
+    this.undecided.set(property.id, reason);
   }
 
   /**

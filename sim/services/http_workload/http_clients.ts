@@ -2,25 +2,24 @@
  * The clients of `httpWorkload` in one run. They know nothing of the application, so they learn what it can
  * do before any fault, and demand only that afterwards:
  *
- *     setup         c1 requests each route, and notes those that are served
+ *     setup         c1 requests each route from each machine, and notes those that are served
  *     workload      every client requests random routes, and leaves slow requests open
- *     final reads   c1 retries each served route on each machine, until its status is below 500
+ *     recovery      the runner repeats each served route, until it is served again (served_again.ts)
  *     report        the requests that are still open get until their deadline
  *
- * No status is wrong while faults are active. The shrinker removes only operations of the workload, so it
- * cannot produce a violation by removing the request that would have succeeded.
+ * No status is wrong while faults are active.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import type { HttpTarget } from '../../run/machines/http_exchange.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
-import type { PendingOperation, WorkloadPhase } from '../../run/workload/clients.ts';
+import type { OperationWait, PendingOperation, WorkloadPhase } from '../../run/workload/clients.ts';
 import type { ProgramClient, WorkloadContext, WorkloadRuntime } from '../../run/workload/workload_program.ts';
 import type { World } from '../../run/world/world.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { HttpVerdict, type SentRequest } from './http_verdict.ts';
 import { KnownIds } from './known_ids.ts';
 import { OpenRequest, type Outcome } from './open_request.ts';
-import type { Route, RouteRequest } from './routes.ts';
+import { nameOf, type Route, type RouteRequest } from './routes.ts';
 
 /** The server, and what to request from it. */
 export interface HttpPlan {
@@ -41,6 +40,11 @@ interface Caller {
   readonly pending: Set<PendingOperation['complete']>;
 }
 
+/** A request that has yet to be sent. */
+interface RouteOperation extends OperationWait {
+  readonly open: (host: ProcessHost, complete: PendingOperation['complete']) => SentRequest;
+}
+
 /** After this time the history has an unknown outcome for a request, although its connection stays open. */
 const operationTimeoutMs = 30_000;
 /** The time after which a client goes on without the response: in the workload, and in the other phases. */
@@ -51,8 +55,6 @@ const pauseMs = [100, 400] as const;
 const firstResponseNs = 30 * nsPerSecond;
 const setupNsMax = 45 * nsPerSecond;
 const setupRoutesMax = 40;
-/** Each dead connection in a correct server's pool may fail one request. */
-const attemptsMin = 24;
 /** Rows are created before they are read, and deleted last. */
 const methodOrder = ['POST', 'PUT', 'GET', 'HEAD', 'PATCH', 'DELETE'];
 
@@ -70,7 +72,7 @@ function inOrder(routes: Iterable<Route>): Route[] {
 export class HttpClients implements WorkloadRuntime {
   readonly checksOwnPhases = true;
   private readonly world: World;
-  private readonly deadlineMs: () => number;
+  private readonly random: RandomStream;
   private readonly plan: HttpPlan;
   private readonly servers: readonly number[];
   private readonly verdict: HttpVerdict;
@@ -81,18 +83,18 @@ export class HttpClients implements WorkloadRuntime {
   private readonly open = new Set<SentRequest>();
   private hasResponse = false;
 
-  constructor({ world, livenessDeadlineMs }: WorkloadContext, plan: HttpPlan) {
+  constructor({ world, recovery }: WorkloadContext, plan: HttpPlan) {
     this.world = world;
-    this.deadlineMs = livenessDeadlineMs;
+    this.random = world.random.fork('http/repeats');
     this.plan = plan;
     this.servers = world.dns.resolve(plan.target.name);
-    this.verdict = new HttpVerdict(world, plan.target, livenessDeadlineMs);
+    this.verdict = new HttpVerdict(world, plan.target, recovery);
   }
 
   run(host: ProcessHost, phase: WorkloadPhase, client: ProgramClient): () => void {
     const caller: Caller = { host, client, pending: new Set() };
     const random = host.forkRandom().fork(`http/${phase}`);
-    const steps = this[phase](caller, random);
+    const steps = phase === 'finalReads' ? [].values() : this[phase](caller, random);
     const proceed = (): void => {
       const { done, value: wait } = steps.next();
       if (done !== true) return wait(proceed);
@@ -130,15 +132,19 @@ export class HttpClients implements WorkloadRuntime {
       for (const route of routes) {
         if (this.nowNs > startNs + (this.hasResponse ? setupNsMax : firstResponseNs)) break;
         const request = route.draw(random, this.ids);
-        last = yield* this.send(caller, route, request, random.pick(this.servers), patienceMs.other);
+        const [server, ...others] = random.shuffle([...this.servers]) as [number, ...number[]];
+        last = yield* this.send(caller, route, request, server, patienceMs.other);
         if (last?.outcome?.status === 'refused') break;
         const status = statusOf(last?.outcome);
         this.verdict.noteBaseline(route, status);
         if (isRead(route) && status < 500) served.add(route);
-        if (isRead(route) || status >= 300) continue;
         // Many servers reject a duplicate with 500. Such a route may fail at any later time without a fault.
-        const again = yield* this.send(caller, route, request, random.pick(this.servers), patienceMs.other);
-        if (statusOf(again?.outcome) < 500) served.add(route);
+        if (!isRead(route) && status < 300) {
+          const again = yield* this.send(caller, route, request, server, patienceMs.other);
+          if (statusOf(again?.outcome) < 500) served.add(route);
+        }
+        for (const other of served.has(route) ? others : [])
+          yield* this.send(caller, route, request, other, patienceMs.other);
       }
       if (!this.hasResponse) yield (resume) => caller.client.sleep(pauseMs[1], resume);
     }
@@ -154,36 +160,13 @@ export class HttpClients implements WorkloadRuntime {
       // A stream for each request, so that the shrinker can remove one without changing the others.
       const random = streams.fork(String(count));
       const [route, server] = [random.pick(weighted), random.pick(this.servers)];
-      const sleepMs = random.between(...pauseMs);
+      // A server that does not recover would otherwise get thousands of requests before its deadline.
+      const sleepMs =
+        random.between(...pauseMs) + Math.max(0, this.nowNs - this.world.healedNs) / nsPerMs / 20;
       const sent = yield* this.send(caller, route, route.draw(random, this.ids), server, patienceMs.workload);
       if (isRead(route) && statusOf(sent?.outcome) < 300) this.served.add(route);
       yield (resume) => caller.client.sleep(sleepMs, resume);
     }
-  }
-
-  private *finalReads(caller: Caller, random: RandomStream): Steps {
-    if (caller.client.number !== 1 || !this.verdict.startFinalReads(this.served.size)) return;
-    for (const route of inOrder(this.plan.routes.filter((each) => this.served.has(each))))
-      for (const server of this.servers) if (!(yield* this.retry(caller, route, server, random))) return;
-  }
-
-  /** Requests a route until the server serves it. Returns whether it did before the deadline. */
-  private *retry(caller: Caller, route: Route, server: number, random: RandomStream): Steps<boolean> {
-    const startNs = this.nowNs;
-    const attempts: SentRequest[] = [];
-    // An earlier attempt counts too, because its response may take longer than the client waits.
-    const isServed = ({ outcome }: SentRequest): boolean =>
-      statusOf(outcome) < 500 && statusOf(outcome) !== 429;
-    for (let delayMs = pauseMs[0]; ; delayMs *= 2) {
-      const request = route.draw(random, this.ids);
-      attempts.push((yield* this.send(caller, route, request, server, patienceMs.other)) as SentRequest);
-      if (attempts.some(isServed)) return true;
-      if (attempts.length >= attemptsMin && this.nowNs >= startNs + this.deadlineMs() * nsPerMs) break;
-      yield (resume) => caller.client.sleep(Math.min(delayMs, this.deadlineMs() / attemptsMin), resume);
-    }
-    if (!isRead(route) && this.verdict.excusesWrite(route, attempts)) return true;
-    this.verdict.noteUnserved(attempts);
-    return false;
   }
 
   // --- One request
@@ -196,16 +179,6 @@ export class HttpClients implements WorkloadRuntime {
     server: number,
     waitMs: number,
   ): Steps<SentRequest | undefined> {
-    const { target } = this.plan;
-    const { method } = route;
-    const { body } = request;
-    const path = (target.path || (route.serverPath ?? '')) + request.path;
-    const input = {
-      method,
-      url: `http://${target.name}:${target.port}${path}`,
-      ...(body !== undefined && { body }),
-    };
-    const outgoing = { ...target, method, path, body, headers: { ...request.headers, ...this.plan.headers } };
     let sent: SentRequest | undefined;
     yield (resume) => {
       let isWaiting = true;
@@ -213,26 +186,62 @@ export class HttpClients implements WorkloadRuntime {
         if (isWaiting) host.post(resume);
         isWaiting = false;
       };
+      const wait = this.operationOf(route, request, server, waitMs);
       const start = (complete: PendingOperation['complete']): void => {
-        const connection = new OpenRequest(host, server, outgoing, (outcome) => {
-          own.outcome = outcome;
-          this.open.delete(own);
-          pending.delete(complete);
-          this.record(route, request, outcome, complete);
-        });
-        const own: SentRequest = (sent = { route, path, connection, outcome: null });
-        this.open.add(own);
         pending.add(complete);
-        host.post(() => {
-          const others = [...this.open].filter((each) => each.connection.host === host);
-          // The oldest requests are the likeliest to hang.
-          if (others.indexOf(own) >= openMax) connection.abandon(`no response within ${waitMs / 1000} s`);
-          goOn();
-        }, waitMs * nsPerMs);
+        sent = wait.open(host, (...outcome) => (pending.delete(complete), complete(...outcome)));
+        host.post(goOn, waitMs * nsPerMs);
       };
-      client.operation(input, { timeoutMs: operationTimeoutMs }, start, goOn);
+      client.operation(wait.input, wait.options, start, goOn, wait);
     };
     return sent;
+  }
+
+  private operationOf(route: Route, request: RouteRequest, server: number, waitMs: number): RouteOperation {
+    const { target } = this.plan;
+    const { method } = route;
+    const { body } = request;
+    const path = (target.path || (route.serverPath ?? '')) + request.path;
+    const outgoing = { ...target, method, path, body, headers: { ...request.headers, ...this.plan.headers } };
+    const open: RouteOperation['open'] = (host, complete) => {
+      const connection = new OpenRequest(host, server, outgoing, (outcome) => {
+        own.outcome = outcome;
+        this.open.delete(own);
+        this.record(route, request, outcome, complete);
+      });
+      const own: SentRequest = { route, path, connection, outcome: null };
+      this.open.add(own);
+      host.post(() => {
+        const others = [...this.open].filter((each) => each.connection.host === host);
+        // The oldest requests are the likeliest to hang.
+        if (others.indexOf(own) >= openMax) connection.abandon(`no response within ${waitMs / 1000} s`);
+      }, waitMs * nsPerMs);
+      return own;
+    };
+    return {
+      kind: 'operation',
+      input: {
+        method,
+        url: `http://${target.name}:${target.port}${path}`,
+        ...(body !== undefined && { body }),
+      },
+      options: { timeoutMs: operationTimeoutMs },
+      server,
+      route: {
+        name: nameOf(route),
+        isRepeatable: () => this.served.has(route),
+        mayUseUpQuota: !isRead(route),
+      },
+      repeat: (to) =>
+        this.operationOf(
+          route,
+          route.draw(this.random, this.ids),
+          to || this.random.pick(this.servers),
+          patienceMs.other,
+        ),
+      open,
+      send: (host, { event, complete }) => host.post(() => open(host, complete), 0, event),
+    };
   }
 
   private record(

@@ -1,16 +1,14 @@
 /** The properties of `httpWorkload`, with their violations and warnings. */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { type FaultAction, isAnnotation } from '../../faults/schedule.ts';
 import type { HttpTarget } from '../../run/machines/http_exchange.ts';
-import { ProcessMachine } from '../../run/machines/process_machine.ts';
+import type { RecoveryGoals } from '../../run/recovery/goals.ts';
 import { explainNoListener } from '../../run/verdict/operation_kinds.ts';
 import { readiness } from '../../run/verdict/root_cause.ts';
 import { setupCompletes } from '../../run/workload/workload_phases.ts';
-import { tcpOf } from '../../run/world/tcp_bridge.ts';
 import type { World } from '../../run/world/world.ts';
-import { argument, Kind } from '../../trace/kinds.ts';
-import { eventsOfKind } from '../../trace/trace.ts';
+import { Kind } from '../../trace/kinds.ts';
+import { dispositionOf, isServed } from '../../trace/served.ts';
 import type { Property } from '../../trace/violation.ts';
 import type { OpenRequest, Outcome } from './open_request.ts';
 import { nameOf, type Route } from './routes.ts';
@@ -31,10 +29,9 @@ const noHang: Property = {
     'Once all faults have ended, the server responds to every request that reached it, or closes its connection (liveness).',
 };
 
-const servesAgain: Property = {
-  id: 'http/serves-again',
-  guarantee:
-    'Once all faults have ended, every route that was served before gets a status below 500 again (liveness).',
+const pathsServed: Property = {
+  id: 'http/paths-served',
+  guarantee: 'Each of `paths` that responds is served at least once.',
 };
 
 const bodyCharsMax = 120;
@@ -44,29 +41,21 @@ const databases = ['postgres', 'redis', 'etcd'];
 export class HttpVerdict {
   private readonly world: World;
   private readonly target: HttpTarget;
-  private readonly deadlineMs: () => number;
+  private readonly recovery: RecoveryGoals;
   private readonly statuses = new Set<number>();
-  /** The routes that have had a response. */
-  private readonly responsive = new Set<Route>();
-  /** The attempts at the route that was not served again. */
-  private unserved: readonly SentRequest[] = [];
-  /** For each route that has failed since its last success, the trace's length at the first failure. */
-  private readonly failingSince = new Map<Route, number>();
-  private hasRecovered = false;
+  /** The lowest status of each route that has had a response. */
+  private readonly responsive = new Map<Route, number>();
   /** The first trace event after the setup. */
   private firstEvent: number | undefined;
 
-  constructor(world: World, target: HttpTarget, deadlineMs: () => number) {
+  constructor(world: World, target: HttpTarget, recovery: RecoveryGoals) {
     this.world = world;
     this.target = target;
-    this.deadlineMs = deadlineMs;
+    this.recovery = recovery;
   }
 
   noteStatus(route: Route, status: number): void {
-    this.responsive.add(route);
-    if (status < 300) this.failingSince.delete(route);
-    else if (status >= 500 && !this.failingSince.has(route))
-      this.failingSince.set(route, this.world.trace.length);
+    this.responsive.set(route, Math.min(status, this.responsive.get(route) ?? status));
     if (this.world.healedNs === Infinity) this.statuses.add(status);
   }
 
@@ -80,32 +69,6 @@ export class HttpVerdict {
         { route: nameOf(route), status },
       ),
     );
-  }
-
-  /** Warns if a write fails for a reason other than the faults: the workload's own data may fill a quota. */
-  excusesWrite(route: Route, attempts: readonly SentRequest[]): boolean {
-    const { trace } = this.world;
-    const { outcome } = attempts.findLast((each) => typeof each.outcome?.status === 'number') ?? {};
-    const since = this.failingSince.get(route);
-    if (outcome === undefined || since === undefined) return false;
-    const isAfterFault = [...eventsOfKind(trace, 'fault')].some(
-      (event) =>
-        event < since &&
-        !isAnnotation(JSON.parse(trace.text(event, argument('fault', 'text'))) as FaultAction),
-    );
-    if (isAfterFault && outcome?.status !== 507) return false;
-    this.world.warn(
-      msg(
-        'http/failing-write',
-        'httpWorkload: the recovery of {route} was not checked, because the faults did not cause its failure: {outcome}',
-        { route: nameOf(route), outcome: describeOutcome(outcome) },
-      ),
-    );
-    return true;
-  }
-
-  noteUnserved(attempts: readonly SentRequest[]): void {
-    this.unserved = attempts;
   }
 
   /** Reports a setup in which no request got a response. */
@@ -134,30 +97,26 @@ export class HttpVerdict {
     );
   }
 
-  /** Returns whether the served routes need a check. They do not if the server is known to be stuck. */
-  startFinalReads(servedCount: number): boolean {
-    const { world } = this;
-    this.hasRecovered = !world.violations.some(({ id }) => id === readiness.id);
-    if (!this.hasRecovered || servedCount === 0) return false;
-    if (world.violations.some(({ id }) => id === 'workload/progress')) return false;
-    world.declare(servesAgain);
-    return true;
-  }
-
   /** Runs the world until the open requests have ended or missed their deadline, and reports the results. */
   conclude(open: ReadonlySet<SentRequest>): void {
-    if (!this.hasRecovered) return;
     const { world } = this;
+    if (this.firstEvent === undefined || world.violations.some(({ id }) => id === readiness.id)) return;
     world.declare(noHang);
     const reported = new Set<Route | null>();
     for (let hung; (hung = this.awaitHung(open, reported)).length > 0;) {
       reported.add(this.suspectOf(hung[0] as SentRequest));
-      if (!this.excusesDownPeers()) this.reportHang(hung);
+      this.reportHang(hung);
     }
-    const failed = this.unserved.findLast(({ outcome }) => typeof outcome?.status === 'number');
-    // Attempts without any response only repeat a hang that was reported.
-    const last = failed ?? (reported.has(null) ? undefined : this.unserved.at(-1));
-    if (last !== undefined && !this.excusesDownPeers()) this.reportUnserved(last);
+    for (const [route, status] of this.responsive)
+      if (route.serverPath === undefined && !isServed(dispositionOf({ status })))
+        world.leaveUndecided(
+          pathsServed,
+          msg(
+            'http/never-served',
+            '{route} always had a status such as {status}, even before any fault. Fix it, or pass other `paths`',
+            { route: nameOf(route), status },
+          ),
+        );
     this.warnOfIdleDatabases();
     const isWarned = [...world.warnings.values()].some(({ messageId }) => messageId === 'http/failing-path');
     if (!isWarned && [...this.statuses].every((status) => status >= 400))
@@ -215,7 +174,7 @@ export class HttpVerdict {
       const oldest = waiting[0]?.connection;
       if (oldest === undefined) return [];
       // The deadline can grow meanwhile, because the server may set a longer timeout.
-      const dueNs = Math.max(world.healedNs, oldest.startedNs) + this.deadlineMs() * nsPerMs;
+      const dueNs = Math.max(world.healedNs, oldest.startedNs) + this.recovery.deadlineMs * nsPerMs;
       if (world.scheduler.nowNs >= dueNs) return waiting;
       world.run(Math.min(dueNs, world.scheduler.nowNs + nsPerSecond));
     }
@@ -227,27 +186,6 @@ export class HttpVerdict {
    */
   private suspectOf({ route }: SentRequest): Route | null {
     return this.responsive.has(route) ? null : route;
-  }
-
-  /** Warns if other servers have exited for good, because the server may not work without them. */
-  private excusesDownPeers(): boolean {
-    const { world } = this;
-    const own = world.dns.resolve(this.target.name);
-    const servers = new Set([...tcpOf(world).everBound.values()].map(({ machine }) => machine));
-    const peers = [...servers].flatMap((number) => {
-      const machine = world.endpoints[number];
-      const isDown = machine instanceof ProcessMachine && machine.isFinished && !own.includes(number);
-      return isDown ? world.nameOf(number) : [];
-    });
-    if (peers.length > 0)
-      world.warn(
-        msg(
-          'http/peer-down',
-          'httpWorkload: the recovery of {server} was not checked, because {peers} stayed down after the faults.',
-          { server: this.target.name, peers },
-        ),
-      );
-    return peers.length > 0;
   }
 
   private reportHang(hung: readonly SentRequest[]): void {
@@ -286,54 +224,7 @@ export class HttpVerdict {
                   count: hung.length - 1,
                 }),
               ]),
-          ...world.timeouts.describeAllowance(),
-        ],
-      },
-    );
-  }
-
-  private reportUnserved({ route, connection, outcome }: SentRequest): void {
-    const { world, unserved } = this;
-    const machine = world.nameOf(connection.server);
-    const statuses = unserved.map((each) => each.outcome?.status);
-    // A slow response may have arrived since the last attempt.
-    if (statuses.some((status) => typeof status === 'number' && status < 500 && status !== 429)) return;
-    if (statuses.includes(429))
-      return world.warn(
-        msg(
-          'http/rate-limited',
-          'httpWorkload: the recovery of {server} was not checked, because it limits the rate of requests (status 429). Raise its limit for the test.',
-          { server: this.target.name },
-        ),
-      );
-    const line = world.logs.lines.findLast((each) => each.machine === machine && /^[^\s}]/.test(each.text));
-    world.report(
-      servesAgain,
-      msg(
-        'http/not-served',
-        '{machine} still failed {route} {seconds} s after all faults had ended, although it had served it before: {outcome}',
-        {
-          machine,
-          route: nameOf(route),
-          seconds: Math.floor((connection.startedNs - world.healedNs) / nsPerSecond),
-          outcome: describeOutcome(outcome),
-        },
-      ),
-      {
-        cause: { route: nameOf(route) },
-        evidence: [connection.event],
-        details: [
-          msg('http/attempts', 'All {count} attempts after the recovery failed.', { count: unserved.length }),
-          ...(line === undefined
-            ? []
-            : [
-                msg('scenario/log-line', 'at {atNs}  {machine}: {text}', {
-                  atNs: line.atNs,
-                  machine,
-                  text: line.text,
-                }),
-              ]),
-          ...world.timeouts.describeAllowance(),
+          ...this.recovery.describeDeadline(),
         ],
       },
     );

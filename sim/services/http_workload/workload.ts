@@ -46,7 +46,7 @@ const optionsSchema = z
  * A workload for any HTTP service. Its clients send requests while faults are injected, and it checks that:
  *
  * - `http/no-hang`: after the faults, every request that reached the server gets a response or is closed.
- * - `http/serves-again`: after the faults, every route that was served before gets a status below 500.
+ * - `workload/serves-again`: after the faults, every route that was served before is served again.
  *
  * No status is wrong while faults are active. Give the service `ready`, so that the workload waits for it.
  * Throws UsageError if the URL, an option or the OpenAPI document is invalid.

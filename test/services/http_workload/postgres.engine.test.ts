@@ -42,14 +42,14 @@ describe.runIf(canUseEngine('postgres'))('under the default nemesis', () => {
       ),
     ).toEqual([]);
     for (const { verdict } of runs)
-      for (const id of ['service/ready', 'http/no-hang', 'http/serves-again'])
+      for (const id of ['service/ready', 'http/no-hang', 'workload/serves-again'])
         expect(verdict.checks).toContainEqual(expect.objectContaining({ id, status: 'passed' }));
   });
 
   it.each([
     ['no-error-handler', 'process/no-failure'],
     ['no-timeout', 'http/no-hang'],
-    ['no-reconnect', 'http/serves-again'],
+    ['no-reconnect', 'workload/serves-again'],
   ])('the bug %s violates %s', (bug, id) => {
     const scenario = notes(bug);
     const isFound = (seed: string): boolean =>

@@ -78,8 +78,6 @@ describe('a correct server passes', () => {
   it.each<[string, string, string[]]>([
     ['with 200', 'response.end()', []],
     ['with 404', 'response.writeHead(404).end()', ['http/failing-path']],
-    ['with 500', 'response.writeHead(500).end()', ['http/failing-path']],
-    ['with 429 after a while', 'response.writeHead(isLate ? 429 : 200).end()', ['http/rate-limited']],
     ['with an endless stream', "response.write('data: 1\\n\\n')", []],
     ['after 20 s', 'setTimeout(() => response.end(), 20_000)', []],
   ])('if it responds %s', { tags: 'slow' }, (_, handler, warnings) => {
@@ -94,24 +92,32 @@ describe('a correct server passes', () => {
     expect(info.summary.operations.unknown).toBeGreaterThan(0);
   });
 
-  it('if its peer stays down', { tags: 'slow' }, () => {
-    const info = infoOf(service(viaStore, { env: { QUIT: '1' } }));
-    expect(info.verdict.violations).toEqual([]);
-    expect(warningsOf(info)).toEqual(['http/peer-down']);
-  });
-
   it('if it requires a header', { tags: 'slow' }, () => {
     const handler = "response.writeHead(request.headers.authorization === 'Bearer a' ? 200 : 401).end()";
     expect(warningsOf(infoOf(service(handler, { headers: { Authorization: 'Bearer a' } })))).toEqual([]);
   });
 });
 
+it.each([
+  ['500', 'http/paths-served'],
+  ['isLate ? 429 : 200', 'workload/serves-again'],
+])('a server that responds with %s is inconclusive', { tags: 'slow' }, (status, id) => {
+  const { violations, checks } = infoOf(service(`response.writeHead(${status}).end()`)).verdict;
+  expect(violations).toEqual([]);
+  expect(checks.filter((each) => each.status === 'unknown')).toMatchObject([{ id }]);
+});
+
 describe('a violation', () => {
+  it('is not excused by a peer that has exited for good', { tags: 'slow' }, () => {
+    const { violations } = infoOf(service(viaStore, { env: { QUIT: '1' } })).verdict;
+    expect(violations.map(({ id }) => id)).toContain('workload/serves-again');
+  });
+
   it('names the route that is no longer served, even on one machine of several', { tags: 'slow' }, () => {
     const handler =
       "response.writeHead(isLate && request.url === '/b' && process.env.HOSTNAME === 'api-2' ? 500 : 200).end()";
     expect(infoOf(service(handler, { paths: ['/a', '/b'], count: 2 })).verdict.violations).toMatchObject([
-      { id: 'http/serves-again', fields: { machine: 'api-2', route: 'GET /b' } },
+      { id: 'workload/serves-again', fields: { machine: 'api-2', kind: 'GET /b' } },
     ]);
   });
 
@@ -155,7 +161,7 @@ it('rejects a URL or a path that cannot work', () => {
 it.each([
   [507, 200, []],
   [500, 1900, []],
-  [500, 200, ['http/serves-again']],
+  [500, 200, ['workload/serves-again']],
 ])(
   'a write that fails with %i from 1 s on, with a fault at %i ms, violates %j',
   { tags: 'slow' },
@@ -171,6 +177,7 @@ it.each([
       }),
     );
     expect(info.verdict.violations.map(({ id }) => id)).toEqual(ids);
-    expect(warningsOf(info)).toEqual(ids.length === 0 ? ['http/failing-write'] : []);
+    expect(info.verdict.passed).toBe(atMs > 1000);
+    expect(warningsOf(info)).toEqual(atMs > 1000 ? ['workload/irregular'] : []);
   },
 );

@@ -11,12 +11,14 @@ import { startProgram } from '../loader/program.ts';
 import { asError, captureStack, Exit, locationOf, type NodeProcess } from '../process.ts';
 import type { ProgramOptions } from '../protocol.ts';
 import type { WorkloadCalls, WorkloadCommand } from '../workload.ts';
+import { OperationCalls } from './operation_calls.ts';
 
 type PhaseFunctions = Partial<Record<WorkloadPhase, (client: AsyncClient) => unknown>>;
 
 /** More overlapping operations than this come from a loop that never waits. */
 const pendingMax = 1000;
 const reasonLengthMax = 200;
+const observerOf = (): OperationCalls => new OperationCalls();
 
 /** Loads the module, and then runs each phase that the simulator's thread asks for. */
 export function startWorkload(process: NodeProcess, start: ProgramOptions): void {
@@ -138,21 +140,28 @@ class PhaseRun {
       this.reject(`${pendingMax} operations are in progress at once: is an await missing?`);
     const copies = [this.copy(input, "an operation's input"), this.copy(options, 'the options')] as const;
     const abort = new AbortController();
+    const [observer, calls] = [process.own(observerOf), new Map<object, number>()];
     let response: unknown;
     let hasSettled = false;
     const attempt = async (): Promise<void> => {
       try {
-        const promise = perform(abort.signal) as Partial<PromiseLike<unknown>> | null | undefined;
+        const promise = observer.start(calls, () => perform(abort.signal)) as
+          Partial<PromiseLike<unknown>> | null | undefined;
         if (typeof promise?.then !== 'function')
           this.reject("the operation's function must return a Promise: is a return missing?", callSite);
         response = await (promise as PromiseLike<unknown>);
-        send.complete(start, this.resultOf(response, callSite));
+        send.complete(
+          start,
+          this.resultOf(response, callSite),
+          undefined,
+          observer.end(calls, response === refused),
+        );
       } catch (error) {
         // A ReferenceError is a bug in the test, and never due to a fault. An unknown outcome would hide it.
         if (error instanceof ReferenceError) this.reject(String(error), error);
         // A failed assertion fails the run. Compare the name, because each library has its own class.
         if (Object(error).name === 'AssertionError') return process.exit(1, asError(error));
-        send.complete(start, { status: 'unknown' }, describeError(error));
+        send.complete(start, { status: 'unknown' }, describeError(error), observer.end(calls, true));
       }
       hasSettled = true;
     };
@@ -161,6 +170,7 @@ class PhaseRun {
       const then = process.registerOnce((status: RequestResult['status']) => {
         process.unregister(start);
         this.pending.delete(callSite);
+        observer.end(calls, true);
         if (!hasSettled) abort.abort(new DOMException('The operation timed out', 'TimeoutError'));
         resolve(status === 'ok' ? { status, response: response as Value } : { status });
       });
