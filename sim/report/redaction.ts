@@ -34,8 +34,8 @@ export function redactedDifference(scenario: CompleteScenario, first: RunFile, s
 }
 
 /** Whether a run's description may have text of the program under test. */
-export function quotesProgram({ verdict, warnings, activity }: RunInfo): boolean {
-  if (!verdict.passed || verdict.damage !== undefined || warnings !== undefined) return true;
+export function quotesProgram({ verdict, warnings, errors, activity }: RunInfo): boolean {
+  if (!verdict.passed || verdict.damage !== undefined || (warnings ?? errors) !== undefined) return true;
   if (activity === undefined) return false;
   return (
     activity.downPrograms !== undefined ||

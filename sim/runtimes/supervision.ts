@@ -1,20 +1,22 @@
 /**
- * The checks that all runtimes of users' programs share. An exit with an error is a violation unless a fault
- * explains it. So is a connection to an address where nothing ever listens, because a run with a wrong
+ * The checks that all runtimes of users' programs share. exits.ts checks how a process ends.
+ *
+ * A connection to an address where nothing ever listens is a violation, because a run with a wrong
  * address would otherwise pass without testing anything. A handled call to an outside host is only a warning.
  */
+import { fromText } from '../../core/base/bytes.ts';
+import { crc32c } from '../../core/base/crc32c.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
-import { isAnnotation } from '../faults/schedule.ts';
 import type { ViolationContext } from '../trace/violation.ts';
 import type { SocketAddress } from '../world/ports.ts';
 import { fullySimulated, noFailure, type ProcessHost } from '../run/machines/process.ts';
-import type { ServiceContext } from '../run/scenario/service.ts';
+import type { RestartPolicy } from '../run/machines/process_machine.ts';
 import { reportObstacle } from '../run/machines/obstacles.ts';
-import { aftermathNs, FailedStarts } from './failed_starts.ts';
+import { Exits, type ProgramFailure, type SupervisionContext } from './exits.ts';
 import { adviseStub, findMeantHost } from './outside_hosts.ts';
 import { tcpOf } from '../run/world/tcp_bridge.ts';
 
-const linesShown = 5;
+const errorsMax = 50;
 const linesSearched = 50;
 
 /** An attempt of the machine `caller` to reach an address. */
@@ -33,8 +35,8 @@ export interface ConnectionAttempt {
 
 /** Watches the processes of one service in one run. */
 export class Supervision {
-  readonly starts: FailedStarts;
-  private readonly context: Pick<ServiceContext, 'world' | 'injector'>;
+  readonly exits: Exits;
+  private readonly context: SupervisionContext;
   /** The functions that take the service's options, for advice: `go()`. */
   private readonly functions: string;
   /** The first attempt to reach each address. */
@@ -42,10 +44,10 @@ export class Supervision {
   /** The last words of the processes that failed by themselves. */
   private readonly failures = new Set<string>();
 
-  constructor(context: Pick<ServiceContext, 'world' | 'injector'>, functions: string) {
+  constructor(context: SupervisionContext, functions: string, restart: RestartPolicy | undefined) {
     this.context = context;
     this.functions = functions;
-    this.starts = new FailedStarts(context);
+    this.exits = new Exits(context, restart);
   }
 
   /** Remembers an attempt for `conclude`. */
@@ -66,68 +68,19 @@ export class Supervision {
 
   /** Makes the checks that need the end of the run. */
   conclude(absent: readonly string[]): void {
-    this.starts.awaitRecovery();
+    this.exits.awaitRecovery();
     this.reportUnreachable(absent);
   }
 
-  /**
-   * Handles an exit with an error code but without a crash. With `ready`, it is a violation unless it is a
-   * failed start. Without, it is one only if no fault has occurred lately.
-   */
-  checkErrorExit(host: ProcessHost, code: number): void {
-    const fields = { machine: host.name, code };
-    const report = (message: StructuredMessage): void => {
-      this.starts.forget(host);
-      reportErrorExit(host, code, message);
-    };
-    if (host.readiness?.wasReached === true)
-      return report(
-        msg(
-          'process/exit-after-ready',
-          '{machine} exited with code {code} after it had become ready',
-          fields,
-        ),
-      );
-    if (!this.hadFaults(host.startedAtNs))
-      return report(
-        this.context.injector.record.some((entry) => !isAnnotation(entry))
-          ? msg(
-              'process/exit-after-faults',
-              '{machine} exited with code {code} after the faults had ended',
-              fields,
-            )
-          : msg('node/error-exit', '{machine} exited with code {code} without any fault', fields),
-      );
-    const reason = msg('process/exit-code', 'it exited with code {code}', { code });
-    if (this.starts.excuse(host, { reason, context: host.causeOfFailure({}, { exitCode: code }) })) return;
-    if (host.readiness !== undefined)
-      report(
-        msg(
-          'process/exit-before-ready',
-          '{machine} exited with code {code} before it was ready, and that was not a failed start that a fault explains',
-          fields,
-        ),
-      );
-    else if (!this.starts.isExplained(host))
-      host.world.warn(
-        msg(
-          'process/unexplained-exit',
-          '{service} exited with code {code}, and no fault explains that. With `ready`, this is a violation.',
-          { service: serviceOf(host), code },
-        ),
-      );
-  }
-
-  /** Warns of a child's error code that no fault explains. Its parent may expect it, or hide a crash. */
-  checkChildExit({ root }: ProcessHost, code: number): void {
-    if (this.starts.isExplained(root)) return;
-    root.world.warn(
-      msg(
-        'process/child-exit',
-        'A child process of {service} exited with code {code}, and no fault explains that. Its last output is in the log.',
-        { service: serviceOf(root), code },
-      ),
-    );
+  /** Counts an error that a process has logged or thrown, for `RunInfo.errors`. */
+  countError({ world, machine }: ProcessHost, { text, stack }: Pick<ProgramFailure, 'text' | 'stack'>): void {
+    const service = world.lanes[machine.number]?.group ?? 'workload';
+    // A word with a digit is a value. The key is a checksum, so that it has no credential to redact.
+    const shape = `${text.replaceAll(/[\w-]+/g, (word) => (/\d/.test(word) ? '#' : word))} ${stack[0] ?? ''}`;
+    const key = `${service} ${crc32c(0, fromText(shape)) >>> 0}`;
+    const known = world.errors.get(key) ?? { service, text, stack, key, count: 0 };
+    if (known.count > 0 || world.errors.size < errorsMax)
+      world.errors.set(key, { ...known, count: known.count + 1 });
   }
 
   /**
@@ -239,35 +192,4 @@ export class Supervision {
     );
     return true;
   }
-
-  /** Whether a fault may have affected a process that started at `bootNs`. */
-  hadFaults(bootNs: number): boolean {
-    const { injector, world } = this.context;
-    return bootNs <= world.healedNs + aftermathNs && injector.record.some((entry) => !isAnnotation(entry));
-  }
-}
-
-function serviceOf({ world, machine, name }: ProcessHost): string {
-  return world.lanes[machine.number]?.group ?? name;
-}
-
-/** Reports an exit with an error code, with the machine's last lines. */
-function reportErrorExit(host: ProcessHost, code: number, message: StructuredMessage): void {
-  const { world, name: machine } = host;
-  const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
-  // One handler may print every error and exit, so only that line tells its bugs apart.
-  const last = lines.findLast(
-    (line) => line.atNs === world.scheduler.nowNs && /^[^\s}]/.test(line.text),
-  )?.text;
-  world.report(
-    noFailure,
-    last === undefined ? message : { ...message, fields: { ...message.fields, text: last } },
-    {
-      ...host.causeOfFailure({}, { exitCode: code }),
-      details: lines.map(({ atNs, text }) =>
-        msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
-      ),
-      evidence: lines.map(({ event }) => event),
-    },
-  );
 }

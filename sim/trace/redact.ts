@@ -145,7 +145,7 @@ export class Redactor {
 
   /** Redacts the parts of a run's description that can quote the program. */
   info(info: RunInfo): RunInfo {
-    const { verdict, explanation, detail, input, activity, warnings, obstacles } = info;
+    const { verdict, explanation, detail, input, activity, warnings, errors, obstacles } = info;
     const shown = Object.entries({
       verdict,
       explanation,
@@ -153,6 +153,7 @@ export class Redactor {
       input,
       activity,
       warnings,
+      errors,
       obstacles,
     }).flatMap(([name, value]) =>
       value === undefined ? [] : [[name, this.value(value, { name, isOwn: true, depth: 0 })]],

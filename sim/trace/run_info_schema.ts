@@ -265,6 +265,7 @@ const runInfo = z.object({
   listeners: z.optional(arrayOf(z.object({ machine: text, port: integer, isLocal: z.boolean() }))),
   stalledLines: z.optional(arrayOf(text)),
   warnings: z.optional(arrayOf(warningSchema)),
+  errors: z.optional(arrayOf(z.object({ service: name, text, stack: arrayOf(text), key: text, count }))),
   obstacles: z.optional(
     arrayOf(
       warningSchema.extend({

@@ -76,6 +76,9 @@ export interface TcpOwner {
   onListen?(port: SocketAddress['port'], ip: string): void;
   /** Is called when a listener of the process gets a connection. */
   onAccept?(local: SocketAddress, remote: SocketAddress): void;
+  /** Is called when a connection fails, or when the process reads the end of one whose peer has died. */
+  onBroken?(local: SocketAddress, remote: SocketAddress): void;
+  readonly hasEnded?: boolean;
   /** Is called for each new socket, with a function that returns its state at any later time. */
   readonly onSocket?: ((inspect: () => SocketState) => void) | undefined;
   /** Is called when the keep-alive probes of a socket start. */

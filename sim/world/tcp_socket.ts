@@ -218,6 +218,7 @@ export class TcpSocket {
   takeError(): TcpErrorCode | null {
     const { error } = this;
     this.error = null;
+    if (error !== null) this.sockets.owner.onBroken?.(this.local, this.remote);
     return error;
   }
 
@@ -236,8 +237,11 @@ export class TcpSocket {
   read(bytesMax = segmentBytesMax): Uint8Array | null | TcpErrorCode | 'EAGAIN' {
     if (!this.isReadable) return 'EAGAIN';
     if (this.unread.length > 0 || this.hasPeerEnded) this.boundary('receive');
-    if (this.unread.length === 0) return this.hasPeerEnded ? null : this.takeError();
     const { tcp, local, peer } = this;
+    if (this.unread.length === 0) {
+      if (peer?.sockets.owner.hasEnded === true) this.sockets.owner.onBroken?.(local, this.remote);
+      return this.hasPeerEnded ? null : this.takeError();
+    }
     let bytes = takeBytes(this.unread, bytesMax);
     let delayNs = this.wakeNs;
     const mode = tcp.segmentation.get(local.machine);

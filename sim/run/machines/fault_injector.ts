@@ -84,7 +84,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   readonly deferred: AnyAction[] = [];
   readonly faults = new FaultRegistry();
   /** @internal */
-  readonly reach = new FaultReach(this.faults);
+  readonly reach: FaultReach;
   readonly groups = new Map<string, GroupView>();
   readonly randomFaults: RandomFault[] = [];
   readonly lanes: readonly Lane[];
@@ -105,6 +105,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
 
   constructor(world: World, seed: string) {
     this.world = world;
+    this.reach = new FaultReach(world, this.faults);
     this.pairs = new PairCoverage(seed);
     this.timeouts = world.timeouts;
     this.lanes = world.lanes;
@@ -291,13 +292,9 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       );
     const apply = (): void => {
       this.reach.settle(action);
-      rules.apply(
-        context,
-        action,
-        rules.isAnnotation === true ? -1 : world.addEvent('fault', JSON.stringify(placed)),
-      );
-      if (isRecorded && rules.hitCounter !== undefined)
-        this.reach.watch(entry, rules.hitCounter(context, action));
+      const event = rules.isAnnotation === true ? -1 : world.addEvent('fault', JSON.stringify(placed));
+      rules.apply(context, action, event);
+      if (isRecorded) this.reach.watch(entry, event, rules.hitCounter?.(context, action));
     };
     // A restart must not overtake the SIGTERM before it.
     const followsStop = action.kind === 'restart' && this.deferred.some(({ kind }) => kind === 'stop');

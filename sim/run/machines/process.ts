@@ -31,6 +31,8 @@ import { formatUserFrames, locate } from '../world/location.ts';
 import type { Recorder } from '../world/recorder.ts';
 import type { ProcessSnapshot, RuntimeWaits } from '../world/snapshot.ts';
 import { VirtualMachine } from './machine.ts';
+import type { StartIo } from './start_io.ts';
+import { assertionOf, isBug, reportAssertion } from './thrown.ts';
 import { checkStatus, type NodeStatus, onStatus, statusInLog } from './status.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import { type World, WorldEvent } from '../world/world.ts';
@@ -171,20 +173,6 @@ interface ReadinessObserver {
   onLog(text: string): void;
 }
 
-/**
- * Follows the network activity of one start of a process (runtimes/failed_starts.ts).
- * @internal
- */
-export interface StartObserver {
-  onListen(): void;
-  /** It has accepted a connection from this machine. */
-  onAccept(machine: number): void;
-  /** The process has looked up this machine, connected to it or written to it. */
-  onCall(machine: number): void;
-  /** It has read data from this machine. */
-  onResponse(machine: number): void;
-}
-
 /** An event that waits for a paused process. */
 interface PausedEvent {
   readonly cause: number;
@@ -255,7 +243,7 @@ export class ProcessHost {
    * A runtime may set it on a supervised process. Its descendants use that of `root`.
    * @internal
    */
-  startObserver: StartObserver | undefined;
+  io: StartIo | undefined;
   /**
    * Runs as a part of each of its callbacks, at the end.
    * @internal
@@ -373,20 +361,30 @@ export class ProcessHost {
 
   /** @internal */
   onConnect(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined {
-    this.root.startObserver?.onCall(remote.machine);
     this.lastPeer = remote.machine;
+    this.root.io?.onConnect(local, remote, false);
     return connectionTaps.get(this.world)?.get(`${remote.machine}:${remote.port}`)?.(this, local.port);
   }
 
   /** @internal */
   onListen(port: SocketAddress['port'], ip: string): void {
     this.root.readiness?.onListen(this, port, ip);
-    if (typeof port === 'number') this.root.startObserver?.onListen();
+    if (typeof port === 'number' && this.root.io) this.root.io.hasListened = true;
   }
 
   /** @internal */
-  onAccept({ port }: SocketAddress, remote: SocketAddress): void {
-    if (typeof port === 'number') this.root.startObserver?.onAccept(remote.machine);
+  onAccept(local: SocketAddress, remote: SocketAddress): void {
+    this.root.io?.onConnect(local, remote, true);
+  }
+
+  /** @internal */
+  onBroken(local: SocketAddress, remote: SocketAddress): void {
+    this.root.io?.onBroken(local, remote);
+  }
+
+  /** @internal */
+  onFile(file: object, isRead: boolean): void {
+    this.root.io?.onFile(file, isRead);
   }
 
   /**
@@ -396,7 +394,7 @@ export class ProcessHost {
   noteLookUp(name: string): void {
     // Any other lookup is followed by a connection, or is not that of a dependency.
     if (this.world.resolver.modes.has(this.machine.number))
-      this.root.startObserver?.onCall(this.world.dns.resolve(name)[0] ?? 0);
+      this.root.io?.onCall(this.world.dns.resolve(name)[0] ?? 0);
   }
 
   /** @internal */
@@ -408,8 +406,7 @@ export class ProcessHost {
   ): void {
     this.lastPeer = remote.machine;
     this.world.timeouts.onIo(local, direction);
-    if (direction === 'write') this.root.startObserver?.onCall(remote.machine);
-    else this.root.startObserver?.onResponse(remote.machine);
+    this.root.io?.onTransfer(local, remote, direction === 'write', bytes);
     if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
     else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
   }
@@ -432,6 +429,7 @@ export class ProcessHost {
         'endless loop: timers keep firing with zero delay, so virtual time cannot advance',
       );
     const fire = (): void => {
+      if (this.root.io) this.root.io.input = 'other';
       if (this.isPaused) this.backlog.push({ cause, callback, isTimer: true });
       else this.enter(cause, callback);
     };
@@ -605,11 +603,15 @@ export class ProcessHost {
   }
 
   /**
-   * Reports an uncaught error as a violation, with the user's line. After SIGTERM the error is only logged:
-   * the process was going to end anyway, and a supervisor ignores how.
+   * Reports an uncaught error as a violation, with the user's line. After SIGTERM an error that is no bug is
+   * only logged, because the process was going to end anyway.
    */
-  reportUncaught({ name, message, stack }: Pick<Error, 'name' | 'message' | 'stack'>): void {
-    if (this.isTerminating) return this.log(`Uncaught ${name}: ${message}`, { level: 'error' });
+  reportUncaught(error: Pick<Error, 'name' | 'message' | 'stack'>): void {
+    const { name, message, stack } = error;
+    const assertion = this.world.lanes[this.machine.number]?.kind === 'client' && assertionOf(error);
+    if (assertion) return reportAssertion(this.world, this.machine.number, assertion, stack);
+    if (this.isTerminating && !isBug(error))
+      return this.log(`Uncaught ${name}: ${message}`, { level: 'error' });
     const { cause } = this.machine;
     this.world.report(
       noFailure,

@@ -293,6 +293,8 @@ export class ProcessMachine extends VirtualMachine {
   }
 }
 
+/** The time between an exit and the next start. */
+export const restartDelayNs = nsPerSecond;
 const restartDelayNsMax = 16 * nsPerSecond;
 
 /** One supervised process through all its starts, like a unit of systemd. */
@@ -313,7 +315,7 @@ class Unit implements ProcessTarget {
   /** That of its current or last start, if that has a condition. */
   readiness: Readiness | undefined;
   startCount = 0;
-  private restartDelayNs = nsPerSecond;
+  private restartDelayNs = restartDelayNs;
   private readonly world: World;
   private readonly machine: ProcessMachine;
 
@@ -462,7 +464,7 @@ class Unit implements ProcessTarget {
       this.readiness?.wasReached === false &&
       scheduler.nowNs > faultsEndNs &&
       violations.some(({ id }) => id === noFailure.id);
-    this.restartDelayNs = isLooping ? Math.min(2 * this.restartDelayNs, restartDelayNsMax) : nsPerSecond;
+    this.restartDelayNs = isLooping ? Math.min(2 * this.restartDelayNs, restartDelayNsMax) : restartDelayNs;
     return this.restartDelayNs;
   }
 

@@ -19,6 +19,7 @@ import type { FaultHooks, FaultInjector } from '../machines/fault_injector.ts';
 import type { LogRecord } from '../world/logs.ts';
 import type { Process, Runtime } from '../machines/process.ts';
 import type { SpawnedProcess, SpawnOptions } from '../machines/process_machine.ts';
+import type { RecoveryGoals } from '../recovery/goals.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import { type KnownFailure, knownFailuresSchema } from '../../trace/known_failure.ts';
@@ -136,6 +137,8 @@ export interface ServiceContext extends MachineGroup {
   readonly nemesisOptions: NemesisOptions | null;
   /** @internal */
   readonly injector: FaultInjector;
+  /** @internal */
+  readonly recovery: RecoveryGoals;
   /**
    * Returns this service from a new instance of the scenario's modules, if the scenario has a file.
    * @internal

@@ -3,17 +3,18 @@
  * go by the first.
  *
  *     1  a program could not be simulated, so nothing else is reliable
- *     2  a server failed before it listened, even if its clients gave up earlier
+ *     2  a server failed before it listened or is in a crash loop, even if its clients gave up earlier
  *     3  the workload's setup failed, so the workload never started
  *     4  a service never became ready
  *     5  a consensus protocol broke a rule, which the clients may have noticed later
  *     6  all others, in the order of their checks
  *
- * Within 4 to 6, a process failure is placed before the first violation that occurred at the same time or
- * later.
+ * Within 4 to 6, a process failure or a failed assertion is placed before the first violation that occurred
+ * at the same time or later.
  */
 import type { Property, Violation } from '../../trace/violation.ts';
 import { fullySimulated, noFailure } from '../machines/process.ts';
+import { assertionsHold } from '../machines/thrown.ts';
 import { setupCompletes } from '../workload/workload_phases.ts';
 import type { World } from '../world/world.ts';
 
@@ -26,7 +27,7 @@ export const readiness: Property = {
 /** Returns the same violations, root cause first. */
 export function rootCauseFirst(world: World, violations: readonly Violation[]): Violation[] {
   const withId = ({ id }: Property): Violation[] => violations.filter((each) => each.id === id);
-  const failures = withId(noFailure);
+  const failures = violations.filter(({ id }) => id === noFailure.id || id === assertionsHold.id);
   const ofConsensus = violations.filter((each) =>
     [...world.consensus.values()].some(({ violations: own }) => own.has(each)),
   );
@@ -34,7 +35,7 @@ export function rootCauseFirst(world: World, violations: readonly Violation[]): 
     (each) => !failures.includes(each),
   );
   for (const failure of failures) {
-    const at = ordered.findIndex(({ id, atNs }) => id !== noFailure.id && atNs >= failure.atNs);
+    const at = ordered.findIndex((each) => !failures.includes(each) && each.atNs >= failure.atNs);
     ordered.splice(at < 0 ? ordered.length : at, 0, failure);
   }
   const causes = failures.filter((each) => world.rootCauses.has(each));

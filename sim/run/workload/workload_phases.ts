@@ -16,6 +16,7 @@ import type { Property, Violation } from '../../trace/violation.ts';
 import { type Script, until } from '../../world/script.ts';
 import type { ClientPool } from './clients.ts';
 import { noFailure } from '../machines/process.ts';
+import { assertionsHold } from '../machines/thrown.ts';
 import type { World } from '../world/world.ts';
 
 /** Violated by a setup that fails. The workload and the nemesis then never start. */
@@ -102,7 +103,10 @@ export class WorkloadPhases {
     const findFailure = (): Violation | undefined =>
       world.violations
         .slice(before.found)
-        .find(({ id, fields }) => id === noFailure.id && names().includes(fields['machine'] as string));
+        .find(
+          ({ id, fields }) =>
+            [noFailure.id, assertionsHold.id].includes(id) && names().includes(fields['machine'] as string),
+        );
     const conclude = (): boolean => {
       const unanswered = this.collectOperations(phase, before.events);
       this.logCount += world.clientLogCount - before.logs;

@@ -9,7 +9,7 @@
  * Only (time, sequence) decides which event is next, and every event is handled synchronously.
  */
 import type { Obstacle } from '../../trace/obstacle.ts';
-import type { RunWarning } from '../../trace/run_info.ts';
+import type { LoggedError, RunWarning } from '../../trace/run_info.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { endAfterExtension } from '../../faults/extension.ts';
 import { Kind, customMessageTypes } from '../../trace/kinds.ts';
@@ -175,8 +175,8 @@ export class World implements Topology {
   /** @internal */
   readonly violations: Violation[] = [];
   /**
-   * The failures of servers that never listened. They cause other violations, so they are reported before
-   * those.
+   * The failures of servers that never listened, and crash loops. They cause other violations, so they are
+   * reported before those.
    * @internal
    */
   readonly rootCauses = new Set<Violation>();
@@ -206,6 +206,11 @@ export class World implements Topology {
   readonly messageTypes: string[] = [];
   /** See `RunInfo.warnings`. */
   readonly warnings = new Map<string, RunWarning>();
+  /**
+   * See `RunInfo.errors`.
+   * @internal
+   */
+  readonly errors = new Map<string, LoggedError>();
   /**
    * See `RunInfo.obstacles`.
    * @internal

@@ -126,7 +126,7 @@ function load(program: string, patch: GoPatch | undefined): GoBuild {
   const scratch = mkdtempSync(resolve(tmpdir(), 'detcd-go-'));
   try {
     const toolchain = findToolchain();
-    const overlay = standardOverlay(toolchain);
+    const overlay = standardOverlay(toolchain, patch === undefined);
     const local = isReleased(program) ? null : withPackages(program, localTarget(program, scratch));
     const file = findOrCompile(program, local, { overlay, patch }, toolchain, scratch);
     const bytes = readFileSync(file);

@@ -20,7 +20,7 @@ import { findProgram, writeFiles } from '../node/node.ts';
 import { buildGo, isReleased } from './build.ts';
 import type { Substitution } from './linux_files.ts';
 import { startPreemptions } from './preemption.ts';
-import { contextOfCrash, GoRuntime, releaseGoProcesses } from './runtime.ts';
+import { describeCrash, GoRuntime, releaseGoProcesses } from './runtime.ts';
 
 /** One machine of a `go()` service. */
 export interface GoMachine {
@@ -88,10 +88,6 @@ export interface GoService extends Service<undefined> {
   /** The options that were passed to `go`. `program` is a real path, or `package@version`. */
   readonly options: GoOptions & { readonly program: string };
 }
-
-/** These crashes come from a bug in the code, and are no deliberate way to give up. */
-const bugText =
-  /^(?:fatal error|panic: (?:runtime error|assignment to entry|interface conversion|(?:send on|close of) (?:closed|nil) channel|sync:))/;
 
 const strings = z.array(z.string());
 const stringsByName = z.record(z.string(), z.string());
@@ -173,30 +169,28 @@ function createInstance(
       return [name, checkInput(z.object(perMachineSchemas), values, `${subject} on ${name}`)];
     }),
   );
-  const supervision = new Supervision(context, 'go()');
+  const supervision = new Supervision(context, 'go()', restart);
   const build = buildGo(program);
   for (const warning of describeSubstitutions(context.name, build.substitutions)) world.warn(warning);
   const runtime = new GoRuntime(world, {
     build,
     args: ({ name }) => settings.get(name)?.args ?? [],
     env: ({ name }) => settings.get(name)?.env ?? {},
-    mayFail,
+    // `onExit` checks the panics too.
+    mayFail: true,
     onAttempt: (attempt) => supervision.noteAttempt(attempt),
     onExit(host, code, crash) {
       if (code !== 0 && !host.isTerminating)
         supervision.noteFailure(host, crash === null ? [] : [crash.text]);
-      if (code !== 0 && crash === null && !mayFail && !host.isTerminating)
-        supervision.checkErrorExit(host, code);
+      const failure = crash === null ? undefined : describeCrash(host, crash);
+      if (failure !== undefined) supervision.countError(host, failure);
+      if (!mayFail) supervision.exits.check(host, code, failure);
     },
-    onUnsupportedExit: (host) => supervision.starts.forget(host),
-    onStart(host) {
-      if (!mayFail && restart !== 'never') supervision.starts.watch(host);
-    },
-    excuses(host, crash) {
-      const failure = { reason: crash.text, context: contextOfCrash(host, crash) };
-      if (!bugText.test(crash.text) && supervision.starts.excuse(host, failure)) return true;
-      supervision.starts.forget(host);
-      return false;
+    onStart: (host) => supervision.exits.watch(host),
+    onError(host, error, handling) {
+      const failure = describeCrash(host, error);
+      if (handling === undefined || handling.loggedTo !== undefined) supervision.countError(host, failure);
+      if (handling !== undefined) supervision.exits.onError(host, failure, handling);
     },
   });
   for (const { machine, number } of context.spawn(runtime, {

@@ -51,6 +51,8 @@ export interface GoCrash {
   readonly text: string;
   /** The calls of the goroutine that failed, innermost first, as `function (file:line)`. */
   readonly stack: readonly string[];
+  /** Whether that goroutine runs `main`. */
+  readonly isMain?: boolean;
   /** The innermost line of the program, or else of a dependency. */
   readonly location?: SourceLocation;
 }
@@ -77,6 +79,7 @@ export function parseCrash(build: GoBuild, lines: readonly string[]): GoCrash {
   return {
     text: lines.find((line) => /^(?:panic|fatal error): /.test(line)) ?? lines[0] ?? '',
     stack: origin.map(({ name, file, line }) => `${name} (${file}:${line})`),
+    isMain: lines[start]?.startsWith('goroutine 1 ') === true,
     ...(first && { location: { ...first, ...(callers.length > 0 && { callers }) } }),
   };
 }

@@ -119,8 +119,11 @@ const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
 };
 
-/** Returns the changes to the standard library. Throws UsageError if a place to edit is missing. */
-export function standardOverlay({ root, version }: Toolchain): Overlay {
+/**
+ * Returns the changes to the standard library. Only a user's program needs `reportsPanics`, which reports the
+ * panics that it handles. Throws UsageError if a place to edit is missing.
+ */
+export function standardOverlay({ root, version }: Toolchain, reportsPanics = true): Overlay {
   const overlay: Overlay = new Map();
   const pathOf = (file: string): string => join(root, 'src', file);
   const edit = (file: string, anchor: RegExp, replace: (match: string) => string): void => {
@@ -147,6 +150,11 @@ export function standardOverlay({ root, version }: Toolchain): Overlay {
   // Programs see Linux. SimGOOS is the compiler's target.
   edit('runtime/extern.go', /(?<=^const GOOS string = ).*/m, () => '"linux"; const SimGOOS = goos.GOOS');
   edit('runtime/proc.go', /fn := main_main/, (line) => `simMain(); ${line}`);
+  if (reportsPanics) {
+    edit('runtime/panic.go', /p\.recovered = true/, (line) => `simReportPanic(false); ${line}`);
+    edit('runtime/proc.go', /^func os_beforeExit\(.*\{/m, (head) => `${head} simReportPanic(true);`);
+    overlay.set(pathOf(`runtime/recover_${addedName}`), overlayFile('recover.go'));
+  }
   for (const name of ['lookup', 'listgroups'])
     edit(`os/user/${name}_unix.go`, /os\.Open\(\w+\)/g, (call) => `simOrDefault(${call})`);
   for (const file of ['net/udp', 'net/names', 'time/time', 'os/user/user', 'os/exec/exec'])

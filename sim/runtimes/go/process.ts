@@ -5,6 +5,7 @@
  */
 import { msg } from '../../base/message.ts';
 import { fullySimulated, noFailure, type Process, type ProcessHost } from '../../run/machines/process.ts';
+import type { Handling } from '../exits.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import { withLoopLimit } from '../../world/open_call.ts';
 import type { GoBuild } from './build.ts';
@@ -37,6 +38,8 @@ export interface GoStart {
   readonly imports: (memory: Memory) => Imports;
   /** The unsupported calls that the program's processes have survived. They all share this set. */
   readonly survivedCalls: Set<string>;
+  /** See `GoRuntimeOptions.onError`. */
+  onError(error: GoCrash, handling?: Handling): void;
   /** Called just before the process exits by itself. */
   onExit(exit: GoExit): void;
 }
@@ -80,6 +83,9 @@ export class GoProcess implements Process, Kernel {
   private crashReport: string[] | null = null;
   /** Go prints this line before it begins to die. */
   private fatalError: string | null = null;
+  /** The last panic that the program has recovered from, until it logs `text`. */
+  private recovered: { readonly text: string; readonly crash: GoCrash; readonly isCatchAll: boolean } | null =
+    null;
   private readonly dispositions = new Map<number, number>();
   private readonly pendingSignals: number[] = [];
   private signalReceiver: ((signal: number) => void) | null = null;
@@ -235,7 +241,24 @@ export class GoProcess implements Process, Kernel {
     this.unsupportedCalls.onLog(line);
     const { recorder, trace } = this.host.world;
     if (line !== '' && this.crashReport !== null) recorder?.crashLines.add(trace.length);
-    if (line !== '') this.host.log(line, { level: this.crashReport === null ? levelOf(line) : 'error' });
+    const { recovered, crashReport } = this;
+    const level = crashReport === null ? levelOf(line) : 'error';
+    if (recovered !== null && line.includes(recovered.text)) {
+      this.recovered = null;
+      this.start.onError(recovered.crash, { isCatchAll: recovered.isCatchAll, loggedTo: 'stderr' });
+    } else if (crashReport === null && level === 'error') this.start.onError({ text: line, stack: [] });
+    if (line !== '') this.host.log(line, { level });
+  }
+
+  /** Handles a report of overlay/recover.go. */
+  private onHandledPanic(value: string, stack: string, isExiting: boolean): void {
+    const [[text = ''], lines] = [value.split('\n', 1), stack.split('\n')];
+    const crash = parseCrash(this.start.build, [`panic: ${text}`, ...lines]);
+    // The deferred function comes right before the call of `panic`.
+    const deferred = lines[lines.findIndex((line) => line.startsWith('panic(')) - 2] ?? '';
+    const isCatchAll = isExiting || (crash.isMain === true && /^main\.main\.func\d+\(/.test(deferred));
+    this.recovered = { text, crash, isCatchAll };
+    if (isCatchAll) this.start.onError(crash, { isCatchAll, mayExit: isExiting });
   }
 
   private exit(code: number, crash: GoCrash | null = null): void {
@@ -292,6 +315,8 @@ export class GoProcess implements Process, Kernel {
           host.world.recorder?.takeSnapshot(noFailure.id);
         this.crashReport ??= this.fatalError === null ? [] : [this.fatalError];
       },
+      handled_panic: (at: number, length: number, stackAt: number, stackLength: number, isExiting: number) =>
+        this.onHandledPanic(memory.text(at, length), memory.text(stackAt, stackLength), isExiting !== 0),
       proc_exit: (code: number) =>
         this.exit(code & 255, this.crashReport && parseCrash(start.build, this.crashReport)),
       set_signal: (signal: number, disposition: number) => void this.dispositions.set(signal, disposition),

@@ -11,7 +11,7 @@ import {
 } from '../../run/machines/process.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import type { World } from '../../run/world/world.ts';
-import type { ViolationContext } from '../../trace/violation.ts';
+import type { Handling, ProgramFailure } from '../exits.ts';
 import type { GoBuild } from './build.ts';
 import type { GoCrash } from './output.ts';
 import { GoProcess } from './process.ts';
@@ -37,8 +37,8 @@ export interface GoRuntimeOptions {
   imports?(host: ProcessHost, memory: Memory): Imports;
   /** Called just before a process starts. */
   onStart?(host: ProcessHost): void;
-  /** Whether this panic is no violation (default: each is one). */
-  excuses?(host: ProcessHost, crash: GoCrash): boolean;
+  /** Called for a panic that a process handles and, without `handling`, for a line at the level `error`. */
+  onError?(host: ProcessHost, error: GoCrash, handling?: Handling): void;
   /** Called just before a process exits by itself. `crash` is null unless it panicked. */
   onExit?(host: ProcessHost, code: number, crash: GoCrash | null): void;
   /** Called instead of `onExit` if the exit follows from something that is not simulated. */
@@ -87,11 +87,14 @@ export class GoRuntime implements Runtime {
       onAttempt: (attempt) => options.onAttempt?.(attempt),
       imports: (memory) => options.imports?.(host, memory) ?? {},
       survivedCalls: this.survivedCalls,
+      onError: (error, handling) => options.onError?.(host, error, handling),
       onExit({ code, crash, isUnsupported }) {
         if (isUnsupported) return options.onUnsupportedExit?.(host);
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.
-        if (crash !== null && !mayFail && !host.isTerminating && options.excuses?.(host, crash) !== true)
-          reportCrash(host, crash);
+        if (crash !== null && !mayFail && !host.isTerminating) {
+          const { message, context } = describeCrash(host, crash);
+          host.world.report(noFailure, message, context);
+        }
         options.onExit?.(host, code, crash);
       },
     });
@@ -102,16 +105,20 @@ export class GoRuntime implements Runtime {
   }
 }
 
-/** Reports a panic or a fatal error as a violation, with Go's stack. */
-export function reportCrash(host: ProcessHost, crash: GoCrash): void {
-  const message = msg('go/crash', '{machine} crashed with {text}', { machine: host.name, text: crash.text });
-  host.world.report(noFailure, message, contextOfCrash(host, crash));
-}
+/** These crashes come from a bug in the code, and are no deliberate way to give up. */
+const bugText =
+  /^(?:fatal error|panic: (?:runtime error|assignment to entry|interface conversion|(?:send on|close of) (?:closed|nil) channel|sync:))/;
 
-/** Returns the location and the stack of a crash. */
-export function contextOfCrash(host: ProcessHost, crash: GoCrash): ViolationContext {
+/** Describes a panic or a fatal error, with Go's stack. */
+export function describeCrash(host: ProcessHost, crash: GoCrash): ProgramFailure {
+  const { text } = crash;
+  const stack = crash.stack.slice(0, callsShown).map((call) => `at ${call}`);
   return {
-    ...host.causeOfFailure(crash),
-    details: crash.stack.slice(0, callsShown).map((call) => verbatim(`at ${call}`)),
+    text,
+    stack,
+    origin: bugText.test(text) ? 'bug' : 'own',
+    hasEscaped: crash.isMain !== true,
+    message: msg('go/crash', '{machine} crashed with {text}', { machine: host.name, text }),
+    context: { ...host.causeOfFailure(crash), details: stack.map(verbatim) },
   };
 }

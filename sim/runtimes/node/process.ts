@@ -32,9 +32,10 @@ import {
   type ProcessSpec,
   type WorldCalls,
 } from './protocol.ts';
-import type { Escape, FatalError, Located, SystemCalls } from './system_calls.ts';
+import type { Escape, Located, SystemCalls } from './system_calls.ts';
 import { creationOf, keepOrigin, trackCallSites, withCallSite } from './call_sites.ts';
-import { internalBinding, requireInternal } from './internals.ts';
+import { CaughtErrors } from './caught_errors.ts';
+import { internalBinding } from './internals.ts';
 
 /** A function of the program or of Node, whose arguments are only passed on. */
 export type Callback = (...args: unknown[]) => unknown;
@@ -93,11 +94,13 @@ export class Exit extends Error {}
  * The minimum duration of a thread pool operation. An exponential delay with the same mean is added to it.
  */
 const operationNs = 100_000;
-const causesMax = 8;
 
 export class NodeProcess {
   readonly spec: ProcessSpec;
   readonly system = this.remote<SystemCalls>();
+  readonly errors = new CaughtErrors((...args) => this.system.send.handled(...args), realStackOf);
+  /** The promises that the entry module's top level has created, such as that of `main()`. */
+  readonly mainPromises = new WeakSet<object>();
   readonly name: string;
   readonly random: RandomStream;
   /** The start time, on the machine's clock. */
@@ -195,7 +198,9 @@ export class NodeProcess {
 
   /** Writes to stdout (`info`) or stderr. Binary data and parts of a character must stay bytes. */
   print(level: LogLevel, bytes: Buffer): void {
-    this.system.send.print(level, isUtf8(bytes) ? bytes.toString() : new Uint8Array(bytes));
+    const data = isUtf8(bytes) ? bytes.toString() : new Uint8Array(bytes);
+    if (typeof data === 'string') this.errors.onOutput(level, data);
+    this.system.send.print(level, data);
   }
 
   takeBatch(): NamedCall[] {
@@ -259,21 +264,21 @@ export class NodeProcess {
     });
   }
 
-  attempt(work: () => unknown): void {
+  attempt(work: () => unknown, escape?: Escape): void {
     try {
       work();
     } catch (error) {
-      this.onUncaught(error);
+      this.onUncaught(error, escape);
     }
   }
 
-  onUncaught(error: unknown, origin = 'uncaughtException'): void {
+  onUncaught(error: unknown, escape: Escape = 'throw', origin = 'uncaughtException'): void {
     if (this.isOver) return;
-    const escape = origin === 'uncaughtException' ? 'throw' : 'rejection';
+    this.errors.onSeen(error, { isCatchAll: true, escape });
     try {
       // As in Node, the handlers get an Error for a rejection with any other value.
       const shown =
-        escape === 'rejection' && !Object.hasOwn(Object(error), 'stack') && !(error instanceof Error)
+        origin === 'unhandledRejection' && !Object.hasOwn(Object(error), 'stack') && !(error instanceof Error)
           ? Object.assign(asError(error), { code: 'ERR_UNHANDLED_REJECTION' })
           : error;
       this.api.emit('uncaughtExceptionMonitor', shown, origin);
@@ -297,6 +302,8 @@ export class NodeProcess {
     if (this.isOver) return;
     this.attempt(() => {
       const mode = this.rejectionMode;
+      const escape = this.mainPromises.has(promise) ? 'main' : 'rejection';
+      this.errors.onSeen(reason, { isCatchAll: true, escape });
       if ((mode !== 'strict' && this.api.emit('unhandledRejection', reason, promise)) || mode === 'none')
         return;
       if (mode.startsWith('warn')) {
@@ -306,7 +313,7 @@ export class NodeProcess {
       const creation = creationOf(promise);
       if (creation !== undefined)
         this.system.send.addRejection(framesOf(realStackOf(creation)).map(({ source }) => source));
-      this.onUncaught(reason, 'unhandledRejection');
+      this.onUncaught(reason, escape, 'unhandledRejection');
     });
   }
 
@@ -349,23 +356,7 @@ export class NodeProcess {
 
   /** Ends the process without running its handlers. What it has written to its sockets is still sent. */
   end(code: number, thrown?: Error, bySignal = false, escape: Escape = 'throw'): void {
-    // Convert the error's fields to strings. A program can put any value in them, and only cloneable data can
-    // be sent to the other thread.
-    const text = (value: unknown): string => (typeof value === 'string' ? value : inspect(value));
-    this.system.send.exit(
-      code,
-      thrown && {
-        name: text(thrown.name),
-        message: text(thrown.message),
-        ...('code' in thrown && typeof thrown.code === 'string' && { code: thrown.code }),
-        stack: realStackOf({ stack: text(thrown.stack ?? thrown.message) }),
-        escape,
-        hasCause: thrown.cause !== undefined,
-        causes: causesOf(thrown),
-        emitted: emissionOf(thrown),
-      },
-      bySignal,
-    );
+    this.system.send.exit(code, thrown && this.errors.describe(thrown, escape), bySignal);
     this.markOver();
   }
 
@@ -374,26 +365,6 @@ export class NodeProcess {
     this.isOver = true;
     this.onOver?.();
   }
-}
-
-/** Returns the messages of the errors that this one wraps. */
-function causesOf(error: Error): string[] {
-  const errors = new Set([error]);
-  for (const each of errors)
-    for (const cause of [each.cause, each instanceof AggregateError ? each.errors : []].flat())
-      if (cause instanceof Error && errors.size < causesMax) errors.add(cause);
-  return [...errors].slice(1).map(({ message }) => (typeof message === 'string' ? message : ''));
-}
-
-/** Node marks an error that `emit` throws, so that it can print where it was emitted. */
-function emissionOf(error: Error): FatalError['emitted'] {
-  const { kEnhanceStackBeforeInspector } = requireInternal('internal/errors') as Record<string, symbol>;
-  const enhance = Reflect.get(error, kEnhanceStackBeforeInspector ?? '') as (() => string) | undefined;
-  if (enhance === undefined || typeof error.stack !== 'string') return undefined;
-  const match = /\nEmitted 'error' event(?: on (\S+) instance)? at:\n(.*)/s.exec(enhance());
-  return match
-    ? { emitter: match[1] ?? 'EventEmitter', stack: realStackOf({ stack: match[2] ?? '' }) }
-    : undefined;
 }
 
 /** Wraps a thrown value that is not an Error. */
@@ -522,6 +493,20 @@ export function installTurns(): void {
   thread.on('unhandledRejection', (reason, promise) => running?.onUnhandled(reason, promise));
   thread.on('rejectionHandled', (promise) => running?.api.emit('rejectionHandled', promise));
   thread.removeAllListeners('warning');
+  // loader/handlers.ts inserts the calls of these two.
+  const { apply } = Reflect;
+  const onCaught = (error: unknown, isCatchAll: boolean, mayExit: boolean): void =>
+    running?.errors.onSeen(error, { isCatchAll, mayExit });
+  const wrap = (handler: unknown, ...flags: [boolean, boolean]): unknown =>
+    typeof handler === 'function'
+      ? new Proxy(handler, {
+          apply: (_, self, args): unknown => (onCaught(args[0], ...flags), apply(handler, self, args)),
+        })
+      : handler;
+  Object.defineProperties(globalThis, {
+    __detcdCaught: { value: onCaught },
+    __detcdHandler: { value: wrap },
+  });
 }
 
 // --- Helpers for replacing Node's APIs

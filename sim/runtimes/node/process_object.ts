@@ -392,7 +392,10 @@ function consoleOf(process: NodeProcess): object {
     (level: LogLevel) =>
     (...args: unknown[]): void => {
       const fields = args.find((each): each is object => typeof each === 'object' && each !== null);
-      process.system.send.log(level, formatWithOptions({ breakLength: Infinity }, ...args), jsonOf(fields));
+      const text = formatWithOptions({ breakLength: Infinity }, ...args);
+      for (const each of args) process.errors.onSeen(each);
+      process.errors.onOutput(level, text);
+      process.system.send.log(level, text, jsonOf(fields));
     };
   const [log, begun] = [line('info'), new Map<string, number>()];
   const time = (label = 'default'): void => void begun.set(label, process.uptimeMs);

@@ -1,21 +1,18 @@
 /** Starts and stops a user's Node program, and reports its failures. */
 import { formatUserFrames, framesOf, locate } from '../../run/world/location.ts';
-import { noFailure, type Process, type ProcessHost, type Runtime } from '../../run/machines/process.ts';
+import type { Process, ProcessHost, Runtime } from '../../run/machines/process.ts';
 import type { RestartPolicy } from '../../run/machines/process_machine.ts';
-import type { ServiceContext } from '../../run/scenario/service.ts';
+import { reportAssertion } from '../../run/machines/thrown.ts';
+import type { ProgramFailure, SupervisionContext } from '../exits.ts';
 import { Supervision } from '../supervision.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { signals } from './linux_constants.ts';
 import { Task } from './tasks.ts';
 import { type ChainStep, startChain } from './script_chain.ts';
 import type { RemoteProcess } from './remote_process.ts';
-import { createSystemCalls, type FatalError, type Supervisor } from './system_calls.ts';
+import { createSystemCalls, type ThrownError, type Supervisor } from './system_calls.ts';
 
 const linesShown = 5;
-/** These errors come from a bug in the code, unless they wrap another, as those of `fetch` do. */
-const bugName = /^(?:Type|Range|Reference|Syntax|Assertion)Error$/;
-
-type RuntimeContext = Pick<ServiceContext, 'world' | 'injector'>;
 
 /** The options of `node` that decide which failures are violations. */
 interface FailurePolicy {
@@ -35,15 +32,15 @@ export class NodeRuntime implements Runtime {
   private readonly steps: readonly ChainStep[];
   private readonly policy: FailurePolicy;
 
-  constructor(context: RuntimeContext, steps: readonly ChainStep[], policy: FailurePolicy) {
-    this.supervision = new Supervision(context, 'node() or nodeWorkload()');
+  constructor(context: SupervisionContext, steps: readonly ChainStep[], policy: FailurePolicy) {
+    this.supervision = new Supervision(context, 'node() or nodeWorkload()', policy.restart);
     this.steps = steps;
     this.policy = policy;
   }
 
   /** `createCalls` adds to the process's system calls, or replaces some. */
   start(host: ProcessHost, createCalls?: (process: RemoteProcess) => object): Process {
-    if (!this.policy.mayFail && this.policy.restart !== 'never') this.supervision.starts.watch(host);
+    this.supervision.exits.watch(host);
     return startChain(host, this.steps, (own, step) => this.startStep(own, step, createCalls));
   }
 
@@ -74,14 +71,20 @@ export class NodeRuntime implements Runtime {
         if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
         if (code !== 0 && !host.isTerminating)
           this.supervision.noteFailure(host, thrown === undefined ? [] : [thrown.message, ...thrown.causes]);
-        // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.
-        if (!this.policy.mayFail && step.onFailure === undefined && !host.isTerminating) {
-          // A command of a script fails the start of the supervised process.
-          if (thrown !== undefined) this.checkUncaught(task.parent === null ? host.root : host, thrown);
-          else if (code !== 0 && task.parent === null) this.supervision.checkErrorExit(host.root, code);
-          else if (code !== 0 && !task.isThread && !bySignal) this.supervision.checkChildExit(host, code);
-        }
+        const failure = thrown && describeError(task, thrown);
+        if (failure !== undefined) this.supervision.countError(host, failure);
+        const isChild = task.parent !== null;
+        const isChecked = thrown !== undefined || !(task.isThread || (isChild && bySignal));
+        if (thrown?.assertion !== undefined && host.world.lanes[host.machine.number]?.kind === 'client')
+          reportAssertion(host.world, host.machine.number, thrown.assertion, thrown.stack);
+        else if (isChecked && !this.policy.mayFail && step.onFailure === undefined)
+          this.supervision.exits.check(host, code, failure, isChild);
         task.end(code, bySignal);
+      },
+      handled: (error, handling, isNew) => {
+        const failure = describeError(task, error);
+        if (isNew) this.supervision.countError(host, failure);
+        this.supervision.exits.onError(host, failure, handling);
       },
       unreachable: (name, port, machines, where) =>
         this.supervision.noteAttempt({ caller: host.machine.number, name, port, machines, where }),
@@ -89,61 +92,44 @@ export class NodeRuntime implements Runtime {
     };
     return { ...calls, ...supervisor };
   }
+}
 
-  /** Reports an uncaught error, unless it is a failed start that a fault explains. */
-  private checkUncaught(host: ProcessHost, thrown: FatalError): void {
-    const { supervision } = this;
-    const { name, stack, hasCause } = thrown;
-    const text = thrown.message.split('\n')[0] ?? '';
-    const details = [
-      ...(host.root === host
-        ? []
-        : [
-            msg('node/in-child', 'It was thrown in {process}, which the program had started.', {
-              process: host.processName ?? '',
-            }),
-          ]),
-      ...describeEscape(thrown),
-      ...formatUserFrames(stack).slice(0, linesShown).map(verbatim),
-    ];
-    // An error of Node's own, such as ECONNRESET, has no frame of the program.
-    const context = { ...host.causeOfFailure(locate(stack), { error: thrown.code ?? name }), details };
-    const isBug = bugName.test(name) && !hasCause;
-    if (!isBug && supervision.starts.excuse(host, { reason: `${name}: ${text}`, context })) return;
-    const advice = !isBug && supervision.hadFaults(host.startedAtNs) ? this.adviseOn(host, thrown) : [];
-    const isRejection = thrown.escape === 'rejection' && thrown.emitted === undefined;
-    supervision.starts.forget(host);
-    host.world.report(
-      noFailure,
-      msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {
-        machine: host.name,
-        name,
-        text,
-        escape: isRejection ? msg('node/as-rejection', ' (an unhandled rejection)') : '',
+function describeError(task: Task, thrown: ThrownError): ProgramFailure {
+  // A command of a script stands for the supervised process.
+  const host = task.parent === null ? task.host.root : task.host;
+  const { name, origin, escape, emitted } = thrown;
+  const text = thrown.message.split('\n')[0] ?? '';
+  const stack = formatUserFrames(thrown.stack).slice(0, linesShown);
+  const details = [...describeEscape(thrown), ...stack.map(verbatim)];
+  if (host.root !== host)
+    details.unshift(
+      msg('node/in-child', 'It was thrown in {process}, which the program had started.', {
+        process: host.processName ?? '',
       }),
-      { ...context, details: [...details, ...advice] },
     );
-  }
-
-  /** Returns the advice for an error that a fault may have caused, if following it could help. */
-  private adviseOn(host: ProcessHost, { escape, emitted }: FatalError): StructuredMessage[] {
-    // An operation catches only the errors of the promise that it awaits.
-    if (escape === 'workload' && emitted === undefined)
-      return [
-        msg(
-          'node/workload-failure-hint',
-          'If faults may make this call fail, put it inside client.operation().',
-        ),
-      ];
-    return this.supervision.starts.mayBeStarting(host)
-      ? [
-          msg(
-            'node/ready-hint',
-            'If the process was still starting, pass `ready` to node(). A start that fails during a fault is only a warning.',
-          ),
-        ]
-      : [];
-  }
+  // An operation catches only the errors of the promise that it awaits.
+  if (escape === 'workload' && emitted === undefined && origin !== 'bug' && host.io?.hasFailedCall === true)
+    details.push(
+      msg(
+        'node/workload-failure-hint',
+        'If faults may make this call fail, put it inside client.operation().',
+      ),
+    );
+  const isRejection = escape === 'rejection' && emitted === undefined;
+  return {
+    text: `${name}: ${text}`,
+    stack,
+    origin,
+    hasEscaped: escape !== 'main',
+    message: msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {
+      machine: host.name,
+      name,
+      text,
+      escape: isRejection ? msg('node/as-rejection', ' (an unhandled rejection)') : '',
+    }),
+    // An error of Node's own, such as ECONNRESET, has no frame of the program.
+    context: { ...host.causeOfFailure(locate(thrown.stack), { error: thrown.code ?? name }), details },
+  };
 }
 
 function logKill(host: ProcessHost, handles: Parameters<Supervisor['outlivedGrace']>[0]): void {
@@ -154,7 +140,7 @@ function logKill(host: ProcessHost, handles: Parameters<Supervisor['outlivedGrac
 }
 
 /** States how an error got out of the program, unless it was simply thrown. */
-function describeEscape({ escape, emitted }: FatalError): StructuredMessage[] {
+function describeEscape({ escape, emitted }: ThrownError): StructuredMessage[] {
   if (emitted === undefined)
     return escape === 'rejection'
       ? [

@@ -11,6 +11,7 @@ import type { StructuredMessage } from '../../base/message.ts';
 import type { SourceLine, SourceLocation } from '../../trace/violation.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import type { SocketAddress } from '../../world/ports.ts';
+import type { Handling, ProgramFailure } from '../exits.ts';
 import { Mounts } from './files.ts';
 import { inputsOf } from './host_inputs.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
@@ -27,16 +28,19 @@ export interface Located {
 /**
  * The way in which an error got out of a program:
  *
- * - `throw`: a callback or a module threw it.
- * - `rejection`: a promise was rejected with it, and had no handler.
+ * - `main`: the entry module threw it, or a promise of its top level was rejected with it.
+ * - `throw`: a callback threw it.
+ * - `rejection`: another promise was rejected with it, and had no handler.
  * - `workload`: a workload's own function was rejected with it.
  */
-export type Escape = 'throw' | 'rejection' | 'workload';
+export type Escape = 'main' | 'throw' | 'rejection' | 'workload';
 
-/** The error that ended a process. */
-export interface FatalError extends Pick<NodeJS.ErrnoException, 'name' | 'message' | 'stack' | 'code'> {
+/** An error of a program, as plain data. */
+export interface ThrownError extends Pick<NodeJS.ErrnoException, 'name' | 'message' | 'stack' | 'code'> {
   readonly escape: Escape;
-  readonly hasCause: boolean;
+  readonly origin: ProgramFailure['origin'];
+  /** The result of `assertionOf`. */
+  readonly assertion: readonly string[] | undefined;
   /** The messages of the errors that it wraps. */
   readonly causes: readonly string[];
   /** Set for an `error` event without a listener: the emitter's class, and the stack of the `emit`. */
@@ -52,7 +56,9 @@ export interface Supervisor {
    * Called when the process has exited, by itself or because of a signal. `thrown` is the uncaught error that
    * ended it, if any. If `bySignal`, the code is 128 plus the signal's number.
    */
-  exit(code: number, thrown?: FatalError, bySignal?: boolean): void;
+  exit(code: number, thrown?: ThrownError, bySignal?: boolean): void;
+  /** Called when the process has caught or logged an error. `isNew` is set when it first logs that error. */
+  handled(error: ThrownError, handling: Handling, isNew: boolean): void;
   /**
    * Called when `host` did not resolve (`port` is then null), or when none of its `machines` accepted a
    * connection.
@@ -126,6 +132,7 @@ export function startBuiltIn(
     },
     // Nothing needs reporting here: a built-in program connects only to its own peers, and has no SIGTERM
     // handler.
+    handled: () => undefined,
     unreachable: () => undefined,
     outlivedGrace: () => undefined,
   };

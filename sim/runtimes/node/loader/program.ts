@@ -101,7 +101,7 @@ export function startProgram(process: NodeProcess, start: ProgramOptions): Reado
   if (started.done === undefined) return started;
   process.isLoading = true;
   started.done
-    .catch((error: unknown) => process.onUncaught(error))
+    .catch((error: unknown) => process.onUncaught(error, 'main'))
     .finally(() => (process.isLoading = false));
   return started;
 }

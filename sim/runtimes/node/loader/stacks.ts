@@ -25,6 +25,8 @@ export function installStackTraces(): void {
   const { setPrepareStackTraceCallback } = internalBinding('errors') as Record<string, Callback>;
   setPrepareStackTraceCallback?.((global: unknown, error: unknown, frames: readonly unknown[]) => {
     const [stack, process] = [prepareStackTraceCallback?.(global, error, frames), currentOrNone()];
+    // An error without a message only captures a stack, as detcd's own do.
+    if (Object.hasOwn(error as object, 'message')) process?.errors.onSeen(error);
     if (typeof stack !== 'string' || process === null) return stack;
     // The message may contain another stack, which has been mapped already.
     const lines = stack.split('\n');

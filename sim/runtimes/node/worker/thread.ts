@@ -4,6 +4,7 @@
  */
 import inspector from 'node:inspector';
 import thread from 'node:process';
+import { promiseHooks } from 'node:v8';
 import { workerData } from 'node:worker_threads';
 import { type GrpcDescriber, installCalls } from '../calls.ts';
 import { installDeterministicApis } from '../determinism/apis.ts';
@@ -97,9 +98,10 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
       recordFor(process.spec.session);
       coverageCollector()?.enter(process);
       switchTo(process);
+      if (process.nowNs !== clocks[0]) process.errors.onTimePassed();
       [process.nowNs, process.wallMs] = clocks;
       return takeTurns(
-        runOrExit(process, () => handle(process, event, builtIn)),
+        runOrExit(process, event[0] === 'start', () => handle(process, event, builtIn)),
         heartbeat,
       );
     },
@@ -152,11 +154,17 @@ function createInputEncoder(): (input: HostInput) => HostInput | number {
  * Runs `work` in a process, and then ends the process if no handle keeps it alive. Returns the queued system
  * calls that the process has not sent yet.
  */
-function* runOrExit(process: NodeProcess, work: () => void): Generator<Turn, NamedCall[]> {
+function* runOrExit(process: NodeProcess, isStart: boolean, work: () => void): Generator<Turn, NamedCall[]> {
   const loop = process.own(loopOf);
   const isIdle = (): boolean => (loop.updateHandle(), process.activeHandles.size === 0 && !process.isOver);
   waitTrackerOf(process)?.onTurn();
+  // With a top-level await, only the first and the last turn are known to run the top level.
+  const promises: object[] = [];
+  const isWatched = (isStart || process.isLoading) && !('builtIn' in process.spec.executable);
+  const stop = isWatched ? (promiseHooks.onInit((each) => promises.push(each)) as () => void) : undefined;
   yield { process, work };
+  stop?.();
+  if (isStart || !process.isLoading) for (const each of promises) process.mainPromises.add(each);
   if (isIdle()) yield { process, work: () => process.announceExit() };
   if (isIdle()) yield { process, work: () => (waitTrackerOf(process)?.onIdleExit(), process.exitWhenIdle()) };
   loop.endTurn();
@@ -188,7 +196,7 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
       const { executable } = event[1];
       if ('builtIn' in executable) return builtIn[executable.builtIn]?.(process);
       if (executable.isWorkload === true) return startWorkload(process, executable);
-      return void startProgram(process, executable);
+      return process.attempt(() => startProgram(process, executable), 'main');
     }
     case 'signal':
       return handleSignal(process, event[1]);

@@ -1,0 +1,83 @@
+/** Records the outcomes of the I/O of one start of a process, for the check of its exit (runtimes/exits.ts). */
+import type { SocketAddress } from '../../world/ports.ts';
+
+/** The latest call to a machine. */
+interface Call {
+  /** A call stays `open` until its response begins, and so for good if it is refused or times out. */
+  status: 'open' | 'answered' | 'failed';
+  /** The number of reads since the request. */
+  reads: number;
+}
+
+/** The I/O of one start of a supervised process and its descendants. */
+export class StartIo {
+  /** By machine. */
+  readonly calls = new Map<number, Call>();
+  /** The machines that have sent a response other than an error. */
+  readonly responders = new Set<number>();
+  hasListened = false;
+  /** Whether it has accepted a connection from another machine. */
+  hasClient = false;
+  /** When it last sent a request, and when it last opened or accepted a connection. */
+  calledNs = -1;
+  connectedNs = -1;
+  /** The input that it is handling: a file that it found on its disk, the end of a subscription, or another. */
+  input: 'storedState' | 'lostStream' | 'other' = 'other';
+  private readonly clock: { readonly nowNs: number };
+  /** The local ports of the connections that it has opened. */
+  private readonly ports = new Set<SocketAddress['port']>();
+  private readonly files = new WeakSet<object>();
+
+  constructor(clock: StartIo['clock']) {
+    this.clock = clock;
+  }
+
+  /** Whether its latest call to some machine has failed or has no response. */
+  get hasFailedCall(): boolean {
+    return [...this.calls.values()].some(({ status }) => status !== 'answered');
+  }
+
+  onCall(machine: number): void {
+    this.calls.set(machine, { status: 'open', reads: 0 });
+    [this.calledNs, this.input] = [this.clock.nowNs, 'other'];
+  }
+
+  onConnect(local: SocketAddress, remote: SocketAddress, isAccepted: boolean): void {
+    this.connectedNs = this.clock.nowNs;
+    // The readiness probe connects from the process's own machine.
+    if (isAccepted) return void (this.hasClient ||= remote.machine !== local.machine);
+    this.ports.add(local.port);
+    this.onCall(remote.machine);
+  }
+
+  onTransfer(local: SocketAddress, { machine }: SocketAddress, isWrite: boolean, bytes: Uint8Array): void {
+    const call = this.calls.get(machine);
+    if (call === undefined || !this.ports.has(local.port)) return;
+    if (isWrite) return this.onCall(machine);
+    this.input = 'other';
+    call.reads++;
+    if (isHttpError(bytes)) call.status = 'failed';
+    else if (call.status === 'open') call.status = 'answered';
+    if (call.status === 'answered') this.responders.add(machine);
+  }
+
+  /** Notes that a connection has failed, or that its peer has died. */
+  onBroken(local: SocketAddress, { machine }: SocketAddress): void {
+    const call = this.calls.get(machine);
+    if (call === undefined || !this.ports.has(local.port)) return;
+    call.status = 'failed';
+    // A response may come as a head and a body. A peer that sends more is streaming.
+    this.input = call.reads > 2 ? 'lostStream' : 'other';
+  }
+
+  /** Notes an access to a file. Only the first one can find what an earlier start has left. */
+  onFile(file: object, isRead: boolean): void {
+    if (isRead && !this.files.has(file)) this.input = 'storedState';
+    this.files.add(file);
+  }
+}
+
+/** Whether these bytes begin an HTTP response with an error. A 404 is an answer: the item does not exist. */
+function isHttpError(bytes: Uint8Array): boolean {
+  return bytes[0] === 72 && /^HTTP\/1\.. (?!404)[45]/.test(String.fromCodePoint(...bytes.subarray(0, 12)));
+}

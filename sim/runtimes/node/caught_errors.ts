@@ -1,0 +1,129 @@
+/**
+ * Observes the errors that a program handles. An error is seen when a handler of the user's gets it
+ * (loader/handlers.ts), or when any code formats its stack. It counts as logged if the process then prints its
+ * message or its code at the same virtual time.
+ */
+import { inspect, types } from 'node:util';
+import type { LogLevel } from '../../../core/ports.ts';
+import { assertionOf, isBug } from '../../run/machines/thrown.ts';
+import { framesOf } from '../../run/world/location.ts';
+import type { Handling } from '../exits.ts';
+import { requireInternal } from './internals.ts';
+import type { Escape, ThrownError } from './system_calls.ts';
+
+type Sighting = Handling & { readonly escape?: Escape };
+
+const causesMax = 8;
+const recentMax = 16;
+
+/** A program can put any value in an error's fields, and only cloneable data can go to the other thread. */
+const textOf = (value: unknown): string => (typeof value === 'string' ? value : inspect(value));
+
+/** The errors of one process. */
+export class CaughtErrors {
+  /** The errors that it has seen at the current virtual time, and has not logged. */
+  private readonly recent = new Map<Error, Sighting>();
+  private readonly logged = new WeakSet<Error>();
+  private readonly report: (error: ThrownError, handling: Handling, isNew: boolean) => void;
+  private readonly realStackOf: (error: Pick<Error, 'stack'>) => string;
+
+  constructor(report: CaughtErrors['report'], realStackOf: CaughtErrors['realStackOf']) {
+    this.report = report;
+    this.realStackOf = realStackOf;
+  }
+
+  onTimePassed(): void {
+    if (this.recent.size > 0) this.recent.clear();
+  }
+
+  onSeen(error: unknown, sighting: Sighting = {}): void {
+    if (types.isProxy(error) || !(error instanceof Error)) return;
+    const { recent } = this;
+    recent.set(error, { ...recent.get(error), ...sighting });
+    if (recent.size > recentMax) recent.delete(recent.keys().next().value as Error);
+    if (sighting.isCatchAll === true || sighting.mayExit === true) quietly(() => this.send(error));
+  }
+
+  onOutput(level: LogLevel, output: string): void {
+    if (this.recent.size === 0) return;
+    const isQuoted = ({ message, code }: NodeJS.ErrnoException): boolean => {
+      const [line = ''] = textOf(message).split('\n', 1);
+      return [line, JSON.stringify(line).slice(1, -1), code].some(
+        (each) => typeof each === 'string' && each !== '' && output.includes(each),
+      );
+    };
+    quietly(() => {
+      const quoted = [...this.recent.keys()].filter(isQuoted);
+      const wrapped = quoted.flatMap((each) => chainOf(each).slice(1));
+      const error = quoted.findLast((each) => !wrapped.includes(each));
+      if (error !== undefined) this.send(error, level === 'info' ? 'stdout' : 'stderr');
+      for (const each of quoted) this.recent.delete(each);
+    });
+  }
+
+  /** Converts an error to plain data. */
+  describe(error: NodeJS.ErrnoException, escape: Escape): ThrownError {
+    const chain = chainOf(error);
+    const stackOf = ({ stack, message }: Error): string =>
+      this.realStackOf({ stack: textOf(stack ?? message) });
+    // A wrapper must not hide a bug in the user's code.
+    const bug = chain.find(
+      (each) => isBug(each) && (each === error || framesOf(stackOf(each))[0]?.isDependency === false),
+    );
+    const shown: NodeJS.ErrnoException = bug ?? error;
+    const origins = chain.map((each) => originOf(each, stackOf(each)));
+    const emitted = emissionOf(error);
+    return {
+      name: textOf(shown.name),
+      message: textOf(shown.message),
+      ...(typeof shown.code === 'string' && { code: shown.code }),
+      stack: stackOf(shown),
+      escape,
+      origin: bug ? 'bug' : (origins.findLast((each) => each !== 'own') ?? 'own'),
+      causes: chain.slice(1).map(({ message }) => textOf(message)),
+      emitted: emitted && { ...emitted, stack: this.realStackOf(emitted) },
+      assertion: assertionOf(error),
+    };
+  }
+
+  private send(error: Error, loggedTo?: Handling['loggedTo']): void {
+    const { escape = 'main', ...handling } = this.recent.get(error) ?? {};
+    const isNew = loggedTo !== undefined && !this.logged.has(error);
+    if (isNew) this.logged.add(error);
+    this.report(this.describe(error, escape), { ...handling, ...(loggedTo && { loggedTo }) }, isNew);
+  }
+}
+
+function quietly(observe: () => void): void {
+  try {
+    observe();
+  } catch {
+    // A getter of the program's error has thrown. The program has not called it, and must not notice.
+  }
+}
+
+/** Returns an error and those that it wraps. */
+function chainOf(error: Error): Error[] {
+  const errors = new Set([error]);
+  for (const each of errors)
+    for (const cause of [each.cause, each instanceof AggregateError ? each.errors : []].flat())
+      if (cause instanceof Error && errors.size < causesMax) errors.add(cause);
+  return [...errors];
+}
+
+function originOf({ name, syscall, path }: NodeJS.ErrnoException, stack: string): ThrownError['origin'] {
+  // Only a fault of the process's own disk explains that a file cannot be opened.
+  if (syscall !== undefined) return path === undefined ? 'io' : 'own';
+  const [frame] = framesOf(stack);
+  if (frame === undefined || name === 'TimeoutError' || name === 'AbortError') return 'io';
+  return frame.isDependency ? 'library' : 'own';
+}
+
+/** Node marks an error that `emit` throws, so that it can print where it was emitted. */
+function emissionOf(error: Error): ThrownError['emitted'] {
+  const { kEnhanceStackBeforeInspector } = requireInternal('internal/errors') as Record<string, symbol>;
+  const enhance = Reflect.get(error, kEnhanceStackBeforeInspector ?? '') as (() => string) | undefined;
+  if (enhance === undefined || typeof error.stack !== 'string') return undefined;
+  const match = /\nEmitted 'error' event(?: on (\S+) instance)? at:\n(.*)/s.exec(enhance());
+  return match ? { emitter: match[1] ?? 'EventEmitter', stack: match[2] ?? '' } : undefined;
+}
