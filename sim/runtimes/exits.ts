@@ -10,7 +10,7 @@
  *
  * A process that gives up on what it has just found on its disk is not excused by a fault elsewhere.
  */
-import { msg, type StructuredMessage } from '../base/message.ts';
+import { type MessageField, msg, type StructuredMessage } from '../base/message.ts';
 import { familyOf } from '../faults/classify.ts';
 import type { AppliedFault } from '../run/machines/fault_reach.ts';
 import { noFailure, type ProcessHost } from '../run/machines/process.ts';
@@ -46,7 +46,10 @@ export interface Handling {
   readonly loggedTo?: 'stdout' | 'stderr';
 }
 
-interface HandledError extends ProgramFailure, Handling {
+/** The state of a process's I/O when it meets an error, which its shutdown may change. */
+type Circumstances = Pick<StartIo, 'input' | 'hasFailedCall'> & { readonly isStarting: boolean };
+
+interface HandledError extends ProgramFailure, Handling, Circumstances {
   readonly atNs: number;
   /** The trace event that the process was handling. */
   readonly cause: number;
@@ -60,7 +63,7 @@ interface Supervised {
   /** Whether an earlier start has listened. */
   readonly isServer: boolean;
   /** The last excused exit, until a start completes or a violation reports the process. */
-  excused: (Pick<ProgramFailure, 'message' | 'context'> & { startNs: number; endNs: number }) | undefined;
+  excused: { reason: MessageField; context: ViolationContext; startNs: number; endNs: number } | undefined;
 }
 
 const keepsRunning: Property = {
@@ -102,7 +105,13 @@ export class Exits {
   /** Records an error that a process has caught or logged. */
   onError(host: ProcessHost, failure: ProgramFailure, handling: Handling): void {
     const errors = this.handled.get(host) ?? [];
-    const error = { ...failure, ...handling, atNs: host.world.scheduler.nowNs, cause: host.machine.cause };
+    const error = {
+      ...failure,
+      ...handling,
+      ...this.circumstancesOf(host),
+      atNs: host.world.scheduler.nowNs,
+      cause: host.machine.cause,
+    };
     errors[rankOf(error)] = error;
     this.handled.set(host, errors);
   }
@@ -115,6 +124,7 @@ export class Exits {
     const error = uncaught ?? this.findError(host, code, process.io, faults);
     const service = world.lanes[host.machine.number]?.group ?? host.name;
     const { message, context } = error ?? describeExit(host, code);
+    const reason = error?.text ?? msg('process/exit-code', 'it exited with code {code}', { code });
     const report = (property: Property, headline: StructuredMessage, ...hints: StructuredMessage[]): void => {
       if (error !== uncaught)
         hints.unshift(
@@ -144,13 +154,13 @@ export class Exits {
     if (code === 0 && isFinal)
       return report(
         keepsRunning,
-        msg('process/ended', '{reason}, and is not restarted', { machine: host.name, reason: message }),
+        msg('process/ended', '{machine} has ended for good: {reason}', { machine: host.name, reason }),
         msg(
           'process/ended-hint',
           "It had not completed its work. Retry, exit with an error code, or pass `restart: 'always'` if its supervisor restarts it after any exit.",
         ),
       );
-    const fault = findExcuse(process, faults, error);
+    const fault = findExcuse(faults, { ...this.circumstancesOf(host), ...error });
     if (fault === undefined || isFinal) {
       const hint =
         fault === undefined
@@ -158,14 +168,14 @@ export class Exits {
           : msg('process/not-restarted', 'A fault had reached it, but nothing restarts it.');
       return report(noFailure, message, ...(error?.hasEscaped === true ? [] : [hint]));
     }
-    process.excused = { message, context, startNs: host.root.startedAtNs, endNs: world.scheduler.nowNs };
+    process.excused = { reason, context, startNs: host.root.startedAtNs, endNs: world.scheduler.nowNs };
     world.warn(
       msg(
         'process/excused-exit',
         '{service} exited after a fault had reached it, and was restarted: {reason}',
         {
           service,
-          reason: error?.text ?? msg('process/exit-code', 'it exited with code {code}', { code }),
+          reason,
         },
       ),
       { ...context, kind: 'excused', evidence: [fault.event] },
@@ -193,7 +203,7 @@ export class Exits {
           '{machine} keeps exiting after the faults have ended: {reason}',
           {
             machine: host.name,
-            reason: excused.message,
+            reason: excused.reason,
           },
         );
         const known = world.violations.length;
@@ -203,6 +213,15 @@ export class Exits {
       recovery.reach([{ isMet, onMissed }]);
       latest().excused = undefined;
     }
+  }
+
+  private circumstancesOf(host: ProcessHost): Circumstances {
+    const { io, isServer } = this.processes.get(keyOf(host)) as Supervised;
+    const groupOf = (machine: number): string | undefined => host.world.lanes[machine]?.group;
+    const reached = new Set([...io.responders].map(groupOf));
+    const awaitsService = [...io.calls.keys()].some((machine) => !reached.has(groupOf(machine)));
+    const isStarting = (isServer && !io.hasListened) || (awaitsService && !io.hasClient);
+    return { input: io.input, hasFailedCall: io.hasFailedCall, isStarting };
   }
 
   /** Returns the handled error from which an exit follows: the process has not carried on since. */
@@ -254,19 +273,13 @@ function isOfDisk({ isLocal, fault }: AppliedFault): boolean {
 
 /** Returns the latest fault that explains an exit. The table at the top of this file has the rules. */
 function findExcuse(
-  { host: { world }, io, isServer }: Supervised,
   faults: readonly AppliedFault[],
-  error: ProgramFailure | undefined,
+  { origin, hasEscaped, isStarting, input, hasFailedCall }: Circumstances & Partial<ProgramFailure>,
 ): AppliedFault | undefined {
-  const groupOf = (machine: number): string | undefined => world.lanes[machine]?.group;
-  const served = new Set([...io.responders].map(groupOf));
-  const isStarting =
-    (isServer && !io.hasListened) ||
-    (!io.hasClient && [...io.calls.keys()].some((machine) => !served.has(groupOf(machine))));
-  if (error?.hasEscaped === true && !isStarting) return undefined;
-  if (io.input === 'storedState' && error?.origin !== 'io') return faults.findLast(isOfDisk);
-  if (io.hasFailedCall) return faults.at(-1);
-  if (error?.origin === 'own') return faults.findLast(isFelt);
+  if (hasEscaped === true && !isStarting) return undefined;
+  if (input === 'storedState' && origin !== 'io') return faults.findLast(isOfDisk);
+  if (hasFailedCall) return faults.at(-1);
+  if (origin === 'own') return faults.findLast(isFelt);
   // A correct program does not notice how its reads divide a stream.
   return faults.findLast(({ fault }) => fault.kind !== 'tcpSegmentation');
 }

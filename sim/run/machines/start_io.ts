@@ -7,7 +7,11 @@ interface Call {
   status: 'open' | 'answered' | 'failed';
   /** The number of reads since the request. */
   reads: number;
+  /** The first bytes of the response. */
+  head: string;
 }
+
+const headBytes = 12;
 
 /** The I/O of one start of a supervised process and its descendants. */
 export class StartIo {
@@ -38,7 +42,7 @@ export class StartIo {
   }
 
   onCall(machine: number): void {
-    this.calls.set(machine, { status: 'open', reads: 0 });
+    this.calls.set(machine, { status: 'open', reads: 0, head: '' });
     [this.calledNs, this.input] = [this.clock.nowNs, 'other'];
   }
 
@@ -56,8 +60,8 @@ export class StartIo {
     if (isWrite) return this.onCall(machine);
     this.input = 'other';
     call.reads++;
-    if (isHttpError(bytes)) call.status = 'failed';
-    else if (call.status === 'open') call.status = 'answered';
+    if (call.head.length < headBytes) call.head += String.fromCodePoint(...bytes.subarray(0, headBytes));
+    call.status = isErrorResponse(call.head) ? 'failed' : 'answered';
     if (call.status === 'answered') this.responders.add(machine);
   }
 
@@ -77,7 +81,7 @@ export class StartIo {
   }
 }
 
-/** Whether these bytes begin an HTTP response with an error. A 404 is an answer: the item does not exist. */
-function isHttpError(bytes: Uint8Array): boolean {
-  return bytes[0] === 72 && /^HTTP\/1\.. (?!404)[45]/.test(String.fromCodePoint(...bytes.subarray(0, 12)));
+/** Whether these bytes begin an error of HTTP, Redis or Postgres. A 404 is an answer: there is no such item. */
+function isErrorResponse(head: string): boolean {
+  return /^(?:HTTP\/1\.. (?!404)[45]|-[A-Z]{3})/.test(head) || head.startsWith('E\0\0');
 }

@@ -39,10 +39,8 @@ export interface GoRuntimeOptions {
   onStart?(host: ProcessHost): void;
   /** Called for a panic that a process handles and, without `handling`, for a line at the level `error`. */
   onError?(host: ProcessHost, error: GoCrash, handling?: Handling): void;
-  /** Called just before a process exits by itself. `crash` is null unless it panicked. */
+  /** Called just before a process exits by itself, unless for an unsupported call. `crash` is its panic. */
   onExit?(host: ProcessHost, code: number, crash: GoCrash | null): void;
-  /** Called instead of `onExit` if the exit follows from something that is not simulated. */
-  onUnsupportedExit?(host: ProcessHost): void;
   /** Called for each connection that a process starts, and for each name that it cannot find. */
   onAttempt?(attempt: ConnectionAttempt): void;
 }
@@ -89,7 +87,7 @@ export class GoRuntime implements Runtime {
       survivedCalls: this.survivedCalls,
       onError: (error, handling) => options.onError?.(host, error, handling),
       onExit({ code, crash, isUnsupported }) {
-        if (isUnsupported) return options.onUnsupportedExit?.(host);
+        if (isUnsupported) return;
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.
         if (crash !== null && !mayFail && !host.isTerminating) {
           const { message, context } = describeCrash(host, crash);

@@ -349,7 +349,7 @@ describe('errors are reported', () => {
       'await new Promise(() => {})',
       { ...failure, fields: { text: expect.stringContaining('top-level await') } },
     ],
-    ['a.js', 'process.exit(3)', { ...failure, messageId: 'node/error-exit', fields: { code: 3 } }],
+    ['a.js', 'process.exit(3)', { ...failure, messageId: 'process/exit', fields: { code: 3 } }],
     [
       'a.js',
       `require('net').connect(5432).on('error', () => {})`,

@@ -10,8 +10,8 @@ func simHandledPanic(text string, stack unsafe.Pointer, length uint32, isExiting
 
 var simStack [8192]byte
 
-// simReportPanic is called when a goroutine recovers or exits the process. It runs none of the program's code, so it
-// skips a value whose text only a method of the program knows.
+// simReportPanic is called when a goroutine recovers or exits the process. It skips the values of the program's own
+// types, because their methods may have effects.
 func simReportPanic(isExiting bool) {
 	p := getg()._panic
 	if p == nil || p.goexit {
@@ -23,8 +23,8 @@ func simReportPanic(isExiting bool) {
 		text = value
 	case error:
 		switch toRType(efaceOf(&p.arg)._type).string() {
-		case "*errors.errorString", "*fmt.wrapError", "*runtime.TypeAssertionError", "runtime.errorString",
-			"runtime.errorAddressString", "runtime.plainError", "runtime.boundsError":
+		case "*errors.errorString", "*fmt.wrapError", "*net.OpError", "*url.Error", "*fs.PathError",
+			"*runtime.TypeAssertionError", "runtime.errorString", "runtime.errorAddressString", "runtime.plainError", "runtime.boundsError":
 			text = value.Error()
 		}
 	}

@@ -95,7 +95,11 @@ function findCatchAlls(body: Node, nodes: readonly Node[]): Set<Node> {
   }
   const visit = (node: Node, isLast: boolean, isTop: boolean): void => {
     if (node.type === 'Program' || node.type === 'BlockStatement') {
-      const steps = node.body.filter(({ type }) => !/^Empty|Declaration$/.test(type));
+      const steps = node.body.filter((each) =>
+        each.type === 'VariableDeclaration'
+          ? each.declarations.some(({ init }) => init)
+          : !/^Empty|Declaration$/.test(each.type),
+      );
       // What follows a loop only tidies up.
       for (const each of steps) visit(each, isLast && each === steps.at(-1) && !steps.some(isLoop), isTop);
     } else if (node.type === 'TryStatement' && isLast) found.add(node);
