@@ -150,7 +150,18 @@ export class Exits {
     if (code === 0 && host !== host.root) return;
     process.excused = undefined;
     const isFinal = this.restart === 'never' || (code === 0 && this.restart === 'on-failure');
-    if (code === 0 && error === undefined && !(isFinal && hasGivenUp(process, faults))) return;
+    if (code === 0 && error === undefined && !(isFinal && hasGivenUp(process, faults))) {
+      if (isFinal && faults.length > 0 && process.io.hasFailedCall && host.readiness === undefined)
+        world.warn(
+          msg(
+            'process/maybe-ended',
+            '{service} exited with code 0 after a failed call, and counts as a job that has completed. If it must keep running, pass `ready`.',
+            { service },
+          ),
+          { kind: 'unchecked' },
+        );
+      return;
+    }
     if (code === 0 && isFinal)
       return report(
         keepsRunning,
@@ -218,7 +229,7 @@ export class Exits {
   private circumstancesOf(host: ProcessHost): Circumstances {
     const { io, isServer } = this.processes.get(keyOf(host)) as Supervised;
     const groupOf = (machine: number): string | undefined => host.world.lanes[machine]?.group;
-    const reached = new Set([...io.responders].map(groupOf));
+    const reached = new Set([...io.reached].map(groupOf));
     const awaitsService = [...io.calls.keys()].some((machine) => !reached.has(groupOf(machine)));
     const isStarting = (isServer && !io.hasListened) || (awaitsService && !io.hasClient);
     return { input: io.input, hasFailedCall: io.hasFailedCall, isStarting };

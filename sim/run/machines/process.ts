@@ -345,7 +345,10 @@ export class ProcessHost {
     const { world, machine } = this;
     if (kind !== 'log' && kind !== 'boot' && kind !== 'connect') this.root.hasDoneIo = true;
     const connected = kind === 'connect' ? tcpOf(world).atBoundary : null;
-    if (connected !== null) world.timeouts.onIo(connected.local, 'connect');
+    if (connected !== null) {
+      world.timeouts.onIo(connected.local, 'connect');
+      this.root.io?.onEstablished(connected.local);
+    }
     if (this.hasEnded || !world.boundaries.isWatched) return;
     const boundary = {
       machine: machine.number,

@@ -17,8 +17,8 @@ const headBytes = 12;
 export class StartIo {
   /** By machine. */
   readonly calls = new Map<number, Call>();
-  /** The machines that have sent a response other than an error. */
-  readonly responders = new Set<number>();
+  /** The machines that have sent a response other than an error, or from which it expects none. */
+  readonly reached = new Set<number>();
   hasListened = false;
   /** Whether it has accepted a connection from another machine. */
   hasClient = false;
@@ -28,8 +28,8 @@ export class StartIo {
   /** The input that it is handling: a file that it found on its disk, the end of a subscription, or another. */
   input: 'storedState' | 'lostStream' | 'other' = 'other';
   private readonly clock: { readonly nowNs: number };
-  /** The local ports of the connections that it has opened. */
-  private readonly ports = new Set<SocketAddress['port']>();
+  /** The connections that it has opened, by local port, with the time of the last write. */
+  private readonly ports = new Map<SocketAddress['port'], number | 'connecting' | 'unused'>();
   private readonly files = new WeakSet<object>();
 
   constructor(clock: StartIo['clock']) {
@@ -50,19 +50,28 @@ export class StartIo {
     this.connectedNs = this.clock.nowNs;
     // The readiness probe connects from the process's own machine.
     if (isAccepted) return void (this.hasClient ||= remote.machine !== local.machine);
-    this.ports.add(local.port);
+    this.ports.set(local.port, 'connecting');
     this.onCall(remote.machine);
+  }
+
+  onEstablished(local: SocketAddress): void {
+    if (this.ports.get(local.port) === 'connecting') this.ports.set(local.port, 'unused');
   }
 
   onTransfer(local: SocketAddress, { machine }: SocketAddress, isWrite: boolean, bytes: Uint8Array): void {
     const call = this.calls.get(machine);
     if (call === undefined || !this.ports.has(local.port)) return;
-    if (isWrite) return this.onCall(machine);
+    if (isWrite) {
+      const [lastNs, { nowNs }] = [this.ports.get(local.port), this.clock];
+      if (call.status === 'open' && typeof lastNs === 'number' && lastNs < nowNs) this.reached.add(machine);
+      this.ports.set(local.port, nowNs);
+      return this.onCall(machine);
+    }
     this.input = 'other';
     call.reads++;
     if (call.head.length < headBytes) call.head += String.fromCodePoint(...bytes.subarray(0, headBytes));
     call.status = isErrorResponse(call.head) ? 'failed' : 'answered';
-    if (call.status === 'answered') this.responders.add(machine);
+    if (call.status === 'answered') this.reached.add(machine);
   }
 
   /** Notes that a connection has failed, or that its peer has died. */
@@ -70,6 +79,7 @@ export class StartIo {
     const call = this.calls.get(machine);
     if (call === undefined || !this.ports.has(local.port)) return;
     call.status = 'failed';
+    if (this.ports.get(local.port) === 'unused') this.reached.add(machine);
     // A response may come as a head and a body. A peer that sends more is streaming.
     this.input = call.reads > 2 ? 'lostStream' : 'other';
   }

@@ -108,7 +108,7 @@ function describeError(task: Task, thrown: ThrownError): ProgramFailure {
       }),
     );
   // An operation catches only the errors of the promise that it awaits.
-  if (escape === 'workload' && emitted === undefined && origin !== 'bug' && host.io?.hasFailedCall === true)
+  if (escape === 'workload' && emitted === undefined && origin !== 'bug')
     details.push(
       msg(
         'node/workload-failure-hint',

@@ -264,7 +264,7 @@ describe('a deliberate exit', { tags: 'slow' }, () => {
 
   it('fails if it repeats after the faults', () => {
     const step = `await load().catch(() => fs.writeFileSync('/data/broken', ''));
-      if (fs.existsSync('/data/broken')) await sleep(3000), process.exit(1);`;
+      if (fs.existsSync('/data/broken')) await sleep(1500), process.exit(1);`;
     expect(runApp(`${loop(step)} main();`, killStore).violations).toMatchObject([
       { messageId: 'process/crash-loop' },
     ]);
@@ -315,7 +315,8 @@ describe('an exit with 0', { tags: 'slow' }, () => {
       for (let i = 0; i < 5; i++) try { await sleep(200); ${step}; } catch (error) { console.error(error); }
     }
     main().catch(console.error);`;
-    expect(runApp(job, killStore)).toEqual({ violations: [], warnings: [] });
+    const warnings = step === 'null.x' ? [] : ['process/maybe-ended'];
+    expect(runApp(job, killStore)).toEqual({ violations: [], warnings });
   });
 });
 

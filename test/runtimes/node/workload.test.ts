@@ -223,7 +223,7 @@ describe('a workload that tests nothing fails', () => {
       for (const n of [1, 2, 1]) await client.operation('a', async () => require('assert').equal(n, 1));
     };`);
     expect(violations[0]).toMatchObject({
-      id: 'process/no-failure',
+      id: 'workload/assertion',
       location: { file: 'clients.cjs', line: 3 },
     });
   });
