@@ -4,6 +4,7 @@
  * A connection to an address where nothing ever listens is a violation, because a run with a wrong
  * address would otherwise pass without testing anything. A handled call to an outside host is only a warning.
  */
+import { fromText, toBytes } from '../../core/base/bytes.ts';
 import { crc32c } from '../../core/base/crc32c.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ViolationContext } from '../trace/violation.ts';
@@ -76,7 +77,7 @@ export class Supervision {
     const service = world.lanes[machine.number]?.group ?? 'workload';
     // A word with a digit is a value. The key is a checksum, so that it has no credential to redact.
     const shape = `${text.replaceAll(/[\w-]+/g, (word) => (/\d/.test(word) ? '#' : word))} ${stack[0] ?? ''}`;
-    const key = `${service} ${crc32c(0, new TextEncoder().encode(shape)) >>> 0}`;
+    const key = `${service} ${crc32c(0, toBytes(fromText(shape))) >>> 0}`;
     const known = world.errors.get(key) ?? { service, text, stack, key, count: 0 };
     if (known.count > 0 || world.errors.size < errorsMax)
       world.errors.set(key, { ...known, count: known.count + 1 });

@@ -5,12 +5,11 @@
  *
  * It also finds the faults that have reached one start of a process.
  */
-import { familyOf } from '../../faults/classify.ts';
+import { familyOf, isRepair } from '../../faults/classify.ts';
 import type { AnyAction } from '../../faults/fault.ts';
 import { referencesIn } from '../../faults/fields.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
-import type { FaultAction, ScheduledFault } from '../../faults/schedule.ts';
-import { isFault } from '../verdict/fault_counts.ts';
+import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from '../../faults/schedule.ts';
 import type { World } from '../world/world.ts';
 
 /** A fault that has reached a process. */
@@ -47,7 +46,8 @@ export class FaultReach {
 
   /** Starts to watch an entry of the schedule that has just been applied. */
   watch(fault: ScheduledFault, event: number, countHits?: () => number): void {
-    if (isFault(fault, this.registry, this.world.links)) this.applied.push({ fault, event, countHits });
+    if (!isAnnotation(fault) && !isSetting(fault) && !isRepair(fault, this.registry, this.world))
+      this.applied.push({ fault, event, countHits });
     if (countHits === undefined) return;
     const before = countHits();
     this.watched.set(fault, () => countHits() > before);

@@ -1,4 +1,4 @@
-/** Records the outcomes of the I/O of one start of a process, for the check of its exit (runtimes/exits.ts). */
+/** Records the I/O of one start of a process, for the check of its exit (runtimes/exits.ts). */
 import type { SocketAddress } from '../../world/ports.ts';
 
 /** The latest call to a machine. */
@@ -25,7 +25,7 @@ export class StartIo {
   /** When it last sent a request, and when it last opened or accepted a connection. */
   calledNs = -1;
   connectedNs = -1;
-  /** The input that it is handling: a file that it found on its disk, the end of a subscription, or another. */
+  /** Its current input: a file that it found on its disk, the end of a subscription, or another. */
   input: 'storedState' | 'lostStream' | 'other' = 'other';
   private readonly clock: { readonly nowNs: number };
   /** The connections that it has opened, by local port, with the time of the last write. */
@@ -91,7 +91,7 @@ export class StartIo {
   }
 }
 
-/** Whether these bytes begin an error of HTTP, Redis or Postgres. A 404 is an answer: there is no such item. */
+/** Whether these bytes begin an error of HTTP, Redis or Postgres. A 404 is an ordinary response. */
 function isErrorResponse(head: string): boolean {
   return /^(?:HTTP\/1\.. (?!404)[45]|-[A-Z]{3})/.test(head) || head.startsWith('E\0\0');
 }

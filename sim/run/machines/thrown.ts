@@ -21,7 +21,7 @@ export function isBug(error: Pick<Error, 'name'>): boolean {
   return bugNames.includes(error.name) && !('cause' in error);
 }
 
-/** Returns the lines that describe a failed assertion of Node, Chai or Jest. Undefined for any other error. */
+/** Returns the lines of a failed assertion of Node, Chai or Jest. Undefined for any other error. */
 export function assertionOf(error: Pick<Error, 'name' | 'message'>): string[] | undefined {
   if (error.name !== 'AssertionError' && !('matcherResult' in error)) return undefined;
   const lines = withoutColours(error.message).split('\n').filter(Boolean);
@@ -31,7 +31,7 @@ export function assertionOf(error: Pick<Error, 'name' | 'message'>): string[] | 
   return [...lines, '+ actual - expected', `+ ${dataText(actual)}`, `- ${dataText(expected)}`];
 }
 
-/** Reports the result of `assertionOf` for the client with this lane. Its last two responses are the evidence. */
+/** Reports the result of `assertionOf` for a client's lane. Its last two responses are the evidence. */
 export function reportAssertion(
   world: World,
   lane: number,

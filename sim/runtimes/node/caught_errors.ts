@@ -1,7 +1,7 @@
 /**
  * Observes the errors that a program handles. An error is seen when a handler of the user's gets it
- * (loader/handlers.ts), or when any code formats its stack. It counts as logged if the process then prints its
- * message or its code at the same virtual time.
+ * (loader/handlers.ts), or when any code formats its stack. It counts as logged if the process then prints
+ * its message or its code at the same virtual time.
  */
 import { inspect, types } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';

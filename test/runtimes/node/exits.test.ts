@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
+import type { Client } from '../../../sim/api/library.ts';
 import type { Nemesis } from '../../../sim/faults/nemesis.ts';
 import type { NodeOptions } from '../../../sim/runtimes/node/node.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
@@ -338,7 +339,7 @@ it('reports a failed assertion of a workload with its diff', () => {
   const { violations } = simulated(
     { 'store.js': store },
     {
-      *workload(client) {
+      *workload(client: Client) {
         yield* client.fetch('http://store/');
         assert.deepEqual({ price: 1 }, { price: 2 });
       },

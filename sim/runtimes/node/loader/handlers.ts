@@ -19,7 +19,7 @@ export type Insertion = readonly [at: number, text: string];
 /** Minified code is left alone, because its source map relies on columns. */
 const lineLengthMax = 5000;
 
-/** Returns the insertions for a function body, in order. `isModule` is set for the output of `EsmTransform`. */
+/** Returns the insertions for a function body, in order. `isModule` marks the output of `EsmTransform`. */
 export function handlerReports(code: string, isModule: boolean): Insertion[] {
   if (!/\bcatch\b|\.then\(/.test(code) || code.split('\n').some(({ length }) => length > lineLengthMax))
     return [];
