@@ -17,6 +17,7 @@ import { pathToFileURL } from 'node:url';
 import { formatViolation, plural, seconds, type Style, wrapped } from '../../sim/report/format.ts';
 import type { WrittenFiles } from '../../sim/files/run_files.ts';
 import { formatVerdict, verdictNameOf } from '../../sim/report/verdict.ts';
+import { formatService } from '../../sim/report/service_text.ts';
 import { formatKnobs, grouped } from '../../sim/base/format_values.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import type { RunInfo, Verdict } from '../../sim/trace/run_info.ts';
@@ -219,14 +220,13 @@ export function formatCauses(
 }
 
 function statisticRows(info: RunInfo): string[] {
-  const { operations, messages, revision, elections, crashes, traceEvents } = info.summary;
-  const { ok, fail, unknown } = operations;
-  const outcomes = `${grouped(ok)} ok, ${grouped(fail)} failed, ${grouped(unknown)} unknown`;
+  const { service, calls, messages, revision, elections, crashes, traceEvents } = info.summary;
   // Most systems have neither revisions nor elections.
   const lastRevision = revision > 0 ? `; revision ${grouped(revision)}` : '';
   const electionCount = elections > 0 ? `, ${plural(elections, 'election')}` : '';
   return [
-    formatRow('operations', `${grouped(ok + fail + unknown)}: ${outcomes}${lastRevision}`),
+    formatRow('operations', `${service === undefined ? 'none' : formatService(service)}${lastRevision}`),
+    ...(calls === undefined ? [] : [formatRow('calls', `${formatService(calls)} (the programs' own)`)]),
     formatRow(
       'messages',
       `${grouped(messages.sent)} sent, ${grouped(messages.delivered)} delivered, ${grouped(messages.dropped)} lost`,

@@ -21,6 +21,7 @@ import { defaultNemesis, firstBootNemesis } from '../faults/default_nemesis.ts';
 import { graceMsMax } from '../faults/process.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { Activity } from '../trace/activity.ts';
+import { measureAvailability, summarizeAvailability } from '../trace/availability.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { msg } from '../base/message.ts';
 import type { RunInfo, RunOptions, RunSummary } from '../trace/run_info.ts';
@@ -701,7 +702,10 @@ export class Run {
       ...(Object.keys(scenario.links ?? {}).length > 0 && { links: scenario.links }),
       ...(this.awaitsReadiness && { bootMs: this.bootMs, listeners: listenersOf(world) }),
       verdict,
-      summary: this.summarize(),
+      summary: {
+        ...this.summarize(),
+        ...summarizeAvailability(measureAvailability(world.trace, world.lanes)),
+      },
       sometimes: Object.keys(scenario.sometimes ?? {}).map((goal) => ({
         goal,
         reached: world.reachedGoals.has(goal),

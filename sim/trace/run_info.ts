@@ -247,6 +247,20 @@ export interface DamagedMember {
   readonly copy: 'repaired' | 'damaged' | 'forgetful';
 }
 
+/** How well the system served the workload. An operation is served if it got a response that is no error. */
+export interface ServiceSummary {
+  /** The number of operations that ended. One that was pending when its client stopped does not count. */
+  readonly attempts: number;
+  /** The number of those that were served. A rejection such as 404 is served, and a 503 is not. */
+  readonly served: number;
+  /** The number of periods of at least 250 ms in which the workload kept trying and nothing was served. */
+  readonly outages: number;
+  /** The length of the longest outage, or 0. */
+  readonly longestOutageNs: number;
+  /** The median latency of the served operations, or 0. */
+  readonly medianLatencyNs: number;
+}
+
 /** The totals of a run: its length in virtual time, and counts of events, operations, messages and faults. */
 export interface RunSummary {
   /** The run's length in nanoseconds of virtual time. */
@@ -255,8 +269,12 @@ export interface RunSummary {
   readonly schedulerEvents: number;
   /** The number of events in the trace. */
   readonly traceEvents: number;
-  /** The number of client operations, by outcome. */
+  /** The number of the workload's operations and the programs' calls, by outcome. */
   readonly operations: { readonly ok: number; readonly fail: number; readonly unknown: number };
+  /** The workload's operations. Absent if there were none, and in the state that properties read. */
+  readonly service?: ServiceSummary;
+  /** The calls that the programs made themselves. Absent in the same cases. */
+  readonly calls?: Pick<ServiceSummary, 'attempts' | 'served'>;
   /** The number of network messages. */
   readonly messages: { readonly sent: number; readonly delivered: number; readonly dropped: number };
   /** The number of times that a machine became the leader. */

@@ -249,6 +249,16 @@ const runInfo = z.object({
     schedulerEvents: count,
     traceEvents: count,
     operations: z.object({ ok: count, fail: count, unknown: count }),
+    service: z.optional(
+      z.object({
+        attempts: count,
+        served: count,
+        outages: count,
+        longestOutageNs: count,
+        medianLatencyNs: count,
+      }),
+    ),
+    calls: z.optional(z.object({ attempts: count, served: count })),
     messages: z.object({ sent: count, delivered: count, dropped: count }),
     elections: count,
     crashes: count,
