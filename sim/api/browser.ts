@@ -60,7 +60,7 @@ export {
   type StubResponse,
 } from '../services/http_stub/service.ts';
 export type { Obstacle } from '../trace/obstacle.ts';
-export type { RunSummary, RunWarning } from '../trace/run_info.ts';
+export type { RunSummary, RunWarning, ServiceSummary } from '../trace/run_info.ts';
 export type { FailurePattern, KnownFailure, KnownFailureCount } from '../trace/known_failure.ts';
 export type { CheckResult, PropertyReport, Violation } from '../trace/violation.ts';
 export type { CrashMode } from '../world/disk/faults.ts';

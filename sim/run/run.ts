@@ -704,7 +704,7 @@ export class Run {
       verdict,
       summary: {
         ...this.summarize(),
-        ...summarizeAvailability(measureAvailability(world.trace, world.lanes)),
+        ...summarizeAvailability(measureAvailability(world.trace, world.lanes, world.faultsEndNs)),
       },
       sometimes: Object.keys(scenario.sometimes ?? {}).map((goal) => ({
         goal,

@@ -39,7 +39,7 @@ interface Attempt {
   readonly event: number;
   readonly isOfWorkload: boolean;
   readonly startNs: number;
-  /** When it returned, or its machine stopped, or else the trace ended. */
+  /** When it returned, or else the last time at which it was known to be pending. */
   endNs: number;
   result: 'served' | 'error' | 'none';
 }
@@ -59,11 +59,15 @@ export function isServedReturn(trace: TraceEvents, event: number): boolean {
     : text.includes('"isError":false');
 }
 
-/** Measures the workload's operations and, apart from them, the calls that the programs made themselves. */
+/**
+ * Measures the workload's operations and, apart from them, the calls that the programs made themselves. An
+ * operation without a return is known to be pending only until `faultsEndNs`, when its client may stop.
+ */
 export function measureAvailability(
   trace: TraceEvents,
   lanes: readonly Lane[],
-): { readonly workload: OperationSeries; readonly calls: OperationSeries; readonly outages: Outage[] } {
+  faultsEndNs: number,
+): { readonly operations: OperationSeries; readonly calls: OperationSeries; readonly outages: Outage[] } {
   const { length, kinds, timesNs } = trace;
   const [attempts, returned]: [Attempt[], Attempt[]] = [[], []];
   const pending = new Map<number, Attempt>();
@@ -75,7 +79,7 @@ export function measureAvailability(
         event,
         isOfWorkload: lanes[trace.lanes[event] as number]?.kind === 'client',
         startNs: timesNs[event] as number,
-        endNs: timesNs[length - 1] as number,
+        endNs: Math.min(faultsEndNs, timesNs[length - 1] as number),
         result: 'none',
       };
       pending.set(trace.arg(event, 0), attempt);
@@ -96,7 +100,7 @@ export function measureAvailability(
   const operations = returned.filter(({ isOfWorkload }) => isOfWorkload);
   const served = operations.filter(({ result }) => result === 'served');
   return {
-    workload: seriesOf(operations),
+    operations: seriesOf(operations),
     calls: seriesOf(returned.filter(({ isOfWorkload }) => !isOfWorkload)),
     outages: outagesOf(attempts, served, firstFaultNs),
   };
@@ -155,7 +159,7 @@ function outagesOf(attempts: readonly Attempt[], served: readonly Attempt[], fir
 
 /** Returns the totals of a measurement. */
 export function summarizeAvailability({
-  workload,
+  operations,
   calls,
   outages,
 }: ReturnType<typeof measureAvailability>): Pick<RunSummary, 'service' | 'calls'> {
@@ -164,10 +168,10 @@ export function summarizeAvailability({
     served: servedNs.length,
   });
   const service = {
-    ...count(workload),
+    ...count(operations),
     outages: outages.length,
     longestOutageNs: outages.reduce((most, { startNs, endNs }) => Math.max(most, endNs - startNs), 0),
-    medianLatencyNs: median(workload.latencyNs),
+    medianLatencyNs: median(operations.latencyNs),
   };
   return {
     ...(service.attempts + service.outages > 0 && { service }),

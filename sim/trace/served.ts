@@ -33,3 +33,11 @@ export function dispositionOf(response: unknown, status = httpStatusOf(response)
   if (error || err) return 'errored';
   return ok === false || success === false ? 'rejected' : 'succeeded';
 }
+
+/**
+ * Whether a gRPC error is a rejection: InvalidArgument, NotFound, AlreadyExists, PermissionDenied,
+ * FailedPrecondition, Aborted, OutOfRange or Unauthenticated. gRPC maps these to statuses from 400 to 409.
+ */
+export function isGrpcRejection(code: number): boolean {
+  return [3, 5, 6, 7, 9, 10, 11, 16].includes(code);
+}

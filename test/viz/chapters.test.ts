@@ -233,7 +233,11 @@ describe('the summary', () => {
 
   it('measures the messages of a run without operations', () => {
     const { metrics } = runOf([[1, (builder) => builder.message(1, 4, 1, 2, 3)]]);
-    expect([metrics.subject, ...metrics.okNs, ...metrics.latencyNs]).toEqual(['messages', 1 * ms, 3 * ms]);
+    expect([metrics.subject, ...metrics.servedNs, ...metrics.latencyNs]).toEqual([
+      'messages',
+      1 * ms,
+      3 * ms,
+    ]);
   });
 });
 

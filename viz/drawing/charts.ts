@@ -34,16 +34,16 @@ function binsOf(frame: Frame): Bins {
   const known = binsOfFrame.get(frame);
   if (known !== undefined) return known;
   const { window, model, nsPerPixel } = frame;
-  const { okNs, errorNs } = model.metrics;
+  const { servedNs, errorNs } = model.metrics;
   const calmNs = Math.min(
-    (successesPerBin * model.durationNs) / okNs.length,
+    (successesPerBin * model.durationNs) / servedNs.length,
     (window.endNs - window.startNs) / binsMin,
   );
   const lengthNs = tickStep(0, Math.max(binWidthMin * nsPerPixel, calmNs), 1);
   const startNs = Math.floor(window.startNs / lengthNs) * lengthNs;
   const count = Math.ceil((window.endNs - startNs) / lengthNs);
   const bins = { startNs, lengthNs, throughput: new Uint32Array(count), errors: new Uint32Array(count) };
-  addCounts(okNs, startNs, startNs + count * lengthNs, bins.throughput);
+  addCounts(servedNs, startNs, startNs + count * lengthNs, bins.throughput);
   addCounts(errorNs, startNs, startNs + count * lengthNs, bins.errors);
   binsOfFrame.set(frame, bins);
   return bins;
@@ -70,15 +70,15 @@ export function describeScale(frame: Frame, chart: ChartName): string {
 /** Describes the interval of the charts that contains `atNs`. */
 export function describeCharts(frame: Frame, atNs: number): string {
   const bins = binsOf(frame);
-  const { subject, okNs, latencyNs } = frame.model.metrics;
+  const { subject, servedNs, latencyNs } = frame.model.metrics;
   const at = Math.floor((atNs - bins.startNs) / bins.lengthNs);
   const [ok, errors, length] = [bins.throughput[at] ?? 0, bins.errors[at] ?? 0, formatSpan(bins.lengthNs)];
-  const first = lowerBound(okNs, bins.startNs + at * bins.lengthNs);
+  const first = lowerBound(servedNs, bins.startNs + at * bins.lengthNs);
   const slowestNs = latencyNs.subarray(first, first + ok).reduce((a, b) => Math.max(a, b), 0);
   const counts =
     subject === 'messages'
       ? t`Messages in ${length}: ${ok} delivered, ${errors} lost.`
-      : t`Operations in ${length}: ${ok} succeeded, ${errors} did not.`;
+      : t`In ${length}: ${ok} served, ${errors} not served.`;
   return ok === 0 ? counts : `${counts} ${t`The highest latency is ${formatSpan(slowestNs)}.`}`;
 }
 
@@ -146,15 +146,15 @@ const levelsMax = 31;
 /** Draws a dot for each success, on a logarithmic scale. Dots that would overlap are drawn once. */
 function drawLatency(frame: Frame, row: Row): void {
   const { context, palette, window } = frame;
-  const { okNs, latencyNs, latencyRangeNs } = frame.model.metrics;
+  const { servedNs, latencyNs, latencyRangeNs } = frame.model.metrics;
   // A local response takes no time, which has no logarithm.
   const [low = 0, high = 0] = latencyRangeNs.map((each) => Math.log(Math.max(100_000, each)));
   const levels = Math.min(levelsMax, Math.floor((row.height - margin.top - margin.bottom) / dotSize));
   const perLog = (levels - 1) / Math.max(1, high - low);
   const columns = new Int32Array(Math.ceil(frame.width / dotSize) + 1);
-  const end = lowerBound(okNs, window.endNs);
-  for (let at = lowerBound(okNs, window.startNs); at < end; at++) {
-    const column = Math.floor(xOf(frame, okNs[at] as number) / dotSize);
+  const end = lowerBound(servedNs, window.endNs);
+  for (let at = lowerBound(servedNs, window.startNs); at < end; at++) {
+    const column = Math.floor(xOf(frame, servedNs[at] as number) / dotSize);
     const level = Math.max(0, Math.round((Math.log(latencyNs[at] as number) - low) * perLog));
     columns[column] = (columns[column] as number) | (1 << level);
   }
@@ -176,8 +176,8 @@ function drawOutages(frame: Frame, row: Row): void {
   const { context, palette } = frame;
   const labelFont = font(10.5, 600);
   Object.assign(context, { textAlign: 'center', textBaseline: 'middle' });
-  for (const { startNs, endNs, of, kind } of frame.model.metrics.outages) {
-    const seen = kind === 'startup' ? null : stretch(frame, startNs, endNs);
+  for (const { startNs, endNs } of frame.model.metrics.outages) {
+    const seen = stretch(frame, startNs, endNs);
     if (seen === null) continue;
     frame.drawn.add('outage');
     const y = row.y + row.height - 7;
@@ -186,8 +186,7 @@ function drawOutages(frame: Frame, row: Row): void {
     for (const x of [seen.x, seen.x + seen.width - 1.5]) context.fillRect(x, y - 3, 1.5, 7.5);
     const [left, right] = [Math.max(0, seen.x), Math.min(frame.width, seen.x + seen.width)];
     const length = formatSpan(endNs - startNs);
-    const long =
-      of === 'writes' ? t`no write succeeds for ${length}` : t`no operation succeeds for ${length}`;
+    const long = t`nothing is served for ${length}`;
     const text = firstFitting(context, labelFont, right - left - 2, [long, length]);
     context.font = labelFont;
     if (text !== '') context.fillText(text, (left + right) / 2, y - 10);

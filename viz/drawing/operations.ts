@@ -24,7 +24,7 @@ export function drawOperations(frame: Frame): void {
       continue;
     }
     const table = frame.model.operations;
-    const { startNs, endNs, statuses } = table.columns;
+    const { startNs, endNs, statuses, served } = table.columns;
     const rows = row.track?.rows ?? table.rowsOf(row.lane.id);
     const important: Operation[] = [];
     let runStart = 0;
@@ -42,7 +42,7 @@ export function drawOperations(frame: Frame): void {
       const thin = (endNs[at] as number) - (startNs[at] as number) < 2 * frame.nsPerPixel;
       const pixel = Math.floor(xOf(frame, startNs[at] as number));
       // Merge adjacent successful operations that are under two pixels wide.
-      if (thin && status === Status.ok) {
+      if (thin && status === Status.ok && served[at] === 1) {
         if (pixel > runEnd + 1) {
           drawRun(frame, row, runStart, runEnd);
           runStart = pixel;
@@ -66,26 +66,26 @@ export function drawOperations(frame: Frame): void {
 }
 
 /**
- * Draws a client's operations as one thin band, which is red where they did not succeed. Only an illegal or
+ * Draws a client's operations as one thin band, which is red where they were not served. Only an illegal or
  * selected operation gets a bar.
  */
 function drawOutcomes(frame: Frame, row: Row): void {
   const { context, palette, window } = frame;
   const table = frame.model.operations;
-  const { startNs, endNs, statuses, ids, returnEvents } = table.columns;
+  const { startNs, endNs, served, ids, returnEvents } = table.columns;
   const rows = row.track?.rows ?? table.rowsOf(row.lane.id);
-  const stretches = { succeeded: new Stretches(), unsuccessful: new Stretches() };
+  const stretches = { served: new Stretches(), unserved: new Stretches() };
   const important: Operation[] = [];
   for (let i = firstEndingAfter(rows, endNs, window.startNs); i < rows.length; i++) {
     const at = rows[i] as number;
     if ((startNs[at] as number) > window.endNs) break;
     if (table.isIllegal(at) || ids[at] === frame.operation) important.push(table.at(at));
     if ((returnEvents[at] as number) < 0) continue;
-    const own = statuses[at] === Status.ok ? stretches.succeeded : stretches.unsuccessful;
+    const own = served[at] === 1 ? stretches.served : stretches.unserved;
     own.add(xOf(frame, startNs[at] as number), xOf(frame, endNs[at] as number));
   }
-  for (const key of ['succeeded', 'unsuccessful'] as const) {
-    context.fillStyle = key === 'succeeded' ? alpha(palette.good, 0.45) : alpha(palette.fault, 0.8);
+  for (const key of ['served', 'unserved'] as const) {
+    context.fillStyle = key === 'served' ? alpha(palette.good, 0.45) : alpha(palette.fault, 0.8);
     for (const { x, width } of stretches[key].list) context.fillRect(x, row.center - 2, width, 4);
     if (stretches[key].list.length > 0) frame.drawn.add(key);
   }
@@ -114,18 +114,18 @@ function drawOperation(frame: Frame, row: Row, operation: Operation, nextNs: num
   const width = Math.max(1.2, seen.width - 0.5);
   const color = groupColor(palette, Group.client);
   const kind = isWrite(operation) ? writeKey(frame) : 'get';
-  frame.drawn.add(
-    operation.illegal === null
-      ? (([kind, 'failed', 'unknown'] as const)[operation.status] ?? 'unknown')
-      : 'illegal',
-  );
+  const answer = operation.status === Status.ok ? kind : 'rejected';
+  const key = operation.status === Status.unknown ? 'unknown' : operation.isServed ? answer : 'unserved';
+  frame.drawn.add(operation.illegal === null ? key : 'illegal');
   if (operation.illegal !== null) drawIllegal(frame, seen.x, y, width, height);
   else if (operation.status === Status.unknown) {
     const tail = Math.min(openEndPixels, xOf(frame, nextNs) - seen.x - width - 3);
     drawUnknown(frame, { x: seen.x, y, width, height }, operation.returnEvent < 0 ? 0 : tail);
   } else {
-    const failed = operation.status === Status.fail;
-    context.fillStyle = failed ? alpha(color, 0.16) : isWrite(operation) ? color : alpha(color, 0.55);
+    if (key === 'unserved') context.fillStyle = alpha(palette.fault, width < thinWidth ? 0.8 : 0.4);
+    else
+      context.fillStyle =
+        key === 'rejected' ? alpha(color, 0.16) : key === 'get' ? alpha(color, 0.55) : color;
     // Rounded corners are expensive, and invisible on a thin bar.
     if (width < thinWidth) context.fillRect(seen.x, y, width, height);
     else {
@@ -230,7 +230,8 @@ function drawOperationLabel(frame: Frame, operation: Operation, row: Row, barX: 
     context.fillRect(x - 2, center - 6, measure(text) + 4, 13);
   }
   context.font = labelFont;
-  const solid = operation.status === Status.ok && operation.illegal === null && isWrite(operation);
+  const solid =
+    operation.status === Status.ok && operation.isServed && operation.illegal === null && isWrite(operation);
   context.fillStyle = solid ? inkOn(groupColor(palette, Group.client)) : palette.ink;
   context.textAlign = 'left';
   context.textBaseline = 'middle';

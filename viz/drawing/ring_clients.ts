@@ -185,6 +185,6 @@ function statusOf({ model, atNs, plain }: RingFrame, lane: number): CardText {
   const call = shortCall(operation, plain);
   if (operation.returnEvent < 0 || atNs < operation.endNs)
     return { lines: [call, t`waiting`], outcome: 'pending' };
-  const isBad = operation.status !== Status.ok || operation.illegal !== null;
+  const isBad = operation.status !== Status.ok || !operation.isServed || operation.illegal !== null;
   return { lines: [call, shortResponse(operation, plain)], outcome: isBad ? 'bad' : 'good' };
 }

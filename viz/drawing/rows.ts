@@ -158,8 +158,8 @@ export function chartLanes({ info, metrics }: RunModel): readonly LowerLane[] {
   const names =
     metrics.subject === 'messages'
       ? [t`messages`, t`latency`, t`lost`]
-      : [t`throughput`, t`latency`, t`errors`];
-  if (isRecordedHistory(info.lanes) || metrics.okNs.length + metrics.errorNs.length === 0) return [];
+      : [metrics.subject === 'calls' ? t`calls` : t`throughput`, t`latency`, t`errors`];
+  if (isRecordedHistory(info.lanes) || metrics.servedNs.length + metrics.errorNs.length === 0) return [];
   return (['throughput', 'latency', 'errors'] as const).map((chart, i) => ({
     lane: { id: firstChartId - i, kind: 'client', name: names[i] as string },
     chart,

@@ -75,7 +75,7 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
     progress,
     messages,
     operations,
-    metrics: metricsOf(trace, info, operations, messages),
+    metrics: metricsOf(trace, info, messages),
     syncs: diskWork(trace, durationNs),
     flagged,
     logs: logsByLane(trace, info.lanes),

@@ -11,11 +11,11 @@
  * An incident is a fact of the trace. Its place in a chapter says when it happened, and not what caused it.
  */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
+import type { Outage } from '../../sim/trace/availability.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { describeTerm, laneName } from './describe_event.ts';
 import type { Flag, FlaggedFault } from './flags.ts';
 import { Role, spanAt } from './members.ts';
-import type { Outage } from './metrics.ts';
 import type { RunModel } from './run_model.ts';
 import { t, translated, translatedMessage } from './text.ts';
 
@@ -165,24 +165,15 @@ export function formatSpan(lengthNs: number): string {
 /** Chapters give times in tenths of a second. */
 const simultaneousNs = 50_000_000;
 
-function outageIncident(outage: Outage, faultsNs: readonly number[]): Incident {
-  const { startNs, endNs, of, kind, startEvent, endEvent } = outage;
-  if (kind === 'startup') {
-    const describe = (): string =>
-      of === 'writes' ? t`the first write succeeds` : t`the first operation succeeds`;
-    return { kind: 'outage', atNs: endNs, endNs, event: endEvent, weight: 0, describe };
-  }
+function outageIncident({ startNs, endNs, isFinal, event }: Outage, faultsNs: readonly number[]): Incident {
   // The fault that interrupts the service may come just after the last success. Listing the outage first
   // would put it in the chapter before that fault.
   const atNs =
     faultsNs.find((faultNs) => faultNs >= startNs && faultNs < startNs + simultaneousNs) ?? startNs;
   const length = formatSpan(endNs - startNs);
-  const describe = (): string => {
-    if (kind === 'final')
-      return of === 'writes' ? t`no write succeeds any more` : t`no operation succeeds any more`;
-    return of === 'writes' ? t`no write succeeds for ${length}` : t`no operation succeeds for ${length}`;
-  };
-  return { kind: 'outage', atNs, endNs, event: startEvent, weight: endNs - startNs, describe };
+  const describe = (): string =>
+    isFinal ? t`nothing is served any more` : t`nothing is served for ${length}`;
+  return { kind: 'outage', atNs, endNs, event, weight: endNs - startNs, describe };
 }
 
 /** Returns the elections, and a note for each leader that steps down. */

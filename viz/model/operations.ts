@@ -8,6 +8,7 @@
  *     put x = 1   0 |--------------------| 10    earliest 0, latest 6 (the get's): drawn at 3
  *     get x             4 |---| 6                earliest 4, latest 6: drawn at 5
  */
+import { isServedReturn } from '../../sim/trace/availability.ts';
 import { operationLabel } from '../../sim/trace/operation_label.ts';
 import { argument, operationKindNames, statusNames } from '../../sim/trace/kinds.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
@@ -44,6 +45,8 @@ export interface Operation {
   /** When the operation returned or timed out, or else the end of the run. */
   readonly endNs: number;
   readonly status: number;
+  /** Whether the system gave its answer, even if that is no. A 503 has the status `ok`, and is not served. */
+  readonly isServed: boolean;
   /** The violation that blames this operation, if any. */
   readonly illegal: Violation | null;
   /** The virtual time at which to draw the operation's linearization point, or -1 if it has none. */
@@ -73,8 +76,8 @@ export interface OperationColumns {
   readonly startNs: Float64Array;
   readonly endNs: Float64Array;
   readonly statuses: Uint8Array;
-  /** The rows of the operations that returned, in the order of their returns. */
-  readonly returnOrder: Int32Array;
+  /** 1 if the operation was served, and otherwise 0. */
+  readonly served: Uint8Array;
   readonly places: LinearizationPoints;
   /** The operation ids in ascending order, for binary search. `rowsById` holds the row of each. */
   readonly sortedIds: Int32Array;
@@ -102,7 +105,7 @@ export function operationColumns(trace: TraceView, info: RunInfo, endOfRunNs: nu
     lanes: new Uint16Array(invokeEvents.map((event) => trace.lanes[event] as number)),
     invokeEvents,
     returnEvents,
-    returnOrder: returned.filter((row, at) => returnEvents[row] === returns[at]),
+    served: new Uint8Array(returnEvents.map((event) => Number(event >= 0 && isServedReturn(trace, event)))),
     startNs: timesOf(invokeEvents),
     endNs: timesOf(returnEvents),
     statuses: new Uint8Array(
@@ -215,6 +218,7 @@ export class OperationTable {
       startNs: columns.startNs[row] as number,
       endNs: columns.endNs[row] as number,
       status,
+      isServed: columns.served[row] === 1,
       illegal: this.illegal.get(id) ?? null,
       placeNs: columns.places.atNs[row] as number,
       order: columns.places.order[row] as number,
@@ -261,7 +265,7 @@ export function isWrite({ method }: Pick<Operation, 'method'>): boolean {
 }
 
 /** Returns the `Operation.method` of an invoke event. */
-export function methodOf(trace: TraceView, invokeEvent: number): string {
+function methodOf(trace: TraceView, invokeEvent: number): string {
   const name = operationKindNames[trace.arg(invokeEvent, invokeKind)] ?? 'other';
   if (name !== 'other') return name;
   const request = fieldsOf(trace.text(invokeEvent, invokeText));

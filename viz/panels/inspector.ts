@@ -191,10 +191,6 @@ function runPanel(session: Session): HTMLElement[] {
       t`Run`,
       facts([
         [
-          t`operations`,
-          t`${formatCount(summary.operations.ok)} ok, ${formatCount(summary.operations.fail)} failed, ${formatCount(summary.operations.unknown)} unknown`,
-        ],
-        [
           t`messages`,
           t`${formatCount(summary.messages.sent)} sent, ${formatCount(summary.messages.dropped)} lost`,
         ],

@@ -58,10 +58,10 @@ export function faultCounts({ flags }: RunModel): (readonly [name: string, count
 
 /** Describes how the system responded, in a few sentences. */
 export function describeResponse(
-  { info, metrics, operations, flags, trace }: RunModel,
+  { info, metrics, flags, trace }: RunModel,
   chapters: readonly Chapter[],
 ): string[] {
-  const [ok, errors] = [metrics.okNs.length, metrics.errorNs.length];
+  const { service, calls, outages } = metrics;
   const all = chapters.flatMap(({ incidents }) => incidents);
   const count = (kind: Incident['kind']): number => all.filter((each) => each.kind === kind).length;
   // A failpoint is armed by one event, and crashes its machine at a later one.
@@ -71,22 +71,22 @@ export function describeResponse(
       kind === 'exit' &&
       !armed.some((flag) => flag.atNs <= atNs && flag.fault?.targets.includes(trace.lanes[event] as number)),
   ).length;
-  const outages = metrics.outages.filter(({ kind }) => kind !== 'startup');
-  const longest = formatSpan(
-    outages.reduce((most, { startNs, endNs }) => Math.max(most, endNs - startNs), 0),
-  );
+  const longest = formatSpan(service?.longestOutageNs ?? 0);
   const sentences = [
-    operations.length > 0 && t`${formatCount(ok)} of ${formatCount(operations.length)} operations succeeded.`,
-    operations.length === 0 &&
-      ok + errors > 0 &&
+    service !== undefined &&
+      t`${formatCount(service.served)} of ${formatCount(service.attempts)} operations were served.`,
+    metrics.subject === 'messages' &&
+      info.summary.messages.sent > 0 &&
       t`${formatCount(info.summary.messages.dropped)} of ${formatCount(info.summary.messages.sent)} messages were lost.`,
     outages.length === 1 && t`There was one outage, of ${longest}.`,
     outages.length > 1 && t`There were ${outages.length} outages, of up to ${longest}.`,
     outages.length === 0 &&
-      ok > 0 &&
-      operations.length > 0 &&
+      service !== undefined &&
+      service.served > 0 &&
       !isRecordedHistory(info.lanes) &&
-      (errors === 0 ? t`There was no outage.` : t`There was no total outage.`),
+      (service.served === service.attempts ? t`There was no outage.` : t`There was no total outage.`),
+    calls !== undefined &&
+      t`${formatCount(calls.served)} of the programs’ ${formatCount(calls.attempts)} own calls were served.`,
     count('election') > 0 && t`A leader was elected ${count('election')} times.`,
     exits > 0 && t`A machine went down ${exits} times apart from those faults.`,
   ];

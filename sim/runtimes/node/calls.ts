@@ -12,6 +12,7 @@ import http2 from 'node:http2';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import type { statusNames } from '../../trace/kinds.ts';
+import { dispositionOf, isGrpcRejection } from '../../trace/served.ts';
 import { requireInternal } from './internals.ts';
 import { type Callback, current, currentOrNone, replace } from './process.ts';
 import type { CallFacts, HeaderList } from '../../run/world/recorder.ts';
@@ -23,7 +24,9 @@ import type { CallFacts, HeaderList } from '../../run/world/recorder.ts';
 export type GrpcDescriber = (path: string, request: Buffer, response?: Buffer) => string | null;
 
 interface EndCall {
-  (status: (typeof statusNames)[number], description: string): void;
+  (status: (typeof statusNames)[number], description: string, isRejected?: boolean): void;
+  /** Called when the call ends. */
+  onEnd?: () => void;
   /** Reports facts about the call to the run's recorder. Absent if there is none. */
   addFacts?: (facts: CallFacts) => void;
 }
@@ -43,11 +46,12 @@ function beginCall(description: string): EndCall {
   const key = ++callCount;
   let isPending = true;
   send.beginOperation(key, description.slice(0, descriptionLengthMax));
-  const end: EndCall = (status, result) => {
+  const end: EndCall = (status, result, isRejected = false) => {
     if (!isPending) return;
     isPending = false;
     const text = result.slice(0, descriptionLengthMax);
-    send.endOperation(key, status, text);
+    send.endOperation(key, status, text, isRejected);
+    end.onEnd?.();
     end.addFacts?.({ outcome: { status, text } });
   };
   if (spec.capture === undefined) return end;
@@ -111,7 +115,29 @@ function observe<Name extends keyof Diagnostics>(
 
 function endByStatus(end: EndCall | undefined, status: number | undefined): void {
   if (status === undefined) end?.('unknown', 'no response');
-  else end?.(status < 400 ? 'ok' : 'fail', String(status));
+  else end?.(status < 400 ? 'ok' : 'fail', String(status), dispositionOf(null, status) === 'rejected');
+}
+
+/** The signal of the `fetch` that is being called. undici creates its request before that call returns. */
+let fetchSignal: unknown;
+
+/** Wraps `fetch`, so that an abort ends its call. undici reports one only once it has a connection. */
+export function withAbortTracing(original: typeof fetch): typeof fetch {
+  return function fetch(input, ...rest) {
+    fetchSignal = rest[0]?.signal ?? (Object(input) as Partial<Request>).signal;
+    try {
+      return original(input, ...rest);
+    } finally {
+      fetchSignal = undefined;
+    }
+  };
+}
+
+function endOnAbort(end: EndCall, signal: AbortSignal): void {
+  const onAbort = (): void =>
+    end('unknown', signal.reason instanceof Error ? signal.reason.message : 'aborted');
+  signal.addEventListener('abort', onAbort);
+  end.onEnd = () => signal.removeEventListener('abort', onAbort);
 }
 
 function installHttp(): void {
@@ -128,6 +154,7 @@ function installHttp(): void {
       `${request.method} ${String(request.origin).replace(/^\w+:\/\//, '')}${request.path}`,
     );
     if (request.upgrade) end('ok', 'upgrade requested');
+    else if (fetchSignal instanceof AbortSignal) endOnAbort(end, fetchSignal);
     fetches.set(request, end);
   });
   observe('undici:client:sendHeaders', ({ request, socket }) => {
@@ -249,6 +276,7 @@ function followGrpc(stream: http2.ClientHttp2Stream, describe: GrpcDescriber): v
       end?.(
         code === '0' ? 'ok' : indefiniteCodes.has(code) ? 'unknown' : 'fail',
         message.replaceAll('%20', ' '),
+        isGrpcRejection(Number(code)),
       );
   };
   stream

@@ -268,7 +268,12 @@ function operationCalls(host: ProcessHost) {
   const { world, machine } = host;
   const { trace } = world;
   const pending = new Map<number, { readonly id: number; readonly event: number }>();
-  const endOperation = (key: number, status: (typeof statusNames)[number], description: string): void => {
+  const endOperation = (
+    key: number,
+    status: (typeof statusNames)[number],
+    description: string,
+    isRejected = false,
+  ): void => {
     const operation = pending.get(key);
     if (operation === undefined) return;
     pending.delete(key);
@@ -280,7 +285,7 @@ function operationCalls(host: ProcessHost) {
       operation.id,
       statusNames.indexOf(status),
       0,
-      trace.string(JSON.stringify({ description })),
+      trace.string(JSON.stringify({ description, ...(isRejected && { isError: false }) })),
     );
   };
   host.onEnd(() => pending.forEach((_, key) => endOperation(key, 'unknown', 'the process ended')));

@@ -7,6 +7,7 @@ import { posix } from 'node:path';
 import thread from 'node:process';
 import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
+import { withAbortTracing } from '../calls.ts';
 import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from '../builtins.ts';
 import { Mounts, packageOf } from '../files.ts';
 import { defineGlobal } from '../globals.ts';
@@ -233,7 +234,8 @@ const fetchGlobals = ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'We
 function undiciOf(process: NodeProcess): Readonly<Record<string, unknown>> {
   const loader = loaderOf(process);
   const filename = loader.mounts.simulatedPathOf(requireReal.resolve('undici/index-fetch.js'));
-  return loader.Module._load(filename) as Record<string, unknown>;
+  const undici = loader.Module._load(filename) as { fetch: typeof fetch };
+  return { ...undici, fetch: withAbortTracing(undici.fetch) };
 }
 
 /** Replaces the members of `node:http` that lead to Node's own copy of undici. */

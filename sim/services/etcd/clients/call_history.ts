@@ -64,6 +64,7 @@ import type { Operation } from '../../../checkers/history/operation.ts';
 import type { KvInput, KvOperation } from '../../../checkers/history/registers.ts';
 import { finalKey } from '../../../run/workload/partial_workload.ts';
 import { Kind, operationKindNames, statusNames, type WatchedChange } from '../../../trace/kinds.ts';
+import { isGrpcRejection } from '../../../trace/served.ts';
 import { Attempts, type CallProblem } from '../invariants/response_invariants.ts';
 import type { World } from '../state/world.ts';
 import { toKvOperation } from '../checkers/history/register_conversion.ts';
@@ -572,7 +573,13 @@ function invocationJson(request: ClientRequest): Readonly<Record<string, unknown
 }
 
 function returnText(outcome: Outcome, isText: boolean, isInjected: boolean): string {
-  if (outcome.status !== 'ok') return outcome.message;
+  if (outcome.status !== 'ok') {
+    const { error, message } = outcome;
+    // Despite its code, "not capable" only means that the cluster has yet to elect its first leader.
+    const isRejected =
+      error !== null && isGrpcRejection(error.code) && error.message !== errors.notCapable.message;
+    return isRejected ? JSON.stringify({ description: message, isError: false }) : message;
+  }
   const { response } = outcome;
   if (isText) return JSON.stringify(toTextResult(response).value);
   switch (response.kind) {
