@@ -39,13 +39,12 @@ const leads = (atMs: number, lane: number, term: number): Step => [
 ];
 
 let nextId = 0;
-/** An operation of the client c1. The default is a put. */
-function call(fromMs: number, toMs: number, status: number = Status.ok, text?: string): Step[] {
+/** A put of the client c1. `text` is its response. */
+function call(fromMs: number, toMs: number, status: number = Status.ok, text = ''): Step[] {
   const operation = nextId++;
-  const request = text === undefined ? { text: '{"key":"x"}' } : { operationKind: 4, text };
   return [
-    [fromMs, (builder) => builder.at(fromMs, 4, 'invoke', { operation, ...request })],
-    [toMs, (builder) => builder.at(toMs, 4, 'return', { operation, status, text: '' })],
+    [fromMs, (builder) => builder.at(fromMs, 4, 'invoke', { operation, text: '{"key":"x"}' })],
+    [toMs, (builder) => builder.at(toMs, 4, 'return', { operation, status, text })],
   ];
 }
 
@@ -91,7 +90,7 @@ describe('chapters', () => {
       ['10 n1 is elected in term 2'],
       [
         '3000 isolate n1 (the leader), for 3 s',
-        '3000 no write succeeds for 1.2 s',
+        '3000 nothing is served for 1.2 s',
         '4100 n2 is elected in term 3',
       ],
     ]);
@@ -169,41 +168,47 @@ describe('chapters', () => {
 
 describe('an outage', () => {
   const outages = (...steps: Step[]): unknown[] =>
-    runOf(steps).metrics.outages.map(({ kind, startNs, endNs }) => [kind, startNs / ms, endNs / ms]);
+    runOf(steps).metrics.outages.map(({ startNs, endNs }) => [startNs / ms, endNs / ms]);
+  const inPause = (...steps: Step[]): unknown[] =>
+    outages(...steady(0, 1000), ...steps, ...steady(5000, 6000));
 
-  it('starts with the first attempt, so an idle workload has none', () => {
-    expect(outages(...steady(0, 1000), ...steady(5000, 6000))).toEqual([]);
-    expect(outages(...steady(0, 1000), ...call(3000, 4000, Status.unknown), ...steady(5000, 6000))).toEqual([
-      ['temporary', 3000, 5005],
-    ]);
+  it('lasts only while the workload tries', () => {
+    expect(inPause()).toEqual([]);
+    expect(inPause(...call(1000, 1005, Status.fail))).toEqual([]);
+    expect(inPause(...call(3000, 4000, Status.unknown))).toEqual([[3000, 4000]]);
   });
 
-  it('of writes is not ended by a read, but by any other request', () => {
-    const around = (method: string): unknown[] =>
-      outages(
-        ...steady(0, 1000),
-        ...call(1000, 1900, Status.fail),
-        ...call(1900, 2000, Status.ok, `{"kind":"${method}"}`),
-        ...steady(3000, 4000),
-      );
-    expect(around('range')).toEqual([['temporary', 1000, 3005]]);
-    expect(around('txn')).toEqual([['temporary', 1000, 2000]]);
+  it('consists of errors, and not of rejections', () => {
+    const twice = (status: number, response: object): unknown[] =>
+      inPause(...[2000, 3000].flatMap((atMs) => call(atMs, atMs + 5, status, JSON.stringify(response))));
+    expect(twice(Status.ok, { isError: true })).toEqual([[2000, 3005]]);
+    expect(twice(Status.ok, { description: '{"isError":true}' })).toEqual([]);
+    expect(twice(Status.fail, {})).toEqual([[2000, 3005]]);
+    expect(twice(Status.fail, { isError: false })).toEqual([]);
+  });
+
+  it('is a slow operation, unless one was as slow before the faults', () => {
+    const slow = [...isolate(2500), ...call(3000, 4000)];
+    expect(inPause(...slow)).toEqual([[3000, 4000]]);
+    expect(inPause(...call(1000, 2000), ...slow)).toEqual([]);
+  });
+
+  it('is not a blocking read that later operations have overtaken', () => {
+    expect(inPause(...isolate(100), ...call(510, 4000))).toEqual([]);
   });
 
   it('is not an operation that the workload abandons when it stops', () => {
-    const pending = call(5900, 0).slice(0, 1);
+    const steps = [...steady(0, 6000), ...call(5990, 0).slice(0, 1), leads(9000, 1, 2)];
     const { options } = headOf({ virtualMs: 6000 });
-    expect(runOf([...steady(0, 6000), ...pending], { options }).metrics.outages).toEqual([]);
-    expect(runOf([...steady(0, 6000), ...pending]).metrics.outages).toMatchObject([{ kind: 'final' }]);
+    expect(runOf(steps, { options }).metrics.outages).toEqual([]);
+    expect(runOf(steps).metrics.outages).toMatchObject([{ isFinal: true }]);
   });
 
-  it('before the first success is the startup, unless faults prolong it', () => {
-    const late = [...call(0, 4000, Status.unknown), ...steady(4000, 5000), ...call(5000, 7000, Status.fail)];
-    expect(outages(...late)).toEqual([
-      ['startup', 0, 4005],
-      ['final', 5000, 7000],
-    ]);
-    expect(outages(...late, ...isolate(100))[0]).toEqual(['temporary', 0, 4005]);
+  it('is not the startup, unless a fault prolongs it or it never ends', () => {
+    const late = call(0, 4000, Status.unknown);
+    expect(outages(...late, ...steady(4000, 5000))).toEqual([]);
+    expect(outages(...late, ...steady(4000, 5000), ...isolate(100))).toEqual([[100, 4000]]);
+    expect(outages(...late)).toEqual([[0, 4000]]);
   });
 });
 
@@ -211,7 +216,7 @@ describe('the summary', () => {
   it('counts operations, outages and elections', () => {
     const model = failover();
     expect(describeResponse(model, chaptersOf(model)).slice(0, 2)).toEqual([
-      '157 of 157 operations succeeded.',
+      '157 of 157 operations were served.',
       'There was one outage, of 1.2 s.',
     ]);
     expect(faultCounts(model)).toEqual([['partition', 1]]);
@@ -228,7 +233,7 @@ describe('the summary', () => {
   it('of a recorded history claims nothing about outages', () => {
     const lanes = threeMembers.map((lane) => (lane.id === 0 ? lane : { ...lane, kind: 'client' as const }));
     const model = runOf([...steady(0, 3000), ...call(3000, 4200), ...steady(4200, 9000)], { lanes });
-    expect(describeResponse(model, chaptersOf(model))).toEqual(['157 of 157 operations succeeded.']);
+    expect(describeResponse(model, chaptersOf(model))).toEqual(['157 of 157 operations were served.']);
   });
 
   it('measures the messages of a run without operations', () => {

@@ -153,6 +153,7 @@ export const suites = {
     tests: below('test', 'runtimes/go/ faults/every_runtime etcd/fault_replay cli/init/boot'),
     inputs: [...usual, 'go'],
   },
+  idioms: { cpuMinutes: 4, tests: below('test', 'idioms/ trace/availability'), inputs: ['node', 'go'] },
 
   // Suites that use the packed package.
   fleet: {

@@ -126,6 +126,8 @@ function drawOperation(frame: Frame, row: Row, operation: Operation, nextNs: num
     else
       context.fillStyle =
         key === 'rejected' ? alpha(color, 0.16) : key === 'get' ? alpha(color, 0.55) : color;
+    // On a thin bar, red is hard to tell from the clients' colour.
+    if (key === 'unserved' && width < thinWidth) context.fillRect(seen.x - 2, row.center - 2, width + 4, 4);
     // Rounded corners are expensive, and invisible on a thin bar.
     if (width < thinWidth) context.fillRect(seen.x, y, width, height);
     else {

@@ -1,6 +1,13 @@
 /** `redis()` on the real Valkey. The examples and the compatibility table test it with real client libraries. */
 import { describe, expect, it } from 'vitest';
-import { none, processes, redis, type RedisOptions, type RedisState } from '../../../sim/api/library.ts';
+import {
+  nodeWorkload,
+  none,
+  processes,
+  redis,
+  type RedisOptions,
+  type RedisState,
+} from '../../../sim/api/library.ts';
 import { UsageError } from '../../../sim/base/input.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { RunState, Scenario } from '../../../sim/run/scenario/scenario.ts';
@@ -8,7 +15,8 @@ import { roleNames } from '../../../sim/trace/kinds.ts';
 import { eventsOfKind } from '../../../sim/trace/trace.ts';
 import { canUseEngine } from '../../engines.ts';
 import { explain, outline } from '../../explain/support.ts';
-import { scenarioOf, simulated } from '../../runtimes/node/project.ts';
+import { project, scenarioOf, simulated } from '../../runtimes/node/project.ts';
+import { expectOutageOfPause, pausedStore } from '../../trace/known_outage.ts';
 
 /** `connect(host, port)` returns a function that sends one command, and resolves to the next bytes received. */
 const client = String.raw`const { setTimeout: sleep } = require('timers/promises'), { once } = require('events');
@@ -52,6 +60,20 @@ function simulate<Result>(
 }
 
 describe.runIf(canUseEngine('valkey'))('redis()', () => {
+  it('has one outage while it is paused', () => {
+    const folder = project({
+      'clients.cjs': `${client}module.exports = async (client) => {
+        const send = connect('store');
+        for (; !client.over; await client.sleep(100))
+          await client.operation('incr', () => send('INCR', 'n'), { timeoutMs: 5000 });
+      };`,
+    });
+    const workload = nodeWorkload(`${folder}/clients.cjs`);
+    expectOutageOfPause(
+      simulated({}, { ...pausedStore, machines: { store: redis() }, workload }).info.summary,
+    );
+  });
+
   it('runs scripts, expires keys and blocks on the virtual clock, and traces the commands', () => {
     const body = `const send = connect('cache');
       console.log(await send('EVAL', "return redis.call('INCRBY', KEYS[1], cjson.decode('[7]')[1])", 1, 'n'));

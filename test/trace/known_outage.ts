@@ -1,0 +1,25 @@
+import { expect } from 'vitest';
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
+import type { RunSummary } from '../../sim/trace/run_info.ts';
+import type { Script } from '../../sim/world/script.ts';
+
+/** The fields of a scenario in which the machine `store` is paused once, for two seconds. */
+export const pausedStore = {
+  *nemesis(nemesis: Nemesis): Script {
+    yield* nemesis.sleep(2500);
+    nemesis.pause(nemesis.machines('store')[0] as number);
+    yield* nemesis.sleep(2000);
+    nemesis.resume(nemesis.machines('store')[0] as number);
+  },
+  clients: 1,
+  durationMs: 5500,
+  recoveryMs: 0,
+};
+
+/** Asserts the outage of `pausedStore`. A client that sleeps for 100 ms can miss that much at each end. */
+export function expectOutageOfPause({ service }: RunSummary): void {
+  expect(service?.outages).toBe(1);
+  expect(service?.longestOutageNs).toBeGreaterThan(1.8e9);
+  expect(service?.longestOutageNs).toBeLessThan(2.1e9);
+  expect(service?.medianLatencyNs).toBeLessThan(20e6);
+}
