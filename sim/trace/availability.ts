@@ -109,7 +109,7 @@ export function measureAvailability(
 const latenciesOf = (attempts: readonly Attempt[]): Float64Array =>
   new Float64Array(attempts.map(({ startNs, endNs }) => endNs - startNs));
 
-const median = (values: Float64Array): number => values.toSorted()[values.length >> 1] ?? 0;
+const median = (values: Float64Array): number => values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 
 function seriesOf(returned: readonly Attempt[]): OperationSeries {
   const served = returned.filter(({ result }) => result === 'served');

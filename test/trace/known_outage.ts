@@ -16,10 +16,13 @@ export const pausedStore = {
   recoveryMs: 0,
 };
 
-/** Asserts the outage of `pausedStore`. A client that sleeps for 100 ms can miss that much at each end. */
+/**
+ * Asserts the outage of `pausedStore`. The client may sleep for 100 ms at each end, and an attempt that starts
+ * in the last 200 ms is served.
+ */
 export function expectOutageOfPause({ service }: RunSummary): void {
   expect(service?.outages).toBe(1);
-  expect(service?.longestOutageNs).toBeGreaterThan(1.8e9);
+  expect(service?.longestOutageNs).toBeGreaterThan(1.6e9);
   expect(service?.longestOutageNs).toBeLessThan(2.1e9);
   expect(service?.medianLatencyNs).toBeLessThan(20e6);
 }
