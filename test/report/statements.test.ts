@@ -124,18 +124,14 @@ function checkChapters(model: RunModel): void {
   );
   for (const event of eventsAs('election'))
     expect(trace.arg(event, argument('role', 'role'))).toBe(roleNames.indexOf('leader'));
-  const succeeded = Array.from({ length: operations.length }, (_, row) => operations.at(row)).filter(
-    ({ status }) => status === 0,
+  const { lanes, summary } = model.info;
+  const served = Array.from({ length: operations.length }, (_, row) => operations.at(row)).filter(
+    ({ isServed, lane }) => isServed && (metrics.subject === 'calls' || lanes[lane]?.kind === 'client'),
   );
-  expect(metrics.okNs).toHaveLength(
-    operations.length > 0 ? succeeded.length : model.info.summary.messages.delivered,
-  );
-  for (const { startNs, endNs, of } of metrics.outages) {
-    const inside = succeeded.filter((each) => each.endNs > startNs && each.endNs < endNs);
-    expect(
-      inside.filter(({ label }) => of === 'operations' || /^(?:put|swap|delete|txn)/.test(label)),
-    ).toEqual([]);
-  }
+  expect(metrics.servedNs).toHaveLength(operations.length > 0 ? served.length : summary.messages.delivered);
+  expect([metrics.service, metrics.calls]).toEqual([summary.service, summary.calls]);
+  for (const { startNs, endNs } of metrics.outages)
+    expect(served.filter((each) => each.endNs > startNs && each.endNs < endNs)).toEqual([]);
 }
 
 const gossip = callback(({ number, send, after }) => {

@@ -5,7 +5,7 @@ import type { Client } from '../../sim/run/workload/clients.ts';
 import { isServedReturn } from '../../sim/trace/availability.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { api } from '../idioms/support.ts';
+import { api } from '../bugs/idioms/support.ts';
 import { isThorough } from '../runs.ts';
 import { hasGo } from '../runtimes/go/support.ts';
 import { simulated } from '../runtimes/node/project.ts';

@@ -153,7 +153,11 @@ export const suites = {
     tests: below('test', 'runtimes/go/ faults/every_runtime etcd/fault_replay cli/init/boot'),
     inputs: [...usual, 'go'],
   },
-  idioms: { cpuMinutes: 4, tests: below('test', 'idioms/ trace/availability'), inputs: ['node', 'go'] },
+  idioms: {
+    cpuMinutes: 4,
+    tests: below('test', 'bugs/idioms trace/availability'),
+    inputs: ['node', 'go', 'test/bugs/idioms/'],
+  },
 
   // Suites that use the packed package.
   fleet: {

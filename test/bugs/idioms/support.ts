@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { go, node, type NodeOptions } from '../../sim/api/library.ts';
+import { go, node, type NodeOptions } from '../../../sim/api/library.ts';
 
 export const testdata = (name: string): string => fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
 

@@ -10,11 +10,11 @@ import type { Client } from '../../sim/run/workload/clients.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { isThorough, sample } from '../runs.ts';
 import { hasGo } from '../runtimes/go/support.ts';
-import { api, testdata } from './support.ts';
+import { api, testdata } from './idioms/support.ts';
 
 interface Bug {
   readonly name: string;
-  /** The program in testdata. */
+  /** The program in idioms/testdata. */
   readonly program: string;
   /** The properties of which one must be the first violation. */
   readonly violates: readonly string[];
