@@ -27,7 +27,7 @@ interface Bug {
 const unserved = ['workload/serves-again'];
 const unanswered = [...unserved, 'workload/progress', 'http/no-hang'];
 const crashed = ['process/no-failure'];
-const down = [...crashed, 'process/stays-up', 'service/ready'];
+const down = [...crashed, 'process/keeps-running', 'service/ready'];
 
 const kill = (machine: string, downMs: number) =>
   function* (nemesis: Nemesis): Script {

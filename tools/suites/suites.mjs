@@ -154,7 +154,7 @@ export const suites = {
     inputs: [...usual, 'go'],
   },
   idioms: {
-    cpuMinutes: 4,
+    cpuMinutes: 3,
     tests: below('test', 'bugs/idioms trace/availability'),
     inputs: ['node', 'go', 'test/bugs/idioms/'],
   },
