@@ -3,7 +3,8 @@
  *
  *     Invoice { id: 7n, at: 2024-01-01T00:00:00.000Z, note: `it's "paid"`, lines: [Array] }
  *
- * Class names are dropped. What JSON cannot express, such as a date or a bigint, becomes a string.
+ * Class names are dropped. What JSON cannot express, such as a date or a bigint, becomes a string. So does a
+ * number that a double would round, such as a 64-bit id.
  */
 
 const quoted = /\s*("(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\\n]|\\.)*`)/y;
@@ -19,16 +20,48 @@ const constants = new Map<string, unknown>(
   Object.entries({ true: true, false: false, null: null, undefined }),
 );
 const escapes: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
+/** A double holds any 15 digits, unless the exponent is out of its range. */
+const mayRound = /[\d.]{16}|\de[+-]?\d{3}/i;
 const depthMax = 64;
 const invalid = Symbol('invalid');
 
 /** Parses the value at the start of `text` and ignores what follows. Returns undefined if there is none. */
-export function parseLiteral(text: string): unknown {
+export function parseLiteral(text: string, parseJson = parseExactJson): unknown {
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch {
     return parseInspected(text);
   }
+}
+
+/** Like `JSON.parse`, but a number that it would round becomes a string. Throws SyntaxError. */
+export function parseExactJson(text: string): unknown {
+  const parsed: unknown = JSON.parse(text);
+  if (!mayRound.test(text)) return parsed;
+  // On Node 20, a reviver cannot see a number's source text.
+  return JSON.parse(
+    text.replaceAll(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi, (token) =>
+      token.startsWith('"') || fitsDouble(token) ? token : `"${token}"`,
+    ),
+  );
+}
+
+/** Like `JSON.stringify`, but a bigint becomes a string. */
+export function toExactJson(data: unknown): string {
+  try {
+    return JSON.stringify(data);
+  } catch {
+    // A replacer is slow, and few values need it.
+    return JSON.stringify(data, (_, value: unknown) => (typeof value === 'bigint' ? String(value) : value));
+  }
+}
+
+/** No integer beyond 2^53 counts as fitting, so that neighbouring ids have the same type. */
+function fitsDouble(numeral: string): boolean {
+  if (!mayRound.test(numeral)) return true;
+  if (/^-?\d+$/.test(numeral)) return Number.isSafeInteger(Number(numeral));
+  const digitsOf = (text: string) => /[1-9](?:\d*[1-9])?/.exec(text.replaceAll(/e.*|\D/gi, ''))?.[0];
+  return digitsOf(String(Number(numeral))) === digitsOf(numeral);
 }
 
 function parseInspected(text: string): unknown {
@@ -84,7 +117,7 @@ function parseInspected(text: string): unknown {
 function scalarOf(word: string): unknown {
   if (constants.has(word)) return constants.get(word);
   if (/^-?\d+n$/.test(word)) return word.slice(0, -1);
-  return /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(word) ? Number(word) : word;
+  return /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(word) && fitsDouble(word) ? Number(word) : word;
 }
 
 function unquote(literal: string): string {

@@ -63,7 +63,8 @@ const bracesTriedMax = 4;
 export function parseLogLine(text: string, json: string | undefined, following: () => string[]): LogEntry {
   const own = withoutPrefixes(text);
   const rest = (): string[] => following().map(withoutColours);
-  const found = json === undefined ? findFields(own, rest) : asFields(parseLiteral(json));
+  // The numbers in `json` were doubles to begin with.
+  const found = json === undefined ? findFields(own, rest) : asFields(parseLiteral(json, JSON.parse));
   // Nest nests a logged object under `message`, and winston's logstash format under `@fields`.
   const fields = { ...found, ...asFields(found['@fields']), ...asFields(found['message']) };
   const inner = messageKeys

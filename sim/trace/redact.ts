@@ -22,6 +22,7 @@ import { KnownSecrets, secretLengthMin } from './known_secrets.ts';
 import type { RunInfo } from './run_info.ts';
 import { replaceLiterals } from './sql_literals.ts';
 import { Trace } from './trace.ts';
+import { parseExactJson } from './literals.ts';
 
 const placeholder = '[redacted]';
 const keyNames =
@@ -313,7 +314,7 @@ function parseJson(text: string): unknown {
   // A failed parse is slow, and many log lines start with a bracket.
   if (!/^(?:\{\s*"|\[\s*["[{])/.test(text)) return undefined;
   try {
-    return JSON.parse(text);
+    return parseExactJson(text);
   } catch {
     return undefined;
   }

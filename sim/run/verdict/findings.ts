@@ -9,6 +9,7 @@ import { locate } from '../world/location.ts';
 import type { LogRecord, Logs } from '../world/logs.ts';
 import { discardPromise } from '../machines/process.ts';
 import { type Finding } from '../scenario/service.ts';
+import { toExactJson } from '../../trace/literals.ts';
 
 /** A violation without its property and time. */
 export interface Failure extends StructuredMessage, ViolationContext {}
@@ -46,7 +47,7 @@ export function unique(items: readonly unknown[], field?: string): void {
       throw new Error(
         "unique() was given whole log records, which all differ: name a field, as in unique(records, 'id')",
       );
-    const key = JSON.stringify(value);
+    const key = toExactJson(value);
     if (seen.has(key)) {
       const finding = msg('scenario/duplicate', '{field} {value} occurred twice', {
         field: field ?? 'value',
@@ -196,7 +197,7 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
  * evidence would mislead.
  */
 function duplicatesAmong(values: readonly unknown[], logs: Logs): LogRecord[] {
-  const keys = values.map((value) => JSON.stringify(value));
+  const keys = values.map((value) => toExactJson(value));
   const seen = new Set<string>();
   const second = keys.findIndex((key) => seen.size === seen.add(key).size);
   const first = keys.indexOf(keys[second] ?? '');
@@ -205,7 +206,7 @@ function duplicatesAmong(values: readonly unknown[], logs: Logs): LogRecord[] {
     .map(({ topic }) => logs.find(topic))
     .filter((records) =>
       Object.keys(records[0] ?? {}).some((field) =>
-        records.every((record, at) => JSON.stringify(record[field]) === keys[at]),
+        records.every((record, at) => toExactJson(record[field]) === keys[at]),
       ),
     )
     .map((records) => [records[first], records[second]] as LogRecord[]);

@@ -41,6 +41,7 @@ import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
 import type { Recorder } from './recorder.ts';
 import { isLiveness } from './snapshot.ts';
+import { toExactJson } from '../../trace/literals.ts';
 
 /** The scheduler's event kinds. A service with its own fast path numbers its kinds from `ownEvents`. */
 export const WorldEvent = {
@@ -479,7 +480,7 @@ export class World implements Topology {
    * @internal
    */
   addClientLog(client: number, topic: string, data?: object, cause = -1): void {
-    const json = JSON.stringify(data ?? null);
+    const json = toExactJson(data ?? null);
     this.clientLogCount++;
     this.logs.add({
       machine: `c${client}`,

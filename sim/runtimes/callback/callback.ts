@@ -27,6 +27,7 @@ import type { MachineView } from '../../trace/machine_view.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { type Files, filesOf } from './files.ts';
 import { StormGuard } from './storm_guard.ts';
+import { toExactJson } from '../../trace/literals.ts';
 
 /**
  * The event handlers that a program returns when its machine boots. They last until the machine stops.
@@ -257,7 +258,7 @@ function callbackRuntime<Running extends Program>(
         },
         log: (text, fields) => {
           host.checkRunning();
-          const json = fields && JSON.stringify(fields);
+          const json = fields && toExactJson(fields);
           host.log(json === undefined ? text : `${text} ${json}`, { fields: json });
         },
         show(given) {
