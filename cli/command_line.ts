@@ -6,7 +6,7 @@ import { CommanderError } from 'commander';
 import { printError, printOut } from '../core/host/printing.ts';
 import { version } from '../core/version.ts';
 import { exitCodes } from '../sim/report/exit_codes.ts';
-import { describeInputError } from '../sim/files/errors.ts';
+import { describeInputError, isHostFailure } from '../sim/files/errors.ts';
 import { UsageError } from '../sim/base/usage_error.ts';
 import { CliCommand, type ExitCode } from './shared/command.ts';
 
@@ -198,7 +198,7 @@ export function runLoaded(
     .showHelpAfterError('`detcd --help` lists the commands.')
     .addHelpText(
       'after',
-      '\nExit codes: 0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE\n\nTry: detcd run leader-failover',
+      '\nExit codes: 0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE, 4 internal error\n\nTry: detcd run leader-failover',
     );
   for (const [heading, entries] of Object.entries(groups))
     for (const { name, summary } of entries) {
@@ -217,19 +217,25 @@ export function runLoaded(
   }
 }
 
-/**
- * Prints a usage error without its stack and returns the exit code. Rethrows any other error, which is a bug
- * in detcd.
- */
-function reportError(error: unknown): number {
+/** Prints an error, without its stack unless DETCD_STACK is set. Returns the exit code. */
+export function reportError(thrown: unknown): number {
   // Commander has printed the error or the help already.
-  if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.passed : exitCodes.usage;
-  if (!(error instanceof Error)) throw error;
+  if (thrown instanceof CommanderError) return thrown.exitCode === 0 ? exitCodes.passed : exitCodes.usage;
+  const error = thrown instanceof Error ? thrown : new Error(String(thrown));
   // Also check the error's name: a scenario file may import another copy of detcd, whose UsageError fails
   // `instanceof`.
-  const message =
-    error instanceof UsageError || error.name === 'UsageError' ? error.message : describeInputError(error);
-  if (message === null) throw error;
-  printError(`${message}\n`);
-  return exitCodes.usage;
+  const isDescribed = error instanceof UsageError || error.name === 'UsageError';
+  const isOfHost = isDescribed ? isHostFailure(error.cause) : 'syscall' in error;
+  const message = isDescribed ? error.message : isOfHost ? null : describeInputError(error);
+  printError(`${message ?? describeInternalError(error)}\n`);
+  return message === null || isOfHost ? exitCodes.internal : exitCodes.usage;
+}
+
+function describeInternalError(error: Error): string {
+  if (process.env['DETCD_STACK'] !== undefined) return error.stack ?? error.message;
+  const advice =
+    'syscall' in error
+      ? 'Check that the output and the temporary directory (TMPDIR) are writable and have space.'
+      : 'Set DETCD_STACK=1 for the stack trace.';
+  return `internal error: ${error.message}\nThis says nothing about the program under test. ${advice}`;
 }

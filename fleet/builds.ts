@@ -226,9 +226,8 @@ export class UnpackedBuild {
           process.execPath,
           [bin, ...args, ...listFlag, '--jobs=1', '--json', '--out', out],
           { cwd, env, signal },
-          // Accept the exit codes for failed (1) and inconclusive (3). A batch has only some of a scenario's
-          // seeds, so it may be inconclusive by itself.
-          [1, 3],
+          // A command that has printed its report has results, whatever their outcome.
+          [1, 2, 3, 4],
         ),
       );
     } finally {

@@ -28,6 +28,8 @@ import {
   runOptions,
   UsageError,
   withAllTests,
+  formatVerdict,
+  styleFor,
 } from '../cli/internal.ts';
 import { ownFolder, BuildWorkspace } from './builds.ts';
 import { Database } from './database.ts';
@@ -81,7 +83,9 @@ export function defineFleet(command: CliCommand): void {
     .option('--fleet <NAME>', "the fleet's name in that database (default: DETCD_FLEET, else main)")
     .json()
     .withSubcommands()
-    .exitCodes('0 done; 1 from report: a failure is open; 2 a usage or database error');
+    .exitCodes(
+      '0 done; 1 from report: a failure is open; 2 a usage or database error; 3 from report: the newest campaign is incomplete or checked nothing',
+    );
   const add = (usage: string, description: string, handler: Handler): CliCommand => {
     const subcommand = command.command(usage).description(description);
     return subcommand.runs(() => runSession(handler, subcommand.args, subcommand.optsWithGlobals()));
@@ -264,14 +268,17 @@ async function showReport(session: Session): Promise<number | void> {
   if (out !== undefined) await writeReport(db, report, out);
   const share = (counts: object): string =>
     `${Object.values(counts).filter((count) => count > 0).length} of ${Object.keys(counts).length}`;
+  const open = report.failures.filter(({ closedBy }) => closedBy === null).length;
+  const summary = `${plural(open, 'open failure')}${open === 0 && report.outcome !== 'passed' ? ', but the newest campaign is incomplete or checked nothing' : ''}`;
   const lines = [
     ...statusLines(report),
     `  reached: ${share(report.goals)} goals, ${share(report.failpoints)} armed failpoints`,
     ...report.failures.flatMap((failure) => ['', ...failureLines(failure)]),
+    formatVerdict(report.outcome, summary, styleFor(process.stdout)),
     ...(out === undefined ? [] : ['', `dashboard: serve ${out}, and open ${dashboardPath}`]),
   ];
   print(flags.json === true ? JSON.stringify(report) : lines.join('\n'));
-  return report.failures.some(({ closedBy }) => closedBy === null) ? exitCodes.failed : exitCodes.passed;
+  return exitCodes[report.outcome];
 }
 
 async function stopCampaign(session: Session): Promise<void> {

@@ -17,7 +17,7 @@ import { DataLock, failureReason, UsageError } from '../cli/internal.ts';
 export type Sql = <Row = never>(text: string, ...values: unknown[]) => Promise<Row[]>;
 
 /** The version of the table and job formats. */
-const format = 4;
+const format = 5;
 const postgresMin = 13;
 export const queueName = 'jobs';
 
@@ -30,7 +30,7 @@ const tables = `
   create table fleet.ranges (
     id serial primary key, campaign int not null references fleet.campaigns, scenario text not null,
     first_seed bigint not null, next_seed bigint not null, end_seed bigint, turn float8 not null default 0,
-    done bigint not null default 0, failed bigint not null default 0, wall_ms bigint not null default 0);
+    done bigint not null default 0, failed bigint not null default 0, wall_ms bigint not null default 0, verdict text);
   create index on fleet.ranges (campaign);
   create index on fleet.ranges (scenario);
   create index on fleet.ranges (campaign) where end_seed is null or next_seed < end_seed;
@@ -39,13 +39,11 @@ const tables = `
     ended timestamptz not null default now(), machine text not null, seeds int not null, wall_ms int not null, goals jsonb, failpoints jsonb);
   create index on fleet.batches (ended);
   create table fleet.failures (
-    id serial primary key, package text not null, signature text not null, message text not null, entry text,
+    id serial primary key, package text not null, signature text not null, message text not null, entry text, outcome text not null default 'failed',
     range int not null references fleet.ranges, seed bigint not null, seeds bigint not null, last_seen timestamptz not null default now(),
     last_build int not null, first_bad int, closed_by int, shrunk jsonb not null default '[]', trace bytea);
   create unique index on fleet.failures (package, md5(signature)) where closed_by is null;
   create table fleet.sightings (failure int references fleet.failures, range int references fleet.ranges, seeds bigint not null, primary key (failure, range));
-  create table fleet.known_failures (range int references fleet.ranges, entry text not null, seeds bigint not null);
-  create unique index on fleet.known_failures (range, md5(entry));
   create table fleet.format as select ${format} as format;`;
 
 /** A possibly transient database error. Workers retry after it. */

@@ -16,8 +16,11 @@ import {
   formatEntry,
   formatViolation,
   type KnownFailuresFile,
-  sumKnownFailures,
   type SwarmResult,
+  type RunResult,
+  sumNotes,
+  type TestVerdict,
+  verdictOf,
 } from '../cli/internal.ts';
 import type { Build } from './builds.ts';
 import { closeFixed, lockFailures } from './closing.ts';
@@ -319,10 +322,8 @@ export async function seedRangeOf(sql: Sql, id: number): Promise<SeedRange> {
   return range as SeedRange;
 }
 
-export type Result = Pick<
-  SwarmResult,
-  'seed' | 'passed' | 'digest' | 'wallMs' | 'reached' | 'missed' | 'failpoints' | 'knownFailures' | 'failures'
->;
+export type Result = Omit<RunResult, 'scenario'> &
+  Pick<SwarmResult, 'digest' | 'wallMs' | 'reached' | 'missed' | 'failpoints' | 'failures'>;
 
 /** Replaces NUL characters and lone surrogates, which Postgres rejects in text. */
 export const storable = (text: string): string => text.replace(/[\0\p{Surrogate}]/gu, '\ufffd');
@@ -367,16 +368,39 @@ export async function record(
     JSON.stringify(Object.fromEntries(failpoints)),
     results.filter(({ passed }) => !passed).length,
   );
-  for (const { entry, runs } of sumKnownFailures(results))
-    await sql(
-      `insert into fleet.known_failures as k values ($1, $2, $3) on conflict (range, md5(entry)) do update set seeds = k.seeds + $3`,
-      range.id,
-      JSON.stringify(entry),
-      runs,
-    );
+  if (range.mutants === null) await recordVerdict(sql, range, results);
   await closeFixed(
     sql,
     older.map(({ id }) => id),
+  );
+}
+
+/** A continuous campaign keeps only its most frequent notes. */
+const notesMax = 200;
+
+/**
+ * Adds a batch to the notes of its range, whose row the caller has locked. A batch has only some of the
+ * seeds, so a property stays inconclusive only while it is so in every batch.
+ */
+async function recordVerdict(
+  sql: Sql,
+  { id, scenario }: SeedRange,
+  results: readonly Result[],
+): Promise<void> {
+  const batch = verdictOf(
+    results.map((result) => ({ ...result, scenario })),
+    'test',
+  );
+  const [row] = await sql<{ verdict: string | null }>('select verdict from fleet.ranges where id = $1', id);
+  const all = [...(row?.verdict ? [JSON.parse(row.verdict) as Omit<TestVerdict, 'outcome'>] : []), batch];
+  const reasons = batch.reasons.filter(
+    (reason) => reason.id !== undefined && all[0]?.reasons.some((earlier) => earlier.id === reason.id),
+  );
+  const sum = sumNotes(all);
+  await sql(
+    'update fleet.ranges set verdict = $2 where id = $1',
+    id,
+    JSON.stringify({ ...sum, notes: sum.notes.slice(0, notesMax), reasons }),
   );
 }
 
@@ -392,6 +416,7 @@ async function recordFailure(
 ): Promise<void> {
   const {
     seed,
+    outcome = 'failed',
     failures: [failure = { signature: '', id: '', message: '', pattern: undefined }],
   } = failed[0] as Result;
   const cause = [range.package, storable(failure.signature), range.build, failed.length];
@@ -409,12 +434,13 @@ async function recordFailure(
   );
   if (known !== undefined) return void (await countSighting(known.id));
   const [{ id } = { id: 0 }] = await sql<{ id: number }>(
-    'insert into fleet.failures (package, signature, last_build, seeds, message, range, seed, entry) values ($1, $2, $3, $4, $5, $6, $7, $8) returning id',
+    'insert into fleet.failures (package, signature, last_build, seeds, message, range, seed, entry, outcome) values ($1, $2, $3, $4, $5, $6, $7, $8, $9) returning id',
     ...cause,
     storable(formatViolation(failure)),
     range.id,
     Number(seed),
     failure.pattern === undefined ? null : formatEntry(failure.pattern),
+    outcome,
   );
   await countSighting(id);
   await enqueueTasks(db, sql, { kind: 'investigate', failure: id });

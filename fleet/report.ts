@@ -11,7 +11,6 @@ import {
   failureReason,
   type FleetFailure,
   type FleetReport,
-  formatKnownCounts,
   grouped,
   headersOf,
   plural,
@@ -20,6 +19,11 @@ import {
   shellQuote,
   UsageError,
   viewerFolder,
+  describeReason,
+  noteLines,
+  outcomeOf,
+  sumNotes,
+  type TestVerdict,
 } from '../cli/internal.ts';
 import { absencesOf } from './closing.ts';
 import type { Database, Sql } from './database.ts';
@@ -37,7 +41,7 @@ export async function failuresOf(sql: Sql, only: number | null = null): Promise<
       list: string | null;
     }
   >(
-    `select f.id, message, entry, f.seeds, shrunk, scenario, seed, flags, known_failures ->> 'path' as list,
+    `select f.id, message, outcome, entry, f.seeds, shrunk, scenario, seed, flags, known_failures ->> 'path' as list,
        case when trace is not null then 'failures/' || f.id || '.detcd' end as trace,
        ${nameOf('build')} as build, ${nameOf('first_bad')} as "firstBad", ${nameOf('closed_by')} as "closedBy"
      from fleet.failures f join fleet.ranges s on s.id = range join fleet.campaigns c on c.id = campaign
@@ -72,23 +76,35 @@ export function reportOf(db: Database): Promise<FleetReport> {
         group by key order by key`);
       return Object.fromEntries(rows.map(({ key, sum }) => [key, sum]));
     };
+    const campaignRows = await sql<CampaignRow & { verdicts: string[] }>(`
+        select c.id, name as build, last_error as "lastError", mutants is not null as "isMutants", coalesce(jsonb_array_length(mutants), seeds) as seeds, done, failed,
+          case when done = coalesce(jsonb_array_length(mutants), seeds) then 'done' when stopped then 'stopped' else 'running' end as state,
+          (select coalesce(json_agg(verdict order by id), '[]') from fleet.ranges where campaign = c.id and verdict is not null) as verdicts
+        from fleet.campaigns c join fleet.builds b on b.id = build,
+          lateral (select sum(done)::bigint as done, sum(failed)::bigint as failed from fleet.ranges where campaign = c.id) s
+        order by seeds is null and not stopped desc, c.id desc limit ${limits.campaigns}`);
+    const campaigns = campaignRows.map(({ verdicts, ...row }): CampaignRow => {
+      const ranges = verdicts.map((json) => JSON.parse(json) as Omit<TestVerdict, 'outcome'>);
+      return { ...row, ...sumNotes(ranges), reasons: ranges.flatMap(({ reasons }) => reasons) };
+    });
+    const failures = await failuresOf(sql);
+    // An older campaign counts only through its open failures, because nothing could ever complete it.
+    const [newest] = campaigns.toSorted((a, b) => b.id - a.id);
+    const isComplete = newest !== undefined && newest.done >= (newest.seeds ?? 1);
     return {
       kind: 'detcd fleet',
+      outcome: outcomeOf([
+        ...failures.filter(({ closedBy }) => closedBy === null),
+        ...(isComplete ? newest.reasons : [{ outcome: 'inconclusive' } as const]),
+      ]),
       name: db.name,
       at: new Date().toISOString(),
       jobs: await countJobs(sql),
       machines: await sql<FleetReport['machines'][number]>(`
         select machine as name, (sum(seeds) * 3600 / extract(epoch from max(ended) - min(ended - wall_ms * interval '1 ms')))::bigint as "seedsPerHour"
         from fleet.batches where ended > now() - interval '1 hour' group by machine order by machine`),
-      campaigns: await sql<CampaignRow>(`
-        select c.id, name as build, last_error as "lastError", mutants is not null as "isMutants", coalesce(jsonb_array_length(mutants), seeds) as seeds, done, failed,
-          case when done = coalesce(jsonb_array_length(mutants), seeds) then 'done' when stopped then 'stopped' else 'running' end as state,
-          (select coalesce(json_agg(json_build_object('entry', entry::json, 'runs', runs) order by entry), '[]') from (
-            select entry, sum(k.seeds) as runs from fleet.known_failures k join fleet.ranges r on r.id = range where campaign = c.id group by entry) e) as "knownFailures"
-        from fleet.campaigns c join fleet.builds b on b.id = build,
-          lateral (select sum(done)::bigint as done, sum(failed)::bigint as failed from fleet.ranges where campaign = c.id) s
-        order by seeds is null and not stopped desc, c.id desc limit ${limits.campaigns}`),
-      failures: await failuresOf(sql),
+      campaigns,
+      failures,
       goals: await totals('goals'),
       failpoints: await totals('failpoints'),
     };
@@ -131,11 +147,13 @@ export function statusLines({ name, jobs, machines, campaigns, failures }: Fleet
   const perHour = machines.reduce((sum, { seedsPerHour }) => sum + seedsPerHour, 0);
   return [
     `fleet ${name}: ${plural(jobs.running, 'job')} running, ${grouped(jobs.waiting)} waiting; ${plural(machines.length, 'machine')} at ${grouped(perHour)} seeds an hour; ${plural(failures.filter(({ closedBy }) => closedBy === null).length, 'open failure')}`,
-    ...campaigns.flatMap(({ id, state, done, seeds, failed, isMutants, build, lastError, knownFailures }) => [
-      `  campaign ${id}  ${state.padEnd(7)}  ${grouped(done)}${seeds === null ? '' : ` of ${grouped(seeds)}`} ${isMutants ? 'mutants' : 'seeds'}, ${grouped(failed)} ${isMutants ? 'found' : 'failed'}  ${build}`,
-      ...formatKnownCounts(knownFailures, done).map((line) => `    ${line}`),
-      ...(lastError === null || state === 'done' ? [] : [`    ${lastError}`]),
-    ]),
+    ...campaigns.flatMap(
+      ({ id, state, done, seeds, failed, isMutants, build, lastError, reasons, ...notes }) => [
+        `  campaign ${id}  ${state.padEnd(7)}  ${grouped(done)}${seeds === null ? '' : ` of ${grouped(seeds)}`} ${isMutants ? 'mutants' : 'seeds'}, ${grouped(failed)} ${isMutants ? 'found' : 'failed'}  ${build}`,
+        ...[...noteLines(notes), ...reasons.map(describeReason)].map((line) => `    ${line}`),
+        ...(lastError === null || state === 'done' ? [] : [`    ${lastError}`]),
+      ],
+    ),
   ];
 }
 

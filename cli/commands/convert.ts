@@ -7,7 +7,7 @@ import { jsonLines } from '../../sim/trace/json_lines.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { failureReason } from '../../sim/files/errors.ts';
+import { writeError } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { readRunFile, reportPage, withoutCredentials } from '../../sim/files/run_files.ts';
 import { formatMarkdown } from '../../sim/report/explanation_text.ts';
@@ -95,7 +95,7 @@ function writeChunks(path: string, chunks: Iterable<string | Uint8Array>): void 
     for (const chunk of chunks) writeWhole(file, typeof chunk === 'string' ? Buffer.from(chunk) : chunk);
   } catch (error) {
     if (error instanceof UsageError) throw error;
-    throw new UsageError(`${path}: can't write it: ${failureReason(error)}`);
+    throw writeError(`${path}: can't write it`, error);
   } finally {
     if (file >= 0) closeSync(file);
   }

@@ -1,5 +1,6 @@
 /** `detcd crash-points`: tries each fault at each I/O boundary of one run, and groups the failures. */
 import { join } from 'node:path';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { replayCommand } from '../../sim/report/command_lines.ts';
 import {
@@ -7,14 +8,14 @@ import {
   describeGroupFailure,
   linesShownMax,
   summarizeSearch,
-  verdictOfSearch,
+  gapsOf,
 } from '../../sim/report/crash_point_report.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { Budget, plural, styleFor } from '../../sim/report/format.ts';
-import { formatVerdict } from '../../sim/report/verdict.ts';
+import { verdictLines } from '../../sim/report/verdict.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { type CrashPointFault, crashPointFaults, CrashPointSearch } from '../../sim/search/crash_points.ts';
-import { type CliCommand, print, printJson } from '../shared/command.ts';
+import { type CliCommand, print, printJson, onInterrupt } from '../shared/command.ts';
 import {
   directoryOfRun,
   integer,
@@ -27,8 +28,9 @@ import {
 import { scenarioRequest } from '../shared/run_selection.ts';
 import { withExplainProgress } from '../shared/step_progress.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
-import { redactorOf } from '../../sim/report/redaction.ts';
+import { redactorOf, redactedInfo } from '../../sim/report/redaction.ts';
 import { explained, redacted } from '../../sim/report/explained_run.ts';
+import { verdictOf } from '../../sim/run/verdict/verdict.ts';
 
 interface CrashPointFlags extends RunFlags, OutputFlags {
   readonly faults?: readonly CrashPointFault[];
@@ -69,13 +71,19 @@ function parseFaults(text: string): CrashPointFault[] {
   });
 }
 
-function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
+async function runCrashPoints(scenario: string, flags: CrashPointFlags): Promise<number> {
   const { faults, machines, downMs, maxPoints: pointsMax, out } = flags;
   const request = scenarioRequest(scenario, flags);
   const options = { downMs, pointsMax, ...(faults && { faults }), ...(machines && { machines }) };
   const progress = new Budget(Infinity, 'crash-points', flags.json !== true);
-  const search = new CrashPointSearch(request, options);
-  while (search.advance()) progress.show(`${search.pointsTried} of ${plural(search.points, 'crash point')}`);
+  const stop = { requested: false };
+  const stopListening = onInterrupt(() => (stop.requested = true));
+  const search = new CrashPointSearch(request, options, (file) => redactedInfo(request.scenario, file));
+  while (!stop.requested && search.advance()) {
+    progress.show(`${search.pointsTried} of ${plural(search.points, 'crash point')}`);
+    await yieldToEventLoop(); // oxlint-disable-line no-await-in-loop
+  }
+  if (!stop.requested) stopListening();
   progress.clear();
   const placed = search.failures.map((group, i) => ({
     group,
@@ -91,7 +99,7 @@ function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
   );
   const failures = placed.map(({ group, name, output }, at) => {
     const file =
-      out === false
+      out === false || stop.requested
         ? redacted(request, group.file)
         : withExplainProgress((explaining) =>
             explained(request, group.file, { ...explaining, reproduce: commands[at] ?? null }),
@@ -104,21 +112,21 @@ function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
       files: saveRun(file, output, name, scenario),
     };
   });
-  const verdict = verdictOfSearch(search);
+  const verdict = verdictOf(search.results, 'test', gapsOf(search));
   const { points, runs } = search;
-  const inconclusive = redactorOf(request.scenario)(search.inconclusive);
   if (flags.json === true) {
     const groups = failures.map(({ group, ...rest }) => ({ ...rest, faults: group.faults }));
     printJson({
-      verdict,
+      ...verdict,
+      verdict: verdict.outcome,
       machines: search.machines,
       faults: search.faults,
       points,
       runs,
       failures: groups,
-      inconclusive,
+      inconclusive: verdict.reasons.filter(({ outcome }) => outcome !== 'failed'),
     });
-    return exitCodes[verdict];
+    return exitCodes[verdict.outcome];
   }
   for (const { group, files } of failures) {
     print(describeGroupFailure(group));
@@ -127,7 +135,8 @@ function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
     if (files !== null) lines.push(`replay: ${replayCommand(files.trace, group.file.info, { scenario })}`);
     print(`${lines.map((line) => `  ${line}`).join('\n')}\n`);
   }
-  for (const { id, message } of inconclusive) print(`${id}: ${message}`);
-  print(formatVerdict(verdict, summarizeSearch(search), styleFor(process.stdout)));
-  return exitCodes[verdict];
+  // The summary counts the runs that failed.
+  const reasons = verdict.reasons.filter(({ outcome }) => outcome !== 'failed');
+  print(verdictLines({ ...verdict, reasons }, summarizeSearch(search), styleFor(process.stdout)).join('\n'));
+  return exitCodes[verdict.outcome];
 }

@@ -18,7 +18,7 @@ import { requestOf } from '../shared/run_selection.ts';
 import { plural, seconds, styleFor } from '../../sim/report/format.ts';
 import { importsFor } from '../data_directory/import_directory.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { failureReason } from '../../sim/files/errors.ts';
+import { writeError } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { readRunFile } from '../../sim/files/run_files.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
@@ -209,6 +209,6 @@ export function writeImage(directory: string, image: DiskImage): void {
     for (const { path, bytes } of image.files)
       writeFileSync(join(directory, path), bytes, { mode: fileMode });
   } catch (error) {
-    throw new UsageError(`${directory}: can't write there: ${failureReason(error)}`);
+    throw writeError(`${directory}: can't write there`, error);
   }
 }

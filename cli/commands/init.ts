@@ -10,7 +10,7 @@
 import { existsSync, linkSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { failureReason } from '../../sim/files/errors.ts';
+import { writeError } from '../../sim/files/errors.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { buildGo } from '../../sim/runtimes/go/build.ts';
 import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
@@ -114,7 +114,7 @@ function writeNew(path: string, text: string): void {
     }
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') throw existsAlready(path);
-    throw new UsageError(`${path}: can't write there: ${failureReason(error)}`);
+    throw writeError(`${path}: can't write there`, error);
   } finally {
     rmSync(temporary, { force: true });
   }

@@ -17,7 +17,7 @@ import type { FailedSeed } from '../../sim/pool/local_runner.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { formatElapsed, plural, styleFor } from '../../sim/report/format.ts';
 import { explainFailure } from '../../sim/report/test_failure.ts';
-import { formatVerdict } from '../../sim/report/verdict.ts';
+import { formatVerdict, noteLines } from '../../sim/report/verdict.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { createLab, solutionFile } from '../lab/folder.ts';
 import { childCommand, gradeSubmission, reportStage } from '../lab/grading.ts';
@@ -25,6 +25,7 @@ import { searchStage, type SeedRange, type StageResult } from '../lab/search.ts'
 import { type CliCommand, print } from '../shared/command.ts';
 import { integer, parseDurationMs } from '../shared/flags.ts';
 import { StepProgress } from '../shared/step_progress.ts';
+import { type Outcome, outcomeOf } from '../../sim/trace/outcome.ts';
 
 /** Few enough for a verdict within seconds. `detcd shrink` goes further. */
 const shrinkAttempts = 40;
@@ -43,7 +44,7 @@ export function defineLab(command: CliCommand): void {
   command
     .explain(`A lab in which you write your own Raft (docs/how-to/lab.md). Its stages are ${stageList}.`)
     .withSubcommands()
-    .exitCodes('0 every stage passed, 1 a stage did not, 2 usage error');
+    .exitCodes('0 every stage passed, 1 a stage failed, 2 usage error, 3 a stage is inconclusive');
   command
     .command('init')
     .description('create a folder with a skeleton, the stages and their guides')
@@ -118,7 +119,7 @@ async function test(only: StageName | undefined, range: SeedRange): Promise<numb
 
 async function testStage(stage: StageName, range: SeedRange): Promise<number> {
   const progress = new StepProgress(titleOf(stage));
-  const { result, failure } = await searchStage(scenarioFileOf(stage), range, {
+  const { result, failure, notes } = await searchStage(scenarioFileOf(stage), range, {
     onSeed: (seed) => progress.show(`seed ${seed - range.from + 1} of ${range.seeds}`),
     onAbort(aborted) {
       printFailure(stage, aborted, describeProblem(aborted));
@@ -129,12 +130,18 @@ async function testStage(stage: StageName, range: SeedRange): Promise<number> {
   if (result.status === 'passed') {
     const summary = `${titleOf(stage)}: ${plural(result.seeds, 'seed')} in ${formatElapsed(progress.elapsedMs)}`;
     print(formatVerdict('passed', summary, styleFor(process.stdout)));
+    for (const line of notes ? noteLines(notes) : []) print(`  ${line}`);
     return exitCodes.passed;
   }
   const lines =
     failure?.problem === null ? explain(stage, result, failure, progress) : describeProblem(result);
   printFailure(stage, result, lines);
-  return exitCodes.failed;
+  return exitCodes[outcomeOfStages([result])];
+}
+
+/** A solution that cannot be run has failed. */
+function outcomeOfStages(results: readonly StageResult[]): Outcome {
+  return outcomeOf(results.map(({ status }) => ({ outcome: status === 'error' ? 'failed' : status })));
 }
 
 function describeProblem({ id, message = '', location }: StageResult): string[] {
@@ -176,7 +183,7 @@ function explain(
 function printFailure(stage: StageName, result: StageResult, lines: readonly string[]): void {
   const { seed, members } = result;
   const where = seed === undefined ? '' : `, seed ${seed} with ${members} members`;
-  print(`\n${formatVerdict('failed', titleOf(stage) + where, styleFor(process.stdout))}`);
+  print(`\n${formatVerdict(outcomeOfStages([result]), titleOf(stage) + where, styleFor(process.stdout))}`);
   for (const line of lines) print(line === '' ? '' : `  ${line}`);
   if (seed !== undefined) print(`  reproduce: ${commandFor('run', stage, result)}`);
   print(`  this stage's guide: ${guideOf(stage)}`);
@@ -193,11 +200,11 @@ async function grade(
 ): Promise<number> {
   // Node's timers cannot wait for more than 24 days.
   const timeMs = time ?? Math.min(Math.max(60_000, 6000 * seeds), 2 ** 31 - 1);
-  let code: number = exitCodes.passed;
+  const results: StageResult[] = [];
   for (const submission of submissions) {
     const result = await gradeSubmission(submission, { stages, from, seeds, timeMs }); // oxlint-disable-line no-await-in-loop
     print(JSON.stringify(result));
-    if (!result.passed) code = exitCodes.failed;
+    results.push(...result.stages);
   }
-  return code;
+  return exitCodes[outcomeOfStages(results)];
 }

@@ -4,7 +4,7 @@
  */
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import { etcdHistoryOf } from '../../sim/services/etcd/clients/call_history.ts';
-import { withVacuityCheck } from '../../sim/run/verdict/vacuity.ts';
+import { withVacuityCheck } from '../../sim/run/verdict/verdict.ts';
 import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Option } from 'commander';
@@ -29,7 +29,7 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter, formatRow, printOpening } from '../shared/run_report.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { explainModuleState } from '../../sim/pool/confirm.ts';
-import { runExitCode } from '../../sim/report/verdict.ts';
+import { runExitCode, verdictNameOf } from '../../sim/report/verdict.ts';
 import { findCluster } from '../../sim/services/etcd/service.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
@@ -119,6 +119,7 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
   if (json)
     printJson({
       ...labels.json,
+      outcome: verdictNameOf(file.info.verdict),
       ...file.info,
       detail: undefined,
       wallMs: Math.round(wallMs),

@@ -26,7 +26,7 @@ import {
 } from '../../sim/search/swarm.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { Option } from 'commander';
-import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
+import { type CliCommand, type JsonFlags, print, printJson, onInterrupt } from '../shared/command.ts';
 import {
   integer,
   knownFailuresOption,
@@ -43,13 +43,7 @@ import type { Coverage } from '../../sim/runtimes/node/code_coverage/counts.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedScenario } from '../../sim/load/loader.ts';
 import { ConfirmingRunner, failureKey } from '../../sim/pool/swarm_runs.ts';
-import {
-  collect,
-  exitCodeOf,
-  reportJson,
-  formatSwarmReport,
-  swarmPage,
-} from '../../sim/report/swarm_report.ts';
+import { collect, reportJson, formatSwarmReport, swarmPage } from '../../sim/report/swarm_report.ts';
 import {
   parseShard,
   readResults,
@@ -76,6 +70,7 @@ import { withExplainProgress } from '../shared/step_progress.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
 
 interface SwarmFlags extends RunFlags {
   readonly seeds?: number;
@@ -127,7 +122,7 @@ export function defineSwarm(command: CliCommand): void {
     )
     .option(
       '--run-limit <T>',
-      'fail a run that takes more wall time than this (default: 10m)',
+      'abort a run that takes more wall time than this (default: 10m)',
       parseDurationMs,
     )
     .option('--coverage <FILE>', 'write the line coverage of the Node programs, in the lcov format')
@@ -159,10 +154,10 @@ async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
     print(`  results     ${options.file}`);
     if (options.lcovPath !== undefined) print(`  lcov        ${options.lcovPath}`);
     for (const line of formatFooter(null, failure?.written ?? null)) print(line);
-    if (interrupted && collected.missing.length > 0) print('  interrupted: add --resume to continue');
+    if (interrupted) print('  interrupted: add --resume to continue');
     if (sharded) print('  goals are checked across all shards: run `detcd report` on their folder');
   }
-  return exitCodeOf(collected);
+  return exitCodes[collected.verdict.outcome];
 }
 
 /** The directory for the trace and the report of a failed run, next to the results. */
@@ -331,7 +326,7 @@ export function resultsPath(
   return nth(resume && number > 1 ? number - 1 : number);
 }
 
-/** Starts or resumes a swarm, and appends its results to the file. Ctrl+C stops it after the current runs. */
+/** Starts or resumes a swarm, and appends its results to the file. Ctrl+C aborts the current runs. */
 async function runSession(
   options: SwarmOptions,
   showProgress: boolean,
@@ -362,11 +357,10 @@ async function runSession(
   let coverage: Coverage = [];
   const onCoverage = (more: Coverage): void => void (coverage = addCoverage(coverage, more));
   const stop = { requested: false };
-  const onInterrupt = (): void => {
+  const stopListening = onInterrupt(() => {
     stop.requested = true;
-  };
-  // The handler runs only once, so that a second Ctrl+C ends the process immediately.
-  process.once('SIGINT', onInterrupt);
+    for (const runner of runners) void runner.stop();
+  });
   try {
     const canaryScenario = loader.load(canary.scenario);
     const campaign: Campaign = {
@@ -386,8 +380,10 @@ async function runSession(
       },
       stop,
     );
+    if (session.isTimed && !stop.requested) writer.end();
   } finally {
-    process.removeListener('SIGINT', onInterrupt);
+    // The explanation of a failure blocks the thread, so a signal must end the process by itself.
+    if (!stop.requested) stopListening();
     progress.clear();
     writer.close();
     await Promise.all(runners.map((runner) => runner.stop()));
@@ -417,7 +413,9 @@ function sessionLine(options: SwarmOptions): SessionLine {
     goalRuns,
     jobs,
     shard: plan.shard,
-    ...(plan.runs === Infinity || timeMs !== Infinity ? {} : { runs: countRemainingRuns(plan, []) }),
+    ...(plan.runs === Infinity || timeMs !== Infinity
+      ? { isTimed: true }
+      : { runs: countRemainingRuns(plan, []) }),
   };
 }
 
@@ -540,5 +538,5 @@ function reportSwarm(path: string, flags: JsonFlags & { readonly html?: string }
     print(formatSwarmReport(collected, styleFor(process.stdout)));
     if (page !== undefined) print(`  report      ${page}`);
   }
-  return exitCodeOf(collected);
+  return exitCodes[collected.verdict.outcome];
 }

@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { guideOf, scenarioFileOf, stageNames } from '../../scenarios/lab/stages.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { failureReason } from '../../sim/files/errors.ts';
+import { writeError } from '../../sim/files/errors.ts';
 
 /** The file of a lab that exports the solution. */
 export const solutionFile = 'raft.ts';
@@ -105,6 +105,6 @@ export function createLab(path: string): void {
     cpSync(template, path, { recursive: true, force: false });
     writeHarness(path);
   } catch (error) {
-    throw new UsageError(`${path}: can't write there: ${failureReason(error)}`);
+    throw writeError(`${path}: can't write there`, error);
   }
 }

@@ -4,14 +4,16 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedScenario } from '../../sim/load/loader.ts';
 import { CompileError, writeBundle } from '../../sim/load/scenario_bundle.ts';
 import { type FailedSeed, LocalRunner } from '../../sim/pool/local_runner.ts';
-import { inconclusiveReasons } from '../../sim/run/verdict/vacuity.ts';
 import { locate } from '../../sim/run/world/location.ts';
 import { useProjectPaths } from '../../sim/runtimes/node/project_paths.ts';
-import { activitiesOf, type SwarmResult } from '../../sim/search/swarm.ts';
+import type { SwarmResult } from '../../sim/search/swarm.ts';
 import type { SourceLine } from '../../sim/trace/violation.ts';
 import { foundLoop, watchForLoops } from '../../sim/watchdog/watchdog.ts';
 import { watched } from '../../sim/world/open_call.ts';
 import { loader } from '../shared/run_selection.ts';
+import { verdictOf } from '../../sim/run/verdict/verdict.ts';
+import type { VerdictNotes } from '../../sim/trace/notes.ts';
+import type { VerdictName } from '../../sim/trace/run_info.ts';
 
 /** The seeds of a stage. */
 export interface SeedRange {
@@ -31,7 +33,7 @@ export interface StageProblem {
 /** The verdict of one stage. */
 export interface StageResult extends Partial<StageProblem> {
   /** `error` means that the solution could not be run to a verdict. */
-  readonly status: 'passed' | 'failed' | 'error';
+  readonly status: VerdictName | 'error';
   /** The number of seeds that have passed. */
   readonly seeds: number;
   /** The first seed that did not pass, and its number of members. */
@@ -73,7 +75,7 @@ export async function searchStage(
   path: string,
   range: SeedRange,
   { onSeed, onAbort }: SearchListener,
-): Promise<{ readonly result: StageResult; readonly failure?: FailedSeed }> {
+): Promise<{ readonly result: StageResult; readonly failure?: FailedSeed; readonly notes?: VerdictNotes }> {
   let seed: number | undefined;
   const onExit = (): void => {
     const loop = foundLoop();
@@ -94,10 +96,15 @@ export async function searchStage(
       if (failure !== undefined) return { result: describeFailure(failure, range), failure };
       passes.push(result);
     }
-    const [reason] = inconclusiveReasons(activitiesOf(passes), 'sample');
+    const {
+      reasons: [reason],
+      ...notes
+    } = verdictOf(passes, 'sample');
     const { seeds } = range;
-    if (reason === undefined) return { result: { status: 'passed', seeds } };
-    return { result: { status: 'failed', seeds, id: reason.id, message: reason.message } };
+    if (reason === undefined) return { result: { status: 'passed', seeds }, notes };
+    return {
+      result: { status: 'inconclusive', seeds, id: reason.id ?? 'lab/undecided', message: reason.message },
+    };
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     const { location } =
@@ -146,7 +153,7 @@ function describeFailure({ seed, file, problem }: FailedSeed, range: SeedRange):
   const [violation] = violations;
   if (violation !== undefined) return resultAt('failed', range, Number(seed), violation);
   const { id = 'lab/undecided', detail } = checks.find(({ status }) => status === 'unknown') ?? {};
-  return resultAt('error', range, Number(seed), {
+  return resultAt('inconclusive', range, Number(seed), {
     id,
     message: detail?.message ?? 'the run is inconclusive',
   });

@@ -104,6 +104,15 @@ export class CliCommand extends Command {
   }
 }
 
+/**
+ * Calls `stop` on each SIGINT and SIGTERM, until the returned function is called. One Ctrl+C can arrive
+ * twice, because a parent such as npx forwards it.
+ */
+export function onInterrupt(stop: (signal: NodeJS.Signals) => void): () => void {
+  process.on('SIGINT', stop).on('SIGTERM', stop);
+  return () => void process.off('SIGINT', stop).off('SIGTERM', stop);
+}
+
 export function print(text: string): void {
   printOut(`${text}\n`);
 }

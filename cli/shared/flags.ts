@@ -12,7 +12,7 @@ import type { RunFile } from '../../sim/trace/codec.ts';
 import type { JsonFlags } from './command.ts';
 import { durationText } from '../../sim/base/format_values.ts';
 import { checkInput } from '../../sim/base/input.ts';
-import { failureReason } from '../../sim/files/errors.ts';
+import { writeError } from '../../sim/files/errors.ts';
 import { readOpened } from '../../sim/files/opened_file.ts';
 import { type KnownFailure, knownFailuresSchema } from '../../sim/trace/known_failure.ts';
 
@@ -217,7 +217,7 @@ export function writeOutput(flag: string, path: string, text: string): void {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, text);
   } catch (error) {
-    throw new UsageError(`${flag} ${path}: can't write there: ${failureReason(error)}`);
+    throw writeError(`${flag} ${path}: can't write there`, error);
   }
 }
 

@@ -8,15 +8,11 @@
  *
  * Without `--verbose`, the report of a passing built-in scenario fits 24 lines.
  */
-import {
-  describeWarning,
-  failureObstacleLines,
-  warningsBesidesObstacles,
-} from '../../sim/report/warnings.ts';
+import { failureObstacleLines } from '../../sim/report/warnings.ts';
 import { pathToFileURL } from 'node:url';
 import { formatViolation, plural, seconds, type Style, wrapped } from '../../sim/report/format.ts';
 import type { WrittenFiles } from '../../sim/files/run_files.ts';
-import { formatVerdict, verdictNameOf } from '../../sim/report/verdict.ts';
+import { formatVerdict, verdictNameOf, abridge, runNoteLines } from '../../sim/report/verdict.ts';
 import { formatService } from '../../sim/report/service_text.ts';
 import { formatKnobs, grouped } from '../../sim/base/format_values.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
@@ -94,7 +90,7 @@ function formatOpening(info: RunInfo, options: Omit<ReportOptions, 'footer'>, st
       ...rows,
       ...goalRows(info, verbose),
       ...checkRows(info.verdict, verbose, style),
-      ...warningsBesidesObstacles(info).map((warning) => wrappedRow('warning', describeWarning(warning))),
+      ...runNoteLines(info, verbose).map((line) => `  ${line}`),
     ],
     ...(obstacles.length === 0 ? [] : [obstacles.map((line) => `  ${line}`)]),
     ...(violation === undefined ? [] : [formatStatement(violation, info, style)]),
@@ -146,13 +142,6 @@ function verdictLine({ verdict, summary }: RunInfo, style: Style): string {
       ? `no violation in ${time}`
       : `the guarantees held for ${time}, but not ${plural(waived, 'property', 'properties')} that these faults may break`;
   return formatVerdict(name, reason, style);
-}
-
-/** Lists the first three distinct items, as in `a, b, c and 2 more`. */
-function abridge(items: readonly string[]): string {
-  const unique = [...new Set(items)];
-  const more = unique.length - itemsShown;
-  return unique.slice(0, itemsShown).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }
 
 function wrappedRow(label: string, value: string): string {

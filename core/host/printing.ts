@@ -35,8 +35,15 @@ export function escapeForTerminal(text: string): string {
   });
 }
 
+let writeOut = (text: string): void => void process.stdout.write(text);
+
+/** Makes `printOut` call `write` instead of writing to stdout. */
+export function redirectOut(write: (text: string) => void): void {
+  writeOut = write;
+}
+
 export function printOut(text: string): void {
-  process.stdout.write(escapeForTerminal(text));
+  writeOut(escapeForTerminal(text));
 }
 
 export function printError(text: string): void {

@@ -14,7 +14,7 @@ export type { SimTestOptions } from '../testing/options.ts';
 import { checkInput, UsageError, wholeNumber } from '../base/input.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import { asRecorded } from '../run/verdict/as_recorded.ts';
-import { withVacuityCheck } from '../run/verdict/vacuity.ts';
+import { withVacuityCheck, verdictOf } from '../run/verdict/verdict.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario/scenario.ts';
 import { type CrashPointOptions, crashPointOptionsSchema, CrashPointSearch } from '../search/crash_points.ts';
@@ -24,11 +24,11 @@ import { withGateway } from '../services/etcd/gateway/gateway.ts';
 import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { KnownFailureCount } from '../trace/known_failure.ts';
-import type { Listener, RunSummary, RunWarning } from '../trace/run_info.ts';
+import type { Listener, LoggedError, RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { Obstacle } from '../trace/obstacle.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { explainModuleState } from '../pool/confirm.ts';
-import { describeFailingPoints, summarizeSearch, verdictOfSearch } from '../report/crash_point_report.ts';
+import { describeFailingPoints, summarizeSearch, gapsOf } from '../report/crash_point_report.ts';
 import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { redactedDifference, redactedInfo, redactorOf } from '../report/redaction.ts';
 import { readRunFile, writeRunFiles, type WrittenFiles } from '../files/run_files.ts';
@@ -59,7 +59,7 @@ export { redis } from '../services/redis/service.ts';
 export type { CrashPointFault, CrashPointOptions } from '../search/crash_points.ts';
 export * from './browser.ts';
 export type { SimTest } from '../testing/sim_test.ts';
-export type { Listener, RunOverrides, WrittenFiles };
+export type { Listener, LoggedError, RunOverrides, WrittenFiles };
 
 /**
  * An etcd cluster. Programs reach its gRPC and HTTP endpoints on port 2379 of its name in `machines`. Throws
@@ -117,13 +117,15 @@ export interface Run {
   readonly knownFailures: readonly KnownFailureCount[];
   /** The result for each property that was checked. */
   readonly checks: readonly CheckResult[];
-  /** Differences from a real machine that the run survived, such as a missing optional add-on. */
+  /** What the run excused, left out or could not check, and its differences from a real machine. */
   readonly warnings: readonly RunWarning[];
+  /** The distinct errors that the programs logged or threw, each with its count and stack. */
+  readonly errors: readonly LoggedError[];
   /** The TCP ports that the machines listened on, oldest first. Empty unless a service has `ready`. */
   readonly listeners: readonly Listener[];
   /** The injected faults, in order. */
   readonly faultSchedule: readonly ScheduledFault[];
-  /** The run's virtual duration, and its counts of operations, messages and faults. */
+  /** The run's virtual duration, its longest recovery, and its counts of operations, messages and faults. */
   readonly summary: RunSummary;
   /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
   readonly digest: string;
@@ -284,10 +286,13 @@ export function tryCrashPoints<
     Object.entries(options).filter(([key]) => key in overridesSchema.shape),
   );
   const base = { scenario: load(scenario, callerOf(tryCrashPoints).file), ...overrides };
-  const search = new CrashPointSearch({ ...base, seed: String(options.seed ?? 1) }, options);
+  const search = new CrashPointSearch({ ...base, seed: String(options.seed ?? 1) }, options, (file) =>
+    redactedInfo(base.scenario, file),
+  );
   while (search.advance());
+  const { outcome, reasons } = verdictOf(search.results, 'test', gapsOf(search));
   return {
-    passed: verdictOfSearch(search) === 'passed',
+    passed: outcome === 'passed',
     points: search.points,
     runs: search.runs,
     summary: summarizeSearch(search),
@@ -295,7 +300,7 @@ export function tryCrashPoints<
       run: resultOf(group.file, { ...base, seed: group.file.info.seed }, {}),
       ...redactorOf(base.scenario, group.file)({ faults: group.faults, lines: describeFailingPoints(group) }),
     })),
-    inconclusive: search.inconclusive.map(({ message }) => message).map(redactorOf(base.scenario)),
+    inconclusive: outcome === 'failed' ? [] : reasons.map(({ message }) => message),
   };
 }
 
@@ -353,6 +358,7 @@ function resultOf<More extends object>(
     summary,
     digest,
     warnings = [],
+    errors = [],
     listeners = [],
     obstacles = [],
   } = redactedInfo(request.scenario, file);
@@ -373,6 +379,7 @@ function resultOf<More extends object>(
     knownFailures,
     checks,
     warnings,
+    errors,
     listeners,
     obstacles,
     faultSchedule,

@@ -1,4 +1,5 @@
 /** Messages for errors that come from the operating system or from a damaged file. */
+import { UsageError } from '../base/usage_error.ts';
 
 /** Returns a short description of an operating system error. */
 export function failureReason(error: unknown): string {
@@ -16,6 +17,17 @@ export function failureReason(error: unknown): string {
     ERR_FS_FILE_TOO_LARGE: 'expected a file of less than 2 GiB, found more',
   };
   return (code === undefined ? undefined : known[code]) ?? error.message;
+}
+
+/** Returns the error for a failed write, with the operating system's error as its `cause`. */
+export function writeError(problem: string, cause: unknown): UsageError {
+  return Object.assign(new UsageError(`${problem}: ${failureReason(cause)}`), { cause });
+}
+
+/** Whether an error comes from the state of the host, such as a full disk, and not from a wrong path. */
+export function isHostFailure(error: unknown): boolean {
+  const { code = '' } = Object(error) as NodeJS.ErrnoException;
+  return ['ENOSPC', 'EDQUOT', 'EFBIG', 'EROFS', 'EACCES', 'EPERM', 'EIO', 'EMFILE', 'ENOMEM'].includes(code);
 }
 
 // --- attributing unexpected errors to input files

@@ -1,5 +1,5 @@
 /** Reads, finds and appends to the files of a swarm's results. */
-import { closeSync, mkdirSync, openSync, readdirSync, statSync, truncateSync, writeSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readdirSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type Shard, type SwarmResult, withoutFingerprint } from '../search/swarm.ts';
 import { FingerprintUnion } from '../trace/fingerprint.ts';
@@ -10,8 +10,9 @@ import {
   type ResultsFile,
   type RunLine,
   type SessionLine,
+  type ResultsLine,
 } from '../search/swarm_results.ts';
-import { failureReason } from './errors.ts';
+import { failureReason, writeError } from './errors.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { readOpened } from './opened_file.ts';
 
@@ -82,7 +83,7 @@ export class ResultsWriter {
       this.file = openSync(path, 'a');
       truncateSync(path, wholeBytes);
     } catch (error) {
-      throw new UsageError(`--out: can't write ${path}: ${failureReason(error)}`);
+      throw writeError(`--out: can't write ${path}`, error);
     }
     this.write(session);
   }
@@ -100,15 +101,20 @@ export class ResultsWriter {
     this.write(line);
   }
 
+  /** Records that a session with a time limit was not interrupted. */
+  end(): void {
+    this.write({ kind: 'end' });
+  }
+
   close(): void {
     closeSync(this.file);
   }
 
-  private write(line: SessionLine | RunLine): void {
+  private write(line: ResultsLine): void {
     try {
-      writeSync(this.file, `${JSON.stringify(line)}\n`);
+      writeFileSync(this.file, `${JSON.stringify(line)}\n`);
     } catch (error) {
-      throw new UsageError(`--out: can't write ${this.path}: ${failureReason(error)}`);
+      throw writeError(`--out: can't write ${this.path}`, error);
     }
   }
 }

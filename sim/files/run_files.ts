@@ -11,7 +11,7 @@ import { buildIfMissing } from './build_on_demand.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
 import { JsonLinesReader } from '../trace/json_lines.ts';
-import { failureReason } from './errors.ts';
+import { writeError } from './errors.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { readOpened } from './opened_file.ts';
 import { builtInFaults } from '../services/etcd/faults/index.ts';
@@ -90,7 +90,7 @@ function writingIn<Result>(directory: string, work: () => Result): Result {
     return work();
   } catch (error) {
     if (error instanceof UsageError) throw error;
-    throw new UsageError(`--out ${directory}: can't write there: ${failureReason(error)}`);
+    throw writeError(`--out ${directory}: can't write there`, error);
   }
 }
 
@@ -131,7 +131,7 @@ export function createExclusively(path: string, text: string): boolean {
     return true;
   } catch (error) {
     if (existsSync(path)) return false;
-    throw new UsageError(`${dirname(path)}: can't write there: ${failureReason(error)}`);
+    throw writeError(`${dirname(path)}: can't write there`, error);
   }
 }
 

@@ -11,14 +11,14 @@ import {
   withoutFingerprint,
 } from '../search/swarm.ts';
 import { optionsFor } from './swarm_runs.ts';
-import type { Runner, RunOutcome, RunSettings, SeedJob } from './worker_pool.ts';
+import { type Runner, type RunOutcome, type RunSettings, type SeedJob, terminatesId } from './worker_pool.ts';
 
 export interface Campaign {
   readonly plan: SwarmPlan;
   readonly settings: RunSettings;
   /** Returns the scenario of a run. A canary's is built in, even if the plan has another of that name. */
   readonly scenarioOf: (run: SwarmRun) => LoadedScenario;
-  /** The wall time after which a run is aborted and counts as failed. */
+  /** The wall time after which a run is aborted and is inconclusive. */
   readonly runLimitMs: number;
   /** The results of earlier sessions (default: none). Those runs are skipped. */
   readonly before?: readonly SwarmResult[];
@@ -46,8 +46,8 @@ type OnResult = (result: SwarmResult, state: CampaignState) => void;
 
 /**
  * Assigns the plan's runs to idle runners. It stops when the plan is done, the time is up, `stopsAfter`
- * accepts a result, or `stop.requested` is set. Runs in progress always finish. Returns this session's
- * results.
+ * accepts a result, or `stop.requested` is set. Runs in progress finish, unless the caller stops their
+ * runners too. Returns this session's results.
  */
 export async function runCampaign(
   campaign: Campaign,
@@ -79,6 +79,7 @@ export async function runCampaign(
       };
       // Each runner handles one run at a time. The parallelism comes from having several runners.
       const outcome = await runner.run(job, runLimitMs); // oxlint-disable-line no-await-in-loop
+      if (outcome.kind === 'lost' && stop.requested) return;
       if (outcome.kind === 'result') campaign.onCoverage?.(outcome.coverage ?? []);
       const elapsedMs = Math.round(performance.now() - startMs);
       const result = { ...resultFrom(outcome, job), endedMs: elapsedMs };
@@ -94,5 +95,11 @@ export async function runCampaign(
 function resultFrom(outcome: RunOutcome, { scenario, settings, run }: SeedJob): SwarmResult {
   if (outcome.kind === 'result') return outcome.result;
   const { violation, wallMs } = outcome;
-  return brokenResult(run, optionsFor(run, scenario, settings), violation, { wallMs, endedMs: 0 });
+  return brokenResult(
+    run,
+    optionsFor(run, scenario, settings),
+    violation,
+    { wallMs, endedMs: 0 },
+    { outcome: violation.id === terminatesId ? 'inconclusive' : 'internal' },
+  );
 }

@@ -97,7 +97,10 @@ export class LocalRunner {
     options: CrashPointOptions,
     coverage: Coverage | undefined,
   ): Promise<CrashPointSearch> {
-    const search = withCoverage(coverage, () => new CrashPointSearch(request, options));
+    const search = withCoverage(
+      coverage,
+      () => new CrashPointSearch(request, options, (file) => redactedInfo(request.scenario, file)),
+    );
     const advance = (): boolean => withCoverage(coverage, () => search.advance());
     // oxlint-disable-next-line no-await-in-loop
     while (advance()) await new Promise((resolve) => setImmediate(resolve));

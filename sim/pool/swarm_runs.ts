@@ -1,4 +1,4 @@
-/** Executes a swarm's runs. A run counts as failed if it throws, times out or kills its thread. */
+/** Executes a swarm's runs. A run does not pass if it throws, times out or kills its thread. */
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import {
@@ -118,13 +118,10 @@ export function runOne(
       ...place,
       details: lines.map(verbatim),
     });
-    return brokenResult(
-      run,
-      optionsFor(run, scenario, settings),
-      redactorOf(scenario)(broken),
-      timing(),
-      originOf(lines),
-    );
+    return brokenResult(run, optionsFor(run, scenario, settings), redactorOf(scenario)(broken), timing(), {
+      origin: originOf(lines),
+      outcome: error instanceof UsageError ? 'usage' : 'internal',
+    });
   }
 }
 

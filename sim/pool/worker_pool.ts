@@ -106,6 +106,8 @@ interface Connection extends PoolThreadData {
   posted: number;
 }
 
+/** The id of a run that was aborted at its limit of wall time. */
+export const terminatesId = 'run/terminates';
 const killed = 'run/thread-survives';
 
 /** One worker thread. It starts with its first task, and again with the next one if it has died. */
@@ -140,7 +142,7 @@ export class PoolThread implements Runner {
       seconds: limitMs / 1000,
     });
     // The timer also keeps the process alive until the result arrives.
-    const stopWaiting = setActiveTimeout(limitMs, () => void this.lose(connection, 'run/terminates', reason));
+    const stopWaiting = setActiveTimeout(limitMs, () => void this.lose(connection, terminatesId, reason));
     return new Promise((resolve) => {
       connection.waiting.push((outcome) => {
         stopWaiting();

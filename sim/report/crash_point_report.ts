@@ -4,15 +4,23 @@ import { FaultRegistry } from '../faults/registry.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import { boundaryOf } from '../faults/trigger.ts';
 import type { CrashPointSearch, FailureGroup } from '../search/crash_points.ts';
-import type { VerdictName } from '../trace/run_info.ts';
 import { siteOf } from '../world/boundaries.ts';
 import { grouped } from '../base/format_values.ts';
 import { formatViolation, plural } from './format.ts';
+import { interrupted } from '../run/verdict/verdict.ts';
+import type { Reason } from '../trace/outcome.ts';
+import { differentCode } from '../trace/fingerprint.ts';
+import { verbatim } from '../base/message.ts';
 
-/** Returns the verdict of a finished search. One without any crash point is inconclusive. */
-export function verdictOfSearch({ failures, inconclusive, points }: CrashPointSearch): VerdictName {
-  if (failures.some(({ file }) => file.info.verdict.violations.length > 0)) return 'failed';
-  return failures.length > 0 || inconclusive.length > 0 || points === 0 ? 'inconclusive' : 'passed';
+/** Returns why the searches of one scenario are incomplete, for `verdictOf`. */
+export function gapsOf(...searches: readonly CrashPointSearch[]): Reason[] {
+  const outcome = 'inconclusive';
+  const conflicts = searches.flatMap(({ tested }) => tested.conflicts);
+  if (conflicts.length > 0) return [{ outcome, ...differentCode(conflicts) }];
+  if (searches.length === 0 || searches.some(({ baseline }) => !baseline.info.verdict.passed)) return [];
+  if (searches.every(({ points }) => points === 0))
+    return [{ outcome, ...verbatim(summarizeSearch(...searches)) }];
+  return searches.some(({ points, pointsTried }) => pointsTried < points) ? [interrupted] : [];
 }
 
 /**
@@ -24,14 +32,14 @@ export function summarizeSearch(...searches: readonly CrashPointSearch[]): strin
     searches.reduce((total, search) => total + of(search), 0);
   const { machines = [], faults = [] } = searches[0] ?? {};
   const names = machines.join(', ');
-  const points = sum((search) => search.pointsTried);
+  const [points, tried] = [sum((search) => search.points), sum((search) => search.pointsTried)];
   if (searches.some(({ baseline }) => !baseline.info.verdict.passed))
     return 'no crash point tried, because the run does not pass without faults';
   if (points === 0)
     return `no crash point tried, because ${names || 'the scenario'} did no I/O in the fault phase`;
   const failed = sum(({ failures }) => failures.flatMap((group) => group.faults).length);
   const outcome = failed === 0 ? '' : `, ${grouped(failed)} did not pass`;
-  return `all ${plural(points, 'crash point')} of ${names} tried with ${faults.join(', ')}: ${plural(
+  return `${tried === points ? 'all' : `${grouped(tried)} of`} ${plural(points, 'crash point')} of ${names} tried with ${faults.join(', ')}: ${plural(
     sum(({ runs }) => runs),
     'run',
   )}${outcome}`;

@@ -1,2 +1,2 @@
 /** The exit codes that all commands share. */
-export const exitCodes = { passed: 0, failed: 1, usage: 2, inconclusive: 3 } as const;
+export const exitCodes = { passed: 0, failed: 1, usage: 2, inconclusive: 3, internal: 4 } as const;

@@ -12,6 +12,7 @@ import type { StructuredMessage } from '../base/message.ts';
 import type { Violation } from '../trace/violation.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { furtherViolationLines, headlineLines, injectedBugLines } from './violation_text.ts';
+import { runNoteLines } from './verdict.ts';
 
 const nameOf = ({ columns }: Explanation, column: number): string => columns[column]?.name ?? '';
 const noteOf = ({ note }: MessageFate): string => (note === undefined ? '' : ` [${note.message}]`);
@@ -204,14 +205,16 @@ export function formatText(explanation: Explanation, run: ExplainedRun): string 
 }
 
 /** Formats an explanation as a Markdown document for a pull request or an issue. */
-export function formatMarkdown(explanation: Explanation, run: ExplainedRun): string {
+export function formatMarkdown(explanation: Explanation, run: RunInfo): string {
   const { test, seed, violation, reproduce } = explanation;
+  const notes = runNoteLines(run);
   const blocks = [
     [`### ${code(test)} fails with seed ${code(seed)}`],
     codeBlock(statementLines(violation, run), 'text'),
     ...(reproduce === undefined ? [] : [codeBlock([reproduce], 'sh')]),
     codeBlock(formatMermaid(explanation), 'mermaid'),
     codeBlock([...formatExplanation(explanation), ...furtherViolationLines(run.verdict.violations)], 'text'),
+    ...(notes.length === 0 ? [] : [codeBlock(notes, 'text')]),
   ];
   return blocks.map((lines) => `${lines.join('\n')}\n`).join('\n');
 }

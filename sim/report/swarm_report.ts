@@ -11,39 +11,36 @@ import {
   type SwarmResult,
   type SwarmTally,
   tally,
-  swarmInconclusiveReasons,
 } from '../search/swarm.ts';
 import { grouped } from '../base/format_values.ts';
-import { exitCodes } from './exit_codes.ts';
 import { escapeHtml, formatElapsed, locatedMessage, plural, type Style, wrapped } from './format.ts';
 import { summarizePass } from './pass_summary.ts';
-import { formatVerdict } from './verdict.ts';
+import { abridge, verdictLines } from './verdict.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { reproduceCommand } from './command_lines.ts';
 import { fingerprintsIn, type ResultsFile, type SessionSource } from '../search/swarm_results.ts';
 import { differentCode, ownBuildName, sameCodeId } from '../trace/fingerprint.ts';
-import type { StructuredMessage } from '../base/message.ts';
 import { printable } from '../../core/base/bytes.ts';
 import type { Explanation } from '../trace/explanation.ts';
 import { formatExplanation } from './explanation_text.ts';
 import { headlineLines } from './violation_text.ts';
-import { hasOnlyKnownFailures, sumKnownFailures } from '../trace/known_failure.ts';
-import { formatEntry, knownFailureLines } from './known_failures.ts';
+import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
+import { formatEntry } from './known_failures.ts';
+import { interrupted, type TestVerdict, verdictOf } from '../run/verdict/verdict.ts';
+import type { Reason } from '../trace/outcome.ts';
+import { msg } from '../base/message.ts';
 
 /** The merged results of one campaign. */
 interface CampaignResults {
   readonly build: string;
   readonly counted: SwarmTally;
   readonly goalRuns: number;
-  /** The reasons why the swarm failed. Empty if nothing failed. */
-  readonly reasons: readonly StructuredMessage[];
+  readonly verdict: TestVerdict;
   /**
    * Descriptions of the shards and runs that have no results yet. They make a swarm without failures
    * inconclusive.
    */
   readonly missing: readonly string[];
-  /** The reasons why a swarm without failures is inconclusive. */
-  readonly inconclusive: ReturnType<typeof swarmInconclusiveReasons>;
   /** The sum over all files, as if the shards had run at the same time. */
   readonly seedsPerMinute: number;
   readonly elapsedMs: number;
@@ -80,17 +77,21 @@ export function collect(
     }
   }
   const counted = tally(files.flatMap(({ results }) => results));
-  const reasons = failureReasons(counted, goalRuns);
+  const missing = missingParts(files, allShards);
+  const gaps = [
+    ...conflictsIn(files),
+    ...(missing.length === 0 ? [] : [msg('verdict/missing', 'missing: {missing}', { missing })]),
+    ...(files.some(({ isCutShort }) => isCutShort) ? [interrupted] : []),
+  ].map((gap): Reason => ({ ...gap, outcome: 'inconclusive' }));
   return {
     build: files[0]?.sessions[0]?.build ?? '',
     counted,
     goalRuns,
-    reasons,
-    inconclusive:
-      reasons.length > 0
-        ? []
-        : [...conflictsIn(files), ...swarmInconclusiveReasons(counted, checkGoals ? 'test' : 'sample')],
-    missing: missingParts(files, allShards),
+    verdict: verdictOf(counted.results, checkGoals ? 'test' : 'sample', [
+      ...failureReasons(counted, goalRuns),
+      ...gaps,
+    ]),
+    missing,
     seedsPerMinute: files.reduce((sum, file) => sum + perMinute(file), 0),
     elapsedMs: Math.max(0, ...files.map(({ elapsedMs }) => elapsedMs)),
     files: files.map(({ path }) => path),
@@ -99,7 +100,7 @@ export function collect(
   };
 }
 
-function conflictsIn(files: readonly ResultsFile[]): CampaignResults['inconclusive'] {
+function conflictsIn(files: readonly ResultsFile[]): Omit<Reason, 'outcome'>[] {
   const builds = files.flatMap(({ sessions }) =>
     sessions.map(({ build, fingerprints = {} }) => Object.values(fingerprints)[0]?.[ownBuildName] ?? build),
   );
@@ -107,16 +108,6 @@ function conflictsIn(files: readonly ResultsFile[]): CampaignResults['inconclusi
   return [...fingerprintsIn(files)].flatMap(([scenario, { conflicts }]) =>
     conflicts.length === 0 ? [] : { ...differentCode(conflicts), scenario },
   );
-}
-
-/** Returns 0 if the swarm passed, 1 if it failed, and 3 if it is inconclusive. */
-export function exitCodeOf({
-  reasons,
-  missing,
-  inconclusive,
-}: Pick<CampaignResults, 'reasons' | 'missing' | 'inconclusive'>): number {
-  if (reasons.length > 0) return exitCodes.failed;
-  return missing.length + inconclusive.length > 0 ? exitCodes.inconclusive : exitCodes.passed;
 }
 
 function perMinute({ results, elapsedMs }: ResultsFile): number {
@@ -160,15 +151,15 @@ function unfinished({ path, sessions, results }: ResultsFile): string[] {
 
 /** The output of `detcd report --json` and `detcd swarm --json`. */
 export function reportJson(collected: CampaignResults) {
-  const { counted, reasons, missing, seedsPerMinute, elapsedMs, goalRuns, build, files } = collected;
+  const { counted, verdict, missing, seedsPerMinute, elapsedMs, goalRuns, build, files } = collected;
   return {
     build,
-    passed: exitCodeOf(collected) === exitCodes.passed,
-    reasons,
-    inconclusive: collected.inconclusive,
+    passed: verdict.outcome === 'passed',
+    ...verdict,
+    reasons: verdict.reasons.filter(({ outcome }) => outcome === 'failed'),
+    inconclusive: verdict.reasons.filter(({ outcome }) => outcome !== 'failed'),
     missing,
     files,
-    runs: counted.runs,
     failedRuns: counted.failedRuns,
     elapsedMs,
     seedsPerMinute: Math.round(seedsPerMinute),
@@ -186,7 +177,6 @@ export function reportJson(collected: CampaignResults) {
         reproduce: commandFor(run, collected),
       })),
     })),
-    knownFailures: sumKnownFailures(counted.results),
     faults: counted.faults,
     failpoints: counted.failpoints,
     failpointsNeverArmed: neverArmed(counted),
@@ -209,8 +199,6 @@ export function formatSwarmReport(
   const { counted } = collected;
   const out = table(counted.scenarios, style);
   out.push('', ...goalLines(collected, style), ...canaryLines(counted, style), ...numberLines(collected));
-  const known = knownFailureLines(counted.results).map((line) => style(wrapped(line, '  '), 'yellow'));
-  if (known.length > 0) out.push('', ...known);
   if (counted.groups.length > 0) out.push('', ...failureLines(collected, style));
   if (explanation !== undefined) {
     const title = style(
@@ -219,46 +207,24 @@ export function formatSwarmReport(
     );
     out.push('', title, ...formatExplanation(explanation).map((line) => `  ${line}`));
   }
-  out.push('', ...verdictLines(collected, style));
+  out.push('', ...verdictLines(collected.verdict, summaryOf(collected), style));
   const firstFailure = counted.groups[0]?.runs[0];
   if (firstFailure !== undefined) out.push(`  reproduce   ${commandFor(firstFailure, collected)}`);
   return out.join('\n');
 }
 
-/** Describes what keeps a swarm without failures from passing. */
-function doubts({ missing, inconclusive }: CampaignResults): string[] {
-  return [
-    ...(missing.length === 0 ? [] : [`missing: ${missing.join(', ')}`]),
-    ...inconclusive.map(({ scenario, id, message }) =>
-      scenario === undefined ? message : `${scenario}: ${id}: ${message}`,
-    ),
-  ];
-}
-
-function describeHeld({ runs, results }: SwarmTally): string {
+/** The text of the verdict line. */
+function summaryOf({ verdict: { runs, reasons }, counted: { results } }: CampaignResults): string {
+  const [first] = reasons;
+  if (first !== undefined && first.outcome !== 'inconclusive') return first.message;
   const known = results.filter(hasOnlyKnownFailures).length;
-  if (known === 0) return `no violation in ${plural(runs, 'run')}`;
-  return `no new violation in ${plural(runs, 'run')}, ${grouped(known)} of them with a known failure`;
-}
-
-function verdictLines(collected: CampaignResults, style: Style): string[] {
-  const { reasons, counted } = collected;
-  const [first, ...others] = reasons;
-  // There can be a reason for each missed goal, so the others go above the verdict.
-  if (first !== undefined)
-    return [
-      ...others.map(({ message }) => wrapped(message, '  ')),
-      formatVerdict('failed', first.message, style),
-    ];
-  const held = describeHeld(counted);
-  const open = doubts(collected);
-  if (open.length === 0)
-    return [formatVerdict('passed', `${held}: ${summarizePass(counted.results)}`, style)];
-  const unexercised = [...new Set(collected.inconclusive.map(({ id }) => id))].join(', ');
-  const isMixed = collected.inconclusive.some(({ id }) => id === sameCodeId);
-  const doubt = isMixed ? 'they tested different code' : `not exercised: ${unexercised}`;
-  const reason = unexercised === '' ? held : `${held}, but ${doubt}`;
-  return [...open.map((line) => wrapped(line, '  ')), formatVerdict('inconclusive', reason, style)];
+  const held =
+    known === 0
+      ? `no violation in ${plural(runs, 'run')}`
+      : `no new violation in ${plural(runs, 'run')}, ${grouped(known)} of them with a known failure`;
+  if (first === undefined) return `${held}: ${summarizePass(results)}`;
+  if (first.id === sameCodeId) return `${held}, but they tested different code`;
+  return `${held}, but ${first.id === undefined ? 'the search is incomplete' : `not decided: ${abridge(reasons.flatMap(({ id }) => id ?? []))}`}`;
 }
 
 const scenarioColumns = ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'speedup', 'events/s', 'goals'];
@@ -389,7 +355,7 @@ function numberLines({ counted, seedsPerMinute, elapsedMs }: CampaignResults): s
     `  took        ${formatElapsed(elapsedMs)}, ${speed}, ${formatElapsed(virtualNs / 1e6)} of virtual time`,
   ];
   const kinds = Object.entries(faults).map(([kind, count]) => `${kind} ${grouped(count)}`);
-  out.push(wrapped(`injected    ${kinds.join(', ') || 'none'}`, '  ').replaceAll('\n  ', '\n              '));
+  out.push(wrapped(`faults      ${kinds.join(', ') || 'none'}`, '  ').replaceAll('\n  ', '\n              '));
   const sites = Object.entries(failpoints);
   if (sites.length > 0) {
     const fired = sites.filter(([, count]) => count > 0).length;
@@ -425,13 +391,12 @@ pre { background: var(--soft); padding: 0.6rem; overflow-x: auto; }
 /** Formats a swarm's results as a self-contained HTML page with light and dark themes. */
 export function swarmPage(collected: CampaignResults): string {
   const { counted, build } = collected;
-  const known = knownFailureLines(counted.results).map((line) => `<p class="warn">${escapeHtml(line)}</p>`);
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>detcd swarm</title>
 <style>${style}</style></head><body>
 <h1>detcd swarm <span class="dim">build ${escapeHtml(build)}</span></h1>
-${verdict(collected)}
-${known.join('')}${figures(collected)}
+${verdictSection(collected)}
+${figures(collected)}
 <h2>Scenarios</h2>
 ${scenarioTable(counted.scenarios)}
 ${counted.groups.length === 0 ? '' : `<h2>Failures</h2>\n${counted.groups.map((group) => failure(group, collected)).join('\n')}`}
@@ -444,14 +409,12 @@ ${Object.keys(counted.failpoints).length === 0 ? '' : `<h2>Failpoints</h2>\n${co
 `;
 }
 
-function verdict(collected: CampaignResults): string {
-  const { reasons, counted } = collected;
-  const open = doubts(collected);
-  const held = describeHeld(counted);
-  if (reasons.length === 0 && open.length > 0)
-    return `<p class="warn">INCONCLUSIVE: ${held}; ${escapeHtml(open.join('; '))}</p>`;
-  if (reasons.length === 0) return `<p class="good">PASSED: ${held}</p>`;
-  return `<p class="bad">FAILED</p><ul>${reasons.map((reason) => `<li>${escapeHtml(reason.message)}</li>`).join('')}</ul>`;
+function verdictSection(collected: CampaignResults): string {
+  const { outcome } = collected.verdict;
+  const lines = verdictLines(collected.verdict, summaryOf(collected), (text) => text).map(escapeHtml);
+  const mark = outcome === 'passed' ? 'good' : outcome === 'inconclusive' ? 'warn' : 'bad';
+  const last = lines.pop();
+  return `<p class="${mark}">${last}</p>${lines.length === 0 ? '' : `<pre style="white-space: pre-wrap">${lines.join('\n')}</pre>`}`;
 }
 
 function figures({ counted, seedsPerMinute, elapsedMs }: CampaignResults): string {

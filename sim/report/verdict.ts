@@ -1,15 +1,107 @@
-/** The three verdicts that every command and test adapter reports, with their exit codes. */
-import { type Verdict, type VerdictName, verdictNameOf } from '../trace/run_info.ts';
+/** Renders verdicts and their notes as text, for every command and test adapter. */
+import { printable } from '../../core/base/bytes.ts';
+import { grouped } from '../base/format_values.ts';
+import { groupBy } from '../base/group_by.ts';
+import { formatShortDuration } from '../faults/fault.ts';
+import type { TestVerdict } from '../run/verdict/verdict.ts';
+import { factsOf, type Note, notesOf, type RunName, type VerdictNotes } from '../trace/notes.ts';
+import type { Outcome, Reason } from '../trace/outcome.ts';
+import { type RunInfo, type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { exitCodes } from './exit_codes.ts';
-import type { Style } from './format.ts';
+import { plural, type Style } from './format.ts';
+import { formatService } from './service_text.ts';
+import { describeWarning, warningsBesidesObstacles } from './warnings.ts';
 
-export { type VerdictName, verdictNameOf };
+export { verdictNameOf };
 
-const colors = { passed: 'green', failed: 'red', inconclusive: 'yellow' } as const;
+/** In the order in which the notes are listed. */
+const labels: Readonly<Record<Note['kind'], string>> = {
+  error: 'error',
+  warning: 'warning',
+  notApplicable: 'not applicable',
+  unchecked: 'unchecked',
+  leftOut: 'left out',
+  excused: 'excused',
+  stale: 'stale build',
+};
+const itemsShown = 3;
+const errorsShown = 5;
 
 /** Formats a verdict line, such as `FAILED  raft/election-safety`. */
-export function formatVerdict(name: VerdictName, reason: string, style: Style): string {
-  return style(`${name.toUpperCase()}  ${reason}`, colors[name]);
+export function formatVerdict(outcome: Outcome, reason: string, style: Style): string {
+  const name = outcome === 'usage' || outcome === 'internal' ? `${outcome} error` : outcome;
+  const color = outcome === 'passed' ? 'green' : outcome === 'inconclusive' ? 'yellow' : 'red';
+  return style(`${name.toUpperCase()}  ${reason}`, color);
+}
+
+/** Formats the notes, the reasons and last the verdict line. `summary` says what was tested. */
+export function verdictLines(verdict: TestVerdict, summary: string, style: Style): string[] {
+  const { outcome, reasons } = verdict;
+  const lines = [...noteLines(verdict), ...reasons.map(describeReason).filter((line) => line !== summary)];
+  return [...lines.map((line) => `  ${line}`), formatVerdict(outcome, summary, style)];
+}
+
+/** Formats a reason after its scenario and property. */
+export function describeReason({ scenario, id, message }: Reason): string {
+  return printable([scenario ?? [], id ?? [], message].flat().join(': '));
+}
+
+/** Formats the notes of a single run, whose report lists its checks, operations and obstacles itself. */
+export function runNoteLines(info: RunInfo, verbose = false): string[] {
+  const { checks: _checks, service: _service, ...facts } = factsOf(info);
+  return noteLines(notesOf({ ...facts, warnings: warningsBesidesObstacles(info) }), verbose);
+}
+
+/** Formats notes without indentation. Unless it is `verbose`, it only counts most variants of one warning. */
+export function noteLines(
+  { runs, notes, knownFailures, recovery, service }: VerdictNotes,
+  verbose = false,
+): string[] {
+  const where = ({ scenario, seed }: RunName): string => (runs === 1 ? '' : ` (${scenario} seed ${seed})`);
+  const share = (count: number): string => ` in ${grouped(count)} of ${plural(runs, 'run')}`;
+  const linesOf = (label: string, alike: readonly [Note, ...Note[]]): string[] => {
+    const [{ kind, status }] = alike;
+    if (status !== undefined) {
+      const ids = alike.map((note) => `${note.message} (${plural(note.runs, 'run')})`);
+      return [`${status}: ${abridge(ids)}`];
+    }
+    const shown = alike.slice(0, verbose ? Infinity : kind === 'error' ? errorsShown : itemsShown);
+    return [
+      ...shown.flatMap((note) => [
+        `${label}${note.count > note.runs ? ` ${grouped(note.count)} times` : ''}${runs === 1 ? '' : share(note.runs)}${note.runs < runs ? where(note) : ''}: ${describeWarning(note)}`,
+        ...(note.stack ?? []).slice(0, verbose ? Infinity : itemsShown).map((frame) => `    ${frame}`),
+      ]),
+      ...(shown.length < alike.length
+        ? [`${label}: ${grouped(alike.length - shown.length)} more, which --json lists`]
+        : []),
+    ];
+  };
+  return [
+    ...Object.entries(labels).flatMap(([kind, label]) =>
+      [
+        ...groupBy(notes, (note) => (note.kind === kind ? (note.status ?? note.messageId) : null)).values(),
+      ].flatMap((alike) => linesOf(label, alike)),
+    ),
+    ...knownFailures.map(({ entry: { id, reason }, runs: count }) => {
+      const frequency = count > 0 ? share(count) : ` that did not occur in ${plural(runs, 'run')}`;
+      return `known failure${frequency}: ${id === '*' ? '' : `${id}: `}${reason}`;
+    }),
+    ...(service
+      ? [`operations: ${formatService(service)}${service.longestOutageNs > 0 ? where(service) : ''}`]
+      : []),
+    ...(recovery
+      ? [
+          `longest recovery: ${formatShortDuration(recovery.durationNs)}, ${recovery.subject}${where(recovery)}`,
+        ]
+      : []),
+  ].map((line) => printable(line));
+}
+
+/** Lists the first three distinct items, as in `a, b, c and 2 more`. */
+export function abridge(items: readonly string[]): string {
+  const unique = [...new Set(items)];
+  const more = unique.length - itemsShown;
+  return unique.slice(0, itemsShown).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }
 
 /** The process exit code for a run. */

@@ -3,7 +3,7 @@ import { obstacleLines } from '../trace/obstacle.ts';
 import type { RunInfo, RunWarning } from '../trace/run_info.ts';
 
 /** Returns a warning's message, after its source line if that is known. */
-export function describeWarning({ location, message }: RunWarning): string {
+export function describeWarning({ location, message }: Omit<RunWarning, 'kind'>): string {
   return location === undefined ? message : `${location.file}:${location.line}: ${message}`;
 }
 

@@ -33,7 +33,7 @@ import { deterministic } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
 import { type ClientPool, ScriptClients } from './workload/clients.ts';
-import { explainedBy } from './verdict/vacuity.ts';
+import { explainedBy, propertiesOf } from './verdict/vacuity.ts';
 import { findDownPrograms } from './verdict/down_programs.ts';
 import { countFaultFamilies, findQuietPeriods } from './verdict/fault_counts.ts';
 import { FaultInjector } from './machines/fault_injector.ts';
@@ -597,10 +597,11 @@ export class Run {
       );
     const historyReports = services.flatMap(({ instance }) => instance.checkHistory?.() ?? []);
     const modelReport = checkModel(scenario, () => this.clients.history());
+    const finalReport = checkFinalState(world, scenario, state, isGuaranteed);
     const reports: CheckReport[] = [
       ...historyReports,
       modelReport,
-      checkFinalState(world, scenario, state, isGuaranteed),
+      finalReport,
     ];
     this.evaluateGoals();
     if (reports.every(({ violations }) => violations.length === 0)) this.servedAgain?.conclude(resume);
@@ -618,7 +619,10 @@ export class Run {
       violations: rootCauseFirst(world, found),
       ...(damage && { damage: { ...damage, expected: reports.flatMap(({ expected = [] }) => expected) } }),
     };
-    const activity = this.activity(modelReport);
+    const activity = {
+      ...this.activity(modelReport),
+      ...propertiesOf(scenario, [modelReport, finalReport], checks),
+    };
     const linearizations = reports.flatMap((report) => report.linearizations ?? []);
     return {
       ...this.describe(explainedBy(activity, this.knownFailures.applyTo(verdict)), linearizations),

@@ -16,15 +16,13 @@ import { UsageError, wholeNumber } from '../base/input.ts';
 import { type NemesisOptions, targetsOf } from '../faults/default_nemesis.ts';
 import type { FaultAction, ScheduledFault } from '../faults/schedule.ts';
 import { type FaultTrigger, triggerAt } from '../faults/trigger.ts';
-import { type InconclusiveReason, inconclusiveReasons } from '../run/verdict/vacuity.ts';
 import { originOf, withOrigin } from '../run/scenario/origin.ts';
 import { openRun, type RunRequest, runScenario } from '../run/run.ts';
 import type { AnyService } from '../run/scenario/service.ts';
-import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { differentCode, FingerprintUnion } from '../trace/fingerprint.ts';
+import { FingerprintUnion } from '../trace/fingerprint.ts';
 import { violationKey } from '../trace/violation.ts';
-import type { WithKnownFailures } from '../trace/known_failure.ts';
+import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
 
 /** The names that `CrashPointOptions.faults` accepts. */
 export const crashPointFaults = ['kill', 'crash', 'tear', 'stop', 'pause', 'partition'] as const;
@@ -89,10 +87,8 @@ export class CrashPointSearch {
   readonly machines: readonly string[];
   readonly faults: readonly CrashPointFault[];
   readonly failures: FailureGroup[] = [];
-  /** The activity of each run, including the one without faults. */
-  readonly activities: Activity[] = [];
-  /** The known failures of each run. */
-  readonly knownFailures: WithKnownFailures[] = [];
+  /** The result of each run, including the one without faults. */
+  readonly results: RunResult[] = [];
   /** The code that the runs tested. */
   readonly tested = new FingerprintUnion();
   /** The number of points at which every fault has been tried. */
@@ -100,12 +96,14 @@ export class CrashPointSearch {
   /** The number of runs with a fault. */
   runs = 0;
   private readonly request: RunRequest;
+  /** Removes the credentials from a run that goes into `results`. */
+  private readonly redact: (file: RunFile) => RunFile['info'];
   private readonly downNs: number;
   private readonly rollout: readonly ScheduledFault[];
   private readonly list: readonly CrashPoint[];
 
   /** Does the run without faults. Throws UsageError for an unknown machine or too many points. */
-  constructor(request: RunRequest, options: CrashPointOptions) {
+  constructor(request: RunRequest, options: CrashPointOptions, redact = ({ info }: RunFile) => info) {
     const { faults = ['kill', 'crash', 'tear'], downMs = 100, pointsMax = 1000 } = options;
     this.rollout = rolloutOf(request);
     const { baseline, points, machines } = survey(
@@ -117,6 +115,7 @@ export class CrashPointSearch {
         `${request.scenario.name} has ${points.length} crash points, more than the limit of ${pointsMax}: shorten its duration, name fewer machines, or raise the limit.`,
       );
     this.request = request;
+    this.redact = redact;
     this.baseline = baseline;
     this.machines = machines;
     this.faults = [...new Set(faults)];
@@ -128,13 +127,6 @@ export class CrashPointSearch {
 
   get points(): number {
     return this.list.length;
-  }
-
-  /** The reasons why the runs so far are inconclusive, although none of them failed. */
-  get inconclusive(): InconclusiveReason[] {
-    if (this.failures.length > 0) return [];
-    const { conflicts } = this.tested;
-    return conflicts.length > 0 ? [differentCode(conflicts)] : inconclusiveReasons(this.activities, 'test');
   }
 
   /**
@@ -171,10 +163,8 @@ export class CrashPointSearch {
   }
 
   private record(file: RunFile, faultSchedule: readonly ScheduledFault[]): void {
-    const { activity, verdict } = file.info;
-    if (activity !== undefined) this.activities.push(activity);
-    this.knownFailures.push({ knownFailures: verdict.knownFailures ?? [] });
-    if (verdict.passed) return;
+    this.results.push(runResultOf(this.redact(file)));
+    if (file.info.verdict.passed) return;
     const faults = faultSchedule.filter(({ trigger }) => trigger !== undefined).slice(0, 1);
     const group = this.failures.find((each) => reasonOf(each.file) === reasonOf(file));
     if (group === undefined)

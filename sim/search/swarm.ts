@@ -5,16 +5,17 @@
  */
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
-import { isAnnotation, isSetting } from '../faults/schedule.ts';
-import { type InconclusiveReason, inconclusiveReasons, type Scope } from '../run/verdict/vacuity.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
-import type { RunInfo, RunOptions, RunWarning } from '../trace/run_info.ts';
+import type { RunInfo, RunOptions } from '../trace/run_info.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { createViolation, failureSignature, type Violation } from '../trace/violation.ts';
-import type { FailurePattern, KnownFailureCount } from '../trace/known_failure.ts';
+import type { FailurePattern } from '../trace/known_failure.ts';
 import { patternOf } from '../run/verdict/known_failures.ts';
+import { groupBy } from '../base/group_by.ts';
+import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
+import type { Reason } from '../trace/outcome.ts';
 
 /** Determines a swarm's runs. The same plan gives the same runs in the same order on every machine. */
 export interface SwarmPlan {
@@ -101,9 +102,7 @@ export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined
 }
 
 /** The summary of one run. It is plain JSON, and is one line of the results file. */
-export interface SwarmResult {
-  readonly scenario: string;
-  readonly seed: string;
+export interface SwarmResult extends RunResult {
   readonly canary: boolean;
   readonly members: number;
   readonly clients: number;
@@ -111,7 +110,6 @@ export interface SwarmResult {
   readonly bugs: readonly string[];
   /** See `RunOptions.etcd`. */
   readonly etcd?: string;
-  readonly passed: boolean;
   /** The trace's digest, or null if the run did not finish. */
   readonly digest: string | null;
   readonly virtualNs: number;
@@ -125,19 +123,10 @@ export interface SwarmResult {
   /** The coverage goals that this run reached. `missed` has the others. */
   readonly reached: readonly string[];
   readonly missed: readonly string[];
-  /** The number of injected faults, by kind. */
+  /** See `Activity.faults`. */
   readonly faults: Readonly<Record<string, number>>;
   /** How often each armed failpoint fired, which may be 0. Absent if none was armed. */
   readonly failpoints?: Readonly<Record<string, number>>;
-  /** The faults, operations and reads that the run exercised. Absent if it did not finish. */
-  readonly activity?: Activity;
-  /**
-   * Warnings about features that the run could not simulate, but that did not fail it. Absent if there are
-   * none.
-   */
-  readonly warnings?: readonly RunWarning[];
-  /** See `Verdict.knownFailures`. */
-  readonly knownFailures?: readonly KnownFailureCount[];
   /** See `RunInfo.fingerprint`. In a results file, it has only what the lines before it lack. */
   readonly fingerprint?: Fingerprint;
   /** Empty if the run passed. The first failure determines the run's group. */
@@ -162,16 +151,14 @@ const linesMax = 12;
 /** Summarizes a run that finished. */
 export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): SwarmResult {
   const { info } = file;
-  const { scenario, seed, options, verdict, summary, sometimes } = info;
+  const { options, verdict, summary, sometimes } = info;
   const { ok, fail, unknown } = summary.operations;
   const goals = (reached: boolean): string[] =>
     sometimes.filter((mark) => mark.reached === reached).map(({ goal }) => goal);
   return {
     ...sizesOf(options),
-    scenario,
-    seed,
+    ...runResultOf(info),
     canary: isCanary,
-    passed: verdict.passed,
     digest: info.digest,
     virtualNs: summary.virtualNs,
     traceEvents: summary.traceEvents,
@@ -179,11 +166,8 @@ export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): Swar
     ...timing,
     reached: goals(true),
     missed: goals(false),
-    faults: faultsOf(info),
+    faults: info.activity?.faults ?? {},
     ...failpointsOf(info),
-    ...(info.activity && { activity: info.activity }),
-    ...(info.warnings && { warnings: info.warnings }),
-    ...(verdict.knownFailures && { knownFailures: verdict.knownFailures }),
     ...(info.fingerprint && { fingerprint: info.fingerprint }),
     failures: verdict.passed ? [] : failuresOf(info),
   };
@@ -201,7 +185,7 @@ export function brokenResult(
   options: RunSizes,
   violation: Violation,
   timing: Timing,
-  origin?: string,
+  { origin, outcome }: Pick<RunResult, 'outcome'> & { readonly origin?: string | undefined } = {},
 ): SwarmResult {
   return {
     ...sizesOf(options),
@@ -209,6 +193,7 @@ export function brokenResult(
     seed: run.seed,
     canary: run.canary,
     passed: false,
+    ...(outcome && { outcome }),
     digest: null,
     virtualNs: 0,
     traceEvents: 0,
@@ -225,15 +210,6 @@ type RunSizes = Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs' |
 
 function sizesOf({ members, clients, durationMs, bugs, etcd }: RunSizes) {
   return { members, clients, durationMs, bugs: [...bugs], ...(etcd !== undefined && { etcd }) };
-}
-
-function faultsOf({ faultSchedule }: RunInfo): Record<string, number> {
-  const counts = new Map<string, number>();
-  for (const action of faultSchedule) {
-    const { kind } = action;
-    if (!isAnnotation(action) && !isSetting(action)) counts.set(kind, (counts.get(kind) ?? 0) + 1);
-  }
-  return sortedRecord(counts);
 }
 
 function failpointsOf(info: RunInfo): Pick<SwarmResult, 'failpoints'> {
@@ -356,12 +332,10 @@ export function tally(results: readonly SwarmResult[]): SwarmTally {
   };
 }
 
-/** Returns the reasons why a swarm failed. The list is empty if it passed. */
-export function failureReasons(counted: SwarmTally, goalRuns: number): StructuredMessage[] {
+/** Returns the failures of a swarm that no single run shows. */
+export function failureReasons(counted: SwarmTally, goalRuns: number): Reason[] {
   const reasons: StructuredMessage[] = [];
-  const { failedRuns, runs, canary: canaries, disagreements } = counted;
-  if (failedRuns > 0)
-    reasons.push(msg('swarm/runs-failed', '{failedRuns} of {runs} runs failed', { failedRuns, runs }));
+  const { canary: canaries, disagreements } = counted;
   for (const { scenario, goal, of } of unreachedGoals(counted, goalRuns)) {
     reasons.push(
       msg('swarm/goal-missed', '{scenario} never reached this goal in {runs} runs: {goal}', {
@@ -388,20 +362,7 @@ export function failureReasons(counted: SwarmTally, goalRuns: number): Structure
       ),
     );
   }
-  return reasons;
-}
-
-/** Returns why a swarm without failures is inconclusive. The list is empty if it passes. */
-export function swarmInconclusiveReasons(
-  { results }: SwarmTally,
-  scope: Scope,
-): (InconclusiveReason & { readonly scenario?: string })[] {
-  if (results.length === 0) return inconclusiveReasons([], scope);
-  return [...grouped(results, ({ scenario }) => scenario)].flatMap(([scenario, own]) => {
-    const activities = activitiesOf(own);
-    const reasons = activities.length === 0 ? [] : inconclusiveReasons(activities, scope);
-    return reasons.map((reason) => ({ ...reason, scenario }));
-  });
+  return reasons.map((reason) => ({ ...reason, outcome: 'failed' }));
 }
 
 /** Returns what the finished runs exercised. */
@@ -479,7 +440,7 @@ function sum(results: readonly SwarmResult[], of: (result: SwarmResult) => numbe
 }
 
 function scenariosOf(runs: readonly SwarmResult[]): ScenarioTally[] {
-  const byName = grouped(runs, ({ scenario }) => scenario);
+  const byName = groupBy(runs, ({ scenario }) => scenario);
   return [...byName].map(([scenario, own]) => ({
     scenario,
     runs: own.length,
@@ -509,24 +470,10 @@ function goalsOf(runs: readonly SwarmResult[]): GoalTally[] {
 /** Groups failed runs by signature, largest group first. */
 function groupsOf(runs: readonly SwarmResult[]): FailureGroup[] {
   const failed = runs.filter(({ failures }) => failures.length > 0);
-  const bySignature = grouped(failed, ({ failures }) => (failures[0] as Failure).signature);
+  const bySignature = groupBy(failed, ({ failures }) => (failures[0] as Failure).signature);
   return [...bySignature]
     .map(([signature, own]) => ({ signature, example: own[0]?.failures[0] as Failure, runs: own }))
     .sort((a, b) => b.runs.length - a.runs.length || compareStrings(a.signature, b.signature));
-}
-
-function grouped(
-  results: readonly SwarmResult[],
-  keyOf: (result: SwarmResult) => string,
-): Map<string, SwarmResult[]> {
-  const groups = new Map<string, SwarmResult[]>();
-  for (const result of results) {
-    const key = keyOf(result);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [result]);
-    else group.push(result);
-  }
-  return groups;
 }
 
 function totals(each: readonly Readonly<Record<string, number>>[]): Record<string, number> {

@@ -8,7 +8,13 @@ import { arrayOf, findProblem, wholeNumber } from '../base/input.ts';
 import { MessageError, msg } from '../base/message.ts';
 import { type Fingerprint, FingerprintUnion } from '../trace/fingerprint.ts';
 import { parseUntrustedJson } from '../trace/untrusted_input.ts';
-import { activitySchema, violationSchema, warningSchema } from '../trace/run_info_schema.ts';
+import {
+  activitySchema,
+  violationSchema,
+  warningSchema,
+  errorsSchema,
+  healthShape,
+} from '../trace/run_info_schema.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
 import {
   failurePatternSchema,
@@ -16,6 +22,7 @@ import {
   knownFailureCountsSchema,
   knownFailuresSchema,
 } from '../trace/known_failure.ts';
+import { precedence } from '../trace/outcome.ts';
 
 export const resultsVersion = 2;
 
@@ -47,6 +54,8 @@ export interface SessionLine {
   readonly scenarios?: readonly string[];
   /** The number of runs in the file once this shard is complete. Absent for a time-limited swarm. */
   readonly runs?: number;
+  /** Set if the session is limited by time. It is then complete only with an `end` line. */
+  readonly isTimed?: true;
 }
 
 export interface SessionSource {
@@ -58,12 +67,17 @@ export interface RunLine extends SwarmResult {
   readonly kind: 'run';
 }
 
+/** Any line of the file. */
+export type ResultsLine = SessionLine | RunLine | { readonly kind: 'end' };
+
 export interface ResultsFile {
   readonly path: string;
   readonly sessions: readonly SessionLine[];
   readonly results: readonly SwarmResult[];
   /** The total wall time of all sessions, each measured from its start to its last result. */
   readonly elapsedMs: number;
+  /** Whether its last session is limited by time, and has not reached its end. */
+  readonly isCutShort: boolean;
   /** The size in bytes of the complete lines. */
   readonly wholeBytes: number;
 }
@@ -94,6 +108,7 @@ const sessionSchema = versionSchema.extend({
   shard: z.object({ number: count, count }),
   scenarios: strings.optional(),
   runs: count.optional(),
+  isTimed: z.literal(true).optional(),
 });
 
 const runSchema = z.object({
@@ -105,6 +120,10 @@ const runSchema = z.object({
   bugs: strings,
   etcd: z.string().optional(),
   passed: z.boolean(),
+  outcome: z.enum(precedence).optional(),
+  checks: z.record(z.string(), strings).optional(),
+  errors: errorsSchema.optional(),
+  ...healthShape,
   digest: z.string().nullable(),
   virtualNs: count,
   traceEvents: count,
@@ -124,7 +143,11 @@ const runSchema = z.object({
   ),
 });
 
-const lineSchema = z.discriminatedUnion('kind', [sessionSchema, runSchema]);
+const lineSchema = z.discriminatedUnion('kind', [
+  sessionSchema,
+  runSchema,
+  z.object({ kind: z.literal('end') }),
+]);
 
 /** Joins the fingerprints of all sessions and runs in these files, by scenario name. */
 export function fingerprintsIn(
@@ -147,7 +170,7 @@ export function fingerprintsIn(
 export function parseResults(path: string, text: string): ResultsFile {
   const sessions: SessionLine[] = [];
   const results: SwarmResult[] = [];
-  let [elapsedMs, sessionMs, wholeBytes] = [0, 0, 0];
+  let [elapsedMs, sessionMs, wholeBytes, isCutShort] = [0, 0, 0, false];
   for (const [index, json] of text.split('\n').slice(0, -1).entries()) {
     const line = parseLine(path, index + 1, json);
     wholeBytes += fromText(json).length + 1;
@@ -155,7 +178,9 @@ export function parseResults(path: string, text: string): ResultsFile {
       const { kind: _, ...result } = line;
       sessionMs = Math.max(sessionMs, result.endedMs);
       results.push(result);
-    } else {
+    } else if (line.kind === 'end') isCutShort = false;
+    else {
+      isCutShort = line.isTimed === true;
       elapsedMs += sessionMs;
       sessionMs = 0;
       sessions.push(line);
@@ -165,10 +190,10 @@ export function parseResults(path: string, text: string): ResultsFile {
     throw new ResultsError(
       msg('results/empty', '{path}: expected the results of `detcd swarm`, found none', { path }),
     );
-  return { path, sessions, results, elapsedMs: elapsedMs + sessionMs, wholeBytes };
+  return { path, sessions, results, elapsedMs: elapsedMs + sessionMs, isCutShort, wholeBytes };
 }
 
-function parseLine(path: string, line: number, json: string): SessionLine | RunLine {
+function parseLine(path: string, line: number, json: string): ResultsLine {
   let value: unknown;
   try {
     value = parseUntrustedJson(json);
@@ -191,7 +216,7 @@ function parseLine(path: string, line: number, json: string): SessionLine | RunL
       }),
     );
   const problem = findProblem(line === 1 ? sessionSchema : lineSchema, value);
-  if (problem === null) return value as SessionLine | RunLine;
+  if (problem === null) return value as ResultsLine;
   const { field, expected, found } = problem;
   throw new ResultsError(
     msg('results/invalid-field', '{path}: line {line}: expected {field} to be {expected}, found {found}', {

@@ -11,7 +11,7 @@ import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { checkInput, UsageError } from '../base/input.ts';
 import { stepSchema } from '../faults/steps.ts';
-import { failureReason } from '../files/errors.ts';
+import { writeError } from '../files/errors.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import type { StoredFailure } from '../search/neighbourhood.ts';
 import type { UnshrunkFailure } from '../search/unshrunk_failure.ts';
@@ -91,7 +91,7 @@ export function updateFailures(
     renameSync(temporary, path);
   } catch (error) {
     ignoringErrors(() => rmSync(temporary));
-    throw new UsageError(`${path}: can't write there: ${failureReason(error)}`);
+    throw writeError(`${path}: can't write there`, error);
   }
 }
 

@@ -13,17 +13,15 @@ import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
 import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { isBuiltIn } from '../run/scenario/origin.ts';
-import { inconclusiveReasons } from '../run/verdict/vacuity.ts';
 import { fullySimulated } from '../run/machines/process.ts';
 import type { ShrinkOptions } from '../search/shrink.ts';
-import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
+import type { SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { reproduceCommand } from '../report/command_lines.ts';
-import { describeFailures, summarizeSearch } from '../report/crash_point_report.ts';
+import { describeFailures, summarizeSearch, gapsOf } from '../report/crash_point_report.ts';
 import { formatElapsed, formatViolation, plural, slugOf } from '../report/format.ts';
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { summarizePass } from '../report/pass_summary.ts';
-import { warningLines } from '../report/warnings.ts';
 import { FailureStore } from './stored_failures.ts';
 import { hasSameWorkload, stepsBudget } from '../search/anchor_failure.ts';
 import { claimDirectory, inFileName, reportIn, textWithoutCredentials } from '../files/run_files.ts';
@@ -43,8 +41,11 @@ import { resultsVersion } from '../search/swarm_results.ts';
 import type { RunSettings } from '../pool/worker_pool.ts';
 import type { TestOutcome } from '../report/suite_index.ts';
 import { findScenarioFile } from '../load/file_option.ts';
-import { knownFailureLines, suggestKnownFailure } from '../report/known_failures.ts';
+import { suggestKnownFailure } from '../report/known_failures.ts';
 import { matchesFailure } from '../run/verdict/known_failures.ts';
+import { verdictOf } from '../run/verdict/verdict.ts';
+import { describeReason, noteLines, runNoteLines } from '../report/verdict.ts';
+import { type StructuredMessage, verbatim } from '../base/message.ts';
 
 /**
  * Thrown when a seed fails, a goal is never reached, or the test is inconclusive. For a failed seed, the
@@ -216,15 +217,12 @@ class RunningTest {
       onDecided: (seed) => this.coverage?.count(seed),
     });
     if (this.coverage !== undefined) await this.context.reportCoverage?.(this.coverage.total);
-    if (failure === undefined && changed.length > 0) {
-      const { id, message: summary } = differentCode(changed);
-      throw errorWith({ status: 'inconclusive', summary }, `inconclusive: ${id}: ${summary}. Run it again.`);
-    }
-    if (isTimedOut)
-      throw new SimTestError(
-        `the test timed out after ${plural(this.finishedCount, 'seed')}: raise \`timeoutMs\`, or set \`timeMs\``,
-      );
-    if (failure === undefined) return { status: 'passed', summary: this.confirmPass(passes) };
+    const gaps = changed.length > 0 ? [differentCode(changed)] : [];
+    const timeout = verbatim(
+      `the test timed out after ${plural(this.finishedCount, 'seed')}: raise \`timeoutMs\`, or set \`timeMs\``,
+    );
+    if (failure === undefined)
+      return { status: 'passed', summary: this.confirmPass(passes, isTimedOut ? [...gaps, timeout] : gaps) };
     if (failure.problem === null && isSought(failure.file.info.verdict, options))
       return { status: 'passed', summary: `Seed ${failure.seed} found the known bug.`, seed: failure.seed };
     throw this.errorFor(failure);
@@ -368,7 +366,7 @@ class RunningTest {
       );
     if (problem === null) {
       const info = redactedInfo(scenario, file);
-      lines.push(...warningLines(info), ...suggestKnownFailure(info.verdict));
+      lines.push(...runNoteLines(info), ...suggestKnownFailure(info.verdict));
     }
     if (isStored) lines.push(`stored:    ${relative('.', stored.path)}`);
     lines.push(`reproduce: ${reproduce}`);
@@ -401,31 +399,30 @@ class RunningTest {
   }
 
   /**
-   * Prints and returns the summary of a test in which no seed failed. Throws if the pass is vacuous.
+   * Prints and returns the summary of a test in which no seed failed. Throws unless it has passed. `gaps`
+   * has the reasons why its search ended early.
    */
-  private confirmPass(passes: readonly SwarmResult[]): string {
+  private confirmPass(passes: readonly SwarmResult[], gaps: readonly StructuredMessage[]): string {
     const { name, options } = this;
     const { searches } = this.local;
     const { number, count } = this.seeds.shard;
     const seeds = plural(passes.length, 'seed');
     const isWhole = seedOfEnvironment() === undefined && count === 1;
-    const reasons = inconclusiveReasons(
-      searches.length > 0
-        ? redactorOf(this.scenario)(searches.flatMap(({ activities }) => activities))
-        : activitiesOf(passes),
+    const verdict = verdictOf(
+      searches.length > 0 ? searches.flatMap(({ results }) => results) : passes,
       isWhole && options.seeds !== 0 ? 'test' : 'sample',
+      gaps.length > 0 ? gaps.map((gap) => ({ ...gap, outcome: 'inconclusive' })) : gapsOf(...searches),
     );
-    if (reasons.length > 0) {
-      const lines = reasons.map(({ id, message }) => `  ${id}: ${message}`);
-      const summary = reasons.map(({ message }) => message).join('\n');
+    const notes = noteLines(verdict);
+    if (verdict.outcome !== 'passed') {
+      const lines = [
+        ...verdict.reasons.map(({ scenario: _, ...reason }) => describeReason(reason)),
+        ...notes,
+      ];
       throw errorWith(
-        { status: 'inconclusive', summary },
-        [`inconclusive after ${seeds}:`, ...lines].join('\n'),
+        { status: 'inconclusive', summary: lines.join('\n') },
+        [`inconclusive after ${seeds}:`, ...lines].join('\n  '),
       );
-    }
-    if (searches[0] !== undefined && searches.every(({ points }) => points === 0)) {
-      const summary = summarizeSearch(searches[0]);
-      throw errorWith({ status: 'inconclusive', summary }, `inconclusive: ${summary}`);
     }
     if (options.finds !== undefined)
       throw new SimTestError(
@@ -442,17 +439,12 @@ class RunningTest {
       ...(resumedCount > 0 ? [`${resumedCount} of them from an earlier run`] : []),
       searches.length > 0 ? summarizeSearch(...searches) : summarizePass(passes),
     ].join(', ');
-    const known = knownFailureLines(
-      searches.length > 0 ? searches.flatMap((each) => each.knownFailures) : passes,
-    );
-    const warnings = new Set([
-      ...this.stored.describeReplays(),
-      ...this.stored.describeOrphans(name),
-      ...known,
-      ...passes.flatMap(warningLines),
-    ]);
-    printOut(`PASSED  ${name}: ${summary}\n${[...warnings].map((line) => `  ${line}\n`).join('')}`);
-    return [summary, ...known].join('\n');
+    const lines = [
+      ...new Set([...this.stored.describeReplays(), ...this.stored.describeOrphans(name)]),
+      ...notes,
+    ];
+    printOut(`PASSED  ${name}: ${summary}\n${lines.map((line) => `  ${line}\n`).join('')}`);
+    return [summary, ...notes].join('\n');
   }
 }
 

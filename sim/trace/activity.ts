@@ -22,6 +22,8 @@ export interface Activity {
   readonly pairs?: { readonly seen: readonly number[]; readonly tried: readonly number[] };
   readonly reads: readonly PropertyRead[];
   readonly operations: readonly KindOutcomes[];
+  /** The ids of the properties that the user wrote, or else of all that were checked. */
+  readonly properties?: readonly string[];
   /** The id of the model's property, if the model had no successful operation to check. */
   readonly unexercisedModel?: string;
   /** Absent if there are none. */

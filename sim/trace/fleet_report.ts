@@ -1,4 +1,5 @@
-import type { KnownFailureCount } from './known_failure.ts';
+import type { VerdictNotes } from './notes.ts';
+import type { Outcome, Reason } from './outcome.ts';
 
 /**
  * The results of a fleet, a set of machines that run seeds in the background. `detcd fleet report` writes
@@ -7,6 +8,8 @@ import type { KnownFailureCount } from './known_failure.ts';
 export interface FleetReport {
   /** This field comes first, so that the first bytes of a file identify its format. */
   readonly kind: 'detcd fleet';
+  /** The outcome of the open failures and the newest campaign. */
+  readonly outcome: Outcome;
   readonly name: string;
   readonly at: string;
   readonly jobs: { readonly waiting: number; readonly running: number };
@@ -27,7 +30,7 @@ export interface FleetReport {
   readonly failpoints: Readonly<Record<string, number>>;
 }
 
-export interface CampaignRow {
+export interface CampaignRow extends VerdictNotes {
   readonly id: number;
   readonly build: string;
   readonly state: 'running' | 'done' | 'stopped';
@@ -42,13 +45,14 @@ export interface CampaignRow {
   readonly seeds: number | null;
   readonly done: number;
   readonly failed: number;
-  /** The known failures that applied, with the seeds that had each. */
-  readonly knownFailures: readonly KnownFailureCount[];
+  /** The reasons why its passing runs are inconclusive. */
+  readonly reasons: readonly Reason[];
 }
 
 export interface FleetFailure {
   readonly id: number;
   readonly message: string;
+  readonly outcome: Reason['outcome'];
   /**
    * How many seeds failed in this way. `build`, `reproduce`, `shrunk` and `trace` describe the first of those
    * seeds.

@@ -23,9 +23,10 @@ export interface RunWarning extends StructuredMessage {
   readonly location?: SourceLine;
   /**
    * Set if it limits what a pass means: a failure was `excused` by its cause, a part of the test was
-   * `leftOut`, or a property went `unchecked`.
+   * `leftOut`, or a property went `unchecked`. A program that is `stale` is not built from its current
+   * source, which makes a pass inconclusive.
    */
-  readonly kind?: 'excused' | 'leftOut' | 'unchecked';
+  readonly kind?: 'excused' | 'leftOut' | 'unchecked' | 'stale';
   /** The trace events that show the cause of an excused failure. */
   readonly evidence?: readonly number[];
 }

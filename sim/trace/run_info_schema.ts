@@ -23,7 +23,30 @@ const sourceLine = z.object({
 });
 
 /** A `RunWarning`. */
-export const warningSchema = message.extend({ location: z.optional(sourceLine) });
+export const warningSchema = message.extend({
+  location: z.optional(sourceLine),
+  kind: z.enum(['excused', 'leftOut', 'unchecked', 'stale']).optional(),
+  evidence: z.optional(arrayOf(integer)),
+});
+
+/** A list of `LoggedError`. */
+export const errorsSchema = arrayOf(
+  z.object({ service: text, text, stack: arrayOf(text), key: text, count }),
+);
+
+/** The fields of a `RunSummary` that a swarm's results have too. */
+export const healthShape = {
+  recovery: z.object({ subject: text, durationNs: z.number() }).optional(),
+  service: z.optional(
+    z.object({
+      attempts: count,
+      served: count,
+      outages: count,
+      longestOutageNs: count,
+      medianLatencyNs: count,
+    }),
+  ),
+};
 
 /** The schema of a `Violation` in a trace file. */
 export const violationSchema = z.object({
@@ -43,6 +66,7 @@ export const activitySchema = z.object({
   idleFaults: z.optional(arrayOf(name)),
   expectsFaults: flag,
   pairs: z.object({ seen: arrayOf(count), tried: arrayOf(count) }).optional(),
+  properties: z.optional(arrayOf(text)),
   unexercisedModel: name.optional(),
   reads: arrayOf(
     z.object({
@@ -249,15 +273,7 @@ const runInfo = z.object({
     schedulerEvents: count,
     traceEvents: count,
     operations: z.object({ ok: count, fail: count, unknown: count }),
-    service: z.optional(
-      z.object({
-        attempts: count,
-        served: count,
-        outages: count,
-        longestOutageNs: count,
-        medianLatencyNs: count,
-      }),
-    ),
+    ...healthShape,
     calls: z.optional(z.object({ attempts: count, served: count })),
     messages: z.object({ sent: count, delivered: count, dropped: count }),
     elections: count,
@@ -275,7 +291,7 @@ const runInfo = z.object({
   listeners: z.optional(arrayOf(z.object({ machine: text, port: integer, isLocal: z.boolean() }))),
   stalledLines: z.optional(arrayOf(text)),
   warnings: z.optional(arrayOf(warningSchema)),
-  errors: z.optional(arrayOf(z.object({ service: name, text, stack: arrayOf(text), key: text, count }))),
+  errors: errorsSchema.optional(),
   obstacles: z.optional(
     arrayOf(
       warningSchema.extend({

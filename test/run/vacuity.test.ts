@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import {
   callback,
-  type Client,
   etcd,
   httpStub,
   none,
@@ -15,8 +14,9 @@ import {
 } from '../../sim/api/library.ts';
 import { summarizePass } from '../../sim/report/pass_summary.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { resultOf, type SwarmResult, tally, swarmInconclusiveReasons } from '../../sim/search/swarm.ts';
+import { resultOf, type SwarmResult, tally } from '../../sim/search/swarm.ts';
 import { chain } from './chain.ts';
+import { verdictOf } from '../../sim/run/verdict/verdict.ts';
 
 function resultsOf(given: Scenario, seeds = 3): SwarmResult[] {
   const scenario = completeScenario(given, 'test.ts');
@@ -28,7 +28,7 @@ function resultsOf(given: Scenario, seeds = 3): SwarmResult[] {
 function reasonsOf(given: Scenario, seeds?: number) {
   const counted = tally(resultsOf(given, seeds));
   expect(counted.groups).toEqual([]);
-  return swarmInconclusiveReasons(counted, 'test');
+  return verdictOf(counted.results, 'test').reasons;
 }
 
 const calm = { durationMs: 1000, nemesis: { faults: [] } };
@@ -270,7 +270,7 @@ describe('a model without a successful operation', () => {
 });
 
 it('a swarm without runs is inconclusive', () => {
-  expect(swarmInconclusiveReasons(tally([]), 'test')).toMatchObject([{ messageId: 'earned/no-run' }]);
+  expect(verdictOf([], 'test').reasons).toMatchObject([{ messageId: 'earned/no-run' }]);
 });
 
 it('the summary of a pass counts faults by family, without their repairs', () => {

@@ -45,7 +45,7 @@ install(resolve('tools/bugs'));
 
 // Ctrl-C also reaches the running swarm, which then reports the runs that it has finished.
 const interruption = new AbortController();
-process.on('SIGINT', () => interruption.abort());
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruption.abort());
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 print(`searching for ${time}: ${searches.map(({ name }) => name).join(', ')}`);
 const git = spawnSync('git', ['describe', '--always', '--dirty', '--abbrev=8', '--exclude=*'], {

@@ -12,6 +12,7 @@ import { exitCodes } from '../../sim/report/exit_codes.ts';
 import type { reportJson } from '../../sim/report/swarm_report.ts';
 import type { Ledger, SearchOutcome } from './ledger.ts';
 import type { Search } from './soak.ts';
+import { noteLines } from '../../sim/report/verdict.ts';
 
 /** Runs a shell command. Its progress and its errors go to stderr. */
 export async function shell(command: string): Promise<{ code: number | null; stdout: string }> {
@@ -38,6 +39,7 @@ export async function swarm(
   if (stdout === '')
     return { ...emptyOutcome, nextSeed: firstSeed, inconclusive: [`no report from: ${command}`] };
   const report = JSON.parse(stdout) as ReturnType<typeof reportJson>;
+  for (const line of noteLines(report)) process.stderr.write(`  ${line}\n`);
   const wholeSwarm = `${command} --seeds ${report.runs}`;
   const failures = report.failures.flatMap(({ id, message, runs }) =>
     runs.map(({ scenario, reproduce }) => ({

@@ -1,5 +1,4 @@
 /** The messages between the viewer and the simulator worker. All are plain data, sent with postMessage. */
-import type { KnownFailureCount } from '../../sim/trace/known_failure.ts';
 import type { ScheduledFault, FaultAction } from '../../sim/faults/schedule.ts';
 import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
@@ -7,6 +6,7 @@ import type { ViewSample } from '../../sim/trace/machine_view.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import type { ExperimentRequest, ExperimentResponse } from './experiment_protocol.ts';
 import type { MemberRecording } from './member_recording.ts';
+import type { VerdictNotes } from '../../sim/trace/notes.ts';
 
 /** The inputs that determine a run. The same inputs produce the same run on the same build of detcd. */
 export interface RunSpec {
@@ -395,7 +395,7 @@ export interface SwarmRequest {
 }
 
 /** Response: the same numbers as `detcd report --json`. */
-export interface SwarmReport {
+export interface SwarmReport extends VerdictNotes {
   readonly type: 'swarm';
   readonly build: string;
   readonly passed: boolean;
@@ -403,10 +403,7 @@ export interface SwarmReport {
   readonly reasons: readonly StructuredMessage[];
   /** The reasons why a swarm without failures is inconclusive. */
   readonly inconclusive: readonly StructuredMessage[];
-  /** Descriptions of the runs that have no results yet. They make a swarm inconclusive too. */
-  readonly missing: readonly string[];
   readonly files: readonly string[];
-  readonly runs: number;
   readonly failedRuns: number;
   readonly elapsedMs: number;
   readonly seedsPerMinute: number;
@@ -419,8 +416,6 @@ export interface SwarmReport {
   readonly canary: { readonly bug: string; readonly runs: number; readonly found: number };
   readonly scenarios: readonly ScenarioRow[];
   readonly failures: readonly FailureRow[];
-  /** The known failures that applied, each with the number of runs that had it. */
-  readonly knownFailures: readonly KnownFailureCount[];
   readonly faults: Readonly<Record<string, number>>;
   /**
    * How often each enabled failpoint crashed a member. 0 means that it was enabled in some run but never

@@ -9,6 +9,7 @@ import { t, translated, translatedMessage } from '../model/text.ts';
 import type { FailedRun, FailureRow, ScenarioRow, SwarmReport } from '../model/worker_protocol.ts';
 import { languageSwitch, logo } from './header.ts';
 import { MessageError } from '../../sim/base/message.ts';
+import { noteList } from '../panels/verdict_notes.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');
 
@@ -31,6 +32,7 @@ export function dashboardPage(report: Report): HTMLElement {
 function fleetParts(report: FleetReport, address: string | null): Child[] {
   const { name, at, jobs, machines, campaigns, failures, goals } = report;
   const open = failures.filter(({ closedBy }) => closedBy === null);
+  const [newest] = campaigns.toSorted((a, b) => b.id - a.id);
   const list = (some: readonly FleetFailure[]) =>
     some.length === 0
       ? null
@@ -73,14 +75,22 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
     ),
     h(
       'div',
-      { class: `swarm-verdict ${open.length === 0 ? 'passed' : 'failed'}`, role: 'status' },
+      { class: `swarm-verdict ${report.outcome === 'passed' ? 'passed' : 'failed'}`, role: 'status' },
       h(
         'strong',
         {},
-        open.length === 0 ? t`\u2713 No failure is open` : t`\u2717 Open failures: ${open.length}`,
+        report.outcome === 'passed'
+          ? t`\u2713 No failure is open`
+          : open.length === 0
+            ? t`? inconclusive`
+            : t`\u2717 Open failures: ${open.length}`,
       ),
     ),
     ...titled(t`Open failures`, list(open)),
+    ...(newest?.reasons ?? []).map((reason) =>
+      h('p', { class: 'warn' }, `${reason.id}: ${translatedMessage(reason)}`),
+    ),
+    ...titled(t`Notes on the verdict`, newest === undefined ? null : noteList(newest)),
     ...titled(t`Builds`, table([t`build`, t`campaign`, t`state`, t`seeds`, t`failed`], builds)),
     ...titled(
       t`Seeds an hour, by machine`,
@@ -148,10 +158,7 @@ function fleetFailure(
  */
 function swarmParts(report: SwarmReport): Child[] {
   const { failures, inconclusive, passed } = report;
-  const reasons = [
-    ...[...report.reasons, ...inconclusive].map((reason) => translatedMessage(reason)),
-    ...report.missing.map((part) => t`missing: ${part}`),
-  ];
+  const reasons = [...report.reasons, ...inconclusive].map((reason) => translatedMessage(reason));
   const notPassed = report.reasons.length === 0 ? t`? inconclusive` : t`\u2717 Failed`;
   return [
     h('h1', {}, t`A swarm`),
@@ -164,6 +171,7 @@ function swarmParts(report: SwarmReport): Child[] {
     ),
     figures(report),
     ...titled(t`Failures`, failures.length === 0 ? null : failureList(failures)),
+    ...titled(t`Notes on the verdict`, noteList(report)),
     ...titled(t`Runs per minute`, report.pace.length > 1 ? paceChart(report.pace) : null),
     ...titled(t`Known failures`, knownFailureTable(report)),
     ...titled(t`Scenarios`, scenarioTable(report.scenarios)),

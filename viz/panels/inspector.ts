@@ -23,6 +23,8 @@ import { InsidePanel } from './inside_panel.ts';
 import { facts, section } from '../drawing/parts.ts';
 import { RunSummary } from './run_summary.ts';
 import type { CheckResult } from '../../sim/trace/violation.ts';
+import { factsOf, notesOf } from '../../sim/trace/notes.ts';
+import { noteList } from './verdict_notes.ts';
 
 const beginsAfterMs = 300;
 
@@ -186,7 +188,11 @@ function runPanel(session: Session): HTMLElement[] {
   );
   const hasEtcd = session.model.members.length > 0;
   const [bugs, knobs] = [info.options.bugs.join(', '), formatKnobs(info.options.knobs)];
+  // The checks and the operations have their own sections.
+  const { checks: _checks, service: _service, ...rest } = factsOf(info);
+  const notes = noteList(notesOf(rest));
   return [
+    ...(notes === null ? [] : [section(t`Notes on the verdict`, notes)]),
     section(
       t`Run`,
       facts([

@@ -1,6 +1,6 @@
 import type { RunFile } from '../../trace/codec.ts';
 import { verdictNameOf } from '../../trace/run_info.ts';
-import { withVacuityCheck } from './vacuity.ts';
+import { withVacuityCheck } from './verdict.ts';
 
 /**
  * Returns `replayed`, with its verdict in the form of the recorded one. If that was inconclusive, it applies

@@ -9,19 +9,22 @@
  *     most operations had an unknown outcome although no fault was active
  *     the model had no successful operation to check
  *     the nemesis never injected a fault that reached something
- *     there was no run
+ *     none of the test's properties ever held
  *
- * `simTest`, `swarm` and `run` all use this module. One seed may miss a rare event. So if only some of a
+ * verdict.ts applies these rules. One seed may miss a rare event. So if only some of a
  * test's seeds ran (the scope `sample`), they are inconclusive only if more seeds are unlikely to help.
  */
 import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { Activity, KindOutcomes, NearMatch, PropertyRead } from '../../trace/activity.ts';
-import type { RunFile } from '../../trace/codec.ts';
 import type { Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property } from '../../trace/violation.ts';
 import { attemptsTelling } from './operation_kinds.ts';
 import { checkId } from './reads.ts';
+import type { RunFacts } from '../../trace/notes.ts';
+import { fullySimulated } from '../machines/process.ts';
+import type { CompleteScenario } from '../scenario/scenario.ts';
+import type { CheckReport } from '../scenario/service.ts';
 
 /** A reason why a test without violations is inconclusive. */
 export interface InconclusiveReason extends StructuredMessage {
@@ -56,7 +59,6 @@ const sourcesShown = 5;
 
 /** Returns why the runs of one scenario would pass only vacuously. The list is empty if their pass counts. */
 export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
-  if (runs.length === 0) return [{ id: 'test/ran', ...msg('earned/no-run', 'no seed ran') }];
   // Failing programs and operations come first, because they are a likely cause of missing data.
   const failed = failedKinds(runs, scope);
   return [
@@ -70,13 +72,14 @@ export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): In
 }
 
 /**
- * Returns a single run with an inconclusive verdict if its own pass is vacuous. A property that read nothing,
- * but might in another seed, is marked `not exercised`.
+ * Returns the checks of a single run, with the status `unknown` for each of the `reasons`. A property that
+ * read nothing, but might in another seed, is marked `not exercised`.
  */
-export function withVacuityCheck(file: RunFile): RunFile {
-  const { verdict, activity } = file.info;
-  if (!verdict.passed || activity === undefined) return file;
-  const reasons = inconclusiveReasons([activity], 'sample');
+export function markedChecks(
+  verdict: Verdict,
+  activity: Activity,
+  reasons: readonly InconclusiveReason[],
+): CheckResult[] {
   const unexercised = emptyReads([activity], 'test');
   const checks = verdict.checks.map((check): CheckResult => {
     const reason = [...reasons, ...unexercised].find(({ id }) => id === check.id);
@@ -95,8 +98,42 @@ export function withVacuityCheck(file: RunFile): RunFile {
       status: 'unknown',
       detail: messageOf(reason),
     }));
-  const checked = { ...verdict, passed: reasons.length === 0, checks: [...added, ...checks] };
-  return { ...file, info: { ...file.info, verdict: checked } };
+  return [...added, ...checks];
+}
+
+/** Returns `Activity.properties`. `own` has the reports of the scenario's `model` and `check`. */
+export function propertiesOf(
+  { always = {}, eventually = {}, rejectsVacuousPass }: CompleteScenario,
+  own: readonly CheckReport[],
+  all: readonly CheckResult[],
+): Pick<Activity, 'properties'> {
+  if (rejectsVacuousPass !== true) return {};
+  const written = [
+    ...own.flatMap(({ checks }) => checks.map(({ id }) => id)),
+    ...Object.keys(always).map((name) => `always/${name}`),
+    ...Object.keys(eventually).map((name) => `eventually/${name}`),
+  ];
+  return {
+    properties:
+      written.length > 0 ? written : all.map(({ id }) => id).filter((id) => id !== fullySimulated.id),
+  };
+}
+
+/** Lists the properties that were excused, if none of a test's properties held on any data in any run. */
+export function neverHeld(runs: readonly RunFacts[]): InconclusiveReason[] {
+  const excused = new Set<string>();
+  for (const { activity, checks = {} } of runs)
+    for (const id of activity?.properties ?? []) {
+      const [status] = Object.entries(checks).find(([, ids]) => ids.includes(id)) ?? ['passed'];
+      const reads = activity?.reads.filter(({ property }) => property === id) ?? [];
+      if (status === 'passed' && (reads.length === 0 || reads.some(({ isEmpty }) => !isEmpty))) return [];
+      if (status === 'known failure' || status === 'not guaranteed') excused.add(id);
+    }
+  const reason = msg(
+    'earned/never-held',
+    'it held in no run, so its excused failures could hide any other bug. Narrow the entry in `knownFailures`, or add seeds or a property that the bug does not break',
+  );
+  return [...excused].map((id) => ({ id, ...reason }));
 }
 
 /**

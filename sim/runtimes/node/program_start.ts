@@ -50,6 +50,7 @@ export class ProgramStart {
           'The script "{script}" has the build step `{part}`, which does not run. The run uses the files as they are, so build before you test.',
           { script, part },
         ),
+        { kind: 'leftOut' },
       );
     return commands.map(({ onFailure, script: _script, part: _part, ...command }) => ({
       executable: { ...command, replace },

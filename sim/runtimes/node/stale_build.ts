@@ -1,47 +1,178 @@
 /**
- * Warns of a compiled program whose sources have been edited since, because a run of it would show a bug that
- * the user has fixed. The times of files decide only this warning, so they are no input of the run.
+ * Detects a compiled program that is not built from its current source. detcd runs no build, so it has two
+ * kinds of evidence:
+ *
+ *     times      a source was written after all of the output, and not merely by a copy or a checkout
+ *     content    the entry module's source has a string that no compiler removes, and the output lacks it
+ *
+ * They decide only a warning, so they are no input of the run.
  */
-import { existsSync, readdirSync, statSync } from 'node:fs';
-import { join, relative, sep } from 'node:path';
+import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { basename, dirname, join, parse, relative, resolve, sep } from 'node:path';
+import type * as Swc from '@swc/wasm';
+import { getTsconfig } from 'get-tsconfig';
 import { msg } from '../../base/message.ts';
 import type { World } from '../../run/world/world.ts';
 import { withoutGuard } from '../../world/guard.ts';
+import { cachedOnDisk } from './disk_cache.ts';
+import { packageOf } from './files.ts';
 
-const outputName = /[\\/](dist|build|out|lib)(?=[\\/])/g;
-const sourceName = /(?<!\.(?:test|spec|d))\.[cm]?tsx?$/;
-/** A checkout or an archive writes all its files at about the same time, in any order. */
-const toleranceMs = 5000;
+const outputFlag = /\s(?:--out-?(?:dir|file)|--output-path|--dir|--file|-[do])[= ]["']?([^\s"']+)/i;
+const javaScript = /\.[cm]?js$/;
+const typeScript = /\.[cm]?tsx?$/;
+const sourceName = /(?<!\.(?:test|spec|d))\.[cm]?[jt]sx?$/;
+/** The time within which a copy writes one directory. */
+const copyMs = 5000;
 
-/** Adds a warning if `program` is in an output directory, and `src` beside that has newer TypeScript. */
+interface DatedFile extends Pick<Stats, 'mtimeMs' | 'birthtimeMs'> {
+  readonly path: string;
+}
+
+/** The paths of a build. Each is a file or a directory. */
+interface Build {
+  readonly source: string;
+  readonly output: string;
+  /** The source of the entry module, if a build command names it. */
+  readonly entry?: string;
+}
+
+/** Adds a warning of the kind `stale` if `program` is the output of a build that is out of date. */
 export function warnIfStale(world: World, program: string): void {
-  if (program.split(sep).includes('node_modules')) return;
+  if (!javaScript.test(program) || program.split(sep).includes('node_modules')) return;
   withoutGuard(() => {
-    const match = [...program.matchAll(outputName)].findLast(({ index }) =>
-      existsSync(join(program.slice(0, index), 'package.json')),
-    );
-    if (match === undefined) return;
-    const [root, output] = [program.slice(0, match.index), match[1] as string];
-    const source = newestIn(join(root, 'src'), sourceName);
-    // An incremental build writes only the files that have changed.
-    if (source === undefined || source.timeMs <= timeMsOf(program) + toleranceMs) return;
-    if (source.timeMs <= (newestIn(join(root, output), /./)?.timeMs ?? 0) + toleranceMs) return;
-    world.warn(
-      msg(
-        'node/stale-build',
-        '{source} is newer than everything in {output}, which is what runs. Build the project first, or give node() its TypeScript entry module.',
-        { source: relative(root, source.path).replaceAll(sep, '/'), output },
-      ),
-    );
+    try {
+      const root = packageOf(program);
+      const build = buildOf(root, program);
+      const changed = build && changedSource(root, program, build);
+      if (build === undefined || changed === undefined) return;
+      const shown = (path: string): string => relative(root, path).replaceAll(sep, '/');
+      world.warn(
+        msg(
+          'node/stale-build',
+          '{source} has changed since the build of {output}, which is what runs. Build the project first, or give node() the source of its entry module.',
+          { source: shown(changed), output: shown(build.output) },
+        ),
+        { kind: 'stale' },
+      );
+    } catch {
+      // A file that cannot be read or parsed is no evidence.
+    }
   });
 }
 
-const timeMsOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+/** Finds the build that writes `program`: in the package's scripts, in tsconfig.json, or by convention. */
+function buildOf(root: string, program: string): Build | undefined {
+  const sibling = program.replace(/js$/, 'ts');
+  if (statOf(sibling) !== undefined) return { source: sibling, output: program };
+  const manifest = join(root, 'package.json');
+  if (statOf(manifest) === undefined) return undefined;
+  const isOutput = (path: string): boolean => path !== root && isInside(program, path);
+  const { scripts = {} } = JSON.parse(readFileSync(manifest, 'utf8')) as { scripts?: object };
+  const source = join(root, 'src');
+  for (const command of Object.values(scripts).join(';').split(/[;&|]/)) {
+    const output = resolve(root, outputFlag.exec(command)?.[1] ?? '');
+    if (!isOutput(output)) continue;
+    const paths = command.split(/[\s"']+/).map((word) => resolve(root, word));
+    const inputs = paths.filter(
+      (path) =>
+        path !== root && !isInside(path, output) && !basename(path).includes('config') && statOf(path),
+    );
+    const entry = inputs.findLast(
+      (path) => sourceName.test(path) && (output === program || isNamedAlike(path, program)),
+    );
+    if (entry !== undefined)
+      return { source: dirname(entry) === root ? entry : dirname(entry), output, entry };
+    return { source: inputs.find((path) => statOf(path)?.isDirectory()) ?? source, output };
+  }
+  const { outDir = '', rootDir } =
+    (statOf(join(root, 'tsconfig.json')) && getTsconfig(root)?.config.compilerOptions) ?? {};
+  if (isOutput(resolve(root, outDir)))
+    return { source: statOf(source) ? source : resolve(root, rootDir ?? ''), output: resolve(root, outDir) };
+  const output = ['dist', 'build', 'built', 'out', 'lib'].map((name) => join(root, name)).find(isOutput);
+  // Next to sources in JavaScript, `lib` is often written by hand.
+  if (output === undefined || (basename(output) === 'lib' && filesIn(source, typeScript).length === 0))
+    return undefined;
+  return { source, output };
+}
 
-function newestIn(folder: string, names: RegExp): { path: string; timeMs: number } | undefined {
-  if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() !== true) return undefined;
-  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .filter((name) => names.test(name))
-    .map((name) => ({ path: join(folder, name), timeMs: timeMsOf(join(folder, name)) }))
-    .sort((a, b) => b.timeMs - a.timeMs)[0];
+function changedSource(root: string, program: string, { source, output, entry }: Build): string | undefined {
+  const sources = filesIn(source, source === root ? typeScript : sourceName).filter(
+    ({ path }) => !isInside(path, output),
+  );
+  const outputs = filesIn(output, /./);
+  // An incremental build writes only the files that have changed, which may be none but its own record.
+  const [built] = [...outputs, ...filesIn(join(root, 'tsconfig.tsbuildinfo'), /./)].sort(
+    (a, b) => b.mtimeMs - a.mtimeMs,
+  );
+  if (built === undefined) return undefined;
+  // Output that was written before the sources' directory existed has not been built here, but copied.
+  const stats = statOf(source);
+  const createdMs = (stats?.isDirectory() && stats.birthtimeMs) || built.mtimeMs;
+  const isCopy = built.birthtimeMs <= built.mtimeMs && built.mtimeMs <= createdMs;
+  const editedAfterMs = isCopy ? createdMs + copyMs : built.mtimeMs;
+  const edited = sources.find(({ path, mtimeMs }) => mtimeMs > editedAfterMs && !isTest(path));
+  if (edited !== undefined) return edited.path;
+  // A source that only has the program's name may not be its entry module, so a later build overrules it.
+  const place = output === program ? source : join(source, relative(output, program));
+  const main =
+    entry ??
+    sources.find(
+      ({ path, mtimeMs }) =>
+        dirname(path) === dirname(place) && isNamedAlike(path, program) && mtimeMs > built.mtimeMs - copyMs,
+    )?.path;
+  if (main === undefined) return undefined;
+  const text = readFileSync(main, 'utf8');
+  let words = cachedOnDisk([String(wordsIn), text], () => liveWords(text));
+  for (const { path } of [{ path: program }, ...outputs]) {
+    const code = words.length > 0 && javaScript.test(path) ? readFileSync(path, 'latin1') : '';
+    words = words.filter((word) => !code.includes(word));
+  }
+  return words.length > 0 ? main : undefined;
+}
+
+/** Returns the words in the strings of a module's top-level calls and throws, which no bundler drops. */
+function liveWords(text: string): string[] {
+  const swc = createRequire(import.meta.url)('@swc/wasm') as typeof Swc;
+  const hasEffect = ({ init }: Swc.VariableDeclarator): boolean =>
+    init?.type === 'CallExpression' || init?.type === 'AwaitExpression';
+  return swc.parseSync(text, { syntax: 'typescript', decorators: true }).body.flatMap((node) => {
+    if (node.type === 'VariableDeclaration') return wordsIn(node.declarations.filter(hasEffect));
+    return node.type === 'ThrowStatement' ||
+      (node.type === 'ExpressionStatement' && node.expression.type !== 'StringLiteral')
+      ? wordsIn(node)
+      : [];
+  });
+}
+
+function wordsIn(node: unknown): string[] {
+  if (typeof node !== 'object' || node === null) return [];
+  const {
+    type = '',
+    value = '',
+    callee,
+  } = node as { type?: string; value?: string; callee?: { type: string; value?: string } };
+  if (type === 'StringLiteral') return value.match(/\w+/g) ?? [];
+  // A compiler removes types, dead branches and unused locals, folds operators, and rewrites imports.
+  const mayVanish = /^(?:Ts|If|Switch|Conditional|Binary|Unary|Computed|Labeled)|Declaration$/.test(type);
+  return mayVanish || callee?.type === 'Import' || callee?.value === 'require'
+    ? []
+    : Object.values(node).flatMap(wordsIn);
+}
+
+const statOf = (path: string): Stats | undefined => statSync(path, { throwIfNoEntry: false });
+const isInside = (path: string, outer: string): boolean => (path + sep).startsWith(outer + sep);
+const isNamedAlike = (a: string, b: string): boolean => parse(a).name === parse(b).name;
+const isTest = (path: string): boolean =>
+  /['"](?:detcd|vitest|node:test)['"/]/.test(readFileSync(path, 'utf8'));
+
+function filesIn(path: string, names: RegExp): DatedFile[] {
+  const stats = statOf(path);
+  if (stats?.isDirectory() !== true)
+    return stats && names.test(path)
+      ? [{ path, mtimeMs: stats.mtimeMs, birthtimeMs: stats.birthtimeMs }]
+      : [];
+  return readdirSync(path)
+    .filter((name) => !/^(?:\..*|node_modules|runs|tests?|__\w+__)$/.test(name))
+    .flatMap((name) => filesIn(join(path, name), names));
 }

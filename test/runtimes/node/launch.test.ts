@@ -217,3 +217,41 @@ it.for(['dist/main.js', 'dist/lib/main.js'])('warns if the sources are newer tha
   for (const path of [main, dirname(main)]) utimesSync(join(folder, path), 1, 1);
   expect(warnings()).toEqual(['node/stale-build']);
 });
+
+describe('a build whose output is newer than its source', () => {
+  const source = `import type { A } from './types.ts';
+const unused = 'dropped';
+if (process.env.NODE_ENV === 'development') console.log('dead branch');
+console.log('version two' as A | 'a type', require('./inlined.ts'));`;
+  const isStale = (files: Record<string, string>, edit?: (folder: string) => void): boolean => {
+    const folder = project(files);
+    edit?.(folder);
+    const scenario = scenarioOf({}, { machines: { app: node(folder) }, durationMs: 100 });
+    return runScenario({ scenario, seed: '1' }).info.warnings?.some(({ kind }) => kind === 'stale') ?? false;
+  };
+
+  it.for([
+    { start: 'esbuild src/main.ts --bundle --outdir=gen && node gen/main.js' },
+    { build: 'swc src -d gen', start: 'node gen/main.js' },
+    { prestart: 'tsc', start: 'node gen/main.js' },
+  ])('is stale only if its content shows that, or after an edit: %j', { tags: 'slow' }, (scripts) => {
+    const builtAs = (version: string) =>
+      withScripts(scripts, {
+        ...('prestart' in scripts && { 'tsconfig.json': '{ "compilerOptions": { "outDir": "gen" } }' }),
+        'src/main.ts': source,
+        'src/other.ts': '',
+        'src/scenario.ts': "import 'detcd';",
+        'gen/main.js': `console.log("version ${version}")`,
+      });
+    const later = new Date(Date.now() + 600_000);
+    const touch = (name: string) => (folder: string) => utimesSync(join(folder, 'src', name), later, later);
+    expect(isStale(builtAs('one'))).toBe(true);
+    expect(isStale(builtAs('two'), touch('scenario.ts'))).toBe(false);
+    expect(isStale(builtAs('two'), touch('other.ts'))).toBe(true);
+  });
+
+  it('does not concern a server that no build writes', () => {
+    const files = { 'server/main.js': '', 'src/main.ts': source };
+    expect(isStale(withScripts({ start: 'vite build && node server/main.js' }, files))).toBe(false);
+  });
+});

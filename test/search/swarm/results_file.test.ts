@@ -4,17 +4,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/usage_error.ts';
 import { resultsPath } from '../../../cli/commands/swarm.ts';
-import {
-  collect,
-  exitCodeOf,
-  formatSwarmReport,
-  reportJson,
-  swarmPage,
-} from '../../../sim/report/swarm_report.ts';
+import { collect, formatSwarmReport, reportJson, swarmPage } from '../../../sim/report/swarm_report.ts';
 import { readResults, ResultsWriter } from '../../../sim/files/results_files.ts';
 import { type SessionLine } from '../../../sim/search/swarm_results.ts';
 import { failing, result } from './results.ts';
-import { verbatim } from '../../../sim/base/message.ts';
 
 const session: SessionLine = {
   kind: 'detcd swarm',
@@ -98,7 +91,7 @@ describe('merged results files', () => {
     const shard = (number: number) => ({ ...session, shard: { number, count: 2 } });
     const one = written('s1.jsonl', [result('a', 1, { missed: ['g'], endedMs: 1000 })], shard(1));
     const two = written('s2.jsonl', [result('a', 2, { reached: ['g'], endedMs: 2000 })], shard(2));
-    expect(collect([readResults(one)]).reasons).toEqual([]);
+    expect(collect([readResults(one)]).verdict.reasons).toEqual([]);
     const both = collect([readResults(one), readResults(two)]);
     expect(both).toMatchObject({ reasons: [], seedsPerMinute: 90, elapsedMs: 2000 });
     expect(both.counted.scenarios[0]?.goals).toEqual([{ goal: 'g', reached: 1, of: 2 }]);
@@ -111,7 +104,7 @@ describe('merged results files', () => {
     const three = readResults(written('m3.jsonl', [result('a', 3), result('a', 6)], shard(3)));
     const found = collect([one, two], { allShards: true });
     expect(found.missing).toEqual(['shard 3/3', `1 of 2 runs of ${two.path}`]);
-    expect(exitCodeOf(found)).toBe(3);
+    expect(found.verdict.outcome).toBe('inconclusive');
     expect(formatSwarmReport(found, (plain) => plain)).toMatch(
       /\n {2}missing: shard 3\/3, 1 of 2 runs[^]*\nINCONCLUSIVE .*$/,
     );
@@ -119,8 +112,7 @@ describe('merged results files', () => {
     expect(reportJson(found).passed).toBe(false);
     expect(collect([one]).missing).toEqual([]);
     const last = readResults(written('m4.jsonl', [result('a', 2), result('a', 5)], shard(2)));
-    expect(exitCodeOf(collect([one, last, three], { allShards: true }))).toBe(0);
-    expect(exitCodeOf({ reasons: [verbatim('x')], missing: ['y'], inconclusive: [] })).toBe(1);
+    expect(collect([one, last, three], { allShards: true }).verdict.outcome).toBe('passed');
   });
 
   it.each([
@@ -133,7 +125,9 @@ describe('merged results files', () => {
     const files = [one, other].map((fingerprint, at) =>
       readResults(written(`code-${at}.jsonl`, [result('a', at, { fingerprint })])),
     );
-    const { inconclusive } = collect(files);
+    const {
+      verdict: { reasons: inconclusive },
+    } = collect(files);
     expect(inconclusive).toMatchObject(
       names.map((each) => ({ id: 'run/same-code', fields: { names: each } })),
     );
@@ -143,7 +137,7 @@ describe('merged results files', () => {
     const files = ['0.1.0', '9.0.0'].map((build) =>
       readResults(written(`${build}.jsonl`, [result('a', 1)], { ...session, build })),
     );
-    expect(collect(files).inconclusive).toMatchObject([{ fields: { names: 'the build of detcd' } }]);
+    expect(collect(files).verdict.reasons).toMatchObject([{ fields: { names: 'the build of detcd' } }]);
   });
 });
 

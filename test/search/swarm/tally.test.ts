@@ -9,6 +9,7 @@ import {
   violationKey,
   type Violation,
 } from '../../../sim/trace/violation.ts';
+import { verdictOf } from '../../../sim/run/verdict/verdict.ts';
 
 describe('violationKey', () => {
   const lost = (index: number): Violation =>
@@ -92,7 +93,7 @@ describe('a tally', () => {
   it('fails for each failure reason, and passes without one', () => {
     const passing = [result('a', 1, { reached: ['g'] }), result('a', 2, { missed: ['g'] })];
     expect(failureReasons(tally(passing), 2)).toEqual([]);
-    expect(failureReasons(tally([...passing, failing('a', 3, 'c', 's')]), 2)).toMatchObject([
+    expect(verdictOf([...passing, failing('a', 3, 'c', 's')], 'test').reasons).toMatchObject([
       { message: '1 of 3 runs failed' },
     ]);
     const missed = tally([result('a', 1, { missed: ['g'] }), result('a', 2, { missed: ['g'] })]);

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { explained } from '../../../sim/report/explained_run.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../../sim/run/scenario/scenario.ts';
-import { withVacuityCheck } from '../../../sim/run/verdict/vacuity.ts';
+import { withVacuityCheck } from '../../../sim/run/verdict/verdict.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { withGateway } from '../../../sim/services/etcd/gateway/gateway.ts';
 import { etcd } from '../../../sim/services/etcd/service.ts';

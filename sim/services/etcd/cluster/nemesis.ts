@@ -91,6 +91,7 @@ function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemes
           site,
           effect,
         }),
+        { kind: 'leftOut' },
       );
       return false;
     },

@@ -93,7 +93,9 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     world.v2Watches.opener = rejectV2;
     world.v2.sender = (_, call) => {
       if (call !== ignoredCall) rejectV2();
-      shared.warn(msg('upstream/no-v2', 'hostile v2 requests are not applicable to upstream etcd'));
+      shared.warn(msg('upstream/no-v2', 'hostile v2 requests are not applicable to upstream etcd'), {
+        kind: 'leftOut',
+      });
       return false;
     };
     const runtimes = new Map<string, Runtime>();

@@ -90,6 +90,7 @@ export class IssueFilter {
           'to avoid the known issue {issue} ({title}), this run leaves out {trigger}. To find it, add --bug {issue}',
           { trigger: triggers[trigger], issue: issue.id, title: issue.title },
         ),
+        { kind: 'leftOut' },
       );
     return issue !== undefined;
   }

@@ -133,6 +133,7 @@ function createUpstreamInstance(
         'the setting {setting} is not applicable: this version of upstream etcd has no flag for it',
         { setting },
       ),
+      { kind: 'leftOut' },
     );
   const hasPrograms = world.sizes.machines > machines.length || !context.providesClients;
   const cluster = new UpstreamCluster(
@@ -291,9 +292,12 @@ function vetoes(world: World, action: AnyAction): boolean {
         'upstream/no-message-faults',
         'faults on single Raft messages are not applicable: upstream etcd sends them within TCP streams',
       ),
+      { kind: 'leftOut' },
     );
   else if (kind === 'switchBug')
-    world.warn(msg('upstream/no-bugs', 'injected bugs are not applicable to upstream etcd'));
+    world.warn(msg('upstream/no-bugs', 'injected bugs are not applicable to upstream etcd'), {
+      kind: 'leftOut',
+    });
   else return false;
   return true;
 }

@@ -1,0 +1,91 @@
+import { expect, it } from 'vitest';
+import { callback, run, type Scenario, unique } from '../../sim/api/library.ts';
+import { msg } from '../../sim/base/message.ts';
+import { completeScenario } from '../../sim/load/complete_scenario.ts';
+import { noteLines } from '../../sim/report/verdict.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { interrupted, runResultOf, verdictOf } from '../../sim/run/verdict/verdict.ts';
+import { parseLogLine } from '../../sim/trace/log_formats.ts';
+import { sumNotes } from '../../sim/trace/notes.ts';
+import { redactText } from '../../sim/trace/redact.ts';
+import { failing, result } from '../search/swarm/results.ts';
+
+const logging = (...ids: bigint[]): Scenario => ({
+  machines: { app: callback(({ log }) => (ids.forEach((id) => log('issued', { id })), {})) },
+  nemesis: { faults: [] },
+  durationMs: 100,
+  check: ({ logs }) => unique(logs('issued').map(({ id }) => BigInt(id as string))),
+});
+
+it('lets only a violation override an interruption, an undecided run or a lost thread', () => {
+  const undecided = result('a', 2, { passed: false, outcome: 'inconclusive' });
+  const lost = result('a', 3, { passed: false, outcome: 'internal' });
+  expect(verdictOf([result('a', 1)], 'test').outcome).toBe('passed');
+  expect(verdictOf([result('a', 1)], 'test', [interrupted]).outcome).toBe('inconclusive');
+  expect(verdictOf([result('a', 1), undecided], 'test').outcome).toBe('inconclusive');
+  expect(verdictOf([undecided, lost], 'test').outcome).toBe('internal');
+  expect(verdictOf([undecided, lost, failing('a', 4, 'c', 'm')], 'test', [interrupted]).outcome).toBe(
+    'failed',
+  );
+});
+
+it('is inconclusive unless a property has held on some data', () => {
+  const knownFailures = [{ id: 'scenario/check', reason: 'known' }];
+  const reasonsOf = (...all: Scenario[]) => {
+    const scenarios = all.map((each) => completeScenario({ ...each, knownFailures }, 'test.ts'));
+    const runs = scenarios.map((scenario) => runResultOf(runScenario({ scenario, seed: '1' }).info));
+    return verdictOf(runs, 'test').reasons;
+  };
+  expect(reasonsOf(logging(1n, 1n), logging())).toMatchObject([
+    { id: 'scenario/check', messageId: 'earned/never-held' },
+  ]);
+  expect(reasonsOf(logging(1n, 1n), logging(1n, 2n))).toEqual([]);
+  expect(reasonsOf({ ...logging(1n, 1n), always: { other: () => true } })).toEqual([]);
+});
+
+it('groups the notes over seeds, in any batches', () => {
+  const runs = [1, 2, 3].map((seed) =>
+    result('a', seed, {
+      warnings: seed === 1 ? [] : [{ ...msg('test/exit', 'exited {seed} times', { seed }), kind: 'excused' }],
+      errors: [{ service: 'api', text: 'TypeError: x', stack: ['at api.mjs:6'], key: 'x', count: 2 }],
+      checks: { 'not applicable': ['raft/log'] },
+      recovery: { subject: `GET /${seed}`, durationNs: (seed % 3) * 1e9 },
+      service: { attempts: 10, served: 9, outages: 1, longestOutageNs: seed * 1e9, medianLatencyNs: 1 },
+    }),
+  );
+  const verdict = verdictOf(runs, 'test');
+  expect(verdict).toMatchObject(
+    sumNotes([verdictOf(runs.slice(0, 2), 'test'), verdictOf(runs.slice(2), 'test')]),
+  );
+  expect(noteLines(verdict)).toEqual([
+    'error 6 times in 3 of 3 runs: api: TypeError: x',
+    '    at api.mjs:6',
+    'not applicable: raft/log (3 runs)',
+    'excused in 2 of 3 runs (a seed 2): exited 2 times',
+    'operations: 27 of 30 served, longest outage 3 s (a seed 3)',
+    'longest recovery: 2 s, GET /2 (a seed 2)',
+  ]);
+});
+
+it.for([
+  ['9007199254740991', 9_007_199_254_740_991],
+  ['0.30000000000000004', 0.1 + 0.2],
+  ['1.500000000000000000', 1.5],
+  ['1800000000000000000'],
+  ['-9007199254740993'],
+  ['0.12345678901234567891'],
+  ['1e999'],
+] as [string, number?][])('does not round the logged number %s', ([numeral, id = numeral]) => {
+  for (const line of [
+    `{"a":[{"id":${numeral}}],"s":"\\" ${numeral}"}`,
+    `x { a: [ { id: ${numeral} } ], s: '" ${numeral}' }`,
+  ])
+    expect(parseLogLine(line, undefined, () => []).fields).toEqual({ a: [{ id }], s: `" ${numeral}` });
+  expect(redactText(`{"password":"k7Qw81zzTx","id":${numeral}}`)).toContain(String(id));
+});
+
+it('compares and quotes bigints exactly', () => {
+  const id = 1_800_000_000_000_000_001n;
+  expect(run(logging(id, id + 1n)).passed).toBe(true);
+  expect(run(logging(id, id)).violations).toMatchObject([{ fields: { value: `"${id}"` } }]);
+});

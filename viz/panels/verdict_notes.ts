@@ -1,0 +1,63 @@
+/** The notes next to a verdict, for the pages of a run, a swarm and a fleet. */
+import { formatShortDuration } from '../../sim/faults/fault.ts';
+import type { Note, RunName, VerdictNotes } from '../../sim/trace/notes.ts';
+import { h } from '../drawing/dom.ts';
+import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';
+
+const labels: Readonly<Record<Note['kind'], string>> = {
+  error: translatable('error'),
+  warning: translatable('warning'),
+  notApplicable: translatable('not applicable'),
+  unchecked: translatable('unchecked'),
+  leftOut: translatable('left out'),
+  excused: translatable('excused'),
+  stale: translatable('stale build'),
+};
+const notesShown = 50;
+
+/** Lists the notes, or returns null if there are none. */
+export function noteList({ runs, notes, recovery, service }: VerdictNotes): HTMLElement | null {
+  const item = (label: string, text: string, { scenario, seed }: RunName, stack: readonly string[] = []) =>
+    h(
+      'p',
+      {},
+      h('strong', {}, `${label}: `),
+      text,
+      runs === 1 ? null : h('span', { class: 'quiet' }, ` (${scenario}, ${t`seed ${seed}`})`),
+      ...stack.flatMap((frame) => [h('br', {}), h('code', {}, frame)]),
+    );
+  const items = [
+    ...(recovery
+      ? [
+          item(
+            t`longest recovery`,
+            `${formatShortDuration(recovery.durationNs)}, ${recovery.subject}`,
+            recovery,
+          ),
+        ]
+      : []),
+    ...(service
+      ? [
+          item(
+            t`operations`,
+            t`${formatCount(service.served)} of ${formatCount(service.attempts)} served, longest outage ${formatShortDuration(service.longestOutageNs)}`,
+            service,
+          ),
+        ]
+      : []),
+    ...notes
+      .slice(0, notesShown)
+      .map((note) =>
+        item(
+          `${formatCount(note.count)} \u00d7 ${translated(labels[note.kind])}`,
+          translatedMessage(note),
+          note,
+          note.stack,
+        ),
+      ),
+    ...(notes.length > notesShown
+      ? [h('p', { class: 'quiet' }, t`and ${notes.length - notesShown} more`)]
+      : []),
+  ];
+  return items.length === 0 ? null : h('div', { class: 'verdict-notes' }, ...items);
+}
