@@ -117,7 +117,7 @@ export interface Run {
   readonly knownFailures: readonly KnownFailureCount[];
   /** The result for each property that was checked. */
   readonly checks: readonly CheckResult[];
-  /** What the run excused, left out or could not check, and its differences from a real machine. */
+  /** The failures that were excused, the parts left out or unchecked, and differences from a real machine. */
   readonly warnings: readonly RunWarning[];
   /** The distinct errors that the programs logged or threw, each with its count and stack. */
   readonly errors: readonly LoggedError[];

@@ -355,7 +355,7 @@ function numberLines({ counted, seedsPerMinute, elapsedMs }: CampaignResults): s
     `  took        ${formatElapsed(elapsedMs)}, ${speed}, ${formatElapsed(virtualNs / 1e6)} of virtual time`,
   ];
   const kinds = Object.entries(faults).map(([kind, count]) => `${kind} ${grouped(count)}`);
-  out.push(wrapped(`faults      ${kinds.join(', ') || 'none'}`, '  ').replaceAll('\n  ', '\n              '));
+  out.push(wrapped(`injected    ${kinds.join(', ') || 'none'}`, '  ').replaceAll('\n  ', '\n              '));
   const sites = Object.entries(failpoints);
   if (sites.length > 0) {
     const fired = sites.filter(([, count]) => count > 0).length;

@@ -9,7 +9,7 @@ const projectWith = (check: string, top = ''): string =>
     's.mjs': `import { callback } from 'detcd';
 ${top}
 export default {
-  machines: { app: callback((machine) => (machine.after(50, () => { for (let i = 0; i < 500; i++) machine.log('x'); }), {})) },
+  machines: { app: callback((machine) => (machine.after(50, () => { for (let i = 0; i < 500; i++) machine.log('x'); }), {}), { count: 1 }) },
   durationMs: 100, nemesis: { faults: [] }, check: () => ${check},
 };`,
   });

@@ -121,7 +121,7 @@ it.each([{}, { crashPoints: true }])(
       scenario,
       join(folder, 'a.test.mjs'),
     );
-    await expect(test).rejects.toThrow(/^inconclusive: run\/same-code: .* app\.cjs changed/);
+    await expect(test).rejects.toThrow(/^inconclusive .*\s+run\/same-code: .* app\.cjs changed/);
     expect(runs).toBeLessThan(10);
   },
 );

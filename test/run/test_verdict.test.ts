@@ -11,9 +11,9 @@ import { redactText } from '../../sim/trace/redact.ts';
 import { failing, result } from '../search/swarm/results.ts';
 
 const logging = (...ids: bigint[]): Scenario => ({
-  machines: { app: callback(({ log }) => (ids.forEach((id) => log('issued', { id })), {})) },
+  machines: { app: callback(({ log }) => (ids.forEach((id) => log('issued', { id })), {}), { count: 1 }) },
   nemesis: { faults: [] },
-  durationMs: 100,
+  durationMs: 1000,
   check: ({ logs }) => unique(logs('issued').map(({ id }) => BigInt(id as string))),
 });
 
@@ -36,9 +36,10 @@ it('is inconclusive unless a property has held on some data', () => {
     const runs = scenarios.map((scenario) => runResultOf(runScenario({ scenario, seed: '1' }).info));
     return verdictOf(runs, 'test').reasons;
   };
-  expect(reasonsOf(logging(1n, 1n), logging())).toMatchObject([
-    { id: 'scenario/check', messageId: 'earned/never-held' },
-  ]);
+  expect(reasonsOf(logging(1n, 1n), logging()).at(-1)).toMatchObject({
+    id: 'scenario/check',
+    messageId: 'earned/never-held',
+  });
   expect(reasonsOf(logging(1n, 1n), logging(1n, 2n))).toEqual([]);
   expect(reasonsOf({ ...logging(1n, 1n), always: { other: () => true } })).toEqual([]);
 });

@@ -53,7 +53,8 @@ it('a test reports the second bug once the first is known, and then counts both'
     out: expect.stringMatching(/seed \d+: process\/no-failure.*status 429/),
   });
   const both = runWith(first, entryIn(second.out), "{ id: 'always/gone', reason: 'old' }");
-  expect(both.code, both.out).toBe(0);
+  // The only property has held in no run.
+  expect(both).toMatchObject({ code: 1, out: expect.stringContaining('inconclusive after 12 seeds') });
   for (const line of [
     'known failure in 12 of 12 runs',
     'did not occur in 12 runs: always/gone: old',
@@ -61,7 +62,7 @@ it('a test reports the second bug once the first is known, and then counts both'
   ])
     expect(both.out).toContain(line);
   const swarm = detcdIn(folder, 'swarm', './app.test.mjs', '--seeds=4', '--jobs=1');
-  expect(swarm).toMatchObject({ code: 0, out: expect.stringContaining('known failure in 4 of 4 runs') });
+  expect(swarm).toMatchObject({ code: 3, out: expect.stringContaining('known failure in 4 of 4 runs') });
 });
 
 it('a swarm counts known failures across shards, and prints commands that apply them', () => {

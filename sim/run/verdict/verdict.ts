@@ -1,4 +1,4 @@
-/** The one function that turns the results of runs into a verdict, for every command, test runner and page. */
+/** The one function that turns the results of runs into a verdict, for every command, test and page. */
 import { groupBy } from '../../base/group_by.ts';
 import { msg } from '../../base/message.ts';
 import type { RunFile } from '../../trace/codec.ts';

@@ -154,7 +154,9 @@ function wordsIn(node: unknown): string[] {
   } = node as { type?: string; value?: string; callee?: { type: string; value?: string } };
   if (type === 'StringLiteral') return value.match(/\w+/g) ?? [];
   // A compiler removes types, dead branches and unused locals, folds operators, and rewrites imports.
-  const mayVanish = /^(?:Ts|If|Switch|Conditional|Binary|Unary|Computed|Labeled)|Declaration$/.test(type);
+  const mayVanish = /^(?:Ts\w*Type|If|Switch|Conditional|Binary|Unary|Computed|Labeled)|Declaration$/.test(
+    type,
+  );
   return mayVanish || callee?.type === 'Import' || callee?.value === 'require'
     ? []
     : Object.values(node).flatMap(wordsIn);

@@ -93,7 +93,7 @@ describe('merged results files', () => {
     const two = written('s2.jsonl', [result('a', 2, { reached: ['g'], endedMs: 2000 })], shard(2));
     expect(collect([readResults(one)]).verdict.reasons).toEqual([]);
     const both = collect([readResults(one), readResults(two)]);
-    expect(both).toMatchObject({ reasons: [], seedsPerMinute: 90, elapsedMs: 2000 });
+    expect(both).toMatchObject({ verdict: { reasons: [] }, seedsPerMinute: 90, elapsedMs: 2000 });
     expect(both.counted.scenarios[0]?.goals).toEqual([{ goal: 'g', reached: 1, of: 2 }]);
   });
 
