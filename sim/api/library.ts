@@ -24,7 +24,7 @@ import { withGateway } from '../services/etcd/gateway/gateway.ts';
 import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { KnownFailureCount } from '../trace/known_failure.ts';
-import type { Listener, LoggedError, RunSummary, RunWarning } from '../trace/run_info.ts';
+import type { Listener, LoggedError, RecoveryTime, RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { Obstacle } from '../trace/obstacle.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { explainModuleState } from '../pool/confirm.ts';
@@ -59,7 +59,7 @@ export { redis } from '../services/redis/service.ts';
 export type { CrashPointFault, CrashPointOptions } from '../search/crash_points.ts';
 export * from './browser.ts';
 export type { SimTest } from '../testing/sim_test.ts';
-export type { Listener, LoggedError, RunOverrides, WrittenFiles };
+export type { Listener, LoggedError, RecoveryTime, RunOverrides, WrittenFiles };
 
 /**
  * An etcd cluster. Programs reach its gRPC and HTTP endpoints on port 2379 of its name in `machines`. Throws

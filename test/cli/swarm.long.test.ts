@@ -106,12 +106,12 @@ describe('detcd swarm', () => {
     expect(resultsIn('canary').results).toHaveLength(11);
   });
 
-  it("runs a user's scenarios, and counts a thrown error as a failure", () => {
+  it("runs a user's scenarios, and counts an error of a nemesis as a usage error, as `run` does", () => {
     writeTypeScript(folder);
     writeJavaScript(folder, 'throws', "yield* nemesis.sleep(10); throw new Error('oh 12');");
     const ran = swarm('./my-own.ts', 'throws.mjs', '--seeds', '4', '--jobs', '2', '--out', 'own', '--json');
     expect(ran.err).toBe('');
-    expect(ran.code).toBe(1);
+    expect(ran.code).toBe(2);
     const { failures, scenarios, runs } = JSON.parse(ran.out) as {
       runs: number;
       scenarios: { scenario: string; failedRuns: number }[];

@@ -67,7 +67,7 @@ export function measure(cwd, args, env) {
 function runsIn(out) {
   const path = join(out, 'results.jsonl');
   const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(1, -1) : [];
-  return lines.map((line) => JSON.parse(line));
+  return lines.map((line) => JSON.parse(line)).filter(({ kind }) => kind === 'run');
 }
 
 /**

@@ -45,6 +45,12 @@ const outcomesKnown: Property = {
   guarantee: 'Most operations have a known outcome while no fault is active.',
 };
 
+/** The property that a stale build leaves undecided. */
+export const currentBuild: Property = {
+  id: 'run/current-build',
+  guarantee: 'The programs are built from their current source.',
+};
+
 const staysUp: Property = {
   id: 'process/stays-up',
   guarantee: 'Each program stays up or completes its work at least once.',
@@ -92,8 +98,8 @@ export function markedChecks(
     .filter(({ id }) => !checks.some((check) => check.id === id))
     .map((reason): CheckResult => ({
       guarantee:
-        [operationsSucceed, outcomesKnown, staysUp].find(({ id }) => id === reason.id)?.guarantee ??
-        reason.message,
+        [operationsSucceed, outcomesKnown, staysUp, currentBuild].find(({ id }) => id === reason.id)
+          ?.guarantee ?? reason.message,
       id: reason.id,
       status: 'unknown',
       detail: messageOf(reason),

@@ -11,6 +11,7 @@ import {
   markedChecks,
   neverHeld,
   type Scope,
+  currentBuild,
 } from './vacuity.ts';
 import { hasKnownFailure } from '../../trace/known_failure.ts';
 
@@ -111,5 +112,5 @@ function vacuityOf(runs: readonly RunResult[], scope: Scope): Reason[] {
 function staleBuild(runs: readonly RunResult[]): InconclusiveReason[] {
   const isStale = runs.some(({ warnings = [] }) => warnings.some(({ kind }) => kind === 'stale'));
   const reason = msg('verdict/stale', 'the program that ran is not built from the current source');
-  return isStale ? [{ id: 'run/current-build', ...reason }] : [];
+  return isStale ? [{ id: currentBuild.id, ...reason }] : [];
 }
