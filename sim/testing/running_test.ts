@@ -416,7 +416,7 @@ class RunningTest {
     const notes = noteLines(verdict);
     if (verdict.outcome !== 'passed') {
       const lines = [
-        ...verdict.reasons.map(({ scenario: _, ...reason }) => describeReason(reason)),
+        ...verdict.reasons.map(({ scenario: _scenario, ...reason }) => describeReason(reason)),
         ...notes,
       ];
       throw errorWith(

@@ -87,7 +87,7 @@ export function notesOf(run: RunFacts): VerdictNotes {
   } = run;
   const once = { scenario, seed, runs: 1, count: 1 };
   const notes = [
-    ...warnings.map(({ kind, evidence: _, ...warning }): Note => {
+    ...warnings.map(({ kind, evidence: _evidence, ...warning }): Note => {
       // Times and counts vary from seed to seed.
       const key = JSON.stringify(
         [warning.messageId, warning.location?.line.toString(), warning.location?.file, warning.fields],

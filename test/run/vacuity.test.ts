@@ -11,6 +11,7 @@ import {
   run,
   type Scenario,
   unique,
+  type Client,
 } from '../../sim/api/library.ts';
 import { summarizePass } from '../../sim/report/pass_summary.ts';
 import { runScenario } from '../../sim/run/run.ts';
