@@ -15,6 +15,7 @@ import { formatEvent, formatScheduledFault } from '../../sim/report/events_text.
 import { styleFor } from '../../sim/report/format.ts';
 import { replayCommand } from '../../sim/report/command_lines.ts';
 import { readRunFile } from '../../sim/files/run_files.ts';
+import { withoutRecovery } from '../../sim/faults/schedule.ts';
 
 /** Defines `detcd diff`. */
 export function defineDiff(command: CliCommand): void {
@@ -81,7 +82,7 @@ function headerDifferences(a: RunInfo, b: RunInfo): string[] {
   for (const option of ['members', 'clients', 'load', 'imported', 'source'] as const) {
     addDifference(option, formatOption(a.options[option]), formatOption(b.options[option]));
   }
-  const [left, right] = [a.faultSchedule, b.faultSchedule];
+  const [left, right] = [withoutRecovery(a.faultSchedule), withoutRecovery(b.faultSchedule)];
   const at = left.findIndex((one, i) => JSON.stringify(one) !== JSON.stringify(right[i]));
   const first = at < 0 && right.length > left.length ? left.length : at;
   const describeFirst = (list: typeof left, info: RunInfo): string => {

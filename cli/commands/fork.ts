@@ -1,7 +1,7 @@
 /** `detcd fork`: replays a run up to a virtual time, and continues it with different faults. */
 import { failpointSitesOf } from '../../sim/services/etcd/upstream/service.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
-import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import { type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
 import { type Fork, ForkError, forkRun, type ForkContinuation } from '../../sim/search/timeline.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
@@ -212,7 +212,7 @@ function parseObject(json: string): Readonly<Record<string, unknown>> {
 function forked(request: RunRequest, original: RunInfo, fork: Fork): RunFile {
   // The recorded schedule holds the faults of the original run, whether the nemesis chose them or the request
   // listed them.
-  const recorded = original.faultSchedule;
+  const recorded = withoutRecovery(original.faultSchedule);
   try {
     return forkRun(request, recorded, fork);
   } catch (error) {

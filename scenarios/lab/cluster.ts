@@ -1,5 +1,5 @@
 /** The service of a lab's stage: a solution's `callback` machines, with the stage's own checks. */
-import { nsPerMs } from '../../core/limits.ts';
+import { waitAtMost } from '../../sim/run/recovery/steps.ts';
 import type { CheckReport } from '../../sim/run/scenario/service.ts';
 import {
   callback,
@@ -46,11 +46,11 @@ export function labCluster(stage: StageName, program: (machine: Machine) => Prog
         get state() {
           return readMembers();
         },
-        afterHealing: () => recovery.afterHealing(),
-        finalReads() {
-          hasRecovered = recovery.afterRequests();
+        *recoveryGoals(step) {
+          if (step === 'healed') yield* recovery.withRequests();
+          if (step === 'final') hasRecovered = yield* recovery.afterRequests();
           if (!hasRecovered || compaction === null) return;
-          world.run(world.scheduler.nowNs + settleMs * nsPerMs);
+          yield waitAtMost(settleMs);
           compaction.finish(readMembers());
         },
         checkHistory() {

@@ -16,6 +16,8 @@ import type { NodeState } from '../../sim/runtimes/callback/callback.ts';
 import { clientIdleMsMax } from './clients.ts';
 import { helpFor, labProperties, type LabProperty } from './properties.ts';
 import { includesStage, type StageName } from './stages.ts';
+import type { RecoveryGoal, RecoveryScript } from '../../sim/run/recovery/goals.ts';
+import { waitAtMost, waitedSeconds, withBareMajority } from '../../sim/run/recovery/steps.ts';
 
 const electionMs = 10_000;
 /** Twice the longest election timeout that the guide allows. */
@@ -40,7 +42,7 @@ function lastIndexOf({ log = [], snapshotIndex = 0, firstIndex = snapshotIndex +
   return Math.max(snapshotIndex, firstIndex + log.length - 1);
 }
 
-/** The checks of one run. A step returns false once the run has a violation. */
+/** The checks of one run. Once the run has a violation, every goal counts as met. */
 export class RecoveryChecks {
   private readonly context: ServiceContext;
   private readonly stage: StageName;
@@ -55,31 +57,27 @@ export class RecoveryChecks {
   }
 
   /** Runs the steps before the final requests. */
-  afterHealing(): void {
-    const { world, injector, members } = this.context;
-    if (!this.isDue || !this.checkPublished() || !this.awaitStableLeader()) return;
-    if (!this.awaitResponse() || !this.awaitCatchUp()) return;
+  *withRequests(): RecoveryScript<void> {
+    const { injector, members } = this.context;
+    yield* this.published();
+    yield* this.stableLeader();
+    yield* this.responses();
+    yield* this.catchUp();
     const leader = this.leader()?.number;
-    if (leader === undefined) return;
+    if (leader === undefined || !this.isDue) return;
     const others = this.readMembers().flatMap(({ number }) => (number === leader ? [] : number));
     this.partitioned = [leader, ...others].slice(0, Math.floor((members.length - 1) / 2));
     const minority = members.filter((_, at) => this.partitioned.includes(at + 1));
     const majority = members.filter((each) => !minority.includes(each));
-    injector.applyUnrecorded({ kind: 'partition', from: minority, to: majority });
-    injector.applyUnrecorded({ kind: 'partition', from: majority, to: minority });
-    for (const member of minority)
-      world.addServiceEvent(
-        member,
-        msg('lab/partitioned', "is partitioned from the majority by the stage's last check"),
-      );
-    if (this.awaitLeader() && this.awaitResponse()) this.awaitLag();
+    yield* withBareMajority(injector, majority, minority, this.failover());
     this.partitioned = [];
-    injector.restore();
   }
 
   /** Runs the steps after the final requests. Returns whether all checks so far have passed. */
-  afterRequests(): boolean {
-    return this.isDue && this.awaitLeader() && this.awaitCatchUp();
+  *afterRequests(): RecoveryScript<boolean> {
+    yield this.election();
+    yield* this.catchUp();
+    return this.isDue;
   }
 
   /** The shrinker also tries smaller clusters, which a solution need not support. */
@@ -100,13 +98,17 @@ export class RecoveryChecks {
     return members.every(follows) ? leader : undefined;
   }
 
-  /** Runs the world until the condition holds or the run has a violation. Returns whether it holds. */
-  private waitFor(condition: () => boolean, timeoutMs: number): boolean {
-    const { world } = this.context;
-    let isLate = false;
-    world.after(timeoutMs * nsPerMs, () => (isLate = true));
-    if (!condition()) world.run(Infinity, () => isLate || world.violations.length > 0 || condition());
-    return condition();
+  private goal(defaultMs: number, holds: () => boolean, report: (seconds: number) => void): RecoveryGoal {
+    return {
+      subject: this.context.name,
+      defaultMs,
+      isMet: () => !this.isDue || holds(),
+      onMissed: (waitedMs) => report(waitedSeconds(waitedMs)),
+    };
+  }
+
+  private wait(ms: number, holds: () => boolean): RecoveryGoal {
+    return waitAtMost(ms, () => !this.isDue || holds());
   }
 
   private nameOf(number: number): string {
@@ -135,14 +137,13 @@ export class RecoveryChecks {
     );
   }
 
-  private fail(property: LabProperty, message: StructuredMessage, stage = property.stage): false {
+  private fail(property: LabProperty, message: StructuredMessage, stage = property.stage): void {
     const members = property === labProperties.publishedState ? [] : this.connected();
     const details = [...members.map((each) => this.describeMember(each)), ...helpFor(property.rule, stage)];
     if (this.isDue) this.context.world.report(property, message, { details });
-    return false;
   }
 
-  private checkPublished(): boolean {
+  private *published(): RecoveryScript<void> {
     const findMissing = () =>
       fieldsByStage.filter(
         ([stage, field]) =>
@@ -150,9 +151,9 @@ export class RecoveryChecks {
           this.connected().some(({ status }) => status[field] === undefined),
       );
     // A member that has just been restarted needs a moment.
-    if (this.waitFor(() => findMissing().length === 0, stableMs)) return this.checkFirstEntry();
+    if (yield this.wait(stableMs, () => findMissing().length === 0)) return this.checkFirstEntry();
     const missing = findMissing();
-    return this.fail(
+    this.fail(
       labProperties.publishedState,
       msg('lab/not-published', 'the status of a member lacks {fields}', {
         fields: missing.map(([, field]) => `\`${field}\``),
@@ -162,11 +163,11 @@ export class RecoveryChecks {
   }
 
   /** No leader has the term 0, so such an entry is a placeholder, which shifts all indexes. */
-  private checkFirstEntry(): boolean {
+  private checkFirstEntry(): void {
     const isShifted = ({ status }: NodeState): boolean =>
       status.log?.[0]?.term === 0 && status.firstIndex === undefined;
-    if (!includesStage(this.stage, 'replication') || !this.connected().some(isShifted)) return this.isDue;
-    return this.fail(
+    if (!includesStage(this.stage, 'replication') || !this.connected().some(isShifted)) return;
+    this.fail(
       labProperties.publishedState,
       msg(
         'lab/placeholder',
@@ -176,13 +177,17 @@ export class RecoveryChecks {
     );
   }
 
-  private awaitLeader(): boolean {
-    if (this.waitFor(() => this.leader() !== undefined, electionMs)) return this.isDue;
+  private election(): RecoveryGoal {
+    const isElected = (): boolean => this.leader() !== undefined;
+    return this.goal(electionMs, isElected, (seconds) => this.reportNoLeader(seconds));
+  }
+
+  private reportNoLeader(seconds: number): void {
     const members = this.connected();
-    const fields = { seconds: electionMs / 1000, situation: this.situation };
+    const fields = { seconds, situation: this.situation };
     const leader = members.find(({ status }) => status.role === 'leader');
     const isUntouched = members.every((each) => termOf(each) === 0 && each.status.role === 'follower');
-    return this.fail(
+    this.fail(
       labProperties.election,
       isUntouched
         ? msg(
@@ -200,14 +205,14 @@ export class RecoveryChecks {
   }
 
   /** The fault phase may still cause an election, so the first leader need not stay. */
-  private awaitStableLeader(): boolean {
+  private *stableLeader(): RecoveryScript<void> {
     const { scheduler } = this.context.world;
     const endNs = scheduler.nowNs + electionMs * nsPerMs;
-    for (let count = 1; this.awaitLeader(); count++) {
+    for (let count = 1; this.isDue && (yield this.election()); count++) {
       const term = this.leader()?.status.term;
-      if (!this.waitFor(() => this.leader()?.status.term !== term, stableMs)) return this.isDue;
+      if (!(yield this.wait(stableMs, () => this.leader()?.status.term !== term))) return;
       if (scheduler.nowNs > endNs)
-        return this.fail(
+        this.fail(
           labProperties.stableLeader,
           msg(
             'lab/leader-changes',
@@ -216,69 +221,68 @@ export class RecoveryChecks {
           ),
         );
     }
-    return false;
   }
 
-  /** Like `waitFor`, but it also stops if the clients have no more requests, as in a shrunk run. */
-  private waitWithClients(condition: () => boolean, timeoutMs: number): boolean {
-    const { operations } = this.context.world.counts;
-    const count = (): number => operations.ok + operations.fail + operations.unknown;
-    for (let leftMs = timeoutMs, before = -1; leftMs > 0 && count() > before; leftMs -= clientIdleMsMax) {
-      before = count();
-      if (this.waitFor(condition, Math.min(leftMs, clientIdleMsMax))) return true;
-    }
-    return false;
+  /** Extends a condition to hold if the clients have no more requests, as in a shrunk run. */
+  private orIdle(holds: () => boolean): () => boolean {
+    const { counts, scheduler } = this.context.world;
+    let [count, activeNs] = [-1, 0];
+    return () => {
+      const { ok, fail, unknown } = counts.operations;
+      if (ok + fail + unknown > count) [count, activeNs] = [ok + fail + unknown, scheduler.nowNs];
+      return holds() || scheduler.nowNs - activeNs > clientIdleMsMax * nsPerMs;
+    };
   }
 
-  private awaitResponse(): boolean {
-    if (!includesStage(this.stage, 'replication')) return this.isDue;
+  private *responses(): RecoveryScript<void> {
+    if (!includesStage(this.stage, 'replication')) return;
     const { operations } = this.context.world.counts;
     const before = { ...operations };
-    const { scheduler } = this.context.world;
-    const endNs = scheduler.nowNs + replicationMs * nsPerMs;
     // A response or two may have been on their way already.
-    if (this.waitWithClients(() => operations.ok > before.ok + 3, replicationMs)) return this.isDue;
-    const [refused, unknown] = [operations.fail - before.fail, operations.unknown - before.unknown];
-    if (scheduler.nowNs < endNs || refused + unknown < failuresMin) return this.isDue;
-    return this.fail(
-      labProperties.progress,
-      msg(
-        'lab/no-response',
-        'the clients were not served in {seconds} s {situation}: {refused} requests were refused, and {unknown} got no response',
-        { seconds: replicationMs / 1000, situation: this.situation, refused, unknown },
-      ),
-    );
+    const areServed = this.orIdle(() => operations.ok > before.ok + 3);
+    yield this.goal(replicationMs, areServed, (seconds) => {
+      const [refused, unknown] = [operations.fail - before.fail, operations.unknown - before.unknown];
+      if (refused + unknown < failuresMin) return;
+      this.fail(
+        labProperties.progress,
+        msg(
+          'lab/no-response',
+          'the clients were not served in {seconds} s {situation}: {refused} requests were refused, and {unknown} got no response',
+          { seconds, situation: this.situation, refused, unknown },
+        ),
+      );
+    });
   }
 
-  private awaitCatchUp(): boolean {
-    if (!includesStage(this.stage, 'replication')) return this.isDue;
+  private *catchUp(): RecoveryScript<void> {
+    if (!includesStage(this.stage, 'replication')) return;
     const index = this.leader()?.status.commitIndex ?? 0;
     const findLagging = (): NodeState[] =>
       this.connected().filter(({ status }) => Math.min(status.commitIndex ?? 0, lastIndexOf(status)) < index);
-    if (this.waitFor(() => findLagging().length === 0, replicationMs)) return this.isDue;
-    const { snapshotIndex = 0 } = this.leader()?.status ?? {};
-    return this.fail(
-      labProperties.catchUp,
-      msg(
-        'lab/lagging',
-        '{members} did not commit entry {index} in {seconds} s without any fault, although the leader had',
-        {
-          members: findLagging().map(({ number }) => this.nameOf(number)),
-          index,
-          seconds: replicationMs / 1000,
-        },
-      ),
-      findLagging().some(({ status }) => (status.commitIndex ?? 0) < snapshotIndex)
-        ? 'snapshots'
-        : 'replication',
-    );
+    const haveCaughtUp = (): boolean => findLagging().length === 0;
+    yield this.goal(replicationMs, haveCaughtUp, (seconds) => {
+      const { snapshotIndex = 0 } = this.leader()?.status ?? {};
+      const needsSnapshot = findLagging().some(({ status }) => (status.commitIndex ?? 0) < snapshotIndex);
+      this.fail(
+        labProperties.catchUp,
+        msg(
+          'lab/lagging',
+          '{members} did not commit entry {index} in {seconds} s without any fault, although the leader had',
+          { members: findLagging().map(({ number }) => this.nameOf(number)), index, seconds },
+        ),
+        needsSnapshot ? 'snapshots' : 'replication',
+      );
+    });
   }
 
-  /** Waits until the leader has discarded entries that the partitioned members lack. */
-  private awaitLag(): void {
+  /** The majority must serve. It goes on until its leader has discarded entries that the others lack. */
+  private *failover(): RecoveryScript<void> {
+    yield this.election();
+    yield* this.responses();
     if (!includesStage(this.stage, 'snapshots')) return;
     const lagging = this.readMembers().filter(({ number }) => this.partitioned.includes(number));
     const lastIndex = Math.max(...lagging.map(({ status }) => lastIndexOf(status)));
-    this.waitWithClients(() => (this.leader()?.status.snapshotIndex ?? 0) > lastIndex, lagMs);
+    const isAhead = (): boolean => (this.leader()?.status.snapshotIndex ?? 0) > lastIndex;
+    yield this.wait(lagMs, this.orIdle(isAhead));
   }
 }

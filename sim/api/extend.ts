@@ -54,6 +54,8 @@ export type {
   WorkloadRecord,
 } from '../run/scenario/scenario.ts';
 export type { CallDescription, MessageDescription } from '../run/scenario/service.ts';
+export type { RecoveryGoal, RecoveryScript } from '../run/recovery/goals.ts';
+export type { RecoveryStep } from '../run/recovery/steps.ts';
 export type {
   AnyService,
   CheckReport,

@@ -9,7 +9,7 @@
  * counts events and not wall time, so the same run always gets the same explanation.
  */
 import { faultsOf } from '../faults/registry.ts';
-import { faultsEndNsOf, isAnnotation } from '../faults/schedule.ts';
+import { faultsEndNsOf, isAnnotation, withoutRecovery } from '../faults/schedule.ts';
 import type { RunRequest } from '../run/run.ts';
 import { eventsOf, type Outcome, Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -62,7 +62,9 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const capture = budget.recordFailing();
   if (capture?.info.digest !== info.digest) return file;
   const run = new RunActions(capture);
-  const faultGroups = faultGroupsOf(file, faultsOf(request.scenario));
+  const faultGroups = faultGroupsOf(file, faultsOf(request.scenario)).filter(
+    ({ inRecovery, atNs }) => inRecovery !== true || atNs < violation.atNs,
+  );
   const { given, flawed, owners, firings, figures } = serviceAccountsOf(run, violation);
   const expanded = new Set(owners);
   const diagnosis = given.length === 0 ? diagnose(run, violation) : undefined;
@@ -70,7 +72,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const draft = select(input);
   // The clients' first difference says nothing about a failure inside a service.
   const passing = findPassing(given.length > 0 ? { ...draft, actions: [] } : draft, run, (faultGroup) =>
-    budget.recordIfPassing(withoutFaultGroup(info.faultSchedule, faultGroup)),
+    budget.recordIfPassing(withoutFaultGroup(withoutRecovery(info.faultSchedule), faultGroup)),
   );
   const selection = passing
     ? select({ ...input, passing: { ...passing, differing: passing.difference?.failing } })
@@ -112,7 +114,12 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
           faultSchedule.some((entry) => entry.atNs === atNs && !isAnnotation(entry));
         const fails = (outcome: Outcome): boolean => isInjected(outcome) && hasViolation(outcome, violation);
         const moved = budget.outcomeOf(
-          withFaultGroupMoved(info.faultSchedule, faultGroup, faultGroups, atNs - faultGroup.atNs),
+          withFaultGroupMoved(
+            withoutRecovery(info.faultSchedule),
+            faultGroup,
+            faultGroups,
+            atNs - faultGroup.atNs,
+          ),
           fails,
         );
         if (moved === undefined || !isInjected(moved)) return null;
@@ -125,13 +132,16 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     seed: info.seed,
     violation,
     guarantee: info.verdict.checks.find(({ id }) => id === violation.id)?.guarantee ?? '',
-    faults: faultGroups.map(({ kind, label, atNs, endNs: lastNs, wholeUntilNs: endNs = lastNs, event }) => ({
-      kind,
-      label,
-      atNs,
-      event,
-      ...(endNs !== undefined && { endNs }),
-    })),
+    faults: faultGroups.map(
+      ({ kind, label, atNs, endNs: lastNs, wholeUntilNs: endNs = lastNs, event, inRecovery }) => ({
+        kind,
+        label,
+        atNs,
+        event,
+        ...(endNs !== undefined && { endNs }),
+        ...(inRecovery && { inRecovery }),
+      }),
+    ),
     ...(options.shrunk && { shrunk: options.shrunk }),
     ...(diagnosis && { diagnosis: completeDiagnosis(diagnosis, excerptOf) }),
     columns: layout.columns.list,
@@ -184,7 +194,9 @@ function findPassing(
   runWithout: (faultGroup: FaultGroup) => Capture | undefined,
 ): Passing | undefined {
   const lanes = new Set(actions.flatMap(lanesOf));
-  for (const faultGroup of faultGroups.slice(0, removalsMax)) {
+  for (const faultGroup of faultGroups
+    .filter(({ inRecovery }) => inRecovery !== true)
+    .slice(0, removalsMax)) {
     const capture = runWithout(faultGroup);
     if (capture === undefined) continue;
     const run = new RunActions(capture);

@@ -20,7 +20,7 @@ import {
 import { mapReferences, nanoseconds, type ReferenceTarget, referencesIn, schemaOf } from './fields.ts';
 import { genericFaults, type ScheduledFault, type FaultAction, formatShortTime } from './schedule.ts';
 import { networkFaults } from './network.ts';
-import { describeTrigger, type FaultTrigger, triggerSchema } from './trigger.ts';
+import { describeTrigger, triggerSchema } from './trigger.ts';
 
 /** The part of a service that declares its fault types. */
 export interface FaultSource {
@@ -42,7 +42,12 @@ export interface MenuItem {
   readonly action: FaultAction;
 }
 
-const entrySchema = z.object({ atNs: nanoseconds, kind: z.string(), trigger: triggerSchema.optional() });
+const entrySchema = z.object({
+  atNs: nanoseconds,
+  kind: z.string(),
+  trigger: triggerSchema.optional(),
+  inRecovery: z.literal(true).optional(),
+});
 const targetGroups = {
   member: 'Process',
   link: 'Network link',
@@ -148,6 +153,7 @@ export class FaultRegistry {
     for (const [index, entry] of entries.entries()) {
       const {
         atNs: _,
+        inRecovery: _inRecovery,
         trigger,
         ...action
       } = checkInput(entrySchema, entry, `fault ${index + 1}`) as ScheduledFault;
@@ -195,12 +201,13 @@ export class FaultRegistry {
 
   /** Describes a fault, with its trigger if it has one: `kill n2, right after n2 truncates state.json`. */
   describe(
-    { trigger, ...action }: AnyAction & { readonly trigger?: FaultTrigger },
+    { trigger, inRecovery, ...action }: AnyAction & Pick<ScheduledFault, 'trigger' | 'inRecovery'>,
     { lanes, faultDescriptions }: FaultNames,
   ): StructuredMessage {
     const fault =
       this.find(action)?.describe(action, namesOf(lanes)) ??
       verbatim(faultDescriptions?.[JSON.stringify({ ...action, atNs: undefined })] ?? action.kind);
+    if (inRecovery === true) return msg('fault/in-recovery', '{fault}, in the recovery phase', { fault });
     if (trigger === undefined) return fault;
     return msg('fault/triggered', '{fault}, {trigger}', {
       fault,

@@ -73,7 +73,17 @@ export type FaultAction = ActionIn<KnownFaults[keyof KnownFaults][number]>;
  * One entry of a fault schedule: a fault and the time at which it is injected. With a `trigger`, the fault
  * waits from that time on for an I/O boundary, and lands there.
  */
-export type ScheduledFault = { readonly atNs: number; readonly trigger?: FaultTrigger } & FaultAction;
+export type ScheduledFault = {
+  readonly atNs: number;
+  readonly trigger?: FaultTrigger;
+  /** Set if the recovery phase injected it. A replay skips the entry, because that phase derives it again. */
+  readonly inRecovery?: true;
+} & FaultAction;
+
+/** Returns the entries that are a run's input, which a shrinker, a fork or an export can change. */
+export function withoutRecovery(schedule: readonly ScheduledFault[]): ScheduledFault[] {
+  return schedule.filter(({ inRecovery }) => inRecovery !== true);
+}
 
 /** Formats a time to the millisecond: `2.541 s`. Checkers' messages use a more precise format. */
 export function formatShortTime(atNs: number): string {

@@ -5,6 +5,7 @@ import { FingerprintUnion } from '../trace/fingerprint.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { type LoadedScenario, namesFile, type ScenarioLoader } from './loader.ts';
 import { namesTestFile } from './test_file.ts';
+import { withoutRecovery } from '../faults/schedule.ts';
 
 /** The request that replays a trace, without its scenario and imported directories. */
 export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
@@ -26,7 +27,7 @@ export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
     durationMs,
     bugs,
     knobs,
-    faultSchedule: info.faultSchedule,
+    faultSchedule: withoutRecovery(info.faultSchedule),
     ...(load === undefined ? {} : { load }),
     ...(etcd !== undefined && { etcd }),
     ...(inputPath && { inputPath }),

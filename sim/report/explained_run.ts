@@ -69,7 +69,8 @@ export function explainedShrunk(
 export function describeShrinking({ input, options, explanation }: RunInfo, shrunk: ShrinkResult): string[] {
   const knobs = formatKnobs(options.knobs);
   // With one fault, the explanation's passing run is the control run.
-  const isKnown = explanation?.faults.length === (explanation?.passing === undefined ? 0 : 1);
+  const removable = explanation?.faults.filter(({ inRecovery }) => inRecovery !== true);
+  const isKnown = removable?.length === (explanation?.passing === undefined ? 0 : 1);
   return [
     ...(input === undefined ? [] : [`Input: ${input}`]),
     ...(knobs === '' ? [] : [`Knobs: ${knobs}`]),

@@ -41,7 +41,8 @@ function describeFaults({ faults, shrunk, steps }: Explanation): string {
   const hidden = faults.length - steps.filter(({ kind }) => kind === 'fault').length;
   const rest = hidden > 0 ? `, ${hidden} not shown` : '';
   if (faults.length === 0) return 'What led to it, without any fault:';
-  if (shrunk === undefined) return `What led to it (${plural(faults.length, 'fault')}${rest}):`;
+  if (shrunk === undefined || faults.some(({ inRecovery }) => inRecovery))
+    return `What led to it (${plural(faults.length, 'fault')}${rest}):`;
   if (shrunk.faultsBefore <= faults.length)
     return `What led to it (${plural(faults.length, 'fault')}, before and after shrinking${rest}):`;
   return `What led to it (shrunk to ${faults.length} of ${plural(shrunk.faultsBefore, 'fault')}${rest}):`;

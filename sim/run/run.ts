@@ -58,6 +58,7 @@ import { Reads } from './verdict/reads.ts';
 import { awaitNetwork } from './recovery/deadline.ts';
 import { RecoveryGoals } from './recovery/goals.ts';
 import { ServedAgain } from './recovery/served_again.ts';
+import type { RecoveryStep } from './recovery/steps.ts';
 import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
 import { readiness, rootCauseFirst } from './verdict/root_cause.ts';
 import type { CompleteScenario, RunState } from './scenario/scenario.ts';
@@ -302,7 +303,7 @@ export class Run {
     return (hasSetup || this.awaitsReadiness) && this.awaited !== null;
   }
 
-  /** The faults that were applied so far. */
+  /** The faults that were applied so far, without those of the recovery phase. */
   get faultSchedule(): readonly ScheduledFault[] {
     return this.injector.record;
   }
@@ -450,7 +451,11 @@ export class Run {
       world.stopNemesis();
       this.bootOutlastedFaults = this.awaited !== null;
       const workloadContinues = windDownMs > 0 || Object.keys(scenario.eventually ?? {}).length > 0;
-      for (const { instance } of services) instance.beforeHealing?.(workloadContinues);
+      const recover = (step: RecoveryStep): void => {
+        for (const { instance } of services)
+          this.recovery.follow(instance.recoveryGoals?.(step, workloadContinues));
+      };
+      recover('faulty');
       this.heal();
       this.waitFor(() => this.awaited === null);
       if (this.awaited !== null)
@@ -461,7 +466,7 @@ export class Run {
       world.healedNs = this.nowNs;
       const servedAgain = (this.servedAgain = this.watchWorkload());
       this.readyCheck.watchRecovery(this.recovery, this.bootMs);
-      for (const { instance } of services) instance.afterHealing?.();
+      recover('healed');
       // Nothing can recover, and a process that keeps restarting costs real time.
       const { hasFailed } = this.readyCheck;
       const awaitLiveness = watchLiveness(
@@ -484,6 +489,7 @@ export class Run {
         this.phases.finalReads(Math.max(this.recovery.defaultMs, this.recovery.deadlineMs));
       }
       this.program?.report();
+      recover('final');
       for (const { instance } of services) instance.finalReads?.();
     });
   }
@@ -507,7 +513,7 @@ export class Run {
           injector.applyUnrecorded({ kind: 'resume', member: machine.number, process });
       restart(machine);
     }
-    for (const { instance } of services) instance.heal?.();
+    for (const { instance } of services) this.recovery.follow(instance.heal?.());
     // A process that is still handling SIGTERM restarts once it has exited, at the latest when it is killed.
     this.waitFor(() => !machines.some(({ isTerminating }) => isTerminating), graceMsMax * nsPerMs);
     awaitNetwork(this.world);
@@ -696,7 +702,7 @@ export class Run {
       seed,
       options,
       ...(this.input && { input: this.input.text }),
-      faultSchedule: [...this.faultSchedule],
+      faultSchedule: [...this.faultSchedule, ...this.injector.recoveryFaults],
       ...(this.injector.descriptions.size > 0 && {
         faultDescriptions: Object.fromEntries(this.injector.descriptions),
       }),

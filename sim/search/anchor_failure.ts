@@ -3,7 +3,7 @@
  * neighbour of a run with three operations would rarely meet the bug. So it starts from a run in which only
  * the faults, the knobs and the duration were shrunk.
  */
-import { isAnnotation } from '../faults/schedule.ts';
+import { isAnnotation, withoutRecovery } from '../faults/schedule.ts';
 import { openRun, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo } from '../trace/run_info.ts';
@@ -44,7 +44,8 @@ export function shrinkToSteps(
   { redact, onRun }: { readonly redact: Redact; readonly onRun?: ShrinkOptions['onRun'] },
 ): StoredFailure | null {
   const isShort =
-    smallest.info.faultSchedule.filter((each) => !isAnnotation(each)).length <= reviewableLength;
+    withoutRecovery(smallest.info.faultSchedule).filter((each) => !isAnnotation(each)).length <=
+    reviewableLength;
   const options = { ...stepsBudget, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
   const shrunk = isShort ? smallest : shrink(requestOfCase(request, caseOf(smallest.info)), options).file;
   const isFailure = hasViolation(smallest.info.verdict.violations[0] as Violation);

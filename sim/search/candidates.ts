@@ -6,7 +6,7 @@
  * A candidate runs on after its violation, because an accepted run is saved at once and must be complete.
  */
 import { assert } from '../../core/base/assert.ts';
-import { isAnnotation } from '../faults/schedule.ts';
+import { isAnnotation, withoutRecovery } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { ClientLoad, RunInfo } from '../trace/run_info.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
@@ -303,5 +303,5 @@ export function candidateResultOf({ outcome, file }: Replay, target: string): Ca
 }
 
 function effective(candidate: RunCase, info: RunInfo): RunCase {
-  return { ...candidate, faultSchedule: info.faultSchedule };
+  return { ...candidate, faultSchedule: withoutRecovery(info.faultSchedule) };
 }

@@ -4,7 +4,7 @@
  */
 import { compareStrings } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { ScheduledFault } from '../faults/schedule.ts';
+import { type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -101,7 +101,8 @@ export function exploreGuided(request: RunRequest, options: GuidedOptions): Guid
     const newStates = states.size - before;
     (parent === null ? ofSeeds : ofMutants).add(newStates);
     const { faultSchedule, bootMs = 0 } = file.info;
-    if (newStates > 0) corpus.push({ seed, faultSchedule, bootMs, newStates });
+    if (newStates > 0)
+      corpus.push({ seed, faultSchedule: withoutRecovery(faultSchedule), bootMs, newStates });
     for (const violation of file.info.verdict.violations) {
       const signature = violationKey(violation);
       if (!failures.has(signature)) failures.set(signature, file);

@@ -12,7 +12,7 @@
  *
  * Work is counted in events and never in wall time, so the same failure always gives the same results.
  */
-import type { ScheduledFault } from '../faults/schedule.ts';
+import { type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { FingerprintUnion } from '../trace/fingerprint.ts';
@@ -44,7 +44,7 @@ export function caseOf({ options, faultSchedule, bootMs }: RunInfo): RunCase {
     members,
     clients,
     durationMs,
-    faultSchedule,
+    faultSchedule: withoutRecovery(faultSchedule),
     load: load ?? [],
     knobs: knobs ?? {},
     ...(inputPath && { inputPath }),
@@ -165,7 +165,11 @@ export class Replays {
 
 function outcomeOf(info: RunInfo): Outcome {
   const { passed, violations } = info.verdict;
-  return { verdict: { passed, violations }, faultSchedule: info.faultSchedule, events: eventsOf(info) };
+  return {
+    verdict: { passed, violations },
+    faultSchedule: withoutRecovery(info.faultSchedule),
+    events: eventsOf(info),
+  };
 }
 
 /** Unwinds the event loop of a run that is not going to be finished. */

@@ -21,7 +21,10 @@ export function describeShrunkRun(
   violation: Violation | undefined = file.info.verdict.violations[0],
 ): string[] {
   const registry = new FaultRegistry();
-  const faults = faultSchedule
+  const ofRecovery = file.info.faultSchedule.filter(
+    ({ inRecovery, atNs }) => inRecovery === true && atNs < (violation?.atNs ?? 0),
+  );
+  const faults = [...faultSchedule, ...ofRecovery]
     .filter((each) => !isAnnotation(each))
     .map((each) => ({ atNs: each.atNs, line: registry.describeTimed(each, file.info).message }));
   // Without this step, a fault that the schedule never ends would seem to be active during the violation.
@@ -50,11 +53,7 @@ function healingTimeNs({ trace, info }: RunFile): number | null {
       kind: (JSON.parse(trace.text(event, argument('fault', 'text'))) as FaultAction).kind,
     }))
     .filter(({ atNs, kind }) => !scheduled.has(`${atNs} ${kind}`));
-  const kinds = unscheduled.map(({ kind }) => kind);
-  // A service may partition its machines for a final check of its own. Healing that repairs no fault.
-  const isOwnCheck =
-    kinds[0] === 'partition' && kinds.every((kind) => kind === 'partition' || kind === 'heal');
-  return isOwnCheck ? null : (unscheduled.at(-1)?.atNs ?? null);
+  return unscheduled.at(-1)?.atNs ?? null;
 }
 
 /** States whether the shrunk run needs its faults, going by its control run: the same run without faults. */

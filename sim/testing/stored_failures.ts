@@ -6,7 +6,7 @@
  */
 import { relative } from 'node:path';
 import { UsageError } from '../base/input.ts';
-import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
+import { isAnnotation, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
 import { targetsPeer } from '../faults/steps.ts';
 import { textWithoutCredentials } from '../files/run_files.ts';
 import { plural } from '../report/format.ts';
@@ -179,7 +179,9 @@ function unshrunkEntryOf({ seed, faultSchedule, lanes, input }: RunInfo, redact:
       trigger: redact(text) === text ? trigger : { ...trigger, text: redact(firstWordOf(text)) },
     };
   };
-  const faults = faultSchedule.filter((each) => !isAnnotation(each)).map(withoutCredentials);
+  const faults = withoutRecovery(faultSchedule)
+    .filter((each) => !isAnnotation(each))
+    .map(withoutCredentials);
   if (faults.length === 0 && input === undefined) return seed;
   return { seed, machines: lanes.slice(1).map(({ name }) => name), faults, ...storableInput(input, redact) };
 }

@@ -69,6 +69,8 @@ export interface ExplainedFault {
   readonly endNs?: number;
   /** Its event in the trace. */
   readonly event: number;
+  /** Set if the recovery phase injected it. The shrinker cannot remove such a fault. */
+  readonly inRecovery?: true;
 }
 
 /** A machine, a client, or all machines of a service. */

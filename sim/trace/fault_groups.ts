@@ -73,7 +73,7 @@ export function groupFaults(
     else groups.push([each]);
   }
   return groups.map((group): FaultGroup => {
-    const [{ event, atNs, action, sides }] = group;
+    const [{ event, atNs, action, sides, entry: first }] = group;
     const candidates = endsByKind.get(action.kind) ?? [];
     const ends = group.map((start) => candidates.find(({ end }) => endsFault(end, start))?.end);
     const lasting = 'forNs' in action && typeof action.forNs === 'number' ? atNs + action.forNs : Infinity;
@@ -85,13 +85,14 @@ export function groupFaults(
     const firstEnd = candidates.find(({ end }) => group.some((start) => endsLink(end, start, registry)))?.end;
     const wholeUntilNs = firstEnd !== undefined && firstEnd.atNs < endNs ? firstEnd.atNs : undefined;
     const effect = groupLabel(info, registry, group);
-    const fault = withTrigger(effect, info, group);
+    const fault = withOccasion(effect, info, group);
     return {
       kind: action.kind,
       label:
         wholeUntilNs === undefined
           ? fault
           : msg('explain/healed-in-part', '{fault} (some links for longer)', { fault }),
+      ...(first?.inRecovery && { inRecovery: true }),
       effect,
       wholeUntilNs,
       atNs,
@@ -151,11 +152,13 @@ function endsLink(later: Injection, start: Injection, registry: FaultRegistry): 
   return from.some((sender) => to.some((receiver) => receiver !== sender));
 }
 
-function withTrigger(
+function withOccasion(
   fault: StructuredMessage,
   info: RunInfo,
   [first]: readonly Injection[],
 ): StructuredMessage {
+  if (first?.entry?.inRecovery === true)
+    return msg('fault/in-recovery', '{fault}, in the recovery phase', { fault });
   const trigger = first?.entry?.trigger;
   if (trigger === undefined) return fault;
   return msg('fault/triggered', '{fault}, {trigger}', {

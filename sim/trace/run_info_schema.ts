@@ -166,7 +166,14 @@ const explanation = z.object({
   violation: violationSchema,
   guarantee: text,
   faults: arrayOf(
-    z.object({ kind: name, label: message, atNs: count, endNs: count.optional(), event: count }),
+    z.object({
+      kind: name,
+      label: message,
+      atNs: count,
+      endNs: count.optional(),
+      event: count,
+      inRecovery: z.literal(true).optional(),
+    }),
   ),
   shrunk: z.object({ faultsBefore: count, isMinimal: flag }).optional(),
   diagnosis: z

@@ -72,7 +72,7 @@ describe('the verdict', () => {
     damageLog(cluster, 1);
     const { verdict } = run.close().info;
     expect(verdict.violations.map(({ id }) => id)).toEqual(['etcd/convergence']);
-    expect(verdict.violations[0]?.details.map(({ message }) => message)).toHaveLength(3);
+    expect(verdict.violations[0]?.details.slice(3)).toMatchObject([{ messageId: 'convergence/waited' }]);
     expect(verdict.violations[0]?.details.map(({ message }) => message)[0]).toMatch(/^n1 is down: .*\.wal/);
   });
 

@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { drawQuorum, Recovery } from '../../sim/services/etcd/cluster/recovery.ts';
-import { RecoveryDeadline } from '../../sim/services/etcd/cluster/recovery_deadline.ts';
+import { drawQuorum, measureBacklog, Recovery } from '../../sim/services/etcd/cluster/recovery.ts';
+import { RecoveryGoals } from '../../sim/run/recovery/goals.ts';
 import { explainNoProgress } from '../../sim/services/etcd/builtin/liveness.ts';
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
 import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { livenessTimeoutMs } from '../../sim/services/etcd/state/limits.ts';
+import { timingOf } from '../../sim/services/etcd/state/limits.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
+import { defaultLinks } from '../../sim/world/network.ts';
 
 const calm: EtcdScenario = {
   name: 'calm',
@@ -197,7 +198,9 @@ describe('the recovery phase', () => {
   function expectSlowRecovery(scenario: EtcdScenario, seed = '1'): void {
     const { verdict, summary } = runScenario({ scenario, seed }).info;
     expect(verdict.violations).toEqual([]);
-    expect(summary.virtualNs / 1e6 - scenario.durationMs).toBeGreaterThan(livenessTimeoutMs);
+    expect(summary.virtualNs / 1e6 - scenario.durationMs).toBeGreaterThan(
+      timingOf({}, { ...defaultLinks, ...scenario.links }).progressMs,
+    );
   }
 
   it('reads every key, even if that takes longer than the timeout', () => {
@@ -239,7 +242,7 @@ describe('the recovery phase', () => {
         *workload() {},
         *nemesis(nemesis) {
           yield* nemesis.sleep(4990);
-          nemesis.flood(nemesis.random.pick(nemesis.others(nemesis.leader())), 250);
+          nemesis.flood(nemesis.random.pick(nemesis.others(nemesis.leader())), 400);
         },
       };
       expectSlowRecovery(scenario);
@@ -256,7 +259,7 @@ describe('the recovery phase', () => {
           yield* nemesis.sleep(4000);
           const leader = nemesis.leader();
           nemesis.crash(nemesis.random.pick(nemesis.others(leader)));
-          nemesis.flood(leader, 300);
+          nemesis.flood(leader, 320);
           yield* nemesis.sleep(40_000);
           nemesis.crash(leader);
         },
@@ -264,26 +267,34 @@ describe('the recovery phase', () => {
       for (const seed of ['1', '2', '3', '4']) expectSlowRecovery(scenario, seed);
     });
 
-    it('does not wait for entries that are appended after the first second', () => {
+    function missDeadline(run: Run): void {
+      const backlog = measureBacklog(clusterOf(run));
+      new RecoveryGoals(run.world, slow).follow([
+        { defaultMs: 10_000, isMet: () => false, backlog, onMissed: () => undefined },
+      ]);
+    }
+
+    it('does not wait for entries that are appended after the first round', () => {
       const run = openRun({ scenario: { ...slow, durationMs: 60_000 }, seed: '1' });
       run.runUntil(5 * seconds);
       const cluster = clusterOf(run);
       const before = cluster.commitIndex(cluster.leader());
-      new RecoveryDeadline(cluster, 10_000).runUntil(() => false);
+      missDeadline(run);
       expect(cluster.commitIndex(cluster.leader())).toBeGreaterThan(before + 10);
-      expect(cluster.world.scheduler.nowNs / seconds).toBeCloseTo(16, 0);
+      expect(cluster.world.scheduler.nowNs / seconds).toBeLessThan(17.5);
     });
 
     it('does not wait forever for a member that keeps restarting', () => {
       const run = openRun({ scenario: { ...slow, durationMs: 60_000 }, seed: '1' });
       run.runUntil(5 * seconds);
-      const deadline = new RecoveryDeadline(clusterOf(run), 10_000);
-      let nowS = 5;
-      for (; nowS < 50 && !deadline.hasPassed(); run.runUntil(++nowS * seconds))
-        run.injector.apply(
-          nowS % 2 ? { kind: 'crash', member: 1, mode: 'drop' } : { kind: 'restart', member: 1 },
+      for (let s = 1; s < 50; s++)
+        run.world.after(s * seconds, () =>
+          run.injector.apply(
+            s % 2 ? { kind: 'crash', member: 1, mode: 'drop' } : { kind: 'restart', member: 1 },
+          ),
         );
-      expect(nowS).toBeLessThan(30);
+      missDeadline(run);
+      expect(run.nowNs / seconds).toBeLessThan(30);
     });
 
     it('does not wait for a backlog that does not shrink', () => {
@@ -293,7 +304,7 @@ describe('the recovery phase', () => {
       run.injector.apply({ kind: 'flood', member: cluster.leader(), count: 400 });
       run.runUntil(6 * seconds);
       for (const member of [1, 2]) run.injector.apply({ kind: 'pause', member });
-      new RecoveryDeadline(cluster, 10_000).runUntil(() => false);
+      missDeadline(run);
       expect(cluster.world.scheduler.nowNs / seconds).toBeCloseTo(16, 0);
     });
   });
@@ -310,9 +321,15 @@ describe('the recovery phase', () => {
     };
     const run = openRun({ scenario, seed: '1' });
     run.runUntil(3 * seconds);
-    const checks = { awaitConvergence: () => null, explainNoProgress: () => [] };
+    const checks = {
+      *converge() {
+        yield* [];
+        return null;
+      },
+      explainNoProgress: () => [],
+    };
     const recovery = new Recovery(clusterOf(run), checks);
-    recovery.finalReads();
+    new RecoveryGoals(run.world, scenario).follow(recovery.goals('final', false));
     expect(recovery.result?.stalled).toMatchObject({ messageId: 'progress/no-read' });
   });
 
@@ -380,7 +397,7 @@ describe('the recovery phase', () => {
     const [violation] = verdict.violations;
     expect(violation?.id).toBe('etcd/progress');
     expect(violation?.message).toMatch(
-      /^no client could write within 20 s after healing; n\d is the leader$/,
+      /^no client could write within 2[01](\.\d+)? s after healing; n\d is the leader$/,
     );
     expect(violation?.details.map(({ message }) => message)).toHaveLength(3);
     expect(violation?.details.map(({ message }) => message).join('\n')).toMatch(

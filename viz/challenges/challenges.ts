@@ -3,7 +3,7 @@
  * budget of faults. The score is derived from a finished run alone: from its fault schedule and from what the
  * checkers found. So a link to a run is a solution that anyone can verify by opening it.
  */
-import { isAnnotation, type ScheduledFault } from '../../sim/faults/schedule.ts';
+import { isAnnotation, type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
@@ -228,7 +228,7 @@ function isOtherDirection(first: ScheduledFault | undefined, second: ScheduledFa
  */
 export function countedFaults(challenge: Challenge, schedule: readonly ScheduledFault[]): ScheduledFault[][] {
   const groups: ScheduledFault[][] = [];
-  for (const fault of schedule) {
+  for (const fault of withoutRecovery(schedule)) {
     if (isFree(challenge, fault)) continue;
     const last = groups.at(-1);
     if (last?.length === 1 && isOtherDirection(last[0], fault)) last.push(fault);

@@ -137,8 +137,8 @@ export class ForksDialog {
       h('span', { class: 'quiet' }, moment(each.atNs)),
       h('span', {}, long),
       // Notes and reached goals are in the schedule but do not affect the run, so they get no "Leave out"
-      // button.
-      isAnnotation(each)
+      // button. Nor do the faults of the recovery phase, which a fork would inject again.
+      isAnnotation(each) || each.inRecovery === true
         ? null
         : button(t`Leave out`, t`Leave out: ${long}, at ${moment(each.atNs)}`, () =>
             this.actions.leaveOut(at),

@@ -1,6 +1,6 @@
 /** Exports a run's fault schedule as a scenario file or a Vitest test. Loaded on first use. */
 import { literal } from '../../sim/base/literal.ts';
-import { type ScheduledFault } from '../../sim/faults/schedule.ts';
+import { type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { t } from '../model/text.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
@@ -133,7 +133,7 @@ function isReported({ faultSchedule }: RunInfo, goal: string): boolean {
 
 function nemesisLines({ faultSchedule }: RunInfo): string[] {
   let nowNs = 0;
-  return faultSchedule.flatMap((done) => {
+  return withoutRecovery(faultSchedule).flatMap((done) => {
     const sleepNs = done.atNs - nowNs;
     nowNs = done.atNs;
     const line = nemesisLine(done) ?? '';

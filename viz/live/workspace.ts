@@ -7,7 +7,12 @@
  *         without     from 3.4 s   a fork of the fork
  */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
-import { type FaultAction, faultsEndNsOf, type ScheduledFault } from '../../sim/faults/schedule.ts';
+import {
+  type FaultAction,
+  faultsEndNsOf,
+  type ScheduledFault,
+  withoutRecovery,
+} from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { leaderOf } from '../model/members.ts';
 import { readRunFile } from '../model/read_run_file.ts';
@@ -54,7 +59,7 @@ interface ActiveLiveRun {
  * injected bug to remove.
  */
 export function hasNearest({ verdict, faultSchedule, options }: RunInfo): boolean {
-  return !verdict.passed && faultSchedule.length + options.bugs.length > 0;
+  return !verdict.passed && withoutRecovery(faultSchedule).length + options.bugs.length > 0;
 }
 
 /** The longest virtual time to wait for the first leader. */

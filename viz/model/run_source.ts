@@ -7,6 +7,7 @@ import type { Progress } from './load_protocol.ts';
 import { t } from './text.ts';
 import type { Catalogue, LiveOptions, RunSpec, WorkerMessage, WorkerRequest } from './worker_protocol.ts';
 import { MessageError } from '../../sim/base/message.ts';
+import { withoutRecovery } from '../../sim/faults/schedule.ts';
 
 /** The source from which to load the run. */
 type RunSource =
@@ -82,7 +83,7 @@ export function specOf({ scenario, seed, options, faultSchedule }: RunInfo): Req
       ...(bugs.length === 0 ? {} : { bugs }),
       ...(load === undefined ? {} : { load }),
     },
-    faultSchedule,
+    faultSchedule: withoutRecovery(faultSchedule),
   };
 }
 

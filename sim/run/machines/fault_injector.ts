@@ -79,6 +79,8 @@ const noDiskPolicy: DiskPolicy = {};
 export class FaultInjector implements FaultWorld, NemesisHost {
   /** The fault schedule so far. */
   readonly record: ScheduledFault[] = [];
+  /** The faults of the recovery phase, which follow `record` in `RunInfo.faultSchedule`. */
+  readonly recoveryFaults: ScheduledFault[] = [];
   /** See `RunInfo.faultDescriptions`. */
   readonly descriptions = new Map<string, string>();
   readonly deferred: AnyAction[] = [];
@@ -162,9 +164,15 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     return this.perform(action, true);
   }
 
-  /** Applies a fault that follows from the state of the world, and that a replay therefore derives again. */
+  /** Applies a repair that follows from the state of the world, and that a replay therefore derives again. */
   applyUnrecorded(action: FaultAction): boolean {
     return this.perform(action, false);
+  }
+
+  /** Applies a fault of the recovery phase. See `ScheduledFault.inRecovery`. */
+  applyInRecovery(action: FaultAction): void {
+    if (this.perform(action, false))
+      this.recoveryFaults.push({ atNs: this.nowNs, ...action, inRecovery: true });
   }
 
   /** Applies each fault at its time. Throws UsageError, and schedules nothing, if one is invalid. */
@@ -174,7 +182,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     const inject = (action: AnyAction): boolean => this.isSuspended || this.perform(action, true);
     /** The indexes of the repairs whose triggered fault has not landed yet. */
     const early = new Set<number>();
-    for (const [index, { atNs, trigger, ...action }] of schedule.entries()) {
+    for (const [index, { atNs, trigger, inRecovery, ...action }] of schedule.entries()) {
+      if (inRecovery === true) continue;
       if (trigger === undefined) {
         const isIdle = (): boolean => action.kind === 'restart' && !this.machine(action.member).canStart;
         this.world.scheduleFault(atNs, () => (early.has(index) && isIdle()) || inject(action));

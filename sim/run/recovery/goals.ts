@@ -30,9 +30,16 @@ export interface RecoveryGoal {
   isMet(): boolean;
   /** Counts the work that is left, such as entries to apply (default: progress is not measured). */
   backlog?(): number;
+  /** Sends requests or polls, and waits. A script repeats it while the goal is pending (default: nothing). */
+  probe?(): RecoveryScript;
+  /** Whether a script goes on without waiting for it (default false). */
+  readonly inBackground?: boolean;
   /** Reports the violation. `waitedMs` is the time since the goal was set. */
   onMissed(waitedMs: number): void;
 }
+
+/** Goals to reach one after the other. In a generator, `yield goal` returns whether the goal was met. */
+export type RecoveryScript<Result = unknown> = Iterable<RecoveryGoal, Result, boolean>;
 
 interface WatchedGoal {
   readonly goal: RecoveryGoal;
@@ -113,6 +120,21 @@ export class RecoveryGoals {
       if (watched.status === 'missed') return false;
     }
     return true;
+  }
+
+  /** Runs the world until each goal in turn is met or has missed its deadline. */
+  follow(script: RecoveryScript | void): void {
+    const goals = (script ?? [])[Symbol.iterator]();
+    for (let next = goals.next(); next.done !== true;) {
+      const goal = next.value;
+      const watched = this.watch(goal) as WatchedGoal;
+      while (watched.status === 'pending' && goal.inBackground !== true) {
+        if (goal.probe === undefined) this.world.run(Infinity, () => watched.status !== 'pending');
+        else this.follow(goal.probe());
+        if (this.pending.has(watched)) this.poll(watched);
+      }
+      next = goals.next(watched.status === 'met');
+    }
   }
 
   /** Runs the world until none of these goals is pending (default: all). The list may grow meanwhile. */

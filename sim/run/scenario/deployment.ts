@@ -159,6 +159,7 @@ const combinable = new Set([
   'isReady',
   'setup',
   'startFaults',
+  'recoveryGoals',
   'finalReads',
   'dispose',
 ] satisfies (keyof ServiceInstance)[]) as ReadonlySet<string>;
@@ -196,6 +197,9 @@ function createParts<Of extends Parts>(context: ServiceContext, parts: Of, as: '
       for (const each of booting) if (each.setup !== undefined) yield* each.setup();
     },
     startFaults: (createNemesis) => instances.forEach((each) => each.startFaults?.(createNemesis)),
+    *recoveryGoals(...step) {
+      for (const each of instances) yield* each.recoveryGoals?.(...step) ?? [];
+    },
     finalReads: () => instances.forEach((each) => each.finalReads?.()),
     dispose: () => instances.forEach((each) => each.dispose?.()),
   };

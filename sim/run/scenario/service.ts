@@ -23,6 +23,8 @@ import type { RecoveryGoals } from '../recovery/goals.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import { type KnownFailure, knownFailuresSchema } from '../../trace/known_failure.ts';
+import type { RecoveryScript } from '../recovery/goals.ts';
+import type { RecoveryStep } from '../recovery/steps.ts';
 
 /**
  * A value of a scenario's `machines`. `State` is what properties read as `services.NAME`, `Client` is the
@@ -258,15 +260,16 @@ export interface ServiceInstance<
    * replay.
    */
   startFaults?(createNemesis: (stream: string) => Nemesis & Methods): void;
-  /** Recovery phase: runs while the last faults are still active. It may call `world.run`. */
-  beforeHealing?(workloadContinues: boolean): void;
-  /** Recovery phase: replaces the default, which restores, resumes and restarts each of its machines. */
-  heal?(): void;
   /**
-   * Recovery phase: runs once the faults are healed, while the workload goes on. It may call `world.run`.
-   * @internal
+   * Recovery phase: states what must happen in each step. `workloadContinues` is whether the scenario needs
+   * its workload after the faults.
    */
-  afterHealing?(): void;
+  recoveryGoals?(step: RecoveryStep, workloadContinues: boolean): RecoveryScript;
+  /**
+   * Recovery phase: replaces the default, which restores, resumes and restarts each of its machines. The
+   * faults count as healed after the goals that it returns.
+   */
+  heal?(): RecoveryScript | void;
   /** Final reads, once everything has settled. It may call `world.run`. */
   finalReads?(): void;
   /**
@@ -329,9 +332,8 @@ export const instanceSchema: z.ZodType = z
     isReady: syncFunction,
     setup: syncFunction,
     startFaults: syncFunction,
-    beforeHealing: syncFunction,
+    recoveryGoals: syncFunction,
     heal: syncFunction,
-    afterHealing: syncFunction,
     finalReads: syncFunction,
     checkHistory: syncFunction,
     report: syncFunction,

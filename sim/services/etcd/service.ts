@@ -18,7 +18,7 @@ import { RandomStream } from '../../world/random.ts';
 import { clientRules } from './workload/client_rules.ts';
 import { Cluster } from './builtin/cluster.ts';
 import { etcdFaults } from './faults/index.ts';
-import { awaitConvergence } from './builtin/convergence.ts';
+import { converge } from './builtin/convergence.ts';
 import { createInstance, type EtcdInstance, type EtcdState } from './cluster/instance.ts';
 import { checkKnobs, drawKnobs, knobsSchema } from './state/knobs.ts';
 import { explainNoProgress, LivenessChecker } from './builtin/liveness.ts';
@@ -276,7 +276,7 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
   clusters.set(cluster.world.shared, cluster);
   return {
     ...createInstance(cluster, triggeredFaults, {
-      awaitConvergence: () => awaitConvergence(cluster),
+      converge: (catchUp) => converge(cluster, catchUp),
       explainNoProgress: () => explainNoProgress(cluster),
       readKeys() {
         const [newest] = cluster.processes

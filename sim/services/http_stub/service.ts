@@ -181,7 +181,10 @@ export function httpStub<State = undefined>(
         exempt: true,
         faultContext: stub.armed,
         nemesisMethods: stubNemesisMethods,
-        beforeHealing: () => stub.releaseSlowResponses(),
+        recoveryGoals(step) {
+          if (step === 'faulty') stub.releaseSlowResponses();
+          return [];
+        },
       };
     },
   };

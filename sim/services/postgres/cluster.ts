@@ -11,7 +11,6 @@
  *     rejoin     the others may have WAL that the new primary lacks. Each starts from the base backup again,
  *                in a new directory, and streams the new primary's history
  */
-import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import { type ProcessHost, tapConnections } from '../../run/machines/process.ts';
@@ -40,6 +39,8 @@ import {
   type ServerStart,
 } from './server.ts';
 import { StatementTap } from './statement_tap.ts';
+import type { RecoveryScript } from '../../run/recovery/goals.ts';
+import { type RecoveryStep, waitedSeconds } from '../../run/recovery/steps.ts';
 
 /** The configuration of a primary and its replicas. */
 export interface ClusterOptions extends ServerOptions {
@@ -70,7 +71,8 @@ const recovers: Property = {
   guarantee: 'Every server accepts connections again once the faults are healed.',
 };
 
-const recoveryNsMax = 60 * nsPerSecond;
+/** A replica may wait out `wal_receiver_timeout`, a minute, on a dead connection before it catches up. */
+const recoveryMsMax = 90_000;
 const stoppingLine = /^LOG: +(?:terminating any other active server processes|received \w+ shutdown request)/;
 /** engines/postgres/hooks.c writes this line. */
 const lockLine = /^\[\d+\] (LOCK: +waits for (.*); held by(.*))/;
@@ -138,20 +140,33 @@ export class Cluster {
     return this.servers.filter((server) => server !== this.primary);
   }
 
-  /** Reports each server that still does not accept connections some time after the recovery phase. */
-  checkRecovery(): void {
+  /** Every server must accept connections once the faults are healed, and still do so at the end. */
+  *recoveryGoals(step: RecoveryStep): RecoveryScript<void> {
+    if (step === 'faulty') return;
+    yield {
+      subject: this.name,
+      defaultMs: recoveryMsMax,
+      inBackground: step === 'healed',
+      isMet: () => this.servers.every(acceptsConnections),
+      onMissed: (waitedMs) => this.reportDownServers(waitedSeconds(waitedMs)),
+    };
+  }
+
+  private reportDownServers(seconds: number): void {
     const { world, servers } = this;
-    const haveRecovered = (): boolean => servers.every(acceptsConnections);
-    if (!haveRecovered()) world.run(world.scheduler.nowNs + recoveryNsMax, haveRecovered);
     for (const { spawned } of servers.filter((server) => !acceptsConnections(server))) {
       const machine = world.nameOf(spawned.number);
       const lines = world.logs.lines.filter(
         (line) => line.machine === machine && line.atNs >= world.healedNs,
       );
       const reasons = failureIn(lines.map(({ text }) => text.replace(/^postgres\[\d+\]: /, '')));
-      world.report(recovers, msg('postgres/no-recovery', '{machine} does not recover', { machine }), {
-        details: reasons.split('\n').map(verbatim),
-      });
+      world.report(
+        recovers,
+        msg('postgres/no-recovery', '{machine} does not recover within {seconds} s', { machine, seconds }),
+        {
+          details: reasons.split('\n').map(verbatim),
+        },
+      );
     }
   }
 

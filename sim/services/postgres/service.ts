@@ -134,7 +134,7 @@ export function postgres(
         },
         ...(replicas > 0 && { faultContext: cluster, nemesisMethods: replicationNemesisMethods }),
         isReady: () => cluster.isReady,
-        finalReads: () => cluster.checkRecovery(),
+        recoveryGoals: (step) => cluster.recoveryGoals(step),
         dispose() {
           queries.dispose();
           cluster.dispose();

@@ -11,7 +11,6 @@
  * Valkey has no terms. A primary's epoch counts the promotions in the run up to its own, so that a deposed
  * primary which still considers itself one ranks below its successor.
  */
-import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import { type ProcessHost, tapConnections } from '../../run/machines/process.ts';
@@ -31,6 +30,8 @@ import {
   serverConfig,
   serverPort,
 } from './config.ts';
+import type { RecoveryScript } from '../../run/recovery/goals.ts';
+import { type RecoveryStep, waitedSeconds } from '../../run/recovery/steps.ts';
 
 /** A server or a Sentinel, through all its starts. */
 export interface Instance {
@@ -53,7 +54,6 @@ const recovers: Property = {
 };
 
 const program = '/usr/local/bin/valkey-server';
-const recoveryNsMax = 30 * nsPerSecond;
 const warningsShown = 3;
 
 const logLine = /^\d+:([MSXC]) \d+ \w+ \d+ [\d:.]+ ([-.*#]) (.*)/;
@@ -109,17 +109,28 @@ export class Deployment {
     return this.servers.every(isServing) && this.servers.every(isCurrent) && this.sentinels.every(isServing);
   }
 
-  /** Reports each process that still cannot start some time after the recovery phase. */
-  checkRecovery(): void {
+  /** Every process must serve once the faults are healed, and still do so at the end. */
+  *recoveryGoals(step: RecoveryStep): RecoveryScript<void> {
+    if (step === 'faulty') return;
     const { world } = this;
     const all = [...this.servers, ...this.sentinels];
-    if (!all.every(isServing)) world.run(world.scheduler.nowNs + recoveryNsMax, () => all.every(isServing));
-    for (const { spawned, warnings } of all.filter((each) => !isServing(each))) {
-      const machine = world.nameOf(spawned.number);
-      world.report(recovers, msg('redis/no-recovery', '{machine} does not recover', { machine }), {
-        details: warnings.slice(-warningsShown).map(verbatim),
-      });
-    }
+    yield {
+      subject: this.context.name,
+      inBackground: step === 'healed',
+      isMet: () => all.every(isServing),
+      onMissed(waitedMs) {
+        for (const { spawned, warnings } of all.filter((each) => !isServing(each))) {
+          const fields = { machine: world.nameOf(spawned.number), seconds: waitedSeconds(waitedMs) };
+          world.report(
+            recovers,
+            msg('redis/no-recovery', '{machine} does not recover within {seconds} s', fields),
+            {
+              details: warnings.slice(-warningsShown).map(verbatim),
+            },
+          );
+        }
+      },
+    };
   }
 
   dispose(): void {

@@ -46,7 +46,7 @@ export function redis(options: RedisOptions = {}): Service<RedisState> {
       return {
         state: stateOf(context.name, deployment, password),
         isReady: () => deployment.isReady,
-        finalReads: () => deployment.checkRecovery(),
+        recoveryGoals: (step) => deployment.recoveryGoals(step),
         dispose: () => deployment.dispose(),
       };
     },

@@ -1,9 +1,10 @@
 /** False positives of the recovery phase. */
 import { nsPerMs } from '../../../core/limits.ts';
-import { convergenceTimeoutMs, livenessTimeoutMs } from '../../../sim/services/etcd/state/limits.ts';
+import { timingOf } from '../../../sim/services/etcd/state/limits.ts';
 import { put, text } from '../../server/requests.ts';
 import { testRegressions } from './directed_run.ts';
 
+const { catchUpMs } = timingOf();
 const distant = { delayMinNs: 100 * nsPerMs, delayMeanNs: nsPerMs };
 
 testRegressions([
@@ -22,10 +23,10 @@ testRegressions([
     condition: 'a slow sync outlasts the healing of its disk',
     reach(run) {
       run.electFirst();
-      run.nemesis.slowDisk(3, { syncMinMs: 2 * convergenceTimeoutMs, syncMeanMs: 1 });
+      run.nemesis.slowDisk(3, { syncMinMs: 2 * catchUpMs, syncMeanMs: 1 });
       run.call(put('a'));
-      run.until(() => run.process(3).disk.busyUntilNs / nsPerMs > run.nowMs + convergenceTimeoutMs);
-      return run.recover() > convergenceTimeoutMs;
+      run.until(() => run.process(3).disk.busyUntilNs / nsPerMs > run.nowMs + catchUpMs);
+      return run.recover() > catchUpMs;
     },
   },
   {
@@ -45,7 +46,7 @@ testRegressions([
     reach(run) {
       run.electFirst();
       run.nemesis.flood(1, 200);
-      return run.recover() > livenessTimeoutMs;
+      return run.recover() > run.cluster.world.timing.progressMs;
     },
   },
   {
@@ -53,10 +54,10 @@ testRegressions([
     etcd: { members: 1, watchSyncIntervalMs: 1000, watchBatchRevisionsMax: 1 },
     reach(run) {
       run.electFirst();
-      for (let i = 0; i < (2 * convergenceTimeoutMs) / 1000; i++) run.call(put('a', `${i}`));
+      for (let i = 0; i < (2 * catchUpMs) / 1000; i++) run.call(put('a', `${i}`));
       run.perform(({ etcd }) => etcd.watch({ key: text('a'), start_revision: 1 }));
       run.until(() => run.state(1).watches.unsyncedCount === 1);
-      return run.recover() > convergenceTimeoutMs;
+      return run.recover() > catchUpMs;
     },
   },
 ]);

@@ -2,23 +2,22 @@
  * The last step of the recovery phase for detcd's own etcd: all members must reach the same state, and every
  * watch must receive its events. It reads the members' memory.
  */
-import { nsPerMs } from '../../../../core/limits.ts';
 import type { Member } from '../../../../core/server/member.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import type { RecordedWatch } from '../clients/call_history.ts';
 import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
 import type { Cluster } from './cluster.ts';
-import { convergenceTimeoutMs, unguaranteedTimeoutMs } from '../state/limits.ts';
 import { unreadableIn } from '../invariants/ordering_invariants.ts';
-import { convergenceStartNs, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
-import { RecoveryDeadline } from '../cluster/recovery_deadline.ts';
+import { type CatchUpGoal, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
+import type { RecoveryScript } from '../../../run/recovery/goals.ts';
+import { waitAtMost } from '../../../run/recovery/steps.ts';
 
 /** Waits for the members to converge. Returns null if they do, and otherwise the difference. */
-export function awaitConvergence(cluster: Cluster): StructuredMessage | null {
+export function* converge(cluster: Cluster, catchUp: CatchUpGoal): RecoveryScript<StructuredMessage | null> {
   const difference = (): StructuredMessage | null =>
     cluster.disagreement(cluster.copies.lostMembers()) ?? laggingWatchers(cluster);
-  whileWatchersCatchUp(cluster, (deadline) => deadline.runUntil(() => difference() === null));
-  const diverged = difference() ?? differentHashes(cluster) ?? silentWatch(cluster);
+  yield catchUp({ isMet: () => difference() === null }, () => watchLag(cluster));
+  const diverged = difference() ?? differentHashes(cluster) ?? (yield* silentWatch(cluster, catchUp));
   if (diverged === null) auditAll(cluster);
   return diverged;
 }
@@ -68,22 +67,13 @@ export function laggingWatchers(cluster: Cluster): StructuredMessage | null {
   return null;
 }
 
-/**
- * Calls `wait` with a deadline one convergence timeout away, and repeats that as long as lagging watchers
- * keep making progress. With some knob values, watchers catch up by only one revision per second.
- */
-function whileWatchersCatchUp(cluster: Cluster, wait: (deadline: RecoveryDeadline) => void): void {
-  if (cluster.copies.safetyLostNs >= 0) return wait(new RecoveryDeadline(cluster, unguaranteedTimeoutMs));
-  for (let before = Infinity; ;) {
-    wait(new RecoveryDeadline(cluster, convergenceTimeoutMs, convergenceStartNs(cluster)));
-    let behind = 0;
-    for (const { member } of runningMembers(cluster)) {
-      for (const { state, minRevision } of member.state?.watches.watchers() ?? [])
-        if (state !== 'synced') behind += Math.max(1, (member.store?.currentRevision ?? 0) + 2 - minRevision);
-    }
-    if (behind === 0 || behind >= before) return;
-    before = behind;
-  }
+/** Counts the revisions that watchers are behind. With some knobs, they catch up by only one per second. */
+function watchLag({ processes }: Cluster): number {
+  let behind = 0;
+  for (const { member } of processes)
+    for (const { state, minRevision } of member?.state?.watches.watchers() ?? [])
+      if (state !== 'synced') behind += Math.max(1, (member?.store?.currentRevision ?? 0) + 2 - minRevision);
+  return behind;
 }
 
 /** How often to poll whether all watches have received their events. */
@@ -93,17 +83,17 @@ const watchPollMs = 100;
  * Waits for every open watch to receive the last change in its range (etcd: Watch API, reliable). Returns
  * null if all do so in time. Otherwise returns a message that names a watch that did not.
  */
-function silentWatch(cluster: Cluster): StructuredMessage | null {
-  const { scheduler } = cluster.world;
+function* silentWatch(cluster: Cluster, catchUp: CatchUpGoal): RecoveryScript<StructuredMessage | null> {
   const silent = (): RecordedWatch | undefined =>
     cluster.clients
       .flatMap(({ openWatches }) => openWatches)
       .find((watch) => missingRevision(cluster, watch) > 0);
-  whileWatchersCatchUp(cluster, (deadline) => {
-    while (!deadline.hasPassed() && silent() !== undefined)
-      cluster.run(scheduler.nowNs + watchPollMs * nsPerMs);
-  });
-  const watch = silent();
+  let watch = silent();
+  function* probe(): RecoveryScript<void> {
+    yield waitAtMost(watchPollMs);
+    watch = silent();
+  }
+  yield catchUp({ isMet: () => watch === undefined, probe }, () => watchLag(cluster));
   return watch === undefined ? null : describeSilentWatch(watch, missingRevision(cluster, watch));
 }
 

@@ -19,7 +19,14 @@
  * disk fills up or a restart takes an hour.
  */
 import { type ClientRequest, isAuthRequest } from '../../../../core/api/rpcs.ts';
-import { nsPerMs } from '../../../../core/limits.ts';
+import {
+  nsPerMs,
+  keepAliveRetryMs,
+  leaseCheckIntervalMs,
+  linkProbeIntervalMs,
+  membersMax,
+  watchReopenMaxMs,
+} from '../../../../core/limits.ts';
 import { MessageType } from '../../../../core/raft/message.ts';
 import { snapDirectory, walDirectory } from '../../../../core/server/boot.ts';
 import type { MemberConfig } from '../../../../core/server/config.ts';
@@ -35,6 +42,7 @@ import {
   type PendingMessage,
   type StructuredMessage,
 } from '../../../base/message.ts';
+import { streamTimeoutNs, type Timing } from '../state/limits.ts';
 
 export function explainNoProgress(cluster: Cluster): StructuredMessage[] {
   return new ProgressExplainer(cluster).lines();
@@ -346,7 +354,7 @@ function names(members: readonly number[]): MessageField {
  * them makes no progress for `withinMs`.
  */
 interface LivenessRule {
-  readonly withinMs: number;
+  readonly withinMs: (timing: Timing, config: MemberConfig) => number;
   /**
    * Returns a description of each obligation that is pending although no fault blocks it. Any progress must
    * change a field of the description, because that restarts the deadline.
@@ -354,7 +362,10 @@ interface LivenessRule {
   readonly pending: (health: ClusterHealth) => readonly Overdue[];
 }
 
-const pollIntervalNs = 100 * nsPerMs;
+const pollIntervalMs = 100;
+const pollIntervalNs = pollIntervalMs * nsPerMs;
+/** The deadline of work that waits for no timer and no slow link. */
+const atOnce = (): number => 3 * pollIntervalMs;
 /**
  * A member whose disk syncs take longer than this on average does not count as healthy, so most liveness
  * deadlines do not apply to it.
@@ -373,7 +384,7 @@ function obligationsOf<Item>(items: readonly Item[], pending: (item: Item) => re
 
 const livenessRules: readonly LivenessRule[] = [
   {
-    withinMs: 3500,
+    withinMs: ({ roundMs }) => 3.5 * roundMs,
     pending: (health) =>
       health.leaders
         .filter((leader) => health.isCutOffFromQuorum(leader))
@@ -388,7 +399,7 @@ const livenessRules: readonly LivenessRule[] = [
         ),
   },
   {
-    withinMs: 3500,
+    withinMs: ({ roundMs }) => 3.5 * roundMs,
     pending: (health) =>
       obligationsOf(health.leaders, ({ number, member }) => {
         const to = member?.transferee ?? 0;
@@ -405,7 +416,7 @@ const livenessRules: readonly LivenessRule[] = [
       }),
   },
   {
-    withinMs: 10_000,
+    withinMs: ({ roundMs }) => 10 * roundMs,
     pending: (health) =>
       health.hasLeader || !health.hasQuorum
         ? []
@@ -419,7 +430,7 @@ const livenessRules: readonly LivenessRule[] = [
           ],
   },
   {
-    withinMs: 10_000,
+    withinMs: ({ roundMs }) => 10 * roundMs,
     pending: (health) =>
       health.healthy
         .filter(({ member }) => member !== null && member.appliedIndex < member.commitIndex)
@@ -434,8 +445,9 @@ const livenessRules: readonly LivenessRule[] = [
         ),
   },
   {
-    // The deadline is long because some knobs make a compaction run in small batches with long pauses.
-    withinMs: 30_000,
+    // Compactions queue up, and pause after each batch. This allows for 600 batches, and for 3,000 changes.
+    withinMs: ({ roundMs }, { compactionPauseMs, compactionBatchLimit }) =>
+      Math.max(30 * roundMs, compactionPauseMs * Math.max(600, 3000 / (compactionBatchLimit || 1))),
     pending: (health) =>
       health.healthy
         .filter(({ member }) => member?.store?.compacting === true)
@@ -450,7 +462,7 @@ const livenessRules: readonly LivenessRule[] = [
         ),
   },
   {
-    withinMs: 10_000,
+    withinMs: ({ roundMs }) => 10 * roundMs,
     pending: (health) =>
       health.laggingFollowers.map(
         ({ number, member }) =>
@@ -463,9 +475,8 @@ const livenessRules: readonly LivenessRule[] = [
       ),
   },
   {
-    // The deadline is long because a member retries publishing its name only every 7 s, and any fault can
-    // drop an attempt.
-    withinMs: 16_000,
+    // A member retries publishing its name only after a request timeout, and any fault can drop an attempt.
+    withinMs: ({ roundMs }, config) => 2 * Math.max(config.requestTimeoutMs + roundMs, 8 * roundMs),
     pending: ({ healthy, stableSinceNs, cluster }) =>
       (stableSinceNs <= cluster.world.scheduler.nowNs ? healthy : [])
         .filter(({ config, member }) => member?.state?.membership.get(config.id)?.clientUrls.length === 0)
@@ -485,7 +496,7 @@ const livenessRules: readonly LivenessRule[] = [
   // Members must keep hearing from each other. Raft sends nothing between followers, so without the
   // transport's own heartbeats they would consider the cluster unhealthy and reject every membership change.
   {
-    withinMs: 1000,
+    withinMs: () => linkProbeIntervalMs,
     pending: ({ healthy, stableSinceNs, cluster: { world } }) =>
       obligationsOf(stableSinceNs <= world.scheduler.nowNs ? healthy : [], ({ number, peerActivity }) =>
         healthy
@@ -502,12 +513,15 @@ const livenessRules: readonly LivenessRule[] = [
   },
   // Expired leases must be revoked. The deadline allows for the leader scanning for them only every 500 ms,
   // and for it retrying a lost revoke after 3 s.
-  { withinMs: 10_000, pending: (health) => (health.hasQuorum ? unrevoked(health, 0) : []) },
+  {
+    withinMs: ({ roundMs }) => 10 * roundMs,
+    pending: (health) => (health.hasQuorum ? unrevoked(health, 0) : []),
+  },
   // A tighter deadline applies to leases that expired while there were no faults. It does not apply to leases
   // that expired before the last auth change or alarm change because, as in etcd, either can make a pending
   // revoke fail.
   {
-    withinMs: 700,
+    withinMs: () => leaseCheckIntervalMs + 2 * pollIntervalMs,
     pending: (health) =>
       unrevoked(
         health,
@@ -515,7 +529,7 @@ const livenessRules: readonly LivenessRule[] = [
       ),
   },
   {
-    withinMs: 300,
+    withinMs: atOnce,
     pending: ({ healthy, cluster }) =>
       healthy
         .filter(({ member }) => member?.role !== 'leader' && member?.state?.lessor.isPrimary === true)
@@ -533,7 +547,7 @@ const livenessRules: readonly LivenessRule[] = [
   {
     // Requests must get prompt responses. The deadline is shorter than the interval at which a member retries
     // a lost read, so that retries cannot hide a bug.
-    withinMs: 300,
+    withinMs: atOnce,
     pending: (health) =>
       obligationsOf(health.healthy, ({ number, openRequests }) => {
         for (const { envelope, arrivedNs } of openRequests.values()) {
@@ -554,7 +568,7 @@ const livenessRules: readonly LivenessRule[] = [
       }),
   },
   {
-    withinMs: 300,
+    withinMs: atOnce,
     pending: ({ healthy, cluster }) =>
       healthy
         .filter(({ unproposed, openRequests }) => unproposed !== null && openRequests.has(unproposed))
@@ -573,12 +587,12 @@ const livenessRules: readonly LivenessRule[] = [
         ),
   },
   {
-    withinMs: 500,
+    withinMs: (_, config) => 5 * config.heartbeatIntervalMs,
     pending: ({ cluster }) =>
       obligationsOf(cluster.processes, (each) => missedTimeouts(each, cluster.world.scheduler.nowNs)),
   },
   {
-    withinMs: 500,
+    withinMs: (_, config) => 5 * config.heartbeatIntervalMs,
     pending: ({ leaders, healthy, cluster }) =>
       leaders
         .filter(
@@ -596,7 +610,7 @@ const livenessRules: readonly LivenessRule[] = [
         ),
   },
   {
-    withinMs: 700,
+    withinMs: () => keepAliveRetryMs + 2 * pollIntervalMs,
     pending: ({ cluster, stableSinceNs }) =>
       obligationsOf(cluster.clients, (client) =>
         client
@@ -613,11 +627,11 @@ const livenessRules: readonly LivenessRule[] = [
   },
   // Watches must get their progress notifications. The deadline is long enough for a client to reopen a
   // broken stream.
-  { withinMs: 4000, pending: unnotified },
+  { withinMs: () => (2 * streamTimeoutNs) / nsPerMs, pending: unnotified },
   {
     // A client must keep trying to resume its watches. One whose streams are repeatedly rejected has no
     // stream at most polls, but its stream id keeps changing, which counts as progress.
-    withinMs: 500,
+    withinMs: ({ lagMs }) => 5 * watchReopenMaxMs + lagMs,
     pending: ({ cluster }) =>
       obligationsOf(cluster.clients, ({ number, unresumedWatch, lastStream }) =>
         unresumedWatch === undefined
@@ -633,7 +647,7 @@ const livenessRules: readonly LivenessRule[] = [
       ),
   },
   {
-    withinMs: 300,
+    withinMs: atOnce,
     pending: ({ cluster }) =>
       cluster.clients
         .filter(({ isOverdue }) => isOverdue)
@@ -835,7 +849,7 @@ export class LivenessChecker {
 
   check(nowNs: number): void {
     this.nextNs = nowNs + pollIntervalNs;
-    const { invariants } = this.cluster.world;
+    const { invariants, timing } = this.cluster.world;
     invariants.checkCounts.liveness++;
     const health = new ClusterHealth(this.cluster);
     health.stableSinceNs = this.cluster.world.stableSinceNs = this.stability.check(this.cluster, health);
@@ -854,8 +868,10 @@ export class LivenessChecker {
     health.authChangedNs = this.authChangedNs;
     const before = this.sinceNs;
     this.sinceNs = new Map();
-    for (const { withinMs, pending } of livenessRules) {
-      for (const describe of pending(health)) {
+    const { config } = this.cluster.processes[0] as MemberProcess;
+    for (const rule of livenessRules) {
+      for (const describe of rule.pending(health)) {
+        const withinMs = rule.withinMs(timing, config);
         const description = describe({ seconds: withinMs / 1000 });
         const key = obligationKey(description);
         const since = before.get(key) ?? nowNs;
@@ -885,7 +901,7 @@ export class LivenessChecker {
 /** A background task that a member must run on its own. */
 interface MaintenanceTask {
   /** How long the member's settings allow it to delay this task. */
-  readonly waitsMs: (config: MemberConfig) => number;
+  readonly waitsMs: (config: MemberConfig, timing: Timing) => number;
   /**
    * Describes the pending work, or returns null. The description's fields must change with any progress.
    * `hasApplied` is whether the member has applied entries since the last poll.
@@ -1001,7 +1017,7 @@ const maintenance: readonly MaintenanceTask[] = [
     },
   },
   {
-    waitsMs: (config) => config.corruptCheckMs,
+    waitsMs: (config, { lagMs }) => config.corruptCheckMs + membersMax * lagMs,
     pendingWork({ number, member, config, hashRequestCounts }) {
       const isRequired = config.corruptCheckMs > 0 && member?.role === 'leader';
       const others = isRequired ? (member.configuration?.voters ?? []).filter((each) => each !== number) : [];
@@ -1043,7 +1059,7 @@ class MaintenanceChecker {
       for (const { waitsMs, pendingWork } of maintenance) {
         const describe = pendingWork(process, hasApplied);
         if (describe === null) continue;
-        const withinMs = waitsMs(config) + maintenanceGraceMs;
+        const withinMs = waitsMs(config, this.cluster.world.timing) + maintenanceGraceMs;
         const description = describe({ seconds: withinMs / 1000, member: `n${number}` });
         const key = `${incarnation} ${obligationKey(description)}`;
         const since = before.get(key) ?? nowNs;

@@ -15,6 +15,7 @@ import { StoreFormatter } from './store/formatter.ts';
 import { msg, type StructuredMessage, type PendingMessage } from '../../../base/message.ts';
 import type { Property } from '../../../trace/violation.ts';
 import { counted, groupedCount, indented } from '../../../checkers/history/messages.ts';
+import { nsPerMs } from '../../../../core/limits.ts';
 
 interface LeaseOptions {
   /** How far a member's clock may be off over the life of a lease, in nanoseconds. */
@@ -31,6 +32,8 @@ interface LeaseOptions {
    */
   readonly fastPpm?: number;
   readonly slowPpm?: number;
+  /** The members' election timeout (default 1,000). */
+  readonly electionMs?: number;
   readonly time?: TimeText;
 }
 
@@ -58,7 +61,8 @@ export function checkLeases(history: Pick<EtcdHistory, 'operations'>, options: L
   const lives = livesOf(history.operations);
   const formatter = new StoreFormatter(time);
   const violations: LeaseViolation[] = [];
-  const limits = new LeaseDeadlines(history.operations, lives.size, { clockErrorNs, slowPpm });
+  const electionNs = (options.electionMs ?? 1000) * nsPerMs;
+  const limits = new LeaseDeadlines(history.operations, lives.size, { clockErrorNs, slowPpm, electionNs });
   for (const life of lives.values()) {
     const found =
       early(life, (ns) => Math.floor((ns / (million + fastPpm)) * million) - clockErrorNs, formatter) ??

@@ -57,7 +57,10 @@ export function checkClusterHistory(cluster: BaseCluster, safetyLostNs: number):
   );
   if (!isMoreThanKeys(cluster)) return { ...byKeys, linearizations };
   const { fastestPpm: fastPpm, slowestPpm: slowPpm } = cluster.injector.clocks;
-  const history = { ...etcdHistoryOf(cluster.history), clocks: { fastPpm, slowPpm } };
+  const history = {
+    ...etcdHistoryOf(cluster.history),
+    clocks: { fastPpm, slowPpm, electionMs: cluster.world.timing.electionMs },
+  };
   const check = (part: EtcdHistory): CheckFindings =>
     gap === undefined ? checkWholeStore(part) : checkDespiteGaps(part, gaps, gap);
   const ofStore = limitToGuaranteed(check(history), safetyLostNs, () =>

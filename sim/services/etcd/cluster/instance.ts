@@ -1,5 +1,6 @@
 /** Connects a cluster to the runner: its clients, its recovery phase, its checks and its state. */
 import { toText } from '../../../../core/base/bytes.ts';
+import { nsPerMs } from '../../../../core/limits.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
 import type { ClientPool } from '../../../run/workload/clients.ts';
 import { finalKey } from '../../../run/workload/partial_workload.ts';
@@ -11,7 +12,7 @@ import { withPrefix } from '../clients/client_actor.ts';
 import { explainViolation } from '../explain/violation.ts';
 import { checkClusterHistory } from './history_checks.ts';
 import { type EtcdNemesisMethods, faultHooksOf } from './nemesis.ts';
-import { Recovery, type RecoveryChecks, waitForPendingCalls } from './recovery.ts';
+import { heal, Recovery, type RecoveryChecks, waitForPendingCalls } from './recovery.ts';
 import { reportProperties } from './report.ts';
 import type { RunFacts, WorkloadClient } from '../workload/scenario.ts';
 import { startTriggeredFaults } from './triggered_faults.ts';
@@ -68,9 +69,8 @@ export function createInstance(
         world.shared.startNemesis(script, delayNs),
       );
     },
-    beforeHealing: (workloadContinues) => recovery.checkQuorumAlone(workloadContinues),
-    heal: () => recovery.heal(),
-    finalReads: () => recovery.finalReads(),
+    recoveryGoals: (step, workloadContinues) => recovery.goals(step, workloadContinues),
+    heal: () => heal(cluster),
     checkHistory: () => checkClusterHistory(cluster, copies.safetyLostNs),
     report: () => reportProperties(cluster, recovery.result),
     explain: (violation) => explainViolation(cluster, violation),
@@ -90,7 +90,17 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
         client.start(workload(prefix === '' ? workloadClient : withPrefix(workloadClient, prefix), number));
       }
     },
-    finish: (windDownMs) => recovery.windDown(windDownMs),
+    finish(windDownMs) {
+      const { clients, world } = cluster;
+      const areFinished = (): boolean => clients.every(({ finished }) => finished);
+      if (windDownMs > 0) {
+        for (const client of clients) client.over = true;
+        if (!areFinished()) cluster.run(world.scheduler.nowNs + windDownMs * nsPerMs, areFinished);
+      }
+      const hasWoundDown = windDownMs > 0 && areFinished();
+      for (const client of clients) client.stop();
+      return hasWoundDown;
+    },
     hasRequested: () => recovery.hasRequested,
     unscriptedOperations: cluster.history.unscripted,
     history: () => registersOf(cluster.history).filter(({ input }) => input.key !== finalKey),

@@ -1,22 +1,28 @@
 /**
- * The recovery phase at the end of every run:
+ * The goals of an etcd cluster in the recovery phase:
  *
  * 1. If possible, faults are healed for a random quorum only, which must make progress without the other
  *    members.
  * 2. All faults are healed. A client must complete a write and read every key.
  * 3. All members must converge to the same state.
  */
-import { nsPerMs } from '../../../../core/limits.ts';
+import { nsPerMs, readIndexRetryMs } from '../../../../core/limits.ts';
 import { startRevisionOf } from '../checkers/history/etcd_history.ts';
 import type { ScheduledFault } from '../../../faults/schedule.ts';
 import { finalKey } from '../../../run/workload/partial_workload.ts';
 import type { Script } from '../../../world/script.ts';
 import type { RecordedWatch } from '../clients/call_history.ts';
 import type { BaseCluster } from './base_cluster.ts';
-import { RecoveryDeadline } from './recovery_deadline.ts';
-import { brokenTimeoutMs, clientTimeoutMs, livenessTimeoutMs } from '../state/limits.ts';
-import type { WorkloadClient } from '../workload/scenario.ts';
+import { clientTimeoutMs } from '../state/limits.ts';
+import type { ClientActor } from '../clients/client_actor.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
+import type { RecoveryGoal, RecoveryScript } from '../../../run/recovery/goals.ts';
+import {
+  type RecoveryStep,
+  waitAtMost,
+  waitedSeconds,
+  withBareMajority,
+} from '../../../run/recovery/steps.ts';
 
 /** The result of the recovery phase: whether the healed cluster made progress and converged. */
 export interface RecoveryResult {
@@ -35,101 +41,241 @@ export interface RecoveryResult {
   readonly lost: readonly number[];
 }
 
+/** Completes a goal of convergence. `watchLag` counts the revisions by which the watchers are behind. */
+export type CatchUpGoal = (
+  goal: Pick<RecoveryGoal, 'isMet' | 'probe'>,
+  watchLag: () => number,
+) => RecoveryGoal;
+
 /** The steps of the recovery phase that depend on the implementation of etcd. */
 export interface RecoveryChecks {
   /** Waits for the members to converge. Returns null if they do, and otherwise the difference. */
-  awaitConvergence(): StructuredMessage | null;
+  converge(catchUp: CatchUpGoal): RecoveryScript<StructuredMessage | null>;
   /** Describes what each member is waiting for, one line each. */
   explainNoProgress(): StructuredMessage[];
 }
 
-/**
- * Returns the time from which the members' convergence is measured. A sync that a slow disk has started keeps
- * its latency when the fault is healed, and its member cannot catch up before it completes.
- */
-export function convergenceStartNs({ world, processes }: BaseCluster): number {
-  return Math.max(world.scheduler.nowNs, ...processes.map(({ disk }) => disk.busyUntilNs));
-}
+const afterHealing = msg('progress/after-healing', 'after healing');
 
-/** How often `probeWithReads` sends each member a read. */
-const readEveryMs = 500;
-
-/** How long to wait for a graceful stop, which takes a few syncs. */
-const stopTimeoutMs = 5000;
-
-/**
- * Runs the recovery phase and the final reads for an etcd cluster. The scenario runner calls the methods in
- * the order in which they are declared.
- */
+/** The recovery of one cluster. */
 export class Recovery {
-  /** Null until the final reads are done. */
+  /** Null until the last step is done. */
   result: RecoveryResult | null = null;
   /** Whether the workload sent any request. The reads of the recovery phase do not count. */
   hasRequested = false;
   private readonly cluster: BaseCluster;
   private readonly checks: RecoveryChecks;
-  private quorumStall: Stall | null = null;
+  private readonly name: string;
+  private stalled: StructuredMessage | null = null;
+  private waiting: readonly StructuredMessage[] = [];
 
   constructor(cluster: BaseCluster, checks: RecoveryChecks) {
     this.cluster = cluster;
     this.checks = checks;
+    this.name = cluster.world.shared.lanes[1]?.group ?? 'etcd';
   }
 
-  checkQuorumAlone(workloadContinues: boolean): void {
+  goals(step: RecoveryStep, workloadContinues: boolean): RecoveryScript {
+    if (step === 'faulty') return this.bareMajority(workloadContinues);
+    return step === 'healed'
+      ? this.elect(
+          this.cluster.processes.map(({ number }) => number),
+          afterHealing,
+        )
+      : this.finish();
+  }
+
+  /** A random quorum must complete a write, or a read if a write could disturb the workload. */
+  private *bareMajority(workloadContinues: boolean): RecoveryScript<void> {
     const { cluster } = this;
     const { clients, violations, world } = cluster;
     this.hasRequested = clients.some(({ hasRequested }) => hasRequested);
     if (!workloadContinues) for (const client of clients) client.stop();
-    // The quorum check partitions the network without recording that in the fault schedule. Run it only if
-    // etcd is the only service and has its own clients, so that the partition cannot affect other programs.
-    // Even a known panic rules it out: the quorum may then stall, which would replace the final reads.
+    // The shrinker cannot remove this partition, so it must not affect other programs. Even a known panic
+    // rules it out: the quorum may then stall, which would replace the final reads.
     const { sizes } = world.shared;
-    if (violations.length === 0 && world.machines === sizes.machines && clients.length === sizes.clients)
-      this.quorumStall = this.explained(quorumAlone(cluster, workloadContinues || clients.length === 0));
+    if (violations.length > 0 || world.machines < sizes.machines || clients.length < sizes.clients) return;
+    const quorum = drawQuorum(cluster);
+    if (quorum === null) return;
+    yield* heal(cluster, quorum);
+    const when = msg(
+      'progress/quorum-only',
+      'with the quorum {quorum} healthy and the other members partitioned from it',
+      { quorum: quorum.map((member) => `n${member}`) },
+    );
+    yield* this.elect(quorum, when);
+    const client = workloadContinues ? undefined : clients[0];
+    yield* withBareMajority(
+      cluster.injector,
+      // Otherwise a client could keep retrying on a member outside the quorum forever.
+      [...quorum, ...clients.map(({ endpoint }) => endpoint)],
+      cluster.members.filter((member) => !quorum.includes(member)),
+      client === undefined ? this.read(quorum, when) : this.write(client, [], when),
+    );
   }
 
-  private explained(stalled: StructuredMessage | null): Stall | null {
-    return stalled && { stalled, waiting: this.checks.explainNoProgress() };
-  }
-
-  heal(): void {
-    heal(this.cluster);
-  }
-
-  windDown(windDownMs: number): boolean {
-    if (windDownMs > 0) return windDown(this.cluster, windDownMs);
-    for (const client of this.cluster.clients) client.stop();
-    return false;
-  }
-
-  finalReads(): void {
+  private *finish(): RecoveryScript<void> {
     const { cluster, checks } = this;
+    const {
+      copies,
+      processes,
+      clients: [client],
+    } = cluster;
+    const { scheduler, timing } = cluster.world;
     waitForPendingCalls(cluster);
-    const { stalled = null, waiting = [] } = this.quorumStall ?? this.explained(probe(cluster)) ?? {};
-    if (cluster.isBroken) {
-      this.result = {
-        checked: false,
-        stalled: null,
-        waiting,
-        diverged: null,
-        lost: cluster.copies.lostMembers(),
+    if (this.stalled === null)
+      yield* client === undefined
+        ? this.read(cluster.members, afterHealing)
+        : this.write(client, cluster.keysUsed(), afterHealing);
+    const waited: StructuredMessage[] = [];
+    const catchUp: CatchUpGoal = (goal, watchLag) => {
+      // A follower that lost entries rejects the leader's appends in a tight loop forever.
+      if (copies.safetyLostNs >= 0) return { ...waitAtMost(timing.roundMs), ...goal };
+      // A sync that a slow disk has started keeps its latency when the fault is healed.
+      const syncNs = Math.max(0, ...processes.map(({ disk }) => disk.busyUntilNs - scheduler.nowNs));
+      return {
+        ...goal,
+        subject: this.name,
+        defaultMs: timing.catchUpMs + syncNs / nsPerMs,
+        backlog: measureBacklog(cluster, watchLag),
+        onMissed: (ms) =>
+          waited.push(
+            msg('convergence/waited', 'the cluster did not converge {within}', { within: within(ms) }),
+          ),
       };
-      return;
+    };
+    const checked = !cluster.isBroken;
+    const diverged = checked ? yield* checks.converge(catchUp) : null;
+    const { stalled } = this;
+    const waiting =
+      stalled === null && diverged !== null ? [...checks.explainNoProgress(), ...waited] : this.waiting;
+    this.result = { checked, stalled, waiting, diverged, lost: copies.lostMembers() };
+  }
+
+  /** Returns a goal of `etcd/progress`. */
+  private progress(
+    isMet: () => boolean,
+    describe: (fields: Record<'within' | 'leadership', StructuredMessage>) => StructuredMessage,
+  ): RecoveryGoal {
+    const { cluster } = this;
+    return {
+      subject: this.name,
+      defaultMs: cluster.world.timing.progressMs,
+      isMet,
+      ...(mustRecover(cluster) && { backlog: measureBacklog(cluster) }),
+      onMissed: (waitedMs) => {
+        this.stalled = describe({ within: within(waitedMs), leadership: describeLeadership(cluster) });
+        this.waiting = this.checks.explainNoProgress();
+      },
+    };
+  }
+
+  /** One of these members must lead. That is timed from the healing, while requests wait for the workload. */
+  private *elect(members: readonly number[], when: StructuredMessage): RecoveryScript<void> {
+    const { cluster } = this;
+    if (!mustRecover(cluster) || this.stalled !== null) return;
+    const goal = this.progress(
+      () => members.some((member) => cluster.believesItLeads(member)),
+      (fields) =>
+        msg('progress/no-election', 'no leader was elected {within} {when}', { within: fields.within, when }),
+    );
+    yield { ...goal, inBackground: true };
+  }
+
+  /** One of these members must serve a linearizable read, which requires a leader with a quorum. */
+  private *read(members: readonly number[], when: StructuredMessage): RecoveryScript<void> {
+    const { cluster } = this;
+    const calls: number[] = [];
+    const isServed = (): boolean => calls.some((call) => cluster.world.admin.resultOf(call) === 'ok');
+    yield {
+      ...this.progress(isServed, (fields) =>
+        msg('progress/no-read', 'no member could serve a read {within} {when}; {leadership}', {
+          ...fields,
+          when,
+        }),
+      ),
+      *probe() {
+        calls.push(...members.map((member) => cluster.sendRead(member, finalKey)));
+        yield waitAtMost(readIndexRetryMs, isServed);
+      },
+    };
+  }
+
+  /** The client must write, and then read the keys, which shows whether every acknowledged write survived. */
+  private *write(
+    client: ClientActor,
+    keys: readonly string[],
+    when: StructuredMessage,
+  ): RecoveryScript<void> {
+    const { cluster } = this;
+    const { timing } = cluster.world;
+    const { workloadClient } = client;
+    waitForPendingCalls(cluster);
+    // The workload's timeout may be shorter than a write takes.
+    client.textOptions = {
+      timeoutMs: Math.max(clientTimeoutMs + 4 * timing.lagMs, cluster.world.knob('clientTimeoutMs')),
+    };
+    let served = 0;
+    function* script(): Script {
+      while ((yield* workloadClient.put(finalKey, 'done')).status !== 'ok') yield* workloadClient.sleep(100);
+      for (const key of keys) {
+        served++;
+        while ((yield* workloadClient.get(key)).status !== 'ok') yield* workloadClient.sleep(100);
+      }
     }
-    const diverged = checks.awaitConvergence();
-    const why = stalled === null && diverged !== null ? checks.explainNoProgress() : waiting;
-    this.result = { checked: true, stalled, waiting: why, diverged, lost: cluster.copies.lostMembers() };
+    client.start(script());
+    const action =
+      keys.length === 0
+        ? msg('progress/write', 'write')
+        : msg('progress/write-and-read', 'write and read every key');
+    // After a violation, the reads only show its consequences.
+    if (cluster.isBroken) yield waitAtMost(5 * timing.roundMs, () => client.finished);
+    // Each request has its own deadline, because there may be any number of keys.
+    else
+      for (let isMet = true; isMet && !client.finished;) {
+        const before = served;
+        isMet = yield this.progress(
+          () => served > before || client.finished,
+          (fields) =>
+            msg('progress/no-write', 'no client could {action} {within} {when}; {leadership}', {
+              ...fields,
+              action,
+              when,
+            }),
+        );
+      }
+    if (!client.finished) client.stop();
   }
 }
 
-function windDown(cluster: BaseCluster, windDownMs: number): boolean {
-  const { clients, world } = cluster;
-  for (const client of clients) client.over = true;
-  const finished = (): boolean => clients.every((client) => client.finished);
-  if (!finished()) cluster.run(world.scheduler.nowNs + windDownMs * nsPerMs, finished);
-  const inTime = finished();
-  for (const client of clients) client.stop();
-  return inTime;
+const mustRecover = ({ isBroken, copies }: BaseCluster): boolean => !isBroken && copies.safetyLostNs < 0;
+
+/**
+ * Returns a goal's `backlog`, which falls below 0 by one for each append, apply and watcher's revision. No
+ * fixed time is enough for those: with some knobs, the leader replicates one entry per round trip.
+ *
+ * The count is bounded, so that a cluster that is busy without recovering misses its deadline. Only the
+ * entries count that are in some log within a round, when the members have restarted and the proposals in
+ * flight have arrived. Work that is repeated after a restart or a truncation counts up to their total.
+ */
+export function measureBacklog(cluster: BaseCluster, watchLag = (): number => 0): () => number {
+  const { scheduler, timing } = cluster.world;
+  const startNs = scheduler.nowNs;
+  let [lastIndex, lagMax, leftBefore, done] = [0, 0, 0, 0];
+  return () => {
+    const elapsedMs = (scheduler.nowNs - startNs) / nsPerMs;
+    let left = watchLag();
+    if (elapsedMs <= timing.catchUpMs) lagMax = Math.max(lagMax, left);
+    if (elapsedMs <= timing.roundMs)
+      for (const member of cluster.members) lastIndex = Math.max(lastIndex, cluster.lastIndex(member));
+    for (const { member, number } of cluster.processes)
+      left +=
+        Math.max(0, lastIndex - cluster.lastIndex(number)) +
+        Math.max(0, lastIndex - (member?.appliedIndex ?? 0));
+    if (elapsedMs > timing.roundMs) done += Math.max(0, leftBefore - left);
+    leftBefore = left;
+    return -Math.min(done, 2 * cluster.members.length * (lastIndex + lagMax));
+  };
 }
 
 /** Runs until all pending calls have returned or timed out. */
@@ -139,74 +285,14 @@ export function waitForPendingCalls(cluster: BaseCluster): void {
   if (busy()) cluster.run(nowNs + 2 * cluster.world.knob('clientTimeoutMs') * nsPerMs, () => !busy());
 }
 
-interface Stall {
-  readonly stalled: StructuredMessage;
-  readonly waiting: readonly StructuredMessage[];
-}
-
-/**
- * Heals a random quorum and partitions it from the other members. The quorum must then complete a write, or a
- * read if the workload is still running. Returns the reason if it fails to. Returns null if it succeeds, or
- * if the check does not apply (see `drawQuorum`).
- */
-function quorumAlone(cluster: BaseCluster, workloadContinues: boolean): StructuredMessage | null {
-  const quorum = drawQuorum(cluster);
-  if (quorum === null) return null;
-  heal(cluster, quorum);
-  const others = cluster.members.filter((member) => !quorum.includes(member));
-  // Partition the clients too. Otherwise a client could keep retrying on a member outside the quorum forever.
-  const healthy = [...quorum, ...cluster.clients.map((_, index) => cluster.endpointOfClient(index + 1))];
-  cluster.injector.applyUnrecorded({ kind: 'partition', from: healthy, to: others });
-  cluster.injector.applyUnrecorded({ kind: 'partition', from: others, to: healthy });
-  const names = quorum.map((member) => `n${member}`);
-  const when = msg(
-    'progress/quorum-only',
-    'with the quorum {quorum} healthy and the other members partitioned from it',
-    {
-      quorum: names,
-    },
-  );
-  if (workloadContinues) return probeWithReads(cluster, quorum, when);
-  waitForPendingCalls(cluster);
-  return probeWithClient(cluster, [], when);
-}
-
-/**
- * Checks that one of these members serves a linearizable read, which requires a leader with a quorum. A write
- * is not used because it could disturb the running workload.
- */
-function probeWithReads(
-  cluster: BaseCluster,
-  quorum: readonly number[],
-  when: StructuredMessage,
-): StructuredMessage | null {
-  const { admin, scheduler } = cluster.world;
-  const calls: number[] = [];
-  const succeeded = (): boolean => calls.some((call) => admin.resultOf(call) === 'ok');
-  const deadline = new RecoveryDeadline(cluster, livenessTimeoutMs);
-  while (!deadline.hasPassed()) {
-    calls.push(...quorum.map((member) => cluster.sendRead(member, finalKey)));
-    const { nowNs } = scheduler;
-    cluster.run(nowNs + readEveryMs * nsPerMs, succeeded);
-    if (succeeded()) return null;
-    // With a stop condition, only events advance the clock. There are none if every member is down.
-    if (scheduler.nowNs === nowNs) cluster.run(nowNs + readEveryMs * nsPerMs);
-  }
-  return msg('progress/no-read', 'no member could serve a read {within} {when}; {leadership}', {
-    within,
-    when,
-    leadership: describeLeadership(cluster),
-  });
-}
-
 /**
  * Heals all links and clients, and the machines in `only` (default: all). It undoes only active faults, so a
  * fault-free run gets no extra events.
  */
-function heal(
+export function* heal(
   cluster: BaseCluster,
   only: readonly number[] = cluster.processes.map(({ number }) => number),
-): void {
+): RecoveryScript<void> {
   const { injector } = cluster;
   injector.restore();
   for (const members of cluster.copies.swappedPairs()) {
@@ -238,15 +324,11 @@ function heal(
     0,
     ...only.map((member) => cluster.processes[member - 1]?.failpoints.awakeNs ?? 0),
   );
-  if (awakeNs > cluster.world.scheduler.nowNs) cluster.run(awakeNs);
-  if (stopping.length > 0) startWhenStopped(cluster, stopping);
-}
-
-/** Waits for members that are stopping gracefully, then restarts them. */
-function startWhenStopped(cluster: BaseCluster, members: readonly number[]): void {
-  const stopped = (): boolean => members.every((member) => !cluster.isUp(member));
-  if (!stopped()) cluster.run(cluster.world.scheduler.nowNs + stopTimeoutMs * nsPerMs, stopped);
-  for (const member of members) {
+  const { scheduler, timing } = cluster.world;
+  yield waitAtMost((awakeNs - scheduler.nowNs) / nsPerMs);
+  // A graceful stop takes a leadership transfer and a few syncs.
+  yield waitAtMost(5 * timing.roundMs, () => stopping.every((member) => !cluster.isUp(member)));
+  for (const member of stopping) {
     // An upstream member may take longer. Its machine restarts it once it has exited.
     if (!cluster.isUp(member) || cluster.processes[member - 1]?.isTerminating === true)
       cluster.injector.applyUnrecorded({ kind: 'restart', member });
@@ -254,48 +336,12 @@ function startWhenStopped(cluster: BaseCluster, members: readonly number[]): voi
 }
 
 function powerOff(cluster: BaseCluster, member: number): void {
-  cluster.injector.applyUnrecorded({ kind: 'crash', member, mode: 'drop' });
+  cluster.injector.applyInRecovery({ kind: 'crash', member, mode: 'drop' });
 }
 
-function probe(cluster: BaseCluster): StructuredMessage | null {
-  const when = msg('progress/after-healing', 'after healing');
-  if (cluster.clients.length > 0) return probeWithClient(cluster, cluster.keysUsed(), when);
-  return probeWithReads(cluster, cluster.members, when);
+function within(waitedMs: number): StructuredMessage {
+  return msg('progress/within', 'within {seconds} s', { seconds: waitedSeconds(waitedMs) });
 }
-
-/** Checks that a client can complete a write and read these keys. */
-function probeWithClient(
-  cluster: BaseCluster,
-  keys: readonly string[],
-  when: StructuredMessage,
-): StructuredMessage | null {
-  const [client] = cluster.clients;
-  if (client === undefined) return msg('progress/no-client', 'there is no client');
-  // Use at least the default client timeout. Some knob values are shorter than a write takes on slow links.
-  client.textOptions = { timeoutMs: Math.max(clientTimeoutMs, cluster.world.knob('clientTimeoutMs')) };
-  const timeoutMs = cluster.isBroken ? brokenTimeoutMs : livenessTimeoutMs;
-  const deadline = new RecoveryDeadline(cluster, timeoutMs);
-  // The workload may have used any number of keys, so no fixed time is enough to read them all.
-  const onRead = (): void => {
-    if (!cluster.isBroken) deadline.restart();
-  };
-  client.start(finalScript(client.workloadClient, keys, onRead));
-  deadline.runUntil(() => client.finished);
-  if (client.finished) return null;
-  client.stop();
-  const what =
-    keys.length === 0
-      ? msg('progress/write', 'write')
-      : msg('progress/write-and-read', 'write and read every key');
-  return msg('progress/no-write', 'no client could {action} {within} {when}; {leadership}', {
-    action: what,
-    within,
-    when,
-    leadership: describeLeadership(cluster),
-  });
-}
-
-const within = msg('progress/within', 'within {seconds} s', { seconds: livenessTimeoutMs / 1000 });
 
 function describeLeadership(cluster: BaseCluster): StructuredMessage {
   const leader = cluster.leader();
@@ -305,27 +351,8 @@ function describeLeadership(cluster: BaseCluster): StructuredMessage {
 }
 
 /**
- * Writes one key, then reads all keys, so that the history shows whether every acknowledged write survived.
- */
-function* finalScript(client: WorkloadClient, keys: readonly string[], onRead: () => void): Script {
-  for (;;) {
-    const put = yield* client.put(finalKey, 'done');
-    if (put.status === 'ok') break;
-    yield* client.sleep(100);
-  }
-  for (const key of keys) {
-    for (;;) {
-      const got = yield* client.get(key);
-      if (got.status === 'ok') break;
-      yield* client.sleep(100);
-    }
-    onRead();
-  }
-}
-
-/**
  * Picks a random quorum of voters that must make progress while the other members stay faulty and
- * partitioned. TigerBeetle's simulator ends its runs the same way.
+ * partitioned.
  *
  * Returns null if the check would prove nothing or is not guaranteed to pass:
  *

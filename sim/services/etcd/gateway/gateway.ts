@@ -63,11 +63,11 @@ function addGateways(instance: EtcdInstance, cluster: Cluster): EtcdInstance {
     ...instance,
     describeCall,
     isReady: () => cluster.members.every((number) => serving.has(number)),
-    finalReads() {
+    recoveryGoals(step, workloadContinues) {
       // Stop accepting requests. The final checks need all members to reach the same state, which might never
       // happen while programs keep writing.
-      isAccepting = false;
-      instance.finalReads?.();
+      if (step === 'final') isAccepting = false;
+      return instance.recoveryGoals?.(step, workloadContinues) ?? [];
     },
     checkHistory: () => recorder.withEvidence(instance.checkHistory?.() ?? { checks: [], violations: [] }),
     dispose() {

@@ -32,6 +32,7 @@ import {
 } from '../../../checkers/consensus/raft_safety.ts';
 import type { Property } from '../../../trace/violation.ts';
 import type { SourceLocation } from '../../../trace/violation.ts';
+import { timingOf } from '../state/limits.ts';
 
 /** The invariants of a single member's state: see `LocalInvariants`. */
 const localGuarantees = {
@@ -178,7 +179,7 @@ export class Invariants {
   private quorumIndex = 0;
   private readonly nameOf: (member: number) => string;
 
-  constructor(members: number, nameOf: (member: number) => string) {
+  constructor(members: number, nameOf: (member: number) => string, timing = timingOf()) {
     this.nameOf = nameOf;
     const report = (
       invariant: InvariantName,
@@ -190,7 +191,7 @@ export class Invariants {
     this.elections = new ElectionInvariants(nameOf, report, this.checkCounts);
     this.local = new LocalInvariants(members, nameOf, report, this.checkCounts);
     this.health = new HealthInvariants(nameOf, report, this.checkCounts);
-    this.ordering = new OrderingInvariants(nameOf, report, this.checkCounts);
+    this.ordering = new OrderingInvariants(nameOf, report, this.checkCounts, timing);
     this.responses = new ResponseInvariants(nameOf, report, this.checkCounts);
     this.audit = new Audit(nameOf, report, this.checkCounts);
     this.acknowledgedStates = Array.from({ length: members + 1 }, () => ({

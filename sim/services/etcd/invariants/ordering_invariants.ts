@@ -19,7 +19,7 @@
 import type { WatchResponse } from '../../../../core/api/watch.ts';
 import { type ByteString, emptyByteString } from '../../../../core/base/bytes.ts';
 import type { WatchUpdate } from '../../../../core/client/api.ts';
-import { nsPerMs, nsPerSecond } from '../../../../core/limits.ts';
+import { nsPerMs, nsPerSecond, heartbeatIntervalMs } from '../../../../core/limits.ts';
 import type { Backend } from '../../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../../core/storage/backend/bucket_names.ts';
 import type { Lease } from '../../../../core/store/lease/lease.ts';
@@ -28,6 +28,7 @@ import type { Voters } from './quorum_invariants.ts';
 import { msg, type PendingMessage, type StructuredMessage } from '../../../base/message.ts';
 import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
 import type { Property } from '../../../trace/violation.ts';
+import type { Timing } from '../state/limits.ts';
 
 export const orderingGuarantees = {
   appliedBeforeCampaign: {
@@ -131,21 +132,20 @@ type ReportViolation = (
 ) => void;
 
 /**
- * For how long after a message from its leader a follower must not vote for another member or campaign. The
- * election timeout is ten ticks of 100 ms. One tick is subtracted because the first tick may come right after
- * the message, and a second tick is subtracted for slack.
+ * For how long after a message from its leader a follower must not vote for another member or campaign. One
+ * tick is subtracted because the first tick may come right after the message, and a second one for slack.
  */
-const leaderTrustedNs = 800 * nsPerMs;
+const leaderTrustedNs = ({ electionMs }: Timing): number => (electionMs - 2 * heartbeatIntervalMs) * nsPerMs;
 /**
  * For how long a deposed leader may keep renewing leases. A leader without a quorum steps down within two
  * election timeouts, and the new leader extends all leases to cover that time.
  */
-const deposedLeaderNs = 2500 * nsPerMs;
+const deposedLeaderNs = ({ roundMs }: Timing): number => 2.5 * roundMs * nsPerMs;
 /**
  * By how much a lease's deadline may exceed its TTL. A new leader extends leases by an election timeout, and
  * by more if very many would expire together.
  */
-const leaseSlackMs = 3000;
+const leaseSlackMs = ({ electionMs }: Timing): number => electionMs + 2000;
 /** How many pending reads are tracked. Older ones are not checked. */
 const readsRemembered = 512;
 
@@ -224,12 +224,15 @@ export class OrderingInvariants {
   private newestTerm = 0;
   private newestLeader = 0;
   private electedNs = 0;
+  private readonly timing: Timing;
 
   constructor(
     nameOf: (member: number) => string,
     report: ReportViolation,
     checkCounts: Record<OrderingInvariant, number>,
+    timing: Timing,
   ) {
+    this.timing = timing;
     this.nameOf = nameOf;
     this.report = report;
     this.checkCounts = checkCounts;
@@ -566,7 +569,7 @@ export class OrderingInvariants {
    */
   onVote(member: number, term: number, candidate: number, silenceNs: number): void {
     this.checkCounts.leaderStability++;
-    if (silenceNs >= leaderTrustedNs) return;
+    if (silenceNs >= leaderTrustedNs(this.timing)) return;
     const description = msg(
       'raft/disruptive-vote',
       '{member} votes for {candidate} in term {term}, only {elapsedMs} ms after a message from its leader',
@@ -610,7 +613,7 @@ export class OrderingInvariants {
    */
   onTimeout(member: number, silenceNs: number, skippedPreVote: boolean): void {
     this.checkCounts.leaderStability++;
-    if (silenceNs >= leaderTrustedNs && !skippedPreVote) return;
+    if (silenceNs >= leaderTrustedNs(this.timing) && !skippedPreVote) return;
     const how = skippedPreVote
       ? msg('raft/without-pre-vote', 'without a pre-vote')
       : msg('raft/soon-after-heartbeat', 'only {elapsedMs} ms after a message from its leader', {
@@ -631,7 +634,7 @@ export class OrderingInvariants {
    * message, or Infinity if it had no leader.
    */
   onPreVoteRequest(member: number, candidate: number, term: number, silenceNs: number): void {
-    if (silenceNs >= leaderTrustedNs) this.allowedPreVotes.add(`${member} ${candidate} ${term}`);
+    if (silenceNs >= leaderTrustedNs(this.timing)) this.allowedPreVotes.add(`${member} ${candidate} ${term}`);
   }
 
   /**
@@ -660,7 +663,7 @@ export class OrderingInvariants {
   onRenewal(member: number, term: number, nowNs: number): void {
     this.checkCounts.leadersRenew++;
     const sinceNs = nowNs - this.electedNs;
-    if (term >= this.newestTerm || sinceNs < deposedLeaderNs) return;
+    if (term >= this.newestTerm || sinceNs < deposedLeaderNs(this.timing)) return;
     const description = msg(
       'etcd/renewal-by-deposed-leader',
       '{member} renewed a lease as the leader of term {term}, but {newestLeader} was elected in term {newestTerm} {elapsedMs} ms earlier',
@@ -744,7 +747,7 @@ export class OrderingInvariants {
           ),
           [leader],
         );
-      else if (lateMs > leaseSlackMs)
+      else if (lateMs > leaseSlackMs(this.timing))
         this.report(
           'leaseTimes',
           msg(

@@ -15,10 +15,11 @@ import { hex32 } from '../../../trace/trace.ts';
 import type { DiskImage } from '../../../world/disk/image.ts';
 import type { DropReason } from '../../../world/network.ts';
 import { Journal } from './journal.ts';
-import { type KnobName, knobOf } from './knobs.ts';
+import { type KnobName, knobOf, memberSettingsOf } from './knobs.ts';
 import { Invariants } from '../invariants/invariants.ts';
 import type { MemberSettings, RunFacts } from '../workload/scenario.ts';
 import { V2Calls, V2Watches } from '../workload/v2.ts';
+import { type Timing, timingOf } from './limits.ts';
 
 export interface WorldOptions {
   readonly members: number;
@@ -94,6 +95,7 @@ export class World {
   /** The number of members and spares. */
   readonly machines: number;
   readonly options: WorldOptions;
+  readonly timing: Timing;
   readonly facts = new FactCounter();
   readonly invariants: Invariants;
   readonly roster: Roster;
@@ -132,7 +134,8 @@ export class World {
     this.wireMode = this.random.fork('wire').chance(...wireModeShare);
     const first = Array.from({ length: members }, (_, i) => i + 1);
     this.roster = new Roster(first);
-    this.invariants = new Invariants(this.machines, (member) => shared.nameOf(member));
+    this.timing = timingOf({ ...memberSettingsOf(options.knobs ?? {}), ...options.member }, shared.links);
+    this.invariants = new Invariants(this.machines, (member) => shared.nameOf(member), this.timing);
   }
 
   /** Returns a knob's value in this run. */

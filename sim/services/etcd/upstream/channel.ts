@@ -24,6 +24,7 @@ import { TcpSockets } from '../../../world/tcp.ts';
 import type { KeepAlive, TcpPath } from '../../../world/tcp_segment.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { type CallEnd, type CallHandler, type GrpcCall, GrpcConnection } from './grpc_connection.ts';
+import { lagMsOf } from '../state/limits.ts';
 
 /** The port on which members serve clients. */
 export const clientPort = 2379;
@@ -160,7 +161,7 @@ export class Channel {
     const connection = this.connectionTo(to);
     const call = connection.createCall(path, metadata, handler);
     if (!connection.isReady)
-      this.world.after(connectTimeoutNs, () => {
+      this.world.after(connectTimeoutNs + 2 * lagMsOf(this.world.links) * nsPerMs, () => {
         if (call.id > 0 || !connection.isOpen(call)) return;
         connection.cancel(call);
         if (connection.isRetransmitting) connection.close();

@@ -19,15 +19,14 @@ import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
 import type { ClusterInspector } from '../cluster/instance.ts';
-import { convergenceTimeoutMs, unguaranteedTimeoutMs } from '../state/limits.ts';
-import { convergenceStartNs, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
-import { RecoveryDeadline } from '../cluster/recovery_deadline.ts';
+import { type CatchUpGoal, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
 import { needsCredentials, type UpstreamCluster } from './cluster.ts';
 import type { IssueFilter } from './issue_filter.ts';
 import type { UpstreamMachine } from './machine.ts';
+import type { RecoveryScript } from '../../../run/recovery/goals.ts';
+import { waitAtMost } from '../../../run/recovery/steps.ts';
 
-const pollNs = 250 * nsPerMs;
-const responseTimeoutNs = 2000 * nsPerMs;
+const pollMs = 250;
 const allKeys = { key: endOfKeys, range_end: endOfKeys };
 const readAll = { kind: 'range', range: { ...allKeys, serializable: true } } as const;
 
@@ -39,8 +38,8 @@ interface Difference {
   readonly description: StructuredMessage;
   /** Whether members that have applied the same entries have different data. */
   readonly isCorruption?: boolean;
-  /** For a watch that is behind: a text that changes whenever it gets further. */
-  readonly position?: string;
+  /** For a watch that is behind: by how many revisions. Small batches catch up only ten a second. */
+  readonly watchLag?: number;
 }
 
 /** Ends a round early, because a member did not respond with what was requested. */
@@ -103,7 +102,7 @@ export class UpstreamInspector implements ClusterInspector {
   /** Reads all keys of a member and watches them from there on. It starts over if the watch ends. */
   private follow(machine: UpstreamMachine): void {
     const { cluster, followed } = this;
-    const retry = (): void => cluster.world.shared.after(pollNs, () => followed.delete(machine));
+    const retry = (): void => cluster.world.shared.after(pollMs * nsPerMs, () => followed.delete(machine));
     followed.add(machine);
     cluster.request(machine.number, readAll, -1, (range) => {
       this.isLockedOut = needsCredentials(range);
@@ -151,19 +150,16 @@ export class UpstreamInspector implements ClusterInspector {
     });
   }
 
-  awaitConvergence(): StructuredMessage | null {
+  *converge(catchUp: CatchUpGoal): RecoveryScript<StructuredMessage | null> {
     const { cluster } = this;
-    const { scheduler, invariants } = cluster.world;
-    const timeoutMs = cluster.copies.safetyLostNs >= 0 ? unguaranteedTimeoutMs : convergenceTimeoutMs;
-    const deadline = new RecoveryDeadline(cluster, timeoutMs, convergenceStartNs(cluster));
-    let difference = this.findDifference();
-    while (difference !== null && !deadline.hasPassed()) {
-      const { position } = difference;
-      cluster.run(scheduler.nowNs + pollNs);
-      difference = this.findDifference();
-      // With small batches, a watch may catch up by only ten revisions a second.
-      if (position !== undefined && (difference?.position ?? position) !== position) deadline.restart();
+    const { invariants } = cluster.world;
+    const compare = () => this.findDifference();
+    let difference = yield* compare();
+    function* probe(): RecoveryScript<void> {
+      yield waitAtMost(pollMs);
+      difference = yield* compare();
     }
+    yield catchUp({ isMet: () => difference === null, probe }, () => difference?.watchLag ?? 0);
     if (difference?.isCorruption !== true) return difference?.description ?? null;
     invariants.violate('equalHashes', difference.description, cluster.members);
     cluster.traceViolations();
@@ -174,7 +170,7 @@ export class UpstreamInspector implements ClusterInspector {
    * Adds a linearizable read of all keys to the history. It reveals a lost write even if no program has used
    * the cluster since.
    */
-  recordFinalRead(): void {
+  *recordFinalRead(): RecoveryScript<void> {
     const { world, processes, programCalls } = this.cluster;
     const machine = processes.find(({ number, serves }) => serves && world.roster.voters.includes(number));
     if (machine === undefined || this.isLockedOut) return;
@@ -186,13 +182,14 @@ export class UpstreamInspector implements ClusterInspector {
       token: undefined,
     });
     try {
-      for (const range of this.requestAll<'range'>([machine], request)) complete({ kind: 'range', range });
+      for (const range of yield* this.requestAll<'range'>([machine], request))
+        complete({ kind: 'range', range });
     } catch (error) {
       if (!(error instanceof NoReply)) throw error;
     }
   }
 
-  private findDifference(): Difference | null {
+  private *findDifference(): RecoveryScript<Difference | null> {
     const { members, processes, copies } = this.cluster;
     // Skip members that are down if they are excused, or were added but never started.
     const machines = processes.filter(
@@ -201,16 +198,16 @@ export class UpstreamInspector implements ClusterInspector {
     );
     const down = machines.find(({ isUp }) => !isUp);
     // A known panic excuses a member that is down, but not a divergence of the others.
-    const difference = this.tryToCompare(machines.filter(({ isUp }) => isUp));
+    const difference = yield* this.tryToCompare(machines.filter(({ isUp }) => isUp));
     if (down === undefined || difference?.isCorruption === true) return difference;
     return {
       description: msg('convergence/member-down', '{member} is not running', { member: `n${down.number}` }),
     };
   }
 
-  private tryToCompare(machines: readonly UpstreamMachine[]): Difference | null {
+  private *tryToCompare(machines: readonly UpstreamMachine[]): RecoveryScript<Difference | null> {
     try {
-      return this.compareMembers(machines);
+      return yield* this.compareMembers(machines);
     } catch (error) {
       if (!(error instanceof NoReply)) throw error;
       const { member, message: reason, response } = error;
@@ -225,8 +222,8 @@ export class UpstreamInspector implements ClusterInspector {
     }
   }
 
-  private compareMembers(machines: readonly UpstreamMachine[]): Difference | null {
-    const statuses = this.readStatuses(machines);
+  private *compareMembers(machines: readonly UpstreamMachine[]): RecoveryScript<Difference | null> {
+    const statuses = yield* this.readStatuses(machines);
     if (statuses.length === 0) return null;
     const revision = Math.min(...statuses.map(({ header }) => header.revision));
     const committed = Math.max(...statuses.map(({ raftIndex }) => raftIndex));
@@ -239,14 +236,14 @@ export class UpstreamInspector implements ClusterInspector {
     const voters = machines.filter((_, at) => statuses[at]?.isLearner === false);
     return (
       (isQuiet ? compareRevisions(statuses) : null) ??
-      this.compareHashes(voters, revision) ??
-      this.findSilentWatch(voters.slice(0, 1), this.cutoff?.revision ?? Infinity)
+      (yield* this.compareHashes(voters, revision)) ??
+      (yield* this.findSilentWatch(voters.slice(0, 1), this.cutoff?.revision ?? Infinity))
     );
   }
 
   /** Requests each member's status, and corrects an applied index that a snapshot has left stale. */
-  private readStatuses(machines: readonly UpstreamMachine[]): Reply<'status'>[] {
-    return this.requestAll<'status'>(machines, { kind: 'status', status: {} }).map((status, at) => {
+  private *readStatuses(machines: readonly UpstreamMachine[]): RecoveryScript<Reply<'status'>[]> {
+    return (yield* this.requestAll<'status'>(machines, { kind: 'status', status: {} })).map((status, at) => {
       const installedIndex = machines[at]?.member?.installedIndex ?? 0;
       const isStale = status.raftAppliedIndex < installedIndex && this.issues.avoids('indexAfterSnapshot');
       return isStale ? { ...status, raftAppliedIndex: installedIndex } : status;
@@ -256,8 +253,11 @@ export class UpstreamInspector implements ClusterInspector {
   /**
    * Releases hash the tombstones at a compacted revision differently, so only equal versions are compared.
    */
-  private compareHashes(machines: readonly UpstreamMachine[], revision: number): Difference | null {
-    const hashes = this.requestAll<'hash_kv'>(machines, { kind: 'hash_kv', hash_kv: { revision } });
+  private *compareHashes(
+    machines: readonly UpstreamMachine[],
+    revision: number,
+  ): RecoveryScript<Difference | null> {
+    const hashes = yield* this.requestAll<'hash_kv'>(machines, { kind: 'hash_kv', hash_kv: { revision } });
     for (const [at, { member, hash, compact_revision: compacted }] of hashes.entries()) {
       const other = hashes.find((_, i) => machines[i]?.version === machines[at]?.version);
       if (other === undefined || other.member === member) continue;
@@ -285,8 +285,11 @@ export class UpstreamInspector implements ClusterInspector {
     return null;
   }
 
-  private findSilentWatch(machines: readonly UpstreamMachine[], revisionMax: number): Difference | null {
-    for (const { header, kvs } of this.requestAll<'range'>(machines, readAll)) {
+  private *findSilentWatch(
+    machines: readonly UpstreamMachine[],
+    revisionMax: number,
+  ): RecoveryScript<Difference | null> {
+    for (const { header, kvs } of yield* this.requestAll<'range'>(machines, readAll)) {
       this.setMirror(header.revision, kvs);
       for (const watch of this.cluster.clients.flatMap(({ openWatches }) => openWatches)) {
         const { request } = watch;
@@ -300,24 +303,23 @@ export class UpstreamInspector implements ClusterInspector {
         if (missing !== undefined)
           return {
             description: describeSilentWatch(watch, missing.mod_revision),
-            position: `${watch.id} ${received}`,
+            watchLag: Math.min(header.revision, revisionMax) - (received ?? 0),
           };
       }
     }
     return null;
   }
 
-  /** Sends all machines the request, and runs the world until they have responded. Throws NoReply. */
-  private requestAll<Kind extends keyof ResponseBodies>(
+  /** Sends all machines the request, and waits until they have responded. Throws NoReply. */
+  private *requestAll<Kind extends keyof ResponseBodies>(
     machines: readonly UpstreamMachine[],
     request: ClientRequest & { readonly kind: Kind },
-  ): Reply<Kind>[] {
+  ): RecoveryScript<Reply<Kind>[]> {
     const { cluster } = this;
     const responses = new Map<number, ClientResponse | null>();
     for (const { number } of machines)
       cluster.request(number, request, -1, (each) => responses.set(number, each));
-    const isDone = (): boolean => responses.size === machines.length;
-    if (!isDone()) cluster.run(cluster.world.scheduler.nowNs + responseTimeoutNs, isDone);
+    yield waitAtMost(2 * cluster.world.timing.roundMs, () => responses.size === machines.length);
     return machines.map(({ number }) => {
       const [member, response = null] = [`n${number}`, responses.get(number)];
       if (response === null || response.kind === 'error') throw new NoReply(member, response);

@@ -51,9 +51,6 @@ const triggersBySetting: Readonly<Record<string, IssueTrigger>> = {
   compactionBatchLimit: 'smallCompactionBatch',
 };
 
-/** After this long, the run goes on, and its checks report why the cluster does not serve. */
-const bootTimeoutMs = 20_000;
-
 const needsInternals = msg('upstream/needs-internals', "it needs the memory of detcd's own etcd");
 const needsRoot = msg('upstream/needs-root', 'auth is enabled, and the simulator has no password');
 
@@ -187,7 +184,8 @@ function createUpstreamInstance(
     // No fault lands before the cluster has formed, because upstream does not survive a crash during its
     // bootstrap (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
     *setup() {
-      yield* until(isReady, bootTimeoutMs);
+      // After this long, the run goes on, and its checks report why the cluster does not serve.
+      yield* until(isReady, cluster.world.timing.progressMs);
     },
     vetoes: (action) => vetoes(world, action) || issues.avoids(triggerOf(cluster, action)),
     dispose: () => releaseGoProcesses(world),
@@ -199,9 +197,9 @@ function createUpstreamInstance(
       if (triggeredFaults === true)
         world.startNemesis(resetDuringPartitions(world, createNemesis(`resets/${context.name}`)), 1);
     },
-    finalReads() {
-      instance.finalReads?.();
-      if (hasPrograms) inspector.recordFinalRead();
+    *recoveryGoals(step, workloadContinues) {
+      yield* instance.recoveryGoals?.(step, workloadContinues) ?? [];
+      if (step === 'final' && hasPrograms) yield* inspector.recordFinalRead();
     },
     checkHistory() {
       issues.maskHistory(cluster.history);

@@ -17,8 +17,8 @@ export interface MemberSettings extends Partial<MemberLimits> {
   /** Whether members run a pre-vote before they campaign. */
   readonly preVote?: boolean;
   /**
-   * The shortest election timeout, in heartbeat intervals of 100 ms (default 10, at least 5). The liveness
-   * checks do not scale with it, so a much longer timeout can fail them. Upstream etcd does not take it.
+   * The shortest election timeout, in heartbeat intervals of 100 ms (default 10, at least 5). The checks'
+   * deadlines scale with it. Upstream etcd does not take it.
    */
   readonly electionTicks?: number;
   /** Whether membership changes that could cost the quorum are rejected. */

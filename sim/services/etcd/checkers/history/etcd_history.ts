@@ -60,6 +60,8 @@ export type AuthOperation = Operation<AuthInput, AuthOutput>;
 export interface ClockBound {
   readonly fastPpm: number;
   readonly slowPpm: number;
+  /** The members' election timeout, by which a new leader extends leases (default 1,000). */
+  readonly electionMs?: number;
 }
 
 /** A request found in a WAL, and the revision it was applied at if it changed the store. */

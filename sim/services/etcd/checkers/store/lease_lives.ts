@@ -133,10 +133,8 @@ function attachedBy(input: RequestOp, output: EtcdResponse | undefined): LeaseId
 
 /** An upper bound on the cluster size. etcd's FAQ recommends at most 7 members. */
 const membersMax = 9;
-/** etcd's default election timeout. A leader steps down after two of these without contact with a quorum. */
-const electionNs = 1000 * nsPerMs;
 /** If two quorum responses are at most this far apart, the leader counts as active between them. */
-const stallNs = electionNs;
+const stallNs = nsPerSecond;
 /**
  * A leader that has been in office for this long is assumed to have applied its log, even if no lease renewal
  * proves it.
@@ -261,8 +259,6 @@ const revokesNs = 500 * nsPerMs;
  */
 const revokesPerSecond = 1000;
 const spreadPerSecond = 750;
-/** etcd's minimum TTL: one and a half election timeouts. */
-const shortestNs = (3 * electionNs) / 2;
 const million = 1_000_000;
 /** If a member's clock may be slower than this (half speed), late lease expiry is not checked. */
 const slowestPpm = million / 2;
@@ -290,7 +286,11 @@ export class LeaseDeadlines {
   boundedCount = 0;
   private readonly reigns: ReadonlyMap<number, Leadership>;
   private readonly leases: number;
-  private readonly options: { readonly clockErrorNs: number; readonly slowPpm: number };
+  private readonly options: {
+    readonly clockErrorNs: number;
+    readonly slowPpm: number;
+    readonly electionNs: number;
+  };
 
   constructor(operations: readonly EtcdOperation[], leases: number, options: LeaseDeadlines['options']) {
     this.reigns = leases === 0 || options.slowPpm > slowestPpm ? new Map() : reignsOf(operations);
@@ -305,7 +305,11 @@ export class LeaseDeadlines {
       // A new leader restarts the TTL, so renewals from before its term do not matter. The method `under`
       // accounts for renewals during the term.
       const [grant] = life.holds;
-      const runsNs = reign.clockRunsNs(grant?.operation.returnNs ?? Infinity, this.longestNs(2 * electionNs));
+      // A leader steps down after two election timeouts without contact with a quorum.
+      const runsNs = reign.clockRunsNs(
+        grant?.operation.returnNs ?? Infinity,
+        this.longestNs(2 * this.options.electionNs),
+      );
       if (runsNs === Infinity) continue;
       const found = this.under(life, term, reign, runsNs);
       if (found !== null) return found;
@@ -344,7 +348,9 @@ export class LeaseDeadlines {
     const { clockErrorNs } = this.options;
     const spreadNs =
       this.leases < revokesPerSecond ? 0 : Math.ceil(this.leases / spreadPerSecond) * nsPerSecond;
-    const lastsNs = Math.max(ttlNs, shortestNs) + electionNs + spreadNs;
+    const { electionNs } = this.options;
+    // etcd's minimum TTL is one and a half election timeouts.
+    const lastsNs = Math.max(ttlNs, 1.5 * electionNs) + electionNs + spreadNs;
     return heldNs + this.longestNs(lastsNs) + clockErrorNs;
   }
 
