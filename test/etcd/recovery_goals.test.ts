@@ -6,6 +6,8 @@ import { explainRun } from '../../sim/explain/explain.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { caseOf } from '../../sim/search/replays.ts';
 import { clusterOf, etcd, type EtcdOptions, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { drawKnobs } from '../../sim/services/etcd/state/knobs.ts';
+import { RandomStream } from '../../sim/world/random.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -57,6 +59,18 @@ describe('deadlines', { tags: 'slow' }, () => {
     vi.spyOn(Member.prototype, 'onMessage').mockReturnValue(undefined);
     const { violations } = runScenario(isolated({ electionTicks }, { *nemesis() {} })).info.verdict;
     expect(violations[0]).toMatchObject({ messageId: 'liveness/no-leader', fields: { seconds } });
+  });
+
+  it('are not defeated by a drawn request timeout that is too short for the links', () => {
+    const drawn = (lagMs: number) =>
+      new Set(
+        Array.from(
+          { length: 50 },
+          (_, seed) => drawKnobs(new RandomStream(`${seed}`), {}, lagMs)['requestTimeoutMs'],
+        ),
+      );
+    expect(drawn(0)).toEqual(new Set([undefined, 500, 2500]));
+    expect(drawn(300)).toEqual(new Set([undefined, 2500]));
   });
 
   it('yield to recoverWithinMs, and a pass states the time that it needed', () => {

@@ -25,6 +25,7 @@ import { explainNoProgress, LivenessChecker } from './builtin/liveness.ts';
 import type { EtcdNemesisMethods } from './cluster/nemesis.ts';
 import type { MemberSettings, WorkloadClient } from './workload/scenario.ts';
 import type { ImportedDirectory, WorldOptions } from './state/world.ts';
+import { lagMsOf } from './state/limits.ts';
 
 export type { EtcdInstance, EtcdState };
 
@@ -184,7 +185,9 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
         member,
         knobs:
           parameters.knobs ??
-          (knobs === 'drawn' ? drawKnobs(new RandomStream(`${worldSeed}/knobs`), member) : knobs),
+          (knobs === 'drawn'
+            ? drawKnobs(new RandomStream(`${worldSeed}/knobs`), member, lagMsOf(world.links))
+            : knobs),
       };
       if ((parameters.etcd ?? version) !== undefined) return createUpstream(context, options, worldOptions);
       const cluster = new Cluster(world, injector, worldOptions);

@@ -93,16 +93,19 @@ const knobsShare = [1, 2] as const;
 
 /**
  * Draws a run's knobs, except those that the scenario sets (`without`). Each knob has its own random stream,
- * so adding a knob does not change the others.
+ * so adding a knob does not change the others. `lagMs` is `Timing.lagMs`.
  */
-export function drawKnobs(random: RandomStream, without: MemberSettings): Knobs {
+export function drawKnobs(random: RandomStream, without: MemberSettings, lagMs = 0): Knobs {
   if (!random.chance(...runsShare)) return {};
   const drawn = knobNames.flatMap((name): readonly (readonly [KnobName, number])[] => {
     if (name in without) return [];
     const own = random.fork(name);
     return own.chance(...knobsShare) ? [[name, own.pick(values[name])]] : [];
   });
-  return Object.fromEntries(drawn);
+  // A request through a follower can take four round trips, so a shorter timeout could fail every one.
+  return Object.fromEntries(
+    drawn.filter(([name, value]) => name !== 'requestTimeoutMs' || value > 4 * lagMs),
+  );
 }
 
 /** Validates knobs that come from a file or a link. Throws UsageError. */
