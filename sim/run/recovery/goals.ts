@@ -112,16 +112,6 @@ export class RecoveryGoals {
     return watched;
   }
 
-  /** Runs the world until each goal in turn is met. Returns false as soon as one misses its deadline. */
-  reach(goals: Iterable<RecoveryGoal>): boolean {
-    for (const goal of goals) {
-      const watched = this.watch(goal);
-      if (watched.status === 'pending') this.world.run(Infinity, () => watched.status !== 'pending');
-      if (watched.status === 'missed') return false;
-    }
-    return true;
-  }
-
   /** Runs the world until each goal in turn is met or has missed its deadline. */
   follow(script: RecoveryScript | void): void {
     const goals = (script ?? [])[Symbol.iterator]();

@@ -256,7 +256,7 @@ const mustRecover = ({ isBroken, copies }: BaseCluster): boolean => !isBroken &&
  *
  * The count is bounded, so that a cluster that is busy without recovering misses its deadline. Only the
  * entries count that are in some log within a round, when the members have restarted and the proposals in
- * flight have arrived. Work that is repeated after a restart or a truncation counts up to their total.
+ * flight have arrived. Restarts and truncations repeat work, so up to twice its total counts.
  */
 export function measureBacklog(cluster: BaseCluster, watchLag = (): number => 0): () => number {
   const { scheduler, timing } = cluster.world;
@@ -272,9 +272,9 @@ export function measureBacklog(cluster: BaseCluster, watchLag = (): number => 0)
       left +=
         Math.max(0, lastIndex - cluster.lastIndex(number)) +
         Math.max(0, lastIndex - (member?.appliedIndex ?? 0));
-    if (elapsedMs > timing.roundMs) done += Math.max(0, leftBefore - left);
+    done += Math.max(0, leftBefore - left);
     leftBefore = left;
-    return -Math.min(done, 2 * cluster.members.length * (lastIndex + lagMax));
+    return -Math.min(done, 4 * cluster.members.length * (lastIndex + lagMax));
   };
 }
 

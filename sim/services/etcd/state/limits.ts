@@ -19,7 +19,7 @@ export const clientTimeoutMs = 1500;
 export interface Timing {
   /** The shortest election timeout. */
   readonly electionMs: number;
-  /** The time by which a round trip without faults can exceed one on the default links. */
+  /** The time by which an average round trip without faults exceeds one on the default links. */
   readonly lagMs: number;
   /**
    * The time for one attempt to elect a leader and commit: 1 s by default. A shorter election timeout does
@@ -32,9 +32,9 @@ export interface Timing {
   readonly catchUpMs: number;
 }
 
-/** Returns `Timing.lagMs`. A delay is at most its minimum and seven times its mean. */
+/** Returns `Timing.lagMs`. */
 export function lagMsOf({ delayMinNs, delayMeanNs }: LinkParameters): number {
-  const extraNs = delayMinNs - defaultLinks.delayMinNs + 7 * (delayMeanNs - defaultLinks.delayMeanNs);
+  const extraNs = delayMinNs - defaultLinks.delayMinNs + delayMeanNs - defaultLinks.delayMeanNs;
   return Math.max(0, Math.ceil((2 * extraNs) / nsPerMs));
 }
 
