@@ -4,6 +4,7 @@
  */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { runScenario, type RunRequest } from '../sim/run/run.ts';
+import { withoutRecovery } from '../sim/faults/schedule.ts';
 
 const file = new URL('testdata/fault_schedules.jsonl', import.meta.url);
 
@@ -35,7 +36,7 @@ export function withStoredFaults<Request extends AnyRunRequest>(request: Request
     if (process.env['DETCD_UPDATE'] !== '1')
       throw new Error(`No fault schedule is stored for "${key}". Record it with DETCD_UPDATE=1.`);
     const { info } = runScenario(request as AnyRunRequest as RunRequest);
-    schedule = { knobs: info.options.knobs ?? {}, faultSchedule: info.faultSchedule };
+    schedule = { knobs: info.options.knobs ?? {}, faultSchedule: withoutRecovery(info.faultSchedule) };
     schedules.set(key, schedule);
     appendFileSync(file, `${JSON.stringify({ key, ...schedule })}\n`);
   }

@@ -453,7 +453,7 @@ export class Run {
       const workloadContinues = windDownMs > 0 || Object.keys(scenario.eventually ?? {}).length > 0;
       const recover = (step: RecoveryStep): void => {
         for (const { instance } of services)
-          this.recovery.follow(instance.recoveryGoals?.(step, workloadContinues));
+          this.recovery.reach(instance.recoveryGoals?.(step, workloadContinues));
       };
       recover('faulty');
       this.heal();
@@ -513,7 +513,7 @@ export class Run {
           injector.applyUnrecorded({ kind: 'resume', member: machine.number, process });
       restart(machine);
     }
-    for (const { instance } of services) this.recovery.follow(instance.heal?.());
+    for (const { instance } of services) this.recovery.reach(instance.heal?.());
     // A process that is still handling SIGTERM restarts once it has exited, at the latest when it is killed.
     this.waitFor(() => !machines.some(({ isTerminating }) => isTerminating), graceMsMax * nsPerMs);
     awaitNetwork(this.world);

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import type { InjectedBug } from '../../scenarios/bugs/injected_bug.ts';
 import { runScenario } from '../../sim/run/run.ts';
+import { withoutRecovery } from '../../sim/faults/schedule.ts';
 
 /**
  * The maximum number of faults in the scenario that reproduces an injected bug. It keeps those scenarios as
@@ -20,7 +21,9 @@ export function testBugScripts(bugs: readonly InjectedBug[]): void {
     it(`${bug} violates "${check}"`, () => {
       const { info } = runScenario({ scenario, seed, bugs: [bug] });
       expect(info.verdict.violations[0]?.id).toBe(check);
-      const faults = info.faultSchedule.filter(({ kind }) => kind !== 'note' && kind !== 'goal');
+      const faults = withoutRecovery(info.faultSchedule).filter(
+        ({ kind }) => kind !== 'note' && kind !== 'goal',
+      );
       expect(faults.length).toBeLessThanOrEqual(faultsMax);
     });
 

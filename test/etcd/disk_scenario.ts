@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import { type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { describeEvent } from '../../sim/trace/json_lines.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
@@ -98,7 +98,7 @@ export function failures(file: RunFile): string[] {
 }
 
 export function kindsOf(file: RunFile): ScheduledFault['kind'][] {
-  return file.info.faultSchedule.map(({ kind }) => kind);
+  return withoutRecovery(file.info.faultSchedule).map(({ kind }) => kind);
 }
 
 /** Returns the times of a member's starts, in ns. */

@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { FaultAction } from '../../sim/faults/schedule.ts';
+import { type FaultAction, withoutRecovery } from '../../sim/faults/schedule.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { argument, dropReasons, type KindName } from '../../sim/trace/kinds.ts';
@@ -65,7 +65,7 @@ export function leftAfterShrinking(script: (nemesis: EtcdNemesis) => Script): re
 }
 
 export function kindsOf(file: RunFile): string[] {
-  return file.info.faultSchedule.map(({ kind }) => kind);
+  return withoutRecovery(file.info.faultSchedule).map(({ kind }) => kind);
 }
 
 export function rows(file: RunFile, kind: KindName, where: (row: number) => boolean = () => true): number[] {

@@ -269,7 +269,7 @@ describe('the recovery phase', () => {
 
     function missDeadline(run: Run): void {
       const backlog = measureBacklog(clusterOf(run));
-      new RecoveryGoals(run.world, slow).follow([
+      new RecoveryGoals(run.world, slow).reach([
         { defaultMs: 10_000, isMet: () => false, backlog, onMissed: () => undefined },
       ]);
     }
@@ -329,7 +329,7 @@ describe('the recovery phase', () => {
       explainNoProgress: () => [],
     };
     const recovery = new Recovery(clusterOf(run), checks);
-    new RecoveryGoals(run.world, scenario).follow(recovery.goals('final', false));
+    new RecoveryGoals(run.world, scenario).reach(recovery.goals('final', false));
     expect(recovery.result?.stalled).toMatchObject({ messageId: 'progress/no-read' });
   });
 

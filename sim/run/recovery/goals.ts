@@ -113,14 +113,14 @@ export class RecoveryGoals {
   }
 
   /** Runs the world until each goal in turn is met or has missed its deadline. */
-  follow(script: RecoveryScript | void): void {
+  reach(script: RecoveryScript | void): void {
     const goals = (script ?? [])[Symbol.iterator]();
     for (let next = goals.next(); next.done !== true;) {
       const goal = next.value;
       const watched = this.watch(goal) as WatchedGoal;
       while (watched.status === 'pending' && goal.inBackground !== true) {
         if (goal.probe === undefined) this.world.run(Infinity, () => watched.status !== 'pending');
-        else this.follow(goal.probe());
+        else this.reach(goal.probe());
         if (this.pending.has(watched)) this.poll(watched);
       }
       next = goals.next(watched.status === 'met');
