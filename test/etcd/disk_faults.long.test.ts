@@ -3,6 +3,7 @@ import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { DiskFaultSettings } from '../../sim/world/disk/faults.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { failures, faultRows, kindsOf, runDiskScenario, starts } from './disk_scenario.ts';
+import { withoutRecovery } from '../../sim/faults/schedule.ts';
 
 /**
  * Injects disk faults on one follower until it stops or the time is up. Then heals the disk and restarts the
@@ -85,7 +86,9 @@ describe('disk fault settings', () => {
       },
       { members: 4 },
     );
-    const modes = file.info.faultSchedule.flatMap((each) => (each.kind === 'crash' ? [each.mode] : []));
+    const modes = withoutRecovery(file.info.faultSchedule).flatMap((each) =>
+      each.kind === 'crash' ? [each.mode] : [],
+    );
     expect(modes).toEqual(['drop', 'tear']);
   });
 

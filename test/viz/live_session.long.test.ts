@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import { type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
 import { forkRun } from '../../sim/search/timeline.ts';
 import { GrowingTrace } from '../../viz/live/live_run.ts';
 import type { LiveState, RunSpec } from '../../viz/model/worker_protocol.ts';
@@ -158,7 +158,7 @@ describe('the nearest passing run', () => {
     const found = nearestPassing({ spec, brokenNs: Infinity }, note, () => true);
     expect(found?.without).toBe(-1);
     expect(found?.file.info.options.bugs).toEqual([]);
-    expect(found?.file.info.faultSchedule).toEqual(spec.faultSchedule);
+    expect(withoutRecovery(found?.file.info.faultSchedule ?? [])).toEqual(spec.faultSchedule);
     expect(tried).toEqual(['0 of 1', '2 of 3']);
   });
 });

@@ -4,10 +4,10 @@ import { RecoveryGoals } from '../../sim/run/recovery/goals.ts';
 import { explainNoProgress } from '../../sim/services/etcd/builtin/liveness.ts';
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
 import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { timingOf } from '../../sim/services/etcd/state/limits.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import { defaultLinks } from '../../sim/world/network.ts';
+import { timingOf } from '../../sim/services/etcd/invariants/timing.ts';
 
 const calm: EtcdScenario = {
   name: 'calm',

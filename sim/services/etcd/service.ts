@@ -25,7 +25,7 @@ import { explainNoProgress, LivenessChecker } from './builtin/liveness.ts';
 import type { EtcdNemesisMethods } from './cluster/nemesis.ts';
 import type { MemberSettings, WorkloadClient } from './workload/scenario.ts';
 import type { ImportedDirectory, WorldOptions } from './state/world.ts';
-import { lagMsOf } from './state/limits.ts';
+import { lagMsOf } from './invariants/timing.ts';
 
 export type { EtcdInstance, EtcdState };
 

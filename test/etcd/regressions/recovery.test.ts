@@ -1,8 +1,8 @@
 /** False positives of the recovery phase. */
 import { nsPerMs } from '../../../core/limits.ts';
-import { timingOf } from '../../../sim/services/etcd/state/limits.ts';
 import { put, text } from '../../server/requests.ts';
 import { testRegressions } from './directed_run.ts';
+import { timingOf } from '../../../sim/services/etcd/invariants/timing.ts';
 
 const { catchUpMs } = timingOf();
 const distant = { delayMinNs: 100 * nsPerMs, delayMeanNs: nsPerMs };

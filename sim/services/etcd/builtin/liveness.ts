@@ -42,7 +42,8 @@ import {
   type PendingMessage,
   type StructuredMessage,
 } from '../../../base/message.ts';
-import { streamTimeoutNs, type Timing } from '../state/limits.ts';
+import { streamTimeoutNs } from '../state/limits.ts';
+import type { Timing } from '../invariants/timing.ts';
 
 export function explainNoProgress(cluster: Cluster): StructuredMessage[] {
   return new ProgressExplainer(cluster).lines();

@@ -32,7 +32,7 @@ import {
 } from '../../../checkers/consensus/raft_safety.ts';
 import type { Property } from '../../../trace/violation.ts';
 import type { SourceLocation } from '../../../trace/violation.ts';
-import { timingOf } from '../state/limits.ts';
+import { timingOf } from './timing.ts';
 
 /** The invariants of a single member's state: see `LocalInvariants`. */
 const localGuarantees = {

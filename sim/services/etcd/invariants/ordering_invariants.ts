@@ -28,7 +28,7 @@ import type { Voters } from './quorum_invariants.ts';
 import { msg, type PendingMessage, type StructuredMessage } from '../../../base/message.ts';
 import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
 import type { Property } from '../../../trace/violation.ts';
-import type { Timing } from '../state/limits.ts';
+import type { Timing } from './timing.ts';
 
 export const orderingGuarantees = {
   appliedBeforeCampaign: {

@@ -1,7 +1,5 @@
-/** The timeouts of a simulated cluster, and the deadlines that follow from its configuration. */
+/** The timeouts of a simulated cluster. */
 import { nsPerMs } from '../../../../core/limits.ts';
-import { type MemberConfig, memberDefaults } from '../../../../core/server/config.ts';
-import { defaultLinks, type LinkParameters } from '../../../world/network.ts';
 
 // The next three start only when a message is lost, so no link is too slow for them.
 
@@ -14,40 +12,3 @@ export const snapshotTimeoutNs = 1000 * nsPerMs;
 
 /** How long a client waits for a response. After that, the outcome is unknown. */
 export const clientTimeoutMs = 1500;
-
-/** The units in which the checks state their deadlines. */
-export interface Timing {
-  /** The shortest election timeout. */
-  readonly electionMs: number;
-  /** The time by which an average round trip without faults exceeds one on the default links. */
-  readonly lagMs: number;
-  /**
-   * The time for one attempt to elect a leader and commit: 1 s by default. A shorter election timeout does
-   * not reduce it, because votes then split more often, and the other timers stay the same.
-   */
-  readonly roundMs: number;
-  /** The time in which a healthy quorum must serve a request. It usually takes two rounds at most. */
-  readonly progressMs: number;
-  /** The time in which a member or a watcher that is behind must get further. */
-  readonly catchUpMs: number;
-}
-
-/** Returns `Timing.lagMs`. */
-export function lagMsOf({ delayMinNs, delayMeanNs }: LinkParameters): number {
-  const extraNs = delayMinNs - defaultLinks.delayMinNs + delayMeanNs - defaultLinks.delayMeanNs;
-  return Math.max(0, Math.ceil((2 * extraNs) / nsPerMs));
-}
-
-/** Derives the timing from the members' settings and the links without faults. */
-export function timingOf(settings: Partial<MemberConfig> = {}, links = defaultLinks): Timing {
-  const config = { ...memberDefaults, ...settings };
-  const electionMs = config.electionTicks * config.heartbeatIntervalMs;
-  const timeoutMs = Math.max(electionMs, memberDefaults.electionTicks * config.heartbeatIntervalMs);
-  const lagMs = lagMsOf(links);
-  // A round has four round trips: the pre-vote, the vote, a probe and an append. Each can be lost. The floor
-  // keeps the deadlines finite.
-  const successRate = Math.max(0.05, (1 - links.lossPer10k / 10_000) ** 8);
-  const roundMs = Math.ceil((timeoutMs + 4 * lagMs) / successRate);
-  const catchUpMs = Math.max(10 * roundMs, 2 * (config.watchSyncIntervalMs + config.watchVictimIntervalMs));
-  return { electionMs, lagMs, roundMs, progressMs: 20 * roundMs, catchUpMs };
-}

@@ -19,7 +19,7 @@ import { type KnobName, knobOf, memberSettingsOf } from './knobs.ts';
 import { Invariants } from '../invariants/invariants.ts';
 import type { MemberSettings, RunFacts } from '../workload/scenario.ts';
 import { V2Calls, V2Watches } from '../workload/v2.ts';
-import { type Timing, timingOf } from './limits.ts';
+import { type Timing, timingOf } from '../invariants/timing.ts';
 
 export interface WorldOptions {
   readonly members: number;

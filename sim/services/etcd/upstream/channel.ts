@@ -24,7 +24,7 @@ import { TcpSockets } from '../../../world/tcp.ts';
 import type { KeepAlive, TcpPath } from '../../../world/tcp_segment.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { type CallEnd, type CallHandler, type GrpcCall, GrpcConnection } from './grpc_connection.ts';
-import { lagMsOf } from '../state/limits.ts';
+import { lagMsOf } from '../invariants/timing.ts';
 
 /** The port on which members serve clients. */
 export const clientPort = 2379;
