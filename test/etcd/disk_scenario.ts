@@ -54,7 +54,7 @@ export function runDiskScenario(
   const again = runScenario({ scenario, seed, faultSchedule });
   expect(again.info.digest).toBe(digest);
   expect(again.info.faultSchedule).toEqual(faultSchedule);
-  for (const left of faultSchedule) {
+  for (const left of withoutRecovery(faultSchedule)) {
     const shorter = runScenario({
       scenario,
       seed,

@@ -381,6 +381,22 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
     );
   });
 
+  it('states its time to recover, and fails a lower recoverWithinMs', () => {
+    const scenario = complete({
+      machines: { db: postgres({ setup: counter }) },
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(500);
+        nemesis.crash('db');
+      },
+    });
+    const { verdict, summary } = runScenario({ scenario, seed: '1' }).info;
+    expect([verdict.violations, summary.recovery?.subject]).toEqual([[], 'db']);
+    const { info } = runScenario({ scenario: { ...scenario, recoverWithinMs: 1 }, seed: '1' });
+    expect(info.verdict.violations).toContainEqual(
+      expect.objectContaining({ id: 'postgres/recovers', fields: { machine: 'db', seconds: 0.001 } }),
+    );
+  });
+
   it('recovers from a full disk and from a failed fsync', () => {
     const app = inlineProgram(`for (;; await sleep(100)) {
       const client = await open().catch(() => null);

@@ -19,7 +19,6 @@ import type { Knobs } from '../../../trace/run_info.ts';
 import type { RandomStream } from '../../../world/random.ts';
 import { clientTimeoutMs } from './limits.ts';
 import type { MemberSettings } from '../workload/scenario.ts';
-import {} from '../invariants/timing.ts';
 
 /**
  * The default of each knob, which is etcd's default where etcd has such a setting. The knobs that configure
