@@ -57,7 +57,7 @@ import { listenersOf, ReadyCheck } from './verdict/ready_check.ts';
 import { Reads } from './verdict/reads.ts';
 import { awaitNetwork } from './recovery/deadline.ts';
 import { RecoveryGoals } from './recovery/goals.ts';
-import { ServedAgain } from './recovery/served_again.ts';
+import { ServedAgain } from './verdict/served_again.ts';
 import type { RecoveryStep } from './recovery/steps.ts';
 import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
 import { readiness, rootCauseFirst } from './verdict/root_cause.ts';
@@ -604,11 +604,7 @@ export class Run {
     const historyReports = services.flatMap(({ instance }) => instance.checkHistory?.() ?? []);
     const modelReport = checkModel(scenario, () => this.clients.history());
     const finalReport = checkFinalState(world, scenario, state, isGuaranteed);
-    const reports: CheckReport[] = [
-      ...historyReports,
-      modelReport,
-      finalReport,
-    ];
+    const reports: CheckReport[] = [...historyReports, modelReport, finalReport];
     this.evaluateGoals();
     if (reports.every(({ violations }) => violations.length === 0)) this.servedAgain?.conclude(resume);
     reports.push(

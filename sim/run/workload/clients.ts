@@ -120,7 +120,7 @@ const fetchOptions = requestOptions
 export interface PendingOperation {
   readonly id: number;
   readonly event: number;
-  /** `reason` says why there is no response. `status` is that of the operation's HTTP call, or 0 if that failed. */
+  /** `reason` says why there is no response. `status` is that of its HTTP call, or 0 if that failed. */
   readonly complete: (result: RequestResult, reason?: string, status?: number) => void;
 }
 

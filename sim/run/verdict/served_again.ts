@@ -23,11 +23,11 @@ import { formatShortTime } from '../../faults/schedule.ts';
 import { isServed } from '../../trace/served.ts';
 import type { Property } from '../../trace/violation.ts';
 import type { Scenario } from '../scenario/scenario.ts';
-import { attemptsTelling, finestKindOf } from '../verdict/operation_kinds.ts';
+import { attemptsTelling, finestKindOf } from './operation_kinds.ts';
 import type { Attempt } from '../workload/attempt.ts';
 import type { ScriptClients } from '../workload/clients.ts';
 import type { World } from '../world/world.ts';
-import type { RecoveryGoal, RecoveryGoals } from './goals.ts';
+import type { RecoveryGoal, RecoveryGoals } from '../recovery/goals.ts';
 
 const progress: Property = {
   id: 'workload/progress',
