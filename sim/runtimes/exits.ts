@@ -221,7 +221,8 @@ export class Exits {
         world.report(noFailure, message, excused.context);
         for (const each of world.violations.slice(known)) world.rootCauses.add(each);
       };
-      recovery.reach([{ isMet, onMissed }]);
+      // A tighter limit would end the wait before a slow crash loop has shown itself.
+      recovery.reach([{ withinMs: Math.max(recovery.defaultMs, recovery.deadlineMs), isMet, onMissed }]);
       latest().excused = undefined;
     }
   }

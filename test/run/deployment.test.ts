@@ -76,14 +76,22 @@ describe('SIGTERM', () => {
     expect(state.shutdowns).toMatchObject([{ code: 137, durationMs: 3000, wasKilled: true }]);
   });
 
-  it('is sent only once, and an error during the shutdown is not a violation', () => {
+  it.each([
+    [new Error('gave up'), []],
+    [new TypeError('a bug'), [{ id: 'process/no-failure' }]],
+  ])('is sent only once, and %s during the shutdown violates %j', (error, violations) => {
     let signals = 0;
     const a = program('a', (host) => ({
-      onTerminate: () => (signals++, host.setTimer(3e9, () => JSON.parse(''))),
+      onTerminate: () => (
+        signals++,
+        host.setTimer(3e9, () => {
+          throw error;
+        })
+      ),
     }));
     const stop = (nemesis: Nemesis): boolean => nemesis.stop('a');
     const { state, info } = simulate({ machines: { a }, nemesis: steps(stop, stop) });
-    expect([signals, state.shutdowns, info.verdict.violations]).toMatchObject([1, [{ code: 1 }], []]);
+    expect([signals, state.shutdowns, info.verdict.violations]).toMatchObject([1, [{ code: 1 }], violations]);
   });
 
   it('is in the default mix', () => {

@@ -57,7 +57,7 @@ it.each<[string, CompleteScenario]>([
         isFailure: () => true,
       });
       expect(faultsIn(info).length).toBeGreaterThan(0);
-      expect(failing?.faultSchedule).toEqual(faultsIn(info));
+      expect(failing?.faultSchedule).toEqual(faultsIn(info).filter(({ inRecovery }) => !inRecovery));
     }
   },
 );

@@ -9,6 +9,8 @@ interface Call {
   reads: number;
   /** The first bytes of the response. */
   head: string;
+  /** The local port, if the call is only a connection so far. */
+  port: SocketAddress['port'] | undefined;
 }
 
 const headBytes = 12;
@@ -41,8 +43,8 @@ export class StartIo {
     return [...this.calls.values()].some(({ status }) => status !== 'answered');
   }
 
-  onCall(machine: number): void {
-    this.calls.set(machine, { status: 'open', reads: 0, head: '' });
+  onCall(machine: number, port?: Call['port']): void {
+    this.calls.set(machine, { status: 'open', reads: 0, head: '', port });
     [this.calledNs, this.input] = [this.clock.nowNs, 'other'];
   }
 
@@ -50,8 +52,11 @@ export class StartIo {
     this.connectedNs = this.clock.nowNs;
     // The readiness probe connects from the process's own machine.
     if (isAccepted) return void (this.hasClient ||= remote.machine !== local.machine);
+    // It goes on although its last connection has had no response, so it expects none.
+    if (this.ports.get(this.calls.get(remote.machine)?.port ?? -1) === 'unused')
+      this.reached.add(remote.machine);
     this.ports.set(local.port, 'connecting');
-    this.onCall(remote.machine);
+    this.onCall(remote.machine, local.port);
   }
 
   onEstablished(local: SocketAddress): void {
