@@ -302,7 +302,9 @@ function* watchOrWrite(client: Client): Script {
   yield* connection.request({ op: 'create', path });
   for (let last = -1; ;) {
     if (client.number > 1) {
-      yield* connection.request({ op: 'set', path, data: 'new' });
+      const reply = yield* connection.request({ op: 'set', path, data: 'new' });
+      if (reply?.error === 'session expired') yield* connection.open();
+      if (reply?.error === 'no node') yield* connection.request({ op: 'create', path });
       yield* client.sleep(client.random.between(5, 100));
       continue;
     }

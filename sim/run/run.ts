@@ -744,7 +744,9 @@ export class Run {
         elections,
         crashes,
         revision: 0,
-        ...(this.recovery.longest && this.firstFaultNs < Infinity && { recovery: this.recovery.longest }),
+        ...(this.recovery.longest &&
+          this.world.violations.length === 0 &&
+          this.firstFaultNs < Infinity && { recovery: this.recovery.longest }),
       },
     );
   }

@@ -284,7 +284,7 @@ export interface RunSummary {
   readonly crashes: number;
   /** etcd's final store revision, or 0 without etcd. */
   readonly revision: number;
-  /** The longest recovery. Absent if the run had no fault, or nothing that had to recover. */
+  /** The longest recovery. Absent after a violation, and if there was no fault or nothing to recover. */
   readonly recovery?: RecoveryTime;
   /** The name of each failpoint (a named place in the code) that fired. Absent if none did. */
   readonly firedFailpoints?: readonly string[];

@@ -26,12 +26,12 @@ export function httpStatusOf(response: unknown): number | undefined {
 }
 
 /** Classifies a response. `status` is that of the HTTP response from which it was made. */
-export function dispositionOf(response: unknown, status = httpStatusOf(response) ?? 200): Disposition {
+export function dispositionOf(response: unknown, status = httpStatusOf(response) ?? 0): Disposition {
   if (status >= 500 || status === 408 || status === 429) return 'errored';
-  if (status >= 400) return 'rejected';
   const { error, err, ok, success } = Object(response) as Record<string, unknown>;
-  if (error || err) return 'errored';
-  return ok === false || success === false ? 'rejected' : 'succeeded';
+  // Under a status of success, `error` may be data, such as the result of a job.
+  if (error || err) return status === 0 ? 'errored' : 'rejected';
+  return status >= 400 || ok === false || success === false ? 'rejected' : 'succeeded';
 }
 
 /**

@@ -118,9 +118,39 @@ describe('a kind of operation', () => {
     expect(info.summary.virtualNs).toBeLessThan(4.5e9);
   });
 
+  it('may be rate-limited for long, but not for good', () => {
+    expect(infoOf(failsUntil(900_000, { status: 429 })).verdict.passed).toBe(true);
+    expect(idsOf(infoOf(failsUntil(Infinity, { status: 429 })))).toEqual(['workload/serves-again']);
+  });
+
+  it.each([0, 1, 2])('has not recovered if only rejections interrupt its errors (phase %i)', (count) => {
+    const write = (atMs: number) => ({ status: count++ % 3 === 0 ? 404 : atMs > 2000 ? 503 : 200 });
+    expect(idsOf(infoOf(write))).toEqual(['workload/serves-again']);
+  });
+
+  it('may report an error as data, under a status of success', () => {
+    expect(idsOf(infoOf(failsUntil(Infinity, { status: 200, error: 'the job failed' })))).toEqual([]);
+  });
+
+  it('includes all the keys of a route', () => {
+    function* workload(client: Client): Script {
+      for (let key = 'a'; ; key += 'a') {
+        yield* client.request(1, `GET /users/${key}`);
+        yield* client.sleep(300);
+      }
+    }
+    expect(infoOf(failsUntil(Infinity), { workload, clients: 3 }).verdict.violations).toMatchObject([
+      { cause: { operation: 'GET /users/*' } },
+    ]);
+  });
+
   it('is exempt if `operationKind` says so', () => {
     const operationKind = ({ op = '' }) => (op === 'write' ? null : op);
     expect(idsOf(infoOf(failsUntil(Infinity), { operationKind }))).toEqual([]);
+    function* workload(client: Client): Script {
+      for (; ; yield* client.sleep(300)) yield* client.request(1, { op: 'write' });
+    }
+    expect(idsOf(infoOf(() => refused, { operationKind, workload }))).toEqual([]);
   });
 
   it('must be served by every replica, but by only one of a leader and its standby', () => {

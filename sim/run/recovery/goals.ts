@@ -69,6 +69,11 @@ export class RecoveryGoals {
     return livenessDeadlineMs(this.world, this.limits.durationMs);
   }
 
+  /** Whether the scenario sets `recoverWithinMs`. */
+  get hasUserLimit(): boolean {
+    return this.limits.recoverWithinMs !== undefined;
+  }
+
   /** The deadline of a goal that has none of its own. */
   get deadlineMs(): number {
     return this.limits.recoverWithinMs ?? this.defaultMs;
@@ -77,7 +82,7 @@ export class RecoveryGoals {
   /** Returns the details of a violation that say where `deadlineMs` comes from. */
   describeDeadline(): StructuredMessage[] {
     const seconds = this.world.timeouts.longestMs / 1000;
-    if (this.limits.recoverWithinMs !== undefined)
+    if (this.hasUserLimit)
       return [msg('liveness/limit', "The deadline is the scenario's `recoverWithinMs`.")];
     return [
       seconds === 0

@@ -33,7 +33,8 @@ export const attemptsTelling = 10;
 const kindFields = ['op', 'operation', 'f', 'kind', 'type', 'command', 'cmd', 'action', 'method', 'verb'];
 /** More kinds or routes than this means that they contain data, such as keys. */
 const kindsMax = 16;
-const segmentsMax = 16;
+const segmentsMax = 8;
+const siblingsMax = 4;
 const otherKind = 'request';
 const responseCharsMax = 120;
 /** The time that a system may need for its first response, as for an election. */
@@ -90,14 +91,32 @@ export function finestKindOf(
   const serviceOf = (input: unknown): string =>
     (isHttp(input) && lanes[dns.resolve(parseHttpUrl(input.url)?.name ?? '')[0] ?? 0]?.group) || '';
   const namesService = new Set(inputs.map(serviceOf)).size > 1;
-  const withSegments = (count: number) => (input: unknown) => {
-    const route = routeOf(input)
-      ?.split('/', 1 + count)
-      .join('/');
-    return route ? `${kindOf(input)} ${namesService ? serviceOf(input) : ''}${route}` : kindOf(input);
+  const segmentsOf = (input: unknown): string[] => {
+    const segments = routeOf(input)?.split('/').slice(1, segmentsMax) ?? [];
+    return [
+      segments.length === 0 ? kindOf(input) : `${kindOf(input)} ${namesService ? serviceOf(input) : ''}`,
+      ...segments,
+    ];
   };
-  const candidates = [segmentsMax, 3, 2, 1, 0].map(withSegments);
-  return candidates.find((nameOf) => new Set(inputs.map(nameOf)).size <= 4 * kindsMax) ?? shapeOf;
+  // Among many siblings, a segment is a key such as a slug, unless the workload keeps coming back to it.
+  const routesAmongKeys = new Map<string, Set<string | undefined>>();
+  const nameOf = (segments: readonly string[]): string =>
+    segments.reduce(
+      (parent, each) => `${parent}/${routesAmongKeys.get(parent)?.has(each) === false ? '*' : each}`,
+    );
+  const all = inputs.map((input, at) => ({ segments: segmentsOf(input), at }));
+  const recurs = (uses: typeof all): boolean =>
+    uses.length > siblingsMax && 4 * ((uses.at(-1)?.at ?? 0) - (uses[0]?.at ?? 0)) > all.length;
+  for (let depth = 1; depth < segmentsMax; depth++)
+    for (const [parent, own] of groupBy(all, ({ segments }) =>
+      segments.length > depth ? nameOf(segments.slice(0, depth)) : null,
+    )) {
+      const children = [...groupBy(own, ({ segments }) => segments[depth])];
+      if (children.length > siblingsMax)
+        routesAmongKeys.set(parent, new Set(children.flatMap(([name, uses]) => (recurs(uses) ? name : []))));
+    }
+  const candidates = [(input: unknown) => nameOf(segmentsOf(input)), kindOf];
+  return candidates.find((each) => new Set(inputs.map(each)).size <= 4 * kindsMax) ?? shapeOf;
 }
 
 /**

@@ -73,7 +73,7 @@ function asFinding(result: unknown): unknown {
  * they are decided.
  *
  * One property needs the workload ("a request succeeds again"), and another needs its absence ("every job is
- * done"). So the workload is held for a part of the deadline, unless the property has a deadline of its own:
+ * done"). So the workload is held for a part of the deadline, unless the user has set that deadline:
  *
  *     workload   |--|          |--------|
  *     deadline   |----------------------|
@@ -117,7 +117,11 @@ export function watchLiveness(
   return () => {
     const all = properties.map(({ watched }) => watched);
     const leftNs = (): number => startNs + goals.deadlineMs * nsPerMs - scheduler.nowNs;
-    goals.settle(properties.flatMap(({ withinMs, watched }) => (withinMs === undefined ? [] : watched)));
+    goals.settle(
+      properties.flatMap(({ withinMs, watched }) =>
+        withinMs === undefined && !goals.hasUserLimit ? [] : watched,
+      ),
+    );
     if (goals.settle(all, scheduler.nowNs + leftNs() / 10)) return;
     world.workloadHeldUntilNs = scheduler.nowNs + Math.floor(leftNs() / 2);
     goals.settle(all);

@@ -50,6 +50,8 @@ const firstRepeatMs = 50;
 const retriesMin = 3;
 /** A correct server may keep responding with these for longer than any deadline: a rate limit, a quota. */
 const limitStatuses = [429, 507];
+/** The longest usual window of a rate limit. */
+const restNs = 3600 * nsPerSecond;
 const outcomeCharsMax = 160;
 
 /** A kind of operation that must be served again. */
@@ -59,7 +61,8 @@ interface Obligation {
   readonly server: number;
   /** In the order in which they ended. */
   readonly attempts: Attempt[];
-  isMissed?: true;
+  /** Set if it has missed its deadline with the status 429. */
+  isLimited?: true;
 }
 
 const wasServed = ({ disposition }: Attempt): boolean => disposition !== 'pending' && isServed(disposition);
@@ -90,6 +93,8 @@ export class ServedAgain {
   private readonly waiting = new Set<string>();
   /** The number of operations that were served since the faults were healed. */
   private servedCount = 0;
+  /** When the workload was held so that rate limits could expire, or Infinity. */
+  private restedNs = Infinity;
 
   /** `firstFaultNs` is Infinity in a run without faults. */
   constructor(
@@ -129,14 +134,23 @@ export class ServedAgain {
     this.goals.settle(this.watched);
   }
 
-  /** Checks again what has failed since it was served, as when a stale connection trips a breaker. */
+  /**
+   * Checks again what has failed since it was served, as when a stale connection trips a breaker. A kind that
+   * only got 429 has a rest first: a rate limit expires then, and a leak of permits does not.
+   */
   settleRelapses(): void {
-    if (this.world.violations.length > 0) return;
+    const { world } = this;
+    if (world.violations.length > 0) return;
+    if (this.obligations.some(({ isLimited }) => isLimited)) {
+      world.undecided.delete(servesAgain.id);
+      this.restedNs = world.scheduler.nowNs;
+      world.run((world.workloadHeldUntilNs = this.restedNs + restNs));
+    }
     const { ended, running } = this.clients;
     const lastOf = (name: string) => ended.findLast(({ client }) => client === name);
     this.watchClients(running.filter((name) => lastOf(name)?.disposition === 'unanswered'));
     this.obligations
-      .filter(({ attempts, isMissed }) => isMissed !== true && hasFailed(attempts.at(-1)))
+      .filter(({ attempts }) => hasFailed(attempts.at(-1)))
       .forEach((each, index) => this.watchKind(each, index));
     this.settle();
   }
@@ -203,8 +217,9 @@ export class ServedAgain {
     const hadNoChance = !ended.some((each) => wasServed(each) || (isEarly(each) && wasAnswered(each)));
     return [...groupBy(ended, this.kindOf)].flatMap(([kind, attempts]) => {
       const early = attempts.filter(isEarly);
-      // Without a fault, failures at the start are the boot, and those at the end are what is checked.
-      const steady = early.slice(early.findIndex(wasServed), early.findLastIndex(wasServed) + 1);
+      // Failures at the start are the boot. Those at the end are what is checked, unless it only works once.
+      const [first, last] = [early.findIndex(wasServed), early.findLastIndex(wasServed)];
+      const steady = first < 0 ? [] : early.slice(first, last > first ? last + 1 : undefined);
       const isRegular = attempts.some(wasServed) && 2 * steady.filter(wasServed).length >= steady.length;
       const isUsedUp =
         attempts[0].route?.mayUseUpQuota === true && !attempts.slice(early.length - 1).some(wasServed);
@@ -238,13 +253,22 @@ export class ServedAgain {
     const { nowNs: fromNs } = world.scheduler;
     const dueCount = this.servedCount + missedTurnsMax * this.spacingOf(attempts);
     const failures: Attempt[] = [];
-    let [seen, isDone] = [attempts.length, false];
+    // A 404 for one key says little about the keys that used to succeed. Generated requests may never succeed.
+    const hasSucceeded =
+      examples.length === 0 && attempts.some(({ disposition }) => disposition === 'succeeded');
+    let [seen, isDone, streak] = [attempts.length, false, [] as Attempt[]];
     const isMet = (): boolean => {
       for (; seen < attempts.length && !isDone; seen++) {
         const attempt = attempts[seen] as Attempt;
-        if (hasFailed(attempt)) failures.push(attempt);
-        else if ((isDone = attempt.startNs >= fromNs))
-          goals.record(kind, attempt.endNs - (failures.length > 0 ? world.healedNs : attempt.startNs));
+        if (hasFailed(attempt)) {
+          failures.push(attempt);
+          streak = [];
+        } else if (attempt.startNs >= fromNs) {
+          isDone =
+            streak.push(attempt) >= attemptsTelling || !hasSucceeded || attempt.disposition === 'succeeded';
+          const [{ startNs, endNs } = attempt] = streak;
+          if (isDone) goals.record(kind, endNs - (failures.length > 0 ? world.healedNs : startNs));
+        }
       }
       if (isDone || examples.length > 0) return isDone;
       const isDropped =
@@ -269,7 +293,6 @@ export class ServedAgain {
           this.reportKind(obligation, [...failures, pending]);
         return (isDone = isHung || failures.length > count);
       };
-      obligation.isMissed = true;
       this.watch({ withinMs: goals.defaultMs, isMet: isShown, onMissed: () => (isDone = true) });
     };
     this.watch({ isMet, onMissed: awaitEvidence });
@@ -293,8 +316,9 @@ export class ServedAgain {
     );
   }
 
-  private reportKind({ kind }: Obligation, failures: readonly Attempt[]): void {
-    const { world } = this;
+  private reportKind(obligation: Obligation, failures: readonly Attempt[]): void {
+    const { world, restedNs } = this;
+    const { kind } = obligation;
     const {
       server,
       client,
@@ -302,10 +326,13 @@ export class ServedAgain {
       outcome,
       event,
     } = failures.findLast(({ disposition }) => disposition === 'errored') ?? (failures.at(-1) as Attempt);
-    if (
-      failures.every((each) => each.status === undefined || limitStatuses.includes(each.status)) &&
-      status > 0
-    )
+    const isLimit = status > 0 && failures.every((each) => limitStatuses.includes(each.status ?? status));
+    const hasReopened = ({ isLimited, attempts }: Obligation): boolean =>
+      isLimited === true && attempts.some((each) => each.startNs > restedNs && wasServed(each));
+    const isLeak =
+      obligation.isLimited === true && restedNs < Infinity && !this.obligations.some(hasReopened);
+    if (isLimit && status === 429) obligation.isLimited = true;
+    if (isLimit && !isLeak && !this.goals.hasUserLimit)
       return world.leaveUndecided(
         servesAgain,
         msg(
@@ -332,14 +359,16 @@ export class ServedAgain {
         cause: { operation: kind },
         evidence: [event],
         details: [
-          msg('workload/attempts', 'All {count} attempts since then failed.', { count: failures.length }),
+          msg('workload/attempts', '{count} attempts failed, and none succeeded.', {
+            count: failures.length,
+          }),
           ...(line === undefined
             ? []
             : [
                 msg('scenario/log-line', 'at {atNs}  {machine}: {text}', {
                   atNs: line.atNs,
                   machine,
-                  text: line.text,
+                  text: line.text.split('\n', 1)[0] ?? '',
                 }),
               ]),
           ...this.goals.describeDeadline(),
@@ -359,7 +388,9 @@ export class ServedAgain {
       return waiting.size === 0;
     };
     const onMissed = (waitedMs: number): void => {
-      const all = [...clients.ended, ...clients.pending].filter(({ client }) => waiting.has(client));
+      const all = [...clients.ended, ...clients.pending].filter(
+        (each) => waiting.has(each.client) && (each.route !== undefined || this.kindOf(each) !== null),
+      );
       const byClient = [...groupBy(all, ({ client }) => client).values()];
       // A client that only slept was not waiting for the system.
       const stuck = byClient.filter((own) => own.some(({ endNs }) => endNs > fromNs));
@@ -369,6 +400,7 @@ export class ServedAgain {
         const [kind, ...others] = new Set((since.length > 0 ? since : own.slice(-1)).map(this.kindOf));
         return (others.length === 0 && kind) || 'several';
       };
+      for (const name of waiting) if (!stuck.some(([{ client }]) => client === name)) waiting.delete(name);
       stuck.sort(([a], [b]) => names.indexOf(a.client) - names.indexOf(b.client));
       for (const [operation, group] of groupBy(stuck, awaitedIn))
         this.reportClients(operation, group, waitedMs);

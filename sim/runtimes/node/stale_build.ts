@@ -81,7 +81,8 @@ function buildOf(root: string, program: string): Build | undefined {
     const entry = inputs.findLast(
       (path) => sourceName.test(path) && (output === program || isNamedAlike(path, program)),
     );
-    if (entry !== undefined)
+    // These flags remove calls, and with them the strings that `entry` would be checked for.
+    if (entry !== undefined && !/--(?:drop|pure)\b/.test(command))
       return { source: dirname(entry) === root ? entry : dirname(entry), output, entry };
     return { source: inputs.find((path) => statOf(path)?.isDirectory()) ?? source, output };
   }
@@ -100,7 +101,7 @@ function changedSource(root: string, program: string, { source, output, entry }:
   const sources = filesIn(source, source === root ? typeScript : sourceName).filter(
     ({ path }) => !isInside(path, output),
   );
-  const outputs = filesIn(output, /./);
+  const outputs = filesIn(output, javaScript);
   // An incremental build writes only the files that have changed, which may be none but its own record.
   const [built] = [...outputs, ...filesIn(join(root, 'tsconfig.tsbuildinfo'), /./)].sort(
     (a, b) => b.mtimeMs - a.mtimeMs,
@@ -111,7 +112,18 @@ function changedSource(root: string, program: string, { source, output, entry }:
   const createdMs = (stats?.isDirectory() && stats.birthtimeMs) || built.mtimeMs;
   const isCopy = built.birthtimeMs <= built.mtimeMs && built.mtimeMs <= createdMs;
   const editedAfterMs = isCopy ? createdMs + copyMs : built.mtimeMs;
-  const edited = sources.find(({ path, mtimeMs }) => mtimeMs > editedAfterMs && !isTest(path));
+  // A module that has no output and that no source names, such as a workload, is no part of the build.
+  const isBuilt = (path: string): boolean =>
+    [entry ?? program, 'index', ...outputs.map((each) => each.path)].some((each) =>
+      isNamedAlike(each, path),
+    ) ||
+    !sources.some((each) => each.path === entry || isNamedAlike(each.path, program)) ||
+    sources.some(
+      (each) => !isTest(each.path) && readFileSync(each.path, 'utf8').includes(`/${parse(path).name}`),
+    );
+  const edited = sources.find(
+    ({ path, mtimeMs }) => mtimeMs > editedAfterMs && !isTest(path) && isBuilt(path),
+  );
   if (edited !== undefined) return edited.path;
   // A source that only has the program's name may not be its entry module, so a later build overrules it.
   const place = output === program ? source : join(source, relative(output, program));
@@ -125,7 +137,7 @@ function changedSource(root: string, program: string, { source, output, entry }:
   const text = readFileSync(main, 'utf8');
   let words = cachedOnDisk([String(wordsIn), text], () => liveWords(text));
   for (const { path } of [{ path: program }, ...outputs]) {
-    const code = words.length > 0 && javaScript.test(path) ? readFileSync(path, 'latin1') : '';
+    const code = words.length > 0 ? readFileSync(path, 'latin1') : '';
     words = words.filter((word) => !code.includes(word));
   }
   return words.length > 0 ? main : undefined;

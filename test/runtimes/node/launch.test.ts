@@ -220,6 +220,7 @@ it.for(['dist/main.js', 'dist/lib/main.js'])('warns if the sources are newer tha
 
 describe('a build whose output is newer than its source', () => {
   const source = `import type { A } from './types.ts';
+import './other.ts';
 const unused = 'dropped';
 if (process.env.NODE_ENV === 'development') console.log('dead branch');
 console.log('version two' as A | 'a type', require('./inlined.ts'));`;
@@ -240,6 +241,8 @@ console.log('version two' as A | 'a type', require('./inlined.ts'));`;
         ...('prestart' in scripts && { 'tsconfig.json': '{ "compilerOptions": { "outDir": "gen" } }' }),
         'src/main.ts': source,
         'src/other.ts': '',
+        'src/clients.ts': '',
+        'gen/openapi.json': '',
         'src/scenario.ts': "import 'detcd';",
         'gen/main.js': `console.log("version ${version}")`,
       });
@@ -247,7 +250,10 @@ console.log('version two' as A | 'a type', require('./inlined.ts'));`;
     const touch = (name: string) => (folder: string) => utimesSync(join(folder, 'src', name), later, later);
     expect(isStale(builtAs('one'))).toBe(true);
     expect(isStale(builtAs('two'), touch('scenario.ts'))).toBe(false);
-    expect(isStale(builtAs('two'), touch('other.ts'))).toBe(true);
+    expect(isStale(builtAs('two'), touch('clients.ts'))).toBe(false);
+    const withAsset = (folder: string) =>
+      ['other.ts', '../gen/openapi.json'].forEach((name) => touch(name)(folder));
+    expect(isStale(builtAs('two'), withAsset)).toBe(true);
   });
 
   it('does not concern a server that no build writes', () => {

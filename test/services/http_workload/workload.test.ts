@@ -100,7 +100,7 @@ describe('a correct server passes', () => {
 
 it.each([
   ['500', 'http/paths-served'],
-  ['isLate ? 429 : 200', 'workload/serves-again'],
+  ['isLate ? 507 : 200', 'workload/serves-again'],
 ])('a server that responds with %s is inconclusive', { tags: 'slow' }, (status, id) => {
   const { violations, checks } = infoOf(service(`response.writeHead(${status}).end()`)).verdict;
   expect(violations).toEqual([]);
