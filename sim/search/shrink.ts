@@ -215,8 +215,18 @@ function passesFor(
  */
 function shrinkEverything(search: Search, passes: readonly Pass[], kept: ReadonlySet<KeptPart>): boolean {
   if (!runPasses(search, passes, kept)) return false;
+  const { current } = search;
+  const isLate = ({ atNs }: PlacedOperation): boolean => atNs >= current.durationMs * nsPerMs;
+  const hasLateOperations = activeClients(current).some((each) => keptOperations(search, each).some(isLate));
   search.pass = 'times';
   roundTimes(search);
+  // The recovery phase stops a client once it is served, so a removal could have cut off its last operation.
+  if (hasLateOperations && search.current.durationMs > current.durationMs)
+    runPasses(
+      search,
+      passes.filter(({ run }) => run === removeOperations),
+      kept,
+    );
   return !search.over;
 }
 
