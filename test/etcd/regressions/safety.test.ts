@@ -9,6 +9,29 @@ import { testRegressions } from './directed_run.ts';
 
 testRegressions([
   {
+    condition: 'a leader is paused and deposed between confirming a renewal and responding to it',
+    reach(run) {
+      const { nemesis } = run;
+      run.electFirst();
+      nemesis.hold([2, 3], [1], ['MsgAppResp', 'MsgHeartbeatResp']);
+      // The leader does not know the lease yet, so it asks a quorum before it renews.
+      run.submit({ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 60 } });
+      run.sleep(50);
+      const responses = vi.spyOn(run.process(1), 'respond').mock.calls;
+      run.submit({ kind: 'lease_keep_alive', lease_keep_alive: { ID: 7n } });
+      run.sleep(10);
+      nemesis.pause(1);
+      nemesis.letThrough([2, 3], [1]);
+      run.sleep(5500);
+      const isRenewed = (): boolean =>
+        responses.some(([, each]) => each.kind === 'lease_keep_alive' && each.lease_keep_alive.TTL > 0);
+      const isLate = !isRenewed() && nemesis.leader() > 1;
+      nemesis.resume(1);
+      run.sleep(50);
+      return isLate && isRenewed();
+    },
+  },
+  {
     condition: 'a WAL segment fails to sync, and is never renamed',
     etcd: { batchIntervalMs: 5000, knobs: { walSegmentBytes: 1000, walPreallocationBytes: 8000 } },
     reach(run) {

@@ -659,10 +659,13 @@ export class OrderingInvariants {
     this.electedNs = nowNs;
   }
 
-  /** Called when a member that considers itself the leader renews a lease. */
-  onRenewal(member: number, term: number, nowNs: number): void {
+  /**
+   * Called when a member that considers itself the leader renews a lease. The TTL counts from the request, so
+   * a pause that only delays the response does no harm.
+   */
+  onRenewal(member: number, term: number, arrivedNs: number): void {
     this.checkCounts.leadersRenew++;
-    const sinceNs = nowNs - this.electedNs;
+    const sinceNs = arrivedNs - this.electedNs;
     if (term >= this.newestTerm || sinceNs < deposedLeaderNs(this.timing)) return;
     const description = msg(
       'etcd/renewal-by-deposed-leader',

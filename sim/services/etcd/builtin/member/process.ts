@@ -147,6 +147,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private viewer: MemberViewer | null = null;
   /** The requests that have no response yet, oldest first. */
   readonly openRequests = new Map<RequestId, OpenRequest>();
+  /** The arrival of each open renewal that a follower has forwarded. */
+  private readonly renewalsArrivedNs = new Map<RequestId, number>();
   readonly openV2Calls = new Map<RequestId, OpenV2Call>();
   /**
    * The watch streams on which the member has sent a response since their last progress request. Used to
@@ -467,6 +469,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.peerActivity.onReceived(from);
     this.lastPeerResponse = null;
     this.journal?.onPeerCall(id, call);
+    if (call.kind === 'lease_keep_alive') this.renewalsArrivedNs.set(id, this.world.scheduler.nowNs);
     this.handle(Input.peerRequest, cause, id, arrived);
     if (call.kind !== 'member_promote' || !this.serves) return;
     const at = this.responseContext();
@@ -662,7 +665,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   respondToPeer(id: RequestId, response: PeerResponse): void {
-    if (response.kind === 'lease_keep_alive' && response.ttl > 0) this.renewed();
+    if (response.kind === 'lease_keep_alive' && response.ttl > 0)
+      this.renewed(this.renewalsArrivedNs.get(id));
+    this.renewalsArrivedNs.delete(id);
     this.journal?.onPeerResponse(id, response);
     this.lastPeerResponse = response;
     this.transport.peers.respond(id, this.cause, response);
@@ -756,11 +761,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     };
   }
 
-  private renewed(): void {
+  private renewed(arrivedNs = this.world.scheduler.nowNs): void {
     const { role, term, configuration } = this.requireMember();
-    const { invariants, scheduler } = this.world;
+    const { invariants } = this.world;
     if (role !== 'leader' || !this.clock.isTrue) return;
-    invariants.ordering.onRenewal(this.number, term, scheduler.nowNs);
+    invariants.ordering.onRenewal(this.number, term, arrivedNs);
     const isAtOnce = this.input === Input.request || this.input === Input.peerRequest;
     if (isAtOnce && configuration !== null)
       invariants.ordering.onRenewedAtOnce(this.number, term, configuration);
@@ -787,8 +792,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   respond(request: RequestId, response: ClientResponse): void {
-    if (response.kind === 'lease_keep_alive' && response.lease_keep_alive.TTL > 0) this.renewed();
     const open = this.openRequests.get(request);
+    if (response.kind === 'lease_keep_alive' && response.lease_keep_alive.TTL > 0)
+      this.renewed(open?.arrivedNs);
     if (open === undefined) return;
     const { envelope } = open;
     this.openRequests.delete(request);
