@@ -43,6 +43,10 @@ export interface Handling {
   readonly isCatchAll?: boolean;
   /** The handler has a call that exits. */
   readonly mayExit?: boolean;
+  /** The error has ended an endless loop. */
+  readonly endsLoop?: boolean;
+  /** The process has then sent itself SIGTERM or SIGINT. */
+  readonly isSignalled?: boolean;
   readonly loggedTo?: 'stdout' | 'stderr';
 }
 
@@ -53,6 +57,8 @@ interface HandledError extends ProgramFailure, Handling, Circumstances {
   readonly atNs: number;
   /** The trace event that the process was handling. */
   readonly cause: number;
+  /** Whether work other than the handler's has gone on since. */
+  isOutlived?: boolean;
 }
 
 /** A supervised process and its latest start. */
@@ -116,6 +122,14 @@ export class Exits {
     this.handled.set(host, errors);
   }
 
+  /** Records that a process has carried on after its errors, with other work or with the loop that one had ended. */
+  onCarriedOn(host: ProcessHost, isSameLoop: boolean): void {
+    const errors = this.handled.get(host) ?? [];
+    for (const [rank, error] of errors.entries())
+      if (isSameLoop && error?.endsLoop === true) errors[rank] = undefined;
+      else if (error !== undefined) error.isOutlived = true;
+  }
+
   /** Checks an exit. `isChild` is set if the program has started the process, and so may expect its code. */
   check(host: ProcessHost, code: number, uncaught?: ProgramFailure, isChild = false): void {
     const { world } = host;
@@ -151,7 +165,7 @@ export class Exits {
     process.excused = undefined;
     const isFinal = this.restart === 'never' || (code === 0 && this.restart === 'on-failure');
     if (code === 0 && error === undefined && !(isFinal && hasGivenUp(process, faults))) {
-      if (isFinal && faults.length > 0 && process.io.hasFailedCall && host.readiness === undefined)
+      if (isFinal && faults.length > 0 && process.io.hasUnfinishedCall && host.readiness === undefined)
         world.warn(
           msg(
             'process/maybe-ended',
@@ -196,6 +210,7 @@ export class Exits {
   /** Runs the world until a start of each excused process has outlived the one that exited. */
   awaitRecovery(): void {
     const { world, recovery } = this.context;
+    for (const { host } of this.processes.values()) this.awaitMainLoop(host);
     for (const [key, { excused: first }] of this.processes) {
       if (first === undefined) continue;
       const latest = (): Supervised => this.processes.get(key) as Supervised;
@@ -227,6 +242,29 @@ export class Exits {
     }
   }
 
+  /** Reports a bug that has ended the main loop for good, while something else keeps the process up. */
+  private awaitMainLoop(host: ProcessHost): void {
+    const { world, recovery } = this.context;
+    const find = () =>
+      this.handled
+        .get(host)
+        ?.find(
+          (each) =>
+            each?.origin === 'bug' && each.endsLoop === true && each.isCatchAll === true && !each.hasEscaped,
+        );
+    const error = find();
+    if (error === undefined || host.hasEnded) return;
+    const hint = msg(
+      'process/loop-ended',
+      'The program caught this error and stayed up, but its loop never ran again.',
+    );
+    const { message, context } = error;
+    const isMet = (): boolean => host.hasEnded || find() !== error;
+    const onMissed = (): void =>
+      world.report(noFailure, message, { ...context, details: [...(context.details ?? []), hint] });
+    recovery.reach([{ withinMs: recovery.deadlineMs, isMet, onMissed }]);
+  }
+
   private circumstancesOf(host: ProcessHost): Circumstances {
     const { io, isServer } = this.processes.get(keyOf(host)) as Supervised;
     const groupOf = (machine: number): string | undefined => host.world.lanes[machine]?.group;
@@ -239,20 +277,29 @@ export class Exits {
   /** Returns the handled error from which an exit follows: the process has not carried on since. */
   private findError(host: ProcessHost, code: number, io: StartIo, faults: readonly AppliedFault[]) {
     const { world, machine, root, isTerminating } = host;
-    return this.handled.get(host)?.findLast((error) => {
+    const errors = this.handled.get(host) ?? [];
+    return errors.findLast((error) => {
       if (error === undefined || error.atNs < (root.terminatedAtNs ?? 0)) return false;
-      const { isCatchAll = false, mayExit = false, loggedTo, origin, atNs, cause } = error;
+      const { mayExit = false, isOutlived = false, loggedTo, origin, atNs, cause } = error;
+      // An endless loop may also be ended on purpose, by an error that marks the end of its input.
+      const endsWork =
+        error.endsLoop === true && (origin === 'bug' || (error.hasFailedCall && faults.length > 0));
+      const isCatchAll = error.isCatchAll === true || endsWork;
       const isNow = atNs === world.scheduler.nowNs;
       if (code === 0) {
         // A job may handle an error of its last item, or print an error as its result.
         const isFailure = this.context.injector.reach.hasAny
-          ? loggedTo !== undefined || origin === 'bug'
+          ? loggedTo !== undefined || origin === 'bug' || endsWork || error.isSignalled === true
           : loggedTo === 'stderr';
         if (!isFailure || !(isCatchAll || (isNow && origin === 'bug' && (mayExit || isTerminating))))
           return false;
       }
-      if (isNow || (isCatchAll && (mayExit || origin === 'bug'))) return true;
-      if (code !== 0 && faults.some(({ fault }) => fault.atNs > atNs)) return false;
+      if (isNow || (isCatchAll && mayExit)) return true;
+      const hasLaterFault = code !== 0 && faults.some(({ fault }) => fault.atNs > atNs);
+      const hasLaterError = errors.some((each) => each !== undefined && each.atNs > atNs && rankOf(each) > 1);
+      if (isOutlived && !mayExit && (code === 0 || hasLaterFault || hasLaterError)) return false;
+      if (isCatchAll && origin === 'bug') return !(hasLaterFault && hasLaterError);
+      if (hasLaterFault) return false;
       if (mayExit) return io.connectedNs <= atNs;
       return io.calledNs <= atNs && (isCatchAll || (cause >= 0 && cause === machine.cause));
     });
@@ -260,8 +307,8 @@ export class Exits {
 }
 
 /** The higher the rank of an error, the likelier it is the reason for an exit. */
-function rankOf({ isCatchAll, mayExit, origin }: HandledError): number {
-  return (isCatchAll === true ? 4 : mayExit === true ? 2 : 0) + Number(origin === 'bug');
+function rankOf({ isCatchAll, endsLoop, mayExit, origin }: HandledError): number {
+  return (isCatchAll === true || endsLoop === true ? 4 : mayExit === true ? 2 : 0) + Number(origin === 'bug');
 }
 
 /** Whether an exit with 0 and without a known error ends a server or a subscriber, and not a job. */

@@ -66,7 +66,7 @@ export interface TcpHost {
 
 /** The process that owns some sockets. */
 export interface TcpOwner {
-  readonly machine: { readonly number: number; readonly cause: number };
+  readonly machine: { readonly number: number; readonly cause: number; readonly paused?: boolean };
   post(callback: () => unknown, delayNs: number, cause: number): void;
   onEnd(callback: () => void): void;
   boundary(kind: BoundaryKind, peer: number): void;
@@ -78,6 +78,11 @@ export interface TcpOwner {
   onAccept?(local: SocketAddress, remote: SocketAddress): void;
   /** Is called when a connection fails, or when the process reads the end of one whose peer has died. */
   onBroken?(local: SocketAddress, remote: SocketAddress): void;
+  /**
+   * Is called when the process closes a connection that has stalled in the middle of a response. `parts` counts
+   * the times at which the peer has written since the request.
+   */
+  onAbandoned?(local: SocketAddress, remote: SocketAddress, parts: number): void;
   readonly hasEnded?: boolean;
   /** Is called for each new socket, with a function that returns its state at any later time. */
   readonly onSocket?: ((inspect: () => SocketState) => void) | undefined;

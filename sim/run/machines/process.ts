@@ -386,6 +386,11 @@ export class ProcessHost {
   }
 
   /** @internal */
+  onAbandoned(local: SocketAddress, remote: SocketAddress, parts: number): void {
+    this.root.io?.onAbandoned(local, remote, parts);
+  }
+
+  /** @internal */
   onFile(file: object, isRead: boolean): void {
     this.root.io?.onFile(file, isRead);
   }

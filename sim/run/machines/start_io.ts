@@ -3,8 +3,8 @@ import type { SocketAddress } from '../../world/ports.ts';
 
 /** The latest call to a machine. */
 interface Call {
-  /** A call stays `open` until its response begins, and so for good if it is refused or times out. */
-  status: 'open' | 'answered' | 'failed';
+  /** A call stays `open` until its response begins, and so for good if it is refused or times out. It is `disconnected` if its connection has broken after the response. */
+  status: 'open' | 'answered' | 'disconnected' | 'failed';
   /** The number of reads since the request. */
   reads: number;
   /** The first bytes of the response. */
@@ -27,8 +27,8 @@ export class StartIo {
   /** When it last sent a request, and when it last opened or accepted a connection. */
   calledNs = -1;
   connectedNs = -1;
-  /** Its current input: a file that it found on its disk, the end of a subscription, or another. */
-  input: 'storedState' | 'lostStream' | 'other' = 'other';
+  /** Its current input: a file that it found on its disk, the end of a subscription or of a connection, or another. */
+  input: 'storedState' | 'lostStream' | 'lostConnection' | 'other' = 'other';
   private readonly clock: { readonly nowNs: number };
   /** The connections that it has opened, by local port, with the time of the last write. */
   private readonly ports = new Map<SocketAddress['port'], number | 'connecting' | 'unused'>();
@@ -41,6 +41,14 @@ export class StartIo {
   /** Whether its latest call to some machine has failed or has no response. */
   get hasFailedCall(): boolean {
     return [...this.calls.values()].some(({ status }) => status !== 'answered');
+  }
+
+  /** Like `hasFailedCall`, but without an idle connection that broke before the current input. */
+  get hasUnfinishedCall(): boolean {
+    return (
+      this.input === 'lostConnection' ||
+      [...this.calls.values()].some(({ status }) => status === 'open' || status === 'failed')
+    );
   }
 
   onCall(machine: number, port?: Call['port']): void {
@@ -83,10 +91,19 @@ export class StartIo {
   onBroken(local: SocketAddress, { machine }: SocketAddress): void {
     const call = this.calls.get(machine);
     if (call === undefined || !this.ports.has(local.port)) return;
-    call.status = 'failed';
+    if (call.status !== 'disconnected') call.status = call.status === 'answered' ? 'disconnected' : 'failed';
     if (this.ports.get(local.port) === 'unused') this.reached.add(machine);
     // A response may come as a head and a body. A peer that sends more is streaming.
-    this.input = call.reads > 2 ? 'lostStream' : 'other';
+    this.input = call.reads > 2 ? 'lostStream' : 'lostConnection';
+  }
+
+  /** Notes that it has given up on a response that its peer has written in this many parts. */
+  onAbandoned(local: SocketAddress, { machine }: SocketAddress, parts: number): void {
+    const call = this.calls.get(machine);
+    if (call === undefined || !this.ports.has(local.port)) return;
+    call.status = 'failed';
+    // In another protocol, the first part may be the end of a handshake.
+    if (parts > (call.head.startsWith('HTTP/') ? 1 : 2)) this.input = 'lostStream';
   }
 
   /** Notes an access to a file. Only the first one can find what an earlier start has left. */

@@ -2,14 +2,18 @@
  * Observes the errors that a program handles. An error is seen when a handler of the user's gets it
  * (loader/handlers.ts), or when any code formats its stack. It counts as logged if the process then prints
  * its message or its code at the same virtual time.
+ *
+ * After an error has ended a task, promise hooks tell the handler's cleanup from other work. A turn continues
+ * the cleanup if the first promise that it settles was created after the error.
  */
 import { inspect, types } from 'node:util';
+import { promiseHooks } from 'node:v8';
 import type { LogLevel } from '../../../core/ports.ts';
 import { assertionOf, isBug } from '../../run/machines/thrown.ts';
 import { framesOf } from '../../run/world/location.ts';
 import type { Handling } from '../exits.ts';
 import { requireInternal } from './internals.ts';
-import type { Escape, ThrownError } from './system_calls.ts';
+import type { Escape, SystemCalls, ThrownError } from './system_calls.ts';
 
 type Sighting = Handling & { readonly escape?: Escape };
 
@@ -21,30 +25,98 @@ const textOf = (value: unknown): string => (typeof value === 'string' ? value : 
 
 /** The errors of one process. */
 export class CaughtErrors {
+  /** The promises that the entry module's top level has created, such as that of `main()`. */
+  readonly mainPromises = new WeakSet<object>();
+  /** The endless loops that an error has ended, by their offset, until they are entered again. */
+  private readonly endedLoops = new Map<number, unknown>();
+  /** The promises since the last error that ended a task, until the process has carried on. */
+  private aftermath:
+    { readonly promises: WeakSet<object>; isLater: boolean; hasOtherTask: boolean } | undefined;
+  /** Whether the current turn has settled a promise. */
+  private hasSettled = false;
+  private removeHooks: (() => void) | undefined;
   /** The errors that it has seen at the current virtual time, and has not logged. */
   private readonly recent = new Map<Error, Sighting>();
+  /** The last error that it has seen at the current virtual time. */
+  private latest: [Error, Sighting] | undefined;
   private readonly logged = new WeakSet<Error>();
-  private readonly report: (error: ThrownError, handling: Handling, isNew: boolean) => void;
+  private readonly supervisor: Pick<SystemCalls, 'handled' | 'carriedOn'>;
   private readonly realStackOf: (error: Pick<Error, 'stack'>) => string;
 
-  constructor(report: CaughtErrors['report'], realStackOf: CaughtErrors['realStackOf']) {
-    this.report = report;
+  constructor(supervisor: CaughtErrors['supervisor'], realStackOf: CaughtErrors['realStackOf']) {
+    this.supervisor = supervisor;
     this.realStackOf = realStackOf;
   }
 
   onTimePassed(): void {
     if (this.recent.size > 0) this.recent.clear();
+    this.latest = undefined;
+    if (this.aftermath) this.aftermath.isLater = true;
+  }
+
+  onTurn(): void {
+    this.hasSettled = false;
+    if (this.aftermath === undefined) return;
+    this.removeHooks ??= promiseHooks.createHook({
+      init: (promise) => void this.aftermath?.promises.add(promise),
+      settled: (promise) => {
+        const [{ aftermath }, isMain] = [this, this.mainPromises.has(promise)];
+        if (aftermath?.isLater !== true) return;
+        aftermath.hasOtherTask ||= !this.hasSettled && (isMain || !aftermath.promises.has(promise));
+        this.hasSettled = true;
+        if (isMain) this.onTaskEnded();
+      },
+    }) as () => void;
+  }
+
+  /** Call it at the end of each turn, because all processes share the hooks. */
+  stopWatching(): void {
+    this.removeHooks?.();
+    this.removeHooks = undefined;
+  }
+
+  /** Notes that a task of the top level has ended, or that some task exits. */
+  onTaskEnded(): void {
+    if (this.aftermath?.hasOtherTask === true) this.carryOn();
+  }
+
+  /** Notes that the process starts its own shutdown, which follows from an error that it has just seen. */
+  onOwnSignal(): void {
+    const [error, sighting] = this.latest ?? [];
+    this.onSeen(error, { ...sighting, isCatchAll: true, mayExit: true, isSignalled: true });
+  }
+
+  /** Notes that an endless loop is entered, or that an error ends it. */
+  onLoop(loop: number, error: unknown): void {
+    if (error === undefined) {
+      if (this.endedLoops.delete(loop)) this.carryOn(true);
+      return;
+    }
+    quietly(() => {
+      // A program stops such a loop with a signal.
+      if ((error as Error).name === 'AbortError') return;
+      this.endedLoops.set(loop, error);
+      this.onSeen(error, { endsLoop: true });
+    });
   }
 
   onSeen(error: unknown, sighting: Sighting = {}): void {
     if (types.isProxy(error) || !(error instanceof Error)) return;
     const { recent } = this;
-    recent.set(error, { ...recent.get(error), ...sighting });
+    this.latest = [error, { ...recent.get(error), ...sighting }];
+    recent.set(...this.latest);
     if (recent.size > recentMax) recent.delete(recent.keys().next().value as Error);
-    if (sighting.isCatchAll === true || sighting.mayExit === true) quietly(() => this.send(error));
+    const endsTask = sighting.isCatchAll === true || sighting.endsLoop === true;
+    if (endsTask) {
+      this.aftermath = { promises: new WeakSet(), isLater: false, hasOtherTask: false };
+      this.onTurn();
+    }
+    if (endsTask || sighting.mayExit === true) quietly(() => this.send(error));
   }
 
   onOutput(level: LogLevel, output: string): void {
+    // Work that is written with callbacks settles no promise.
+    if (this.aftermath?.isLater === true && !this.hasSettled && level === 'info') this.carryOn();
     if (this.recent.size === 0) return;
     const isQuoted = ({ message, code }: NodeJS.ErrnoException): boolean => {
       const [line = ''] = textOf(message).split('\n', 1);
@@ -67,7 +139,10 @@ export class CaughtErrors {
     const stackOf = ({ stack, message }: Error): string =>
       this.realStackOf({ stack: textOf(stack ?? message) });
     // A wrapper must not hide a bug in the user's code.
-    const bug = chain.find(
+    const quoted = [...this.recent.keys()].filter(
+      ({ message }) => message !== '' && textOf(error.message).includes(textOf(message)),
+    );
+    const bug = [...chain, ...quoted].find(
       (each) => isBug(each) && (each === error || framesOf(stackOf(each))[0]?.isDependency === false),
     );
     const shown: NodeJS.ErrnoException = bug ?? error;
@@ -86,11 +161,21 @@ export class CaughtErrors {
     };
   }
 
+  private carryOn(isSameLoop = false): void {
+    this.aftermath = undefined;
+    this.supervisor.carriedOn(isSameLoop);
+  }
+
   private send(error: Error, loggedTo?: Handling['loggedTo']): void {
     const { escape = 'main', ...handling } = this.recent.get(error) ?? {};
     const isNew = loggedTo !== undefined && !this.logged.has(error);
     if (isNew) this.logged.add(error);
-    this.report(this.describe(error, escape), { ...handling, ...(loggedTo && { loggedTo }) }, isNew);
+    const endsLoop = [...this.endedLoops.values()].includes(error);
+    this.supervisor.handled(
+      this.describe(error, escape),
+      { ...handling, endsLoop, ...(loggedTo && { loggedTo }) },
+      isNew,
+    );
   }
 }
 

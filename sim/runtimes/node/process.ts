@@ -98,9 +98,7 @@ const operationNs = 100_000;
 export class NodeProcess {
   readonly spec: ProcessSpec;
   readonly system = this.remote<SystemCalls>();
-  readonly errors = new CaughtErrors((...args) => this.system.send.handled(...args), realStackOf);
-  /** The promises that the entry module's top level has created, such as that of `main()`. */
-  readonly mainPromises = new WeakSet<object>();
+  readonly errors = new CaughtErrors(this.system.send, realStackOf);
   readonly name: string;
   readonly random: RandomStream;
   /** The start time, on the machine's clock. */
@@ -302,7 +300,7 @@ export class NodeProcess {
     if (this.isOver) return;
     this.attempt(() => {
       const mode = this.rejectionMode;
-      const escape = this.mainPromises.has(promise) ? 'main' : 'rejection';
+      const escape = this.errors.mainPromises.has(promise) ? 'main' : 'rejection';
       this.errors.onSeen(reason, { isCatchAll: true, escape });
       if ((mode !== 'strict' && this.api.emit('unhandledRejection', reason, promise)) || mode === 'none')
         return;
@@ -335,6 +333,7 @@ export class NodeProcess {
 
   exit(code: number, thrown?: Error, escape: Escape = 'throw'): void {
     if (this.isOver) return;
+    if (!this.hasRunOutOfWork) this.errors.onTaskEnded();
     this.api.exitCode = code;
     if (this.api._exiting !== true) {
       this.api._exiting = true;
@@ -467,6 +466,7 @@ export function takeTurns<Result>(
       hadActivity = false;
       if (running !== null && idleCount < running.idleIterations) return void nextRound(round);
       try {
+        running?.errors.stopWatching();
         running = null;
         onTurn();
         const step = turns.next();
@@ -493,18 +493,26 @@ export function installTurns(): void {
   thread.on('unhandledRejection', (reason, promise) => running?.onUnhandled(reason, promise));
   thread.on('rejectionHandled', (promise) => running?.api.emit('rejectionHandled', promise));
   thread.removeAllListeners('warning');
-  // loader/handlers.ts inserts the calls of these two.
+  // loader/handlers.ts inserts the calls of these three.
   const { apply } = Reflect;
   const onCaught = (error: unknown, isCatchAll: boolean, mayExit: boolean): void =>
     running?.errors.onSeen(error, { isCatchAll, mayExit });
-  const wrap = (handler: unknown, ...flags: [boolean, boolean]): unknown =>
-    typeof handler === 'function'
+  // The `catch` method of another object may compare its argument, which is often a class of errors.
+  const wrap = (handler: unknown, isCatchAll: boolean, mayExit: boolean, receiver?: unknown): unknown =>
+    typeof handler === 'function' &&
+    handler !== Error &&
+    !(handler.prototype instanceof Error) &&
+    (receiver === undefined || 'then' in Object(receiver))
       ? new Proxy(handler, {
-          apply: (_, self, args): unknown => (onCaught(args[0], ...flags), apply(handler, self, args)),
+          apply: (_, self, args): unknown => (
+            onCaught(args[0], isCatchAll, mayExit),
+            apply(handler, self, args)
+          ),
         })
       : handler;
   Object.defineProperties(globalThis, {
     __detcdCaught: { value: onCaught },
+    __detcdLoop: { value: (loop: number, error?: unknown) => running?.errors.onLoop(loop, error) },
     __detcdHandler: { value: wrap },
   });
 }

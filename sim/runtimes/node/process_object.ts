@@ -92,6 +92,7 @@ function sendSignal(process: NodeProcess, pid: number, number: number): number {
   const { api, spec } = process;
   if (pid !== spec.pid || name === undefined || name === 'SIGSTOP' || spec.child?.thread !== undefined)
     return process.remote<TaskCalls>().call.signal(pid, number) ? 0 : -errnos.ESRCH;
+  if (name === 'SIGTERM' || name === 'SIGINT') process.errors.onOwnSignal();
   // A signal to the process itself takes effect before the call returns.
   if (name !== 'SIGKILL' && api.listenerCount(name) > 0) process.later(() => api.emit(name, name, number), 0);
   else handleSignal(process, number);

@@ -84,8 +84,9 @@ export class NodeRuntime implements Runtime {
       handled: (error, handling, isNew) => {
         const failure = describeError(task, error);
         if (isNew) this.supervision.countError(host, failure);
-        this.supervision.exits.onError(host, failure, handling);
+        if (!this.policy.mayFail) this.supervision.exits.onError(host, failure, handling);
       },
+      carriedOn: (isSameLoop) => this.supervision.exits.onCarriedOn(host, isSameLoop),
       unreachable: (name, port, machines, where) =>
         this.supervision.noteAttempt({ caller: host.machine.number, name, port, machines, where }),
       outlivedGrace: (handles) => logKill(host, handles),

@@ -59,6 +59,8 @@ export interface Supervisor {
   exit(code: number, thrown?: ThrownError, bySignal?: boolean): void;
   /** Called when the process has caught or logged an error. `isNew` is set when it first logs that error. */
   handled(error: ThrownError, handling: Handling, isNew: boolean): void;
+  /** Reports that other work has outlived the handled errors, or that a loop that one has ended runs again. */
+  carriedOn(isSameLoop: boolean): void;
   /**
    * Called when `host` did not resolve (`port` is then null), or when none of its `machines` accepted a
    * connection.
@@ -133,6 +135,7 @@ export function startBuiltIn(
     // Nothing needs reporting here: a built-in program connects only to its own peers, and has no SIGTERM
     // handler.
     handled: () => undefined,
+    carriedOn: () => undefined,
     unreachable: () => undefined,
     outlivedGrace: () => undefined,
   };

@@ -293,6 +293,8 @@ describe('a deliberate exit', { tags: 'slow' }, () => {
 describe('an exit with 0', { tags: 'slow' }, () => {
   it.each([
     `${loop('await load();')} main().catch(console.error);`,
+    `${loop('await load();')} main().catch(() => {});`,
+    `process.on('SIGTERM', () => setTimeout(process.exit, 50)); setInterval(() => load().catch(() => process.kill(process.pid)), 200);`,
     `async function main() { try { for (;; await sleep(200)) await load(); } catch (e) { console.log(e.message); } } main();`,
     `const server = listen(); ${loop('if (!(await load().catch(() => null))) return server.close();')} main();`,
   ])('ends a long-running process for good: %s', (app) => {
@@ -319,6 +321,78 @@ describe('an exit with 0', { tags: 'slow' }, () => {
     const warnings = step === 'null.x' ? [] : ['process/maybe-ended'];
     expect(runApp(job, killStore)).toEqual({ violations: [], warnings });
   });
+});
+
+describe('an error that ends an endless loop', { tags: 'slow' }, () => {
+  const buggy = loop('(await load().catch(() => null)).length;');
+
+  it.each([
+    'export async function run() { try { await main(); } catch (e) { console.error(e); } } run();',
+    'class App { async run() { try { await main(); } catch {} } } new App().run();',
+    'const done = main().catch(console.error);',
+    `main().catch(console.error).then(() => console.log('bye'));`,
+    'const stop = () => load().catch(() => {}).then(() => process.exit(1)); setImmediate(() => main().catch(stop));',
+    'main().finally(() => process.exit(1));',
+    'try { await main(); } finally { process.exit(0); }',
+    'await Promise.allSettled([main()]); process.exit(1);',
+    `try { await main(); } catch (e) { throw new Error('failed: ' + e.message); }`,
+    `main().catch(async () => { await sleep(50); console.log('closed'); });`,
+    'listen(); main().catch(console.error);',
+  ])('is named with `%s`', (start) => {
+    expect(runApp(`${buggy}\n${start}\n// ${'long '.repeat(2000)}`, killStore).violations).toMatchObject([
+      { ...crash, fields: { name: 'TypeError' } },
+    ]);
+  });
+
+  it.each([
+    'const again = () => sleep(4000).then(main).catch(again); listen(); main().catch(again);',
+    'for (;;) await main().catch(() => sleep(500));',
+  ])('is harmless if `%s` runs the loop again', (start) => {
+    expect(runApp(`${buggy}\n${start}`, killStore).violations).toEqual([]);
+  });
+});
+
+describe.each([
+  'function init() { try { JSON.parse(undefined); } catch (e) { console.warn(e.message); } } init();',
+  'async function init() { try { JSON.parse(await sleep(9)); } catch (e) { console.warn(e.message); } } init();',
+  'async function init() { JSON.parse(undefined); } init().catch(console.warn);',
+  'sleep(800).then(load).catch(console.warn);',
+])('the harmless error of `%s`', { tags: 'slow' }, (init) => {
+  it.each([
+    'await sleep(2000);',
+    'sleep(2000).then(() => process.exit(0));',
+    `setTimeout(() => console.log('done'), 2000);`,
+    `${loop('await load();')} main().catch(() => process.exit(1));`,
+  ])('is not blamed for the exit of `%s`', (rest) => {
+    expect(runApp(`${init}\n${rest}`, killStore).violations).toEqual([]);
+  });
+});
+
+it('passes the argument of a `catch` that is not that of a promise unchanged', () => {
+  const app = `class Missing extends Error {}
+    const router = { catch: (given) => given };
+    if (router.catch(work) !== work || [router][0].catch(Missing) !== Missing) process.exit(1);`;
+  expect(runApp(app, killStore).violations).toEqual([]);
+});
+
+it.each([
+  ['a subscriber', `setInterval(() => socket.write('news'), 100)`, [{ id: 'process/keeps-running' }]],
+  ['a job', `socket.write('head'), setTimeout(() => socket.write('body'), 800)`, []],
+])('checks %s that abandons a stalled response', { tags: 'slow' }, (_, respond, expected) => {
+  const { violations } = simulated(
+    {
+      'store.js': `require('net').createServer((socket) => { socket.on('error', () => {}); ${respond}; }).listen(80);`,
+      'app.js': `const socket = require('net').connect(80, 'store').resume().setTimeout(1000, () => socket.destroy());`,
+    },
+    {
+      durationMs: 3000,
+      *nemesis(each: Nemesis) {
+        yield* each.sleep(700);
+        each.partition(['app'], ['store']);
+      },
+    },
+  );
+  expect(violations).toMatchObject(expected);
 });
 
 it('counts the distinct errors that a program logs', () => {

@@ -4,11 +4,12 @@
  *
  *     catch (error) { ... }      catch (error) {REPORT(error); ... }
  *     promise.catch(handler)     promise.catch(WRAP(handler))
+ *     for (;;) await work();     try{ENTER();for (;;) await work();}catch(e){REPORT(e);throw e}
  *
  * The calls do nothing in another realm, to which a program may pass a function's text.
  */
 import { createRequire } from 'node:module';
-import type { Node } from '@babel/types';
+import type { CallExpression, MemberExpression, Node } from '@babel/types';
 import { cachedOnDisk, ownCodeHash } from '../disk_cache.ts';
 import { outsideProcesses } from '../isolation.ts';
 import { babelParser } from './babel_parser.ts';
@@ -16,13 +17,13 @@ import { babelParser } from './babel_parser.ts';
 /** A string to insert at an offset of a module's code. */
 export type Insertion = readonly [at: number, text: string];
 
-/** Minified code is left alone, because its source map relies on columns. */
+/** A minified line is left alone, because its source map relies on columns. */
 const lineLengthMax = 5000;
 
 /** Returns the insertions for a function body, in order. `isModule` marks the output of `EsmTransform`. */
 export function handlerReports(code: string, isModule: boolean): Insertion[] {
-  if (!/\bcatch\b|\.then\(/.test(code) || code.split('\n').some(({ length }) => length > lineLengthMax))
-    return [];
+  const keywords = /\b(?:catch|finally|while)\b|\.then\(|; ?;/;
+  if (!code.split('\n').some((line) => line.length <= lineLengthMax && keywords.test(line))) return [];
   return outsideProcesses(() =>
     cachedOnDisk(['handlers', ownCodeHash(), code], () => findInsertions(code, isModule)),
   );
@@ -42,6 +43,29 @@ function rejectionHandlerOf(node: Node): Node | undefined {
   return handler === node.arguments.at(-1) && handler?.type !== 'SpreadElement' ? handler : undefined;
 }
 
+/** Returns a node and its descendants in the same function. */
+const ownNodesOf = (node: Node): Node[] =>
+  'params' in node ? [] : [node, ...childrenOf(node).flatMap(ownNodesOf)];
+const lastNameOf = (node: Node): string => nameOf(node.type === 'MemberExpression' ? node.property : node);
+
+/** Whether this is a loop that awaits, and that only an error or a flag that is set elsewhere can end. */
+function isEndless(node: Node): boolean {
+  if (node.type !== 'WhileStatement' && node.type !== 'ForStatement') return false;
+  const inner = ownNodesOf(node);
+  const has = (types: RegExp): boolean => inner.some(({ type }) => types.test(type));
+  if (!has(/^Await/) || has(/^(?:Break|Return|Yield)/)) return false;
+  const { test } = node;
+  if (!test || test.type.endsWith('Literal')) return true;
+  const flag = lastNameOf(test.type === 'UnaryExpression' ? test.argument : test);
+  const uses = (name: string): number => inner.filter((each) => nameOf(each) === name).length;
+  return (
+    !['', 'length', 'size'].includes(flag) &&
+    ownNodesOf(test)
+      .map(nameOf)
+      .every((name) => name === '' || uses(name) === 1)
+  );
+}
+
 function findInsertions(code: string, isModule: boolean): Insertion[] {
   const nodes: Node[] = [];
   try {
@@ -56,15 +80,30 @@ function findInsertions(code: string, isModule: boolean): Insertion[] {
   const catchAlls = findCatchAlls(body, nodes);
   const mayExit = (node: Node): boolean =>
     ['exit', 'exitCode'].includes(nameOf(node)) || childrenOf(node).some(mayExit);
+  const lines = code.split('\n');
+  const labelled = new Set<Node>(
+    nodes.flatMap((each) => (each.type === 'LabeledStatement' ? each.body : [])),
+  );
   const insertions = nodes.flatMap((node): Insertion[] => {
+    if ((lines[(node.loc?.end.line ?? 0) - 1]?.length ?? 0) > lineLengthMax) return [];
+    if (isEndless(node) && !labelled.has(node))
+      return [
+        [node.start ?? 0, `try{globalThis.__detcdLoop?.(${node.start});`],
+        [node.end ?? 0, `}catch(e){globalThis.__detcdLoop?.(${node.start},e);throw e}`],
+      ];
+    if (node.type === 'TryStatement' && !node.handler && mayExit(node.finalizer as Node))
+      return [[node.block.end ?? 0, 'catch(e){globalThis.__detcdCaught?.(e,false,true);throw e}']];
     const handler = node.type === 'TryStatement' ? node.handler : rejectionHandlerOf(node);
     if (!handler) return [];
     const flags = [catchAlls.has(node), mayExit(handler)];
-    if (handler.type !== 'CatchClause')
+    if (handler.type !== 'CatchClause') {
+      // Only a variable can be evaluated twice.
+      const receiver = nameOf(((node as CallExpression).callee as MemberExpression).object);
       return [
         [handler.start ?? 0, `(globalThis.__detcdHandler??(f=>f))((`],
-        [handler.end ?? 0, `),${flags.join()})`],
+        [handler.end ?? 0, `),${flags.join()},${receiver})`],
       ];
+    }
     const start = handler.body.start ?? 0;
     const report = (name: string): string => `globalThis.__detcdCaught?.(${name},${flags.join()});`;
     const { param } = handler;
@@ -77,7 +116,8 @@ function findInsertions(code: string, isModule: boolean): Insertion[] {
       [block.end ?? 0, `catch(e){${report('e')}throw e}}`],
     ];
   });
-  return insertions.sort(([a], [b]) => a - b);
+  // One loop may end where the next starts.
+  return insertions.sort(([a, x], [b, y]) => a - b || Number(y.startsWith('}')) - Number(x.startsWith('}')));
 }
 
 /**
@@ -91,6 +131,10 @@ function findCatchAlls(body: Node, nodes: readonly Node[]): Set<Node> {
   for (const node of nodes) {
     uses.set(nameOf(node), (uses.get(nameOf(node)) ?? 0) + 1);
     if (node.type === 'FunctionDeclaration') declared.set(nameOf(node.id), node);
+    // The getter of an export is not a call.
+    if (node.type === 'ArrowFunctionExpression')
+      uses.set(nameOf(node.body), (uses.get(nameOf(node.body)) ?? 0) - 1);
+    if (node.type === 'ClassMethod') declared.set(nameOf(node.key), node);
     if (node.type === 'VariableDeclarator') declared.set(nameOf(node.id), node.init);
   }
   const visit = (node: Node, isLast: boolean, isTop: boolean): void => {
@@ -105,15 +149,16 @@ function findCatchAlls(body: Node, nodes: readonly Node[]): Set<Node> {
     } else if (node.type === 'TryStatement' && isLast) found.add(node);
     else if (node.type === 'CallExpression' && isTop) {
       const { callee } = node;
-      const main = uses.get(nameOf(callee)) === 2 ? declared.get(nameOf(callee)) : callee;
+      const main = uses.get(lastNameOf(callee)) === 2 ? (declared.get(lastNameOf(callee)) ?? callee) : callee;
       if (rejectionHandlerOf(node) !== undefined) found.add(node);
-      if (main && 'params' in main && 'body' in main) visit(main.body, true, false);
+      if (main && 'params' in main && 'body' in main)
+        visit(main.body, isLast || ('async' in main && main.async === true), false);
       // `then` continues after a handler, and `finally` does not.
       else if (callee.type === 'MemberExpression' && nameOf(callee.property) === 'finally')
         visit(callee.object, isLast, true);
     } else if (
       /^(?:Expression|If)Statement|^Unary/.test(node.type) ||
-      (node.type === 'AwaitExpression' && isLast)
+      (/^(?:Await|VariableDecl)/.test(node.type) && isLast)
     )
       for (const child of childrenOf(node)) visit(child, isLast, isTop);
   };
