@@ -298,7 +298,7 @@ export class Exits {
       const hasLaterFault = code !== 0 && faults.some(({ fault }) => fault.atNs > atNs);
       const hasLaterError = errors.some((each) => each !== undefined && each.atNs > atNs && rankOf(each) > 1);
       if (isOutlived && !mayExit && (code === 0 || hasLaterFault || hasLaterError)) return false;
-      if (isCatchAll && origin === 'bug') return !(hasLaterFault && hasLaterError);
+      if (isCatchAll && origin === 'bug') return !(hasLaterFault && (hasLaterError || io.calledNs > atNs));
       if (hasLaterFault) return false;
       if (mayExit) return io.connectedNs <= atNs;
       return io.calledNs <= atNs && (isCatchAll || (cause >= 0 && cause === machine.cause));

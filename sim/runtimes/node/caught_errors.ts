@@ -17,6 +17,17 @@ import type { Escape, SystemCalls, ThrownError } from './system_calls.ts';
 
 type Sighting = Handling & { readonly escape?: Escape };
 
+/** The observations since an error ended a task. */
+interface Aftermath {
+  /** The promises that were created since. */
+  readonly promises: WeakSet<object>;
+  /** Whether virtual time has passed. */
+  isLater?: boolean;
+  otherTask?: 'resumed' | 'ended';
+  /** Whether other work counts as the program's. A library's tasks also end, silently, when it is closed. */
+  isOwnWork: boolean;
+}
+
 const causesMax = 8;
 const recentMax = 16;
 
@@ -29,9 +40,8 @@ export class CaughtErrors {
   readonly mainPromises = new WeakSet<object>();
   /** The endless loops that an error has ended, by their offset, until they are entered again. */
   private readonly endedLoops = new Map<number, unknown>();
-  /** The promises since the last error that ended a task, until the process has carried on. */
-  private aftermath:
-    { readonly promises: WeakSet<object>; isLater: boolean; hasOtherTask: boolean } | undefined;
+  /** Set until the process has carried on. */
+  private aftermath: Aftermath | undefined;
   /** Whether the current turn has settled a promise. */
   private hasSettled = false;
   private removeHooks: (() => void) | undefined;
@@ -54,17 +64,21 @@ export class CaughtErrors {
     if (this.aftermath) this.aftermath.isLater = true;
   }
 
-  onTurn(): void {
+  onTurn(isLoading = false): void {
     this.hasSettled = false;
     if (this.aftermath === undefined) return;
+    this.aftermath.isOwnWork ||= isLoading;
     this.removeHooks ??= promiseHooks.createHook({
       init: (promise) => void this.aftermath?.promises.add(promise),
       settled: (promise) => {
         const [{ aftermath }, isMain] = [this, this.mainPromises.has(promise)];
         if (aftermath?.isLater !== true) return;
-        aftermath.hasOtherTask ||= !this.hasSettled && (isMain || !aftermath.promises.has(promise));
+        if (!this.hasSettled && (isMain || !aftermath.promises.has(promise)))
+          aftermath.otherTask ??= 'resumed';
         this.hasSettled = true;
-        if (isMain) this.onTaskEnded();
+        if (!isMain || aftermath.otherTask === undefined) return;
+        aftermath.otherTask = 'ended';
+        if (aftermath.isOwnWork) this.carryOn();
       },
     }) as () => void;
   }
@@ -75,9 +89,9 @@ export class CaughtErrors {
     this.removeHooks = undefined;
   }
 
-  /** Notes that a task of the top level has ended, or that some task exits. */
-  onTaskEnded(): void {
-    if (this.aftermath?.hasOtherTask === true) this.carryOn();
+  /** Notes that the process exits before it has run out of work. */
+  onExit(): void {
+    if (this.aftermath?.otherTask !== undefined) this.carryOn();
   }
 
   /** Notes that the process starts its own shutdown, which follows from an error that it has just seen. */
@@ -108,15 +122,20 @@ export class CaughtErrors {
     if (recent.size > recentMax) recent.delete(recent.keys().next().value as Error);
     const endsTask = sighting.isCatchAll === true || sighting.endsLoop === true;
     if (endsTask) {
-      this.aftermath = { promises: new WeakSet(), isLater: false, hasOtherTask: false };
+      // A bug fails the run, so any other work clears it.
+      quietly(() => (this.aftermath = { promises: new WeakSet(), isOwnWork: isBug(error) }));
       this.onTurn();
     }
     if (endsTask || sighting.mayExit === true) quietly(() => this.send(error));
   }
 
   onOutput(level: LogLevel, output: string): void {
-    // Work that is written with callbacks settles no promise.
-    if (this.aftermath?.isLater === true && !this.hasSettled && level === 'info') this.carryOn();
+    const { aftermath } = this;
+    if (aftermath?.isLater === true && level === 'info') {
+      aftermath.isOwnWork = true;
+      // Work that is written with callbacks settles no promise.
+      if (!this.hasSettled || aftermath.otherTask === 'ended') this.carryOn();
+    }
     if (this.recent.size === 0) return;
     const isQuoted = ({ message, code }: NodeJS.ErrnoException): boolean => {
       const [line = ''] = textOf(message).split('\n', 1);

@@ -333,7 +333,7 @@ export class NodeProcess {
 
   exit(code: number, thrown?: Error, escape: Escape = 'throw'): void {
     if (this.isOver) return;
-    if (!this.hasRunOutOfWork) this.errors.onTaskEnded();
+    if (!this.hasRunOutOfWork) this.errors.onExit();
     this.api.exitCode = code;
     if (this.api._exiting !== true) {
       this.api._exiting = true;

@@ -389,6 +389,7 @@ it.each([
       *nemesis(each: Nemesis) {
         yield* each.sleep(700);
         each.partition(['app'], ['store']);
+        yield* each.sleep(2000);
       },
     },
   );
