@@ -7,7 +7,7 @@
  * the cleanup if the first promise that it settles was created after the error.
  */
 import { inspect, types } from 'node:util';
-import { promiseHooks } from 'node:v8';
+import type { PromiseHooks } from 'node:v8';
 import type { LogLevel } from '../../../core/ports.ts';
 import { assertionOf, isBug } from '../../run/machines/thrown.ts';
 import { framesOf } from '../../run/world/location.ts';
@@ -68,6 +68,8 @@ export class CaughtErrors {
     this.hasSettled = false;
     if (this.aftermath === undefined) return;
     this.aftermath.isOwnWork ||= isLoading;
+    // An import of node:v8 would load Node's sockets before their timers are simulated.
+    const promiseHooks = requireInternal('internal/promise_hooks') as PromiseHooks;
     this.removeHooks ??= promiseHooks.createHook({
       init: (promise) => void this.aftermath?.promises.add(promise),
       settled: (promise) => {
