@@ -122,7 +122,10 @@ export class Exits {
     this.handled.set(host, errors);
   }
 
-  /** Records that a process has carried on after its errors, with other work or with the loop that one had ended. */
+  /**
+   * Records that a process has carried on after its errors, with other work or with the loop that one had
+   * ended.
+   */
   onCarriedOn(host: ProcessHost, isSameLoop: boolean): void {
     const errors = this.handled.get(host) ?? [];
     for (const [rank, error] of errors.entries())

@@ -79,8 +79,8 @@ export interface TcpOwner {
   /** Is called when a connection fails, or when the process reads the end of one whose peer has died. */
   onBroken?(local: SocketAddress, remote: SocketAddress): void;
   /**
-   * Is called when the process closes a connection that has stalled in the middle of a response. `parts` counts
-   * the times at which the peer has written since the request.
+   * Is called when the process closes a connection that has stalled in the middle of a response. `parts`
+   * counts the times at which the peer has written since the request.
    */
   onAbandoned?(local: SocketAddress, remote: SocketAddress, parts: number): void;
   readonly hasEnded?: boolean;

@@ -3,7 +3,10 @@ import type { SocketAddress } from '../../world/ports.ts';
 
 /** The latest call to a machine. */
 interface Call {
-  /** A call stays `open` until its response begins, and so for good if it is refused or times out. It is `disconnected` if its connection has broken after the response. */
+  /**
+   * A call stays `open` until its response begins, and so for good if it is refused or times out. It is
+   * `disconnected` if its connection has broken after the response.
+   */
   status: 'open' | 'answered' | 'disconnected' | 'failed';
   /** The number of reads since the request. */
   reads: number;
@@ -27,7 +30,10 @@ export class StartIo {
   /** When it last sent a request, and when it last opened or accepted a connection. */
   calledNs = -1;
   connectedNs = -1;
-  /** Its current input: a file that it found on its disk, the end of a subscription or of a connection, or another. */
+  /**
+   * Its current input: a file that it found on its disk, the end of a subscription or of a connection, or
+   * another.
+   */
   input: 'storedState' | 'lostStream' | 'lostConnection' | 'other' = 'other';
   private readonly clock: { readonly nowNs: number };
   /** The connections that it has opened, by local port, with the time of the last write. */

@@ -59,7 +59,9 @@ export interface Supervisor {
   exit(code: number, thrown?: ThrownError, bySignal?: boolean): void;
   /** Called when the process has caught or logged an error. `isNew` is set when it first logs that error. */
   handled(error: ThrownError, handling: Handling, isNew: boolean): void;
-  /** Reports that other work has outlived the handled errors, or that a loop that one has ended runs again. */
+  /**
+   * Reports that other work has outlived the handled errors, or that a loop that one has ended runs again.
+   */
   carriedOn(isSameLoop: boolean): void;
   /**
    * Called when `host` did not resolve (`port` is then null), or when none of its `machines` accepted a

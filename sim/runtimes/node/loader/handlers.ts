@@ -152,7 +152,7 @@ function findCatchAlls(body: Node, nodes: readonly Node[]): Set<Node> {
       const main = uses.get(lastNameOf(callee)) === 2 ? (declared.get(lastNameOf(callee)) ?? callee) : callee;
       if (rejectionHandlerOf(node) !== undefined) found.add(node);
       if (main && 'params' in main && 'body' in main)
-        visit(main.body, isLast || ('async' in main && main.async === true), false);
+        visit(main.body, isLast || ('async' in main && main.async), false);
       // `then` continues after a handler, and `finally` does not.
       else if (callee.type === 'MemberExpression' && nameOf(callee.property) === 'finally')
         visit(callee.object, isLast, true);
