@@ -253,7 +253,7 @@ export class ServedAgain {
     const { nowNs: fromNs } = world.scheduler;
     const dueCount = this.servedCount + missedTurnsMax * this.spacingOf(attempts);
     const failures: Attempt[] = [];
-    // A 404 for one key says little about the keys that used to succeed. Generated requests may never succeed.
+    // A 404 for one key says little about the others. But generated requests may never succeed again.
     const hasSucceeded =
       examples.length === 0 && attempts.some(({ disposition }) => disposition === 'succeeded');
     let [seen, isDone, streak] = [attempts.length, false, [] as Attempt[]];
