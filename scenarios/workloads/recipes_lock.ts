@@ -71,7 +71,9 @@ function* lockClient(client: WorkloadClient, parts: typeof lockParts): Script {
       if (owned.status === 'timeout') continue;
       if (owned.status !== 'ok') break;
       yield* useLock(client, session, owned.value, requestedNs, parts);
-      if (!(yield* session.isAlive())) break;
+      const released = yield* new Mutex(session, lockName).unlock(owned.value, 3000);
+      // After a failed release, this session would find its old key, which that request may yet delete.
+      if (released.status !== 'ok' || !(yield* session.isAlive())) break;
     }
     yield* session.close(3000);
   }
@@ -100,7 +102,6 @@ function* useLock(
     if (written.status === 'ok') log(client, 'lock-used', { token, ...written.value });
   }
   log(client, 'lock-releasing', { token });
-  yield* new Mutex(session, lockName).unlock(ownership, 3000);
 }
 
 function holdsOf(observed: WorkloadRecord): (Hold & { readonly sureUntilNs: number })[] {

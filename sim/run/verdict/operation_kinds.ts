@@ -204,7 +204,9 @@ function routeOf(input: unknown): string | null {
   // An async workload may describe a request as `GET /orders` or `{ path: '/orders' }`.
   const { url, path: given = url ?? input } = Object(input) as Record<string, unknown>;
   const found = typeof given === 'string' && /^(?:[A-Z]+ )?(?:\w+:\/\/[^/?#]*|(?=\/))([^?#\s]*)/.exec(given);
-  if (!found) return null;
+  // Next to a name such as `op: 'set'`, a path is a key.
+  if (!found || kindFields.some((field) => field !== 'method' && url === undefined && field in Object(input)))
+    return null;
   const path = found[1] || '/';
   return path.replaceAll(/[^/]+/g, (segment) =>
     /\d/.test(segment) && !/^v\d+$/.test(segment) ? '*' : segment,

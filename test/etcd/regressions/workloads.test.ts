@@ -4,6 +4,7 @@ import { errors } from '../../../core/api/errors.ts';
 import type { ClientRequest } from '../../../core/api/rpcs.ts';
 import { nodeId } from '../../../core/base/ids.ts';
 import type { EtcdClient } from '../../../core/client/api.ts';
+import { Mutex } from '../../../core/client/recipes/lock.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { discoveryWorkload, recipeDiscovery } from '../../../scenarios/etcd/recipe_discovery.ts';
 import { returningMachines } from '../../../scenarios/etcd/returning_machines.ts';
@@ -18,6 +19,7 @@ import {
   leaseHolders,
   leaseWindDownMs,
 } from '../../../scenarios/workloads/lease_holders.ts';
+import { checkLockRecipe, lockWorkload } from '../../../scenarios/workloads/recipes_lock.ts';
 import type { WorkloadClient } from '../../../sim/services/etcd/workload/scenario.ts';
 import { ScriptRunner, wakeDelayNs } from '../../../sim/world/script.ts';
 import { text } from '../../server/requests.ts';
@@ -60,6 +62,21 @@ function changedKey(request: ClientRequest, kind: 'grant' | 'revoke'): string | 
 }
 
 testRegressions([
+  {
+    condition: 'the release of a lock times out while its session stays alive',
+    scenario: { check: checkLockRecipe },
+    reach(run) {
+      run.electFirst();
+      // oxlint-disable-next-line require-yield
+      const unlock = vi.spyOn(Mutex.prototype, 'unlock').mockImplementation(function* () {
+        return { status: 'timeout' };
+      });
+      run.start(lockWorkload());
+      run.until(() => unlock.mock.calls.length >= 8);
+      unlock.mockRestore();
+      return true;
+    },
+  },
   {
     condition: 'the response to enabling auth is lost',
     etcd: { members: 1 },
