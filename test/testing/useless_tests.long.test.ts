@@ -168,11 +168,11 @@ it.each([`'[billing] charged', { invoice: 1 }`, String.raw`'\x1b[32minfo\x1b[39m
   },
 );
 
-it('a useful test passes with one line, although a key is never found', async () => {
+it('a useful test passes without a warning, although a key is never found', async () => {
   const store = serve(`response.statusCode = request.url === '/kv/absent' ? 404 : 200; response.end()`);
   const fields = requests(['GET', 'http://api/kv/a'], ['GET', 'http://api/kv/absent']);
   expect(await outcomeOf({ api: store }, fields)).toMatch(
-    /^PASSED {2}it works: 3 seeds, \d+ operations, no faults\n$/,
+    /^PASSED {2}it works: 3 seeds, \d+ operations, no faults\n {2}operations: \d+ of \d+ served, no outage\n$/,
   );
 });
 
