@@ -45,7 +45,7 @@ export function reportAssertion(
   const fields = { machine: world.nameOf(lane), text: first.replace(/:$/, '') };
   world.report(
     assertionsHold,
-    msg('workload/assertion', 'an assertion of {machine} failed: {text}', fields),
+    msg('workload/assertion-failed', 'an assertion of {machine} failed: {text}', fields),
     {
       ...locate(stack),
       details: (diff.length > diffLinesMax ? [...diff.slice(0, diffLinesMax), '...'] : diff).map(verbatim),

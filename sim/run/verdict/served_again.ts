@@ -230,7 +230,7 @@ export class ServedAgain {
       const byServer = groupBy(early, ({ server }) => server || null);
       const spans = [...byServer.values()].map((own) => own.filter(wasServed));
       // There was a time at which the latest operation of every machine had been served.
-      const allServedNs = Math.max(...spans.map(([first]) => first?.endNs ?? Infinity));
+      const allServedNs = Math.max(...spans.map(([earliest]) => earliest?.endNs ?? Infinity));
       const areReplicas =
         byServer.size > 1 &&
         [...byServer.values()].every((own) => !hasFailed(own.findLast(({ endNs }) => endNs <= allServedNs)));
