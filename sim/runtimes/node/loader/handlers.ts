@@ -144,7 +144,7 @@ function findCatchAlls(body: Node, nodes: readonly Node[]): Set<Node> {
           ? each.declarations.some(({ init }) => init)
           : !/^Empty|Declaration$/.test(each.type),
       );
-      // What follows a loop only tidies up.
+      // The statements after a loop only clean up.
       for (const each of steps) visit(each, isLast && each === steps.at(-1) && !steps.some(isLoop), isTop);
     } else if (node.type === 'TryStatement' && isLast) found.add(node);
     else if (node.type === 'CallExpression' && isTop) {
