@@ -3,7 +3,7 @@
  * print the verdict, and write the files.
  */
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
-import { etcdHistoryOf } from '../../sim/services/etcd/clients/call_history.ts';
+import { wholeHistoryOf } from '../../sim/services/etcd/cluster/history_checks.ts';
 import { withVacuityCheck } from '../../sim/run/verdict/verdict.ts';
 import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
@@ -162,7 +162,5 @@ export function writeHistory(path: string, request: RunRequest): void {
   }
   run.finish();
   run.dispose();
-  const { fastestPpm: fastPpm, slowestPpm: slowPpm } = run.injector.clocks;
-  const history = { ...etcdHistoryOf(cluster.history), clocks: { fastPpm, slowPpm } };
-  writeOutput('--history', path, writeJsonLines(history));
+  writeOutput('--history', path, writeJsonLines(wholeHistoryOf(cluster)));
 }

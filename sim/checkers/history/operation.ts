@@ -135,7 +135,7 @@ export function timelineOf<Input, Output>(
 }
 
 /** Collects call and return times in typed arrays, one row per operation. */
-export class Times {
+class Times {
   private readonly callNs: Float64Array;
   private readonly callSequence: Float64Array;
   private readonly returnNs: Float64Array;

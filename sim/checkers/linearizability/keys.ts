@@ -12,12 +12,7 @@
  */
 import { timelineOf } from '../history/operation.ts';
 import type { Expected, KvInput, KvOperation, KvOutput } from '../history/registers.ts';
-import {
-  type CheckOptions,
-  checkAgainstModel,
-  linearizabilityGuarantee,
-  type LinearizabilityReport,
-} from './check.ts';
+import { type CheckOptions, checkAgainstModel, type LinearizabilityReport } from './check.ts';
 import { compareReturns, type HeadlineContext, precedes, OperationFormatter } from './explanation.ts';
 import {
   fullModel,
@@ -29,10 +24,9 @@ import {
   type Possible,
   type SearchResult,
 } from './model.ts';
-import { Condition, noValue, type Register, RegisterTable } from './register.ts';
+import { buildRegister, Condition, noValue, type Register } from './register.ts';
 import { checkRegister } from './register_search.ts';
 import { type HistoryCheck, type TimeText, virtualTime } from './report.ts';
-import { checkUniqueWrites } from './unique_writes.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
 import type { Violation } from '../../trace/violation.ts';
 import { counted, indented, withSuffix } from '../history/messages.ts';
@@ -47,17 +41,12 @@ export function checkLinearizability(
   history: readonly KvOperation[],
   options: KeyOptions,
 ): LinearizabilityReport {
-  const byCalls = checkInCallOrder(history, options);
-  const result =
-    byCalls ??
-    checkWithoutSearch(history, options) ??
-    checkAgainstModel(history, kvModelFor(history), options, (key) => ({
-      refused: history.filter(({ outcome, input }) => outcome.status === 'fail' && input.key === key),
-      headline: kvHeadline,
-      couldExplain,
-    }));
-  // If the call-order pass succeeded, it already established that no response has a revision.
-  const revisions = checkRevisions(byCalls === null && history.some(namesRevision) ? history : [], options);
+  const result = checkAgainstModel(history, kvModelFor(history), options, (key) => ({
+    refused: history.filter(({ outcome, input }) => outcome.status === 'fail' && input.key === key),
+    headline: kvHeadline,
+    couldExplain,
+  }));
+  const revisions = checkRevisions(history.some(namesRevision) ? history : [], options);
   const verdict = revisions.violations.length > 0 ? 'violation' : result.verdict;
   const revisionCheck: HistoryCheck = {
     ...revisionGuarantee,
@@ -75,191 +64,11 @@ export function checkLinearizability(
 }
 
 /**
- * Fast path for histories in which each value is written once. Returns null if a search or an explanation is
- * needed.
- */
-function checkWithoutSearch(
-  history: readonly KvOperation[],
-  options: CheckOptions,
-): LinearizabilityReport | null {
-  const registers = beginsWithRepeats(history) ? null : registersOf(history);
-  if (registers === null) return null;
-  let count = 0;
-  const linearizations = [];
-  for (const [key, register] of registers) {
-    const { operations, ids } = register;
-    const result = checkUniqueWrites(register);
-    if (result?.verdict !== 'linearizable') return null;
-    linearizations.push({ key, operations: result.order.map((at) => ids[at] as number) });
-    count += operations.count;
-  }
-  return passed(linearizations, count, options);
-}
-
-/** How many leading operations to sample for repeated values. */
-const sampled = 256;
-
-/** A cheap test that avoids building columns for a history that the fast path would reject. */
-function beginsWithRepeats(history: readonly KvOperation[]): boolean {
-  const puts = history
-    .slice(0, sampled)
-    .flatMap(({ input, outcome }) =>
-      input.kind === 'put' && outcome.status === 'ok' ? [JSON.stringify([input.key, input.value])] : [],
-    );
-  return new Set(puts).size < puts.length;
-}
-
-function passed(
-  linearizations: LinearizabilityReport['linearizations'],
-  count: number,
-  { guarantee = linearizabilityGuarantee }: CheckOptions,
-): LinearizabilityReport {
-  const detail = msg('history/operations-on-keys', '{operations} on {keys}', {
-    operations: counted(count, 'operation'),
-    keys: counted(linearizations.length, 'key'),
-  });
-  const checks = [{ ...guarantee, status: 'passed', detail } as const];
-  return { verdict: 'linearizable', checks, violations: [], linearizations, explanations: [] };
-}
-
-// --- few clients on many keys
-
-/**
- * Fast path for histories in which operations on a key rarely overlap, so that call order is almost a
- * linearization. It makes one cache-friendly pass. Returns null on a write with an unknown outcome, a
- * revision to check, heavy overlap or a violation.
- */
-export function checkInCallOrder(
-  history: readonly KvOperation[],
-  options: CheckOptions,
-): LinearizabilityReport | null {
-  const orders = new Map<string, CallOrder>();
-  const ids = new Float64Array(history.length);
-  let count = 0;
-  for (let at = 0; at < history.length; at++) {
-    const operation = history[at] as KvOperation;
-    const { input, outcome } = operation;
-    if (at > 0 && isCalledBefore(operation, history[at - 1] as KvOperation)) return null;
-    if (outcome.status === 'fail' || (outcome.status === 'unknown' && input.kind === 'get')) continue;
-    if (outcome.status === 'unknown' || namesRevision(operation) || comparesModRevision(operation))
-      return null;
-    let order = orders.get(input.key);
-    if (order === undefined) orders.set(input.key, (order = new CallOrder(history)));
-    if (!order.add(at)) return null;
-    ids[at] = operation.id;
-    count++;
-  }
-  const linearizations = [];
-  for (const [key, order] of orders) {
-    if (!order.advance(true)) return null;
-    linearizations.push({ key, operations: order.placed.map((at) => ids[at] as number) });
-  }
-  return passed(linearizations, count, options);
-}
-
-function isCalledBefore(a: KvOperation, b: KvOperation): boolean {
-  return (a.callNs - b.callNs || a.callSequence - b.callSequence) < 0;
-}
-
-/**
- * The backtracking budget for one key in `CallOrder`: an initial number of steps, plus some more for each
- * operation.
- */
-const detours = { first: 256, perOperation: 4 } as const;
-
-/**
- * The linearization of one key so far. Each operation is appended if it fits. Otherwise it waits for the
- * operations that overlap it. If none of those helps, the search backtracks by removing the last placed
- * operation:
- *
- *     a   put 1 |------|                       c does not fit after a b: remove b
- *     b     put 2 |--|                         c cannot precede b, which had returned: remove a
- *     c                    get = 1 |--|        b a c
- */
-class CallOrder {
-  /** The operations linearized so far, in order, as indexes into the history. */
-  readonly placed: number[] = [];
-  /** Unplaced operations in call order. The first `tried` have already failed as the next operation. */
-  private readonly waiting: number[] = [];
-  private tried = 0;
-  private value: string | null = null;
-  private stepsLeft: number = detours.first;
-  private readonly history: readonly KvOperation[];
-
-  constructor(history: readonly KvOperation[]) {
-    this.history = history;
-  }
-
-  /** Adds the next operation in call order. Returns false to give up. */
-  add(at: number): boolean {
-    this.stepsLeft += detours.perOperation;
-    if (this.waiting.length === 0 && this.place(at)) return true;
-    this.waiting.push(at);
-    return this.advance(false);
-  }
-
-  /**
-   * Places waiting operations until none is left or a future call might come next. Returns false to give up.
-   */
-  advance(isEnd: boolean): boolean {
-    const { waiting } = this;
-    while (waiting.length > 0) {
-      const next = waiting[this.tried];
-      if (next === undefined && !isEnd) return true;
-      if ((this.stepsLeft -= 1 + this.tried) < 0) return false;
-      if (next === undefined || !this.mayBeNext(next)) {
-        if (!this.takeBack()) return false;
-      } else if (this.place(next)) {
-        waiting.splice(this.tried, 1);
-        this.tried = 0;
-      } else this.tried++;
-    }
-    return true;
-  }
-
-  /** Whether no operation that `at` would overtake had returned before `at` was called. */
-  private mayBeNext(at: number): boolean {
-    const { history, waiting, tried } = this;
-    for (let i = 0; i < tried; i++)
-      if (precedes(history[waiting[i] as number] as KvOperation, history[at] as KvOperation)) return false;
-    return true;
-  }
-
-  private place(at: number): boolean {
-    const operation = this.history[at] as KvOperation;
-    const seen = found(operation);
-    if (seen !== null && seen.equal !== (seen.value === this.value)) return false;
-    const set = valueSet(operation);
-    if (set !== undefined) this.value = set;
-    this.placed.push(at);
-    return true;
-  }
-
-  private takeBack(): boolean {
-    const { history, placed, waiting } = this;
-    const last = placed.pop();
-    if (last === undefined) return false;
-    const place = waiting.findLastIndex((at) => at < last) + 1;
-    waiting.splice(place, 0, last);
-    this.tried = place + 1;
-    let value: string | null | undefined;
-    for (let i = placed.length - 1; i >= 0 && value === undefined; i--, this.stepsLeft--)
-      value = valueAfter(history[placed[i] as number] as KvOperation);
-    this.value = value ?? null;
-    return true;
-  }
-}
-
-// --- the general case
-
-/**
  * Checks one key with the faster register checker. Returns null if an operation compares mod revisions,
  * because the key is then not a plain register.
  */
-const fastCheckKey: PartitionChecker<KvInput, KvOutput, SearchResult | null> = (operations, budget) => {
-  const [register] = registersOf(operations)?.values() ?? [];
-  return register === undefined ? null : checkRegister(register, budget);
-};
+const fastCheckKey: PartitionChecker<KvInput, KvOutput, SearchResult | null> = (operations, budget) =>
+  operations.some(comparesModRevision) ? null : checkRegister(registerOf(operations), budget);
 
 /**
  * The state of one key. `modRevision` is 0 for an absent key, and `unknownRevision` after a write without a
@@ -400,46 +209,29 @@ function describeKvOutput(output: KvOutput): string {
   }
 }
 
-/**
- * Builds a register per key, omitting failed operations and reads without a response. Returns null if any
- * operation compares a mod revision.
- */
-export function registersOf(history: readonly KvOperation[]): Map<string, Register> | null {
-  const table = new RegisterTable(history.length, null);
-  const numbers = new Map<string, number>();
-  for (const operation of history) {
-    const { input, outcome } = operation;
-    if (outcome.status === 'fail' || (outcome.status === 'unknown' && input.kind === 'get')) continue;
-    if (comparesModRevision(operation)) return null;
-    const { key } = input;
-    let number = numbers.get(key);
-    if (number === undefined) numbers.set(key, (number = table.register()));
-    addOperation(table, number, operation);
-  }
-  const registers = table.finish();
-  return new Map([...numbers].map(([key, number]) => [key, registers[number] as Register]));
-}
-
 const absentNumber = 0;
 
-function addOperation(table: RegisterTable, key: number, operation: KvOperation): void {
-  const { input, outcome } = operation;
-  const output = outcome.status === 'ok' ? outcome.output : undefined;
-  if (input.kind === 'get') {
-    if (output?.kind !== 'get') table.add(key, operation, Condition.any, absentNumber, noValue);
-    else table.add(key, operation, Condition.equal, table.valueNumber(key, output.value), noValue);
-  } else if (input.kind === 'put') {
-    table.add(key, operation, Condition.any, 0, table.valueNumber(key, input.value));
-  } else if (input.kind === 'delete') {
-    if (output?.kind !== 'delete') table.add(key, operation, Condition.any, 0, absentNumber);
-    else if (output.deleted > 0) table.add(key, operation, Condition.notEqual, absentNumber, absentNumber);
-    else table.add(key, operation, Condition.equal, absentNumber, noValue);
-  } else {
-    const expected = table.valueNumber(key, valueExpected(input.expected) ?? null);
-    if (output?.kind === 'compareAndSwap' && !output.succeeded)
-      table.add(key, operation, Condition.notEqual, expected, noValue);
-    else table.add(key, operation, Condition.equal, expected, table.valueNumber(key, input.value));
-  }
+/** Builds the register of one key. None of its operations may have failed, or compare a mod revision. */
+export function registerOf(operations: readonly KvOperation[]): Register {
+  return buildRegister(operations, null, (input, output, numberOf) => {
+    switch (input.kind) {
+      case 'get':
+        return output?.kind === 'get'
+          ? [Condition.equal, numberOf(output.value), noValue]
+          : [Condition.any, 0, noValue];
+      case 'put':
+        return [Condition.any, 0, numberOf(input.value)];
+      case 'delete':
+        if (output?.kind !== 'delete') return [Condition.any, 0, absentNumber];
+        return [output.deleted > 0 ? Condition.notEqual : Condition.equal, absentNumber, absentNumber];
+      case 'compareAndSwap': {
+        const expected = numberOf(valueExpected(input.expected) ?? null);
+        return output?.kind === 'compareAndSwap' && !output.succeeded
+          ? [Condition.notEqual, expected, noValue]
+          : [Condition.equal, expected, numberOf(input.value)];
+      }
+    }
+  });
 }
 
 type Context = HeadlineContext<Possible<KeyState>, KvInput, KvOutput>;

@@ -6,7 +6,8 @@
  * verifies that order independently, so that a bug in the search cannot produce a false pass.
  */
 import { assert } from '../../../core/base/assert.ts';
-import { type Operation, type Timeline, Times } from '../history/operation.ts';
+import { type Operation, type Timeline, timelineOf } from '../history/operation.ts';
+import { isOpen } from './model.ts';
 
 /**
  * Operations on one register (a cell that holds one value) in columns of numbers. Values are numbered: 0 is
@@ -40,141 +41,42 @@ export const noValue = -1;
 export interface Register {
   readonly operations: RegisterOperations;
   readonly timeline: Timeline;
-  /** The operation ids. */
-  readonly ids: Float64Array;
 }
 
-/** Interns a register's values as numbers. Caches the last value, which most operations repeat. */
-interface Values {
-  readonly numbers: Map<string | null, number>;
-  last: string | null;
-  lastNumber: number;
-}
+/** A row of the table at `RegisterOperations`. */
+type RegisterStep = readonly [condition: ConditionKind, conditionValue: number, set: number];
 
-/**
- * Builds the columns of several registers in one pass. A history usually exceeds the CPU cache, so one pass
- * per register would take longer than the check itself.
- */
-export class RegisterTable {
-  private readonly initial: string | null;
-  private readonly owner: Int32Array;
-  private readonly condition: Uint8Array;
-  private readonly conditionValue: Int32Array;
-  private readonly set: Int32Array;
-  private readonly open: Uint8Array;
-  private readonly ids: Float64Array;
-  private readonly times: Times;
-  /** Indexed by register. */
-  private readonly values: Values[] = [];
-  private readonly counts: number[] = [];
-  private count = 0;
-
-  constructor(capacity: number, initial: string | null) {
-    this.initial = initial;
-    this.owner = new Int32Array(capacity);
-    this.condition = new Uint8Array(capacity);
-    this.conditionValue = new Int32Array(capacity);
-    this.set = new Int32Array(capacity);
-    this.open = new Uint8Array(capacity);
-    this.ids = new Float64Array(capacity);
-    this.times = new Times(capacity);
-  }
-
-  /** Adds a register and returns its number. */
-  register(): number {
-    this.counts.push(0);
-    const { initial } = this;
-    return this.values.push({ numbers: new Map([[initial, 0]]), last: initial, lastNumber: 0 }) - 1;
-  }
-
-  valueNumber(register: number, value: string | null): number {
-    const values = this.values[register] as Values;
-    if (value === values.last) return values.lastNumber;
-    const { numbers } = values;
-    let number = numbers.get(value);
-    if (number === undefined) numbers.set(value, (number = numbers.size));
-    values.last = value;
-    return (values.lastNumber = number);
-  }
-
-  add(
-    register: number,
-    operation: Operation<unknown, unknown>,
-    condition: ConditionKind,
-    conditionValue: number,
-    set: number,
-  ): void {
-    const at = this.count++;
-    const isOpen = operation.outcome.status !== 'ok';
-    this.owner[at] = register;
-    this.counts[register] = (this.counts[register] as number) + 1;
-    this.condition[at] = condition;
-    this.conditionValue[at] = conditionValue;
-    // An operation that sets the value it requires changes nothing, so treat it as a read.
-    this.set[at] = condition === Condition.equal && set === conditionValue ? noValue : set;
-    this.open[at] = isOpen ? 1 : 0;
-    this.ids[at] = operation.id;
-    this.times.add(operation, isOpen);
-  }
-
-  finish(): Register[] {
-    const { owner, condition, conditionValue, set, open, count } = this;
-    const registers = this.values.map(({ numbers }, at) =>
-      emptyRegister(this.counts[at] as number, numbers.size),
+/** Builds a register's columns. `stepOf` translates an operation, and numbers its values with `numberOf`. */
+export function buildRegister<Input, Output>(
+  history: readonly Operation<Input, Output>[],
+  initial: string | null,
+  stepOf: (
+    input: Input,
+    output: Output | undefined,
+    numberOf: (value: string | null) => number,
+  ) => RegisterStep,
+): Register {
+  const count = history.length;
+  const numbers = new Map([[initial, 0]]);
+  const numberOf = (value: string | null): number =>
+    numbers.get(value) ?? numbers.set(value, numbers.size).size - 1;
+  const [condition, open] = [new Uint8Array(count), new Uint8Array(count)];
+  const [conditionValue, set] = [new Int32Array(count), new Int32Array(count)];
+  history.forEach(({ input, outcome }, at) => {
+    const [kind, required, written] = stepOf(
+      input,
+      outcome.status === 'ok' ? outcome.output : undefined,
+      numberOf,
     );
-    const [filled, ranks] = [new Int32Array(registers.length), new Int32Array(registers.length)];
-    const placeOf = new Int32Array(count);
-    for (let i = 0; i < count; i++) {
-      const number = owner[i] as number;
-      const { operations, ids } = registers[number] as Register;
-      const at = filled[number] as number;
-      filled[number] = at + 1;
-      placeOf[i] = at;
-      ids[at] = this.ids[i] as number;
-      operations.condition[at] = condition[i] as number;
-      operations.conditionValue[at] = conditionValue[i] as number;
-      operations.set[at] = set[i] as number;
-      operations.open[at] = open[i] as number;
-    }
-    const { events } = this.times.inOrder();
-    for (const event of events) {
-      const i = event < 0 ? ~event : event;
-      const number = owner[i] as number;
-      const { timeline } = registers[number] as Register;
-      const [rank, at] = [ranks[number] as number, placeOf[i] as number];
-      ranks[number] = rank + 1;
-      timeline.events[rank] = event < 0 ? ~at : at;
-      (event < 0 ? timeline.returnRank : timeline.callRank)[at] = rank;
-    }
-    return registers.map(({ timeline, ...rest }, number) => {
-      const own = ranks[number] as number;
-      const returnRank = timeline.returnRank.map((rank) => (rank < 0 ? own : rank));
-      return {
-        ...rest,
-        timeline: { ...timeline, returnRank, ranks: own, events: timeline.events.subarray(0, own) },
-      };
-    });
-  }
-}
-
-function emptyRegister(count: number, valueCount: number): Register {
-  const column = (): Int32Array => new Int32Array(count);
+    condition[at] = kind;
+    conditionValue[at] = required;
+    // An operation that sets the value it requires changes nothing, so treat it as a read.
+    set[at] = kind === Condition.equal && written === required ? noValue : written;
+    open[at] = outcome.status === 'ok' ? 0 : 1;
+  });
   return {
-    operations: {
-      count,
-      valueCount,
-      condition: new Uint8Array(count),
-      conditionValue: column(),
-      set: column(),
-      open: new Uint8Array(count),
-    },
-    timeline: {
-      callRank: column(),
-      returnRank: column().fill(-1),
-      ranks: 0,
-      events: new Int32Array(2 * count),
-    },
-    ids: new Float64Array(count),
+    operations: { count, valueCount: numbers.size, condition, conditionValue, set, open },
+    timeline: timelineOf(history, isOpen),
   };
 }
 

@@ -13,7 +13,7 @@ import {
   type LinearizabilityReport,
 } from '../linearizability/check.ts';
 import { anyOf, dataText, impossible, type Model } from '../linearizability/model.ts';
-import { Condition, noValue, type Register, RegisterTable } from '../linearizability/register.ts';
+import { buildRegister, Condition, noValue } from '../linearizability/register.ts';
 import { checkRegister } from '../linearizability/register_search.ts';
 import {
   describeCall,
@@ -79,24 +79,17 @@ export function registerModel(initial: unknown = null): ObjectModel<unknown> {
     },
     describeState: (held) => msg('state/value', 'the value is {value}', { value: dataText(held) }),
     fast: (operations, budget) => {
-      const table = new RegisterTable(operations.length, dataText(initial));
-      const own = table.register();
-      const numberOf = (value: unknown): number => table.valueNumber(own, dataText(value));
-      for (const operation of operations) {
-        const { input, outcome } = operation;
-        const output = outcome.status === 'ok' ? outcome.output : undefined;
-        if (input.f === 'write') table.add(own, operation, Condition.any, 0, numberOf(input.value));
-        else if (input.f === 'read') {
-          const isReported = output !== undefined;
-          const value = isReported ? numberOf(output) : 0;
-          table.add(own, operation, isReported ? Condition.equal : Condition.any, value, noValue);
-        } else {
-          const [old, next] = pairOf(input.value).map(numberOf) as [number, number];
-          if (output === false) table.add(own, operation, Condition.notEqual, old, noValue);
-          else table.add(own, operation, Condition.equal, old, next);
-        }
-      }
-      return checkRegister(table.finish()[0] as Register, budget);
+      const register = buildRegister(operations, dataText(initial), (input, output, numberOfText) => {
+        const numberOf = (value: unknown): number => numberOfText(dataText(value));
+        if (input.f === 'write') return [Condition.any, 0, numberOf(input.value)];
+        if (input.f === 'read')
+          return output === undefined
+            ? [Condition.any, 0, noValue]
+            : [Condition.equal, numberOf(output), noValue];
+        const [old, next] = pairOf(input.value).map(numberOf) as [number, number];
+        return output === false ? [Condition.notEqual, old, noValue] : [Condition.equal, old, next];
+      });
+      return checkRegister(register, budget);
     },
   };
 }

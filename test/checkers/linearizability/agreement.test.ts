@@ -7,7 +7,7 @@ import {
   checkLinearizability,
   kvModelFor,
   kvWrites,
-  registersOf,
+  registerOf,
 } from '../../../sim/checkers/linearizability/keys.ts';
 import { partsOf } from '../../../sim/checkers/linearizability/model.ts';
 import { refute } from '../../../sim/checkers/linearizability/register.ts';
@@ -79,8 +79,7 @@ function byKey(history: readonly KvOperation[]): KvOperation[][] {
 }
 
 function checkAsRegister(operations: readonly Operation<KvInput, KvOutput>[]): string {
-  const [register] = registersOf(operations)?.values() ?? [];
-  if (register === undefined) throw new Error('a mod revision is compared');
+  const register = registerOf(operations);
   const { verdict, order } = searchRegister(register, { stepsMax });
   if (verdict === 'linearizable') expect(refute(register, order)).toBeNull();
   return verdict;
@@ -88,8 +87,8 @@ function checkAsRegister(operations: readonly Operation<KvInput, KvOutput>[]): s
 
 function checkAsModel(operations: readonly KvOperation[]): string {
   const { verdict, order } = searchByModel(kvModelFor(operations))(operations, { stepsMax });
-  const [register] = registersOf(operations)?.values() ?? [];
-  if (verdict === 'linearizable' && register !== undefined) expect(refute(register, order)).toBeNull();
+  const register = registerOf(operations);
+  if (verdict === 'linearizable') expect(refute(register, order)).toBeNull();
   return verdict;
 }
 

@@ -13,7 +13,7 @@ import {
   type SnapshotEnvelope,
   Transport,
 } from './member/transport.ts';
-import { Ev, World, type WorldOptions } from '../state/world.ts';
+import { type CommittedEntry, Ev, World, type WorldOptions } from '../state/world.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 
 export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
@@ -43,6 +43,10 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
   lastIndex(member: number): number {
     const log = this.process(member).member?.raft?.raftLog;
     return log === undefined ? 0 : lastIndex(log);
+  }
+
+  committedEntries(): readonly CommittedEntry[] {
+    return this.world.applied;
   }
 
   sendRead(via: number, key: string): number {

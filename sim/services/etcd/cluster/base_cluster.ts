@@ -13,7 +13,7 @@ import type { EtcdFaultContext } from '../faults/context.ts';
 import { invariantGuarantees, type InvariantViolation, latentInvariants } from '../invariants/invariants.ts';
 import { LogCopies } from '../state/log_copies.ts';
 import type { EtcdMachine } from '../state/machine.ts';
-import type { World } from '../state/world.ts';
+import type { CommittedEntry, World } from '../state/world.ts';
 
 /** An invariant violation with the trace event that marks it. */
 export interface TracedViolation extends InvariantViolation {
@@ -75,6 +75,9 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
 
   /** Returns the index of the last entry in a member's log, or 0 if it is not known. */
   abstract lastIndex(member: number): number;
+
+  /** Returns the log by index, as far as it was observed. The checkers take it as a hint only. */
+  abstract committedEntries(): readonly CommittedEntry[];
 
   /** Runs the simulation until `untilNs`, or until `stop` returns true. See `World.run`. */
   run(untilNs: number, stop: (() => boolean) | null = null): void {

@@ -8,9 +8,12 @@
  * If calls are missing from the history (`CallHistory.gaps`), a checker would blame etcd for their effects.
  * The checks that they can affect are then not applicable.
  */
+import { readRaftEntry } from '../../../../core/api/raft_request.ts';
+import { EntryType } from '../../../../core/raft/entry.ts';
+import { mayWrite } from '../checkers/store/columns.ts';
 import { authGuarantee } from '../checkers/auth.ts';
 import { checkEtcd, historyCheckers } from '../checkers/etcd_checks.ts';
-import type { EtcdHistory } from '../checkers/history/etcd_history.ts';
+import type { EtcdHistory, EtcdRequest } from '../checkers/history/etcd_history.ts';
 import { storeGuarantee } from '../checkers/store/check.ts';
 import type { Operation } from '../../../checkers/history/operation.ts';
 import type { LinearizabilityReport } from '../../../checkers/linearizability/check.ts';
@@ -56,11 +59,7 @@ export function checkClusterHistory(cluster: BaseCluster, safetyLostNs: number):
     checkLinearizability(until(registers, safetyLostNs), { stepsMax: searchStepsMax }),
   );
   if (!isMoreThanKeys(cluster)) return { ...byKeys, linearizations };
-  const { fastestPpm: fastPpm, slowestPpm: slowPpm } = cluster.injector.clocks;
-  const history = {
-    ...etcdHistoryOf(cluster.history),
-    clocks: { fastPpm, slowPpm, electionMs: cluster.world.timing.electionMs },
-  };
+  const history = wholeHistoryOf(cluster);
   const check = (part: EtcdHistory): CheckFindings =>
     gap === undefined ? checkWholeStore(part) : checkDespiteGaps(part, gaps, gap);
   const ofStore = limitToGuaranteed(check(history), safetyLostNs, () =>
@@ -71,6 +70,20 @@ export function checkClusterHistory(cluster: BaseCluster, safetyLostNs: number):
     violations: [...byKeys.violations, ...ofStore.violations],
     expected: [...byKeys.expected, ...ofStore.expected],
     linearizations,
+  };
+}
+
+/** Returns the clients' calls and watches, with the commit order and the bounds of the members' clocks. */
+export function wholeHistoryOf(cluster: BaseCluster): EtcdHistory {
+  const { fastestPpm: fastPpm, slowestPpm: slowPpm } = cluster.injector.clocks;
+  return {
+    ...etcdHistoryOf(cluster.history),
+    persisted: cluster.committedEntries().flatMap(({ entry, revision }) => {
+      const read = entry.type === EntryType.normal ? readRaftEntry(entry.data) : null;
+      const request = read?.kind === 'v3' ? (read.request as EtcdRequest) : null;
+      return request !== null && mayWrite(request) ? { request, ...(revision && { revision }) } : [];
+    }),
+    clocks: { fastPpm, slowPpm, electionMs: cluster.world.timing.electionMs },
   };
 }
 
@@ -108,39 +121,12 @@ function limitToGuaranteed(
 
 /**
  * The step budget of the whole-store check. One step is one attempt to assign a write to a revision that no
- * response claims. A thousand steps take about 50 ms.
+ * response claims. A thousand steps take about 50 ms. Beyond the budget, the run is inconclusive.
  */
 const storeStepsMax = 60_000;
-/**
- * If the store check runs out of steps, it is retried on the first half of the history, up to this many
- * times.
- */
-const halvingsMax = 6;
 
-/**
- * Checks the whole store. If hundreds of operations have unknown outcomes, the check may exceed its step
- * budget. Only the first half of the history is then checked, then the first quarter, and so on. This causes
- * no false positives, because every prefix of a valid history is valid.
- */
-function checkWholeStore(history: EtcdHistory): CheckFindings {
-  let endNs = Math.max(0, ...history.operations.slice(-1).map(({ callNs }) => callNs));
-  let result = checkEtcd(history, { stepsMax: storeStepsMax });
-  let isPartial = false;
-  for (let halvings = 0; result.store === 'unknown' && halvings < halvingsMax; halvings++) {
-    endNs = Math.floor(endNs / 2);
-    isPartial = true;
-    result = checkEtcd(historyUntil(history, endNs), { stepsMax: storeStepsMax });
-  }
-  if (!isPartial) return result;
-  const checks = result.checks.map((check) => ({
-    ...check,
-    detail: msg('check/partial-history', '{detail}; checked only up to {endNs}', {
-      detail: check.detail ?? '',
-      endNs,
-    }),
-  }));
-  return { checks, violations: result.violations };
-}
+const checkWholeStore = (history: EtcdHistory): CheckFindings =>
+  checkEtcd(history, { stepsMax: storeStepsMax });
 
 /** A missing write shifts all later revisions, so at most the check of users and roles still applies. */
 function checkDespiteGaps(

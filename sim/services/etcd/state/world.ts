@@ -3,6 +3,7 @@
  * facts. Endpoints are numbered from 1: first the members, then the spares, then the clients. `Ev` lists the
  * kinds of scheduler events.
  */
+import type { Entry } from '../../../../core/raft/entry.ts';
 import type { ErrorResponse } from '../../../../core/api/errors.ts';
 import type { SuccessResponse } from '../../../../core/api/rpcs.ts';
 import { fromText, toBytes } from '../../../../core/base/bytes.ts';
@@ -115,6 +116,8 @@ export class World {
   stableSinceNs = Infinity;
   /** When an alarm was last raised or cleared on any member. */
   alarmsChangedNs = 0;
+  /** By index: the entries that detcd's own members have applied. */
+  readonly applied: CommittedEntry[] = [];
   /**
    * Called when a log entry holds a request that a member may have proposed without a client, such as an
    * automatic compaction. The cluster adds it to the history.
@@ -381,4 +384,11 @@ export function recordOf({ node, cluster, directories, files }: ImportedDirector
  */
 export function clientPrefix(records: readonly ImportedRecord[]): string {
   return `detcd/${records.map((record) => record.crc32c).join('-')}/`;
+}
+
+/** An entry of the cluster's log. */
+export interface CommittedEntry {
+  readonly entry: Entry;
+  /** The revision that it produced. Undefined if it produced none, or if that is not known. */
+  readonly revision?: number | undefined;
 }

@@ -23,7 +23,7 @@ import { BaseCluster } from '../cluster/base_cluster.ts';
 import { type ClientActor, ignoredCall } from '../clients/client_actor.ts';
 import type { EtcdFaultContext } from '../faults/context.ts';
 import { adminRequest, machineAt } from '../state/machine.ts';
-import { Ev, World, type WorldOptions } from '../state/world.ts';
+import { type CommittedEntry, Ev, World, type WorldOptions } from '../state/world.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { GrpcTransport } from './client_transport.ts';
 import { siteOf, sitesOf } from './failpoints.ts';
@@ -197,6 +197,10 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
 
   lastIndex(member: number): number {
     return this.traffic.lastIndexOf(member);
+  }
+
+  committedEntries(): readonly CommittedEntry[] {
+    return this.traffic.newestLog().map((entry) => ({ entry }));
   }
 
   sendRead(via: number, key: string): number {

@@ -59,7 +59,7 @@ export class PeerTraffic {
    */
   attach(host: ProcessHost, other?: SegmentDecoder): void {
     const { number } = host.machine;
-    const member = new ObservedMember(host, this.members.get(number)?.terms ?? []);
+    const member = new ObservedMember(host, this.members.get(number)?.log ?? []);
     this.members.set(number, member);
     host.tcp.decoder = (sender, bytes) => this.decode(member, sender, bytes) ?? other?.(sender, bytes);
     host.files.onWrite = (path, offsetBytes, bytes) => member.onFileWrite(path, offsetBytes, bytes);
@@ -72,7 +72,17 @@ export class PeerTraffic {
 
   /** The index of the last entry that the machine has written to its WAL, or 0. */
   lastIndexOf(machine: number): number {
-    return Math.max(0, (this.members.get(machine)?.terms.length ?? 0) - 1);
+    return Math.max(0, (this.members.get(machine)?.log.length ?? 0) - 1);
+  }
+
+  /**
+   * Returns the most up-to-date log (Raft paper 5.4.1), by index. The other logs supply the entries that its
+   * member skipped with a snapshot.
+   */
+  newestLog(): readonly Entry[] {
+    const logs = [...this.members.values()].map(({ log }) => log);
+    logs.sort((a, b) => (a.at(-1)?.term ?? 0) - (b.at(-1)?.term ?? 0) || a.length - b.length);
+    return (Object.assign([], ...logs) as Entry[]).slice(0, logs.at(-1)?.length);
   }
 
   private decode(member: ObservedMember, sender: ConnectionEnd, bytes: Uint8Array) {
@@ -116,8 +126,8 @@ function dataBytes(entries: readonly Entry[]): number {
 /** The Raft state of one process of a member, as inferred from outside. */
 class ObservedMember {
   commitIndex = 0;
-  /** The terms of the entries that the machine has written, by index. Its next process continues the list. */
-  readonly terms: number[];
+  /** The entries that the machine has written, by index. Its next process continues the list. */
+  readonly log: Entry[];
   private readonly host: ProcessHost;
   private voteTerm = 0;
   /** Its replication progress with the leader of the latest term. */
@@ -126,9 +136,9 @@ class ObservedMember {
   private wal: { readonly path: string; readonly feed: ByteFeed; end: number } | null = null;
   private written: Entry[] = [];
 
-  constructor(host: ProcessHost, terms: number[]) {
+  constructor(host: ProcessHost, log: Entry[]) {
     this.host = host;
-    this.terms = terms;
+    this.log = log;
   }
 
   onSend(to: number, message: Message): void {
@@ -164,7 +174,7 @@ class ObservedMember {
   private commit(index: number): void {
     if (index <= this.commitIndex) return;
     this.commitIndex = index;
-    this.trace(Kind.commit, index, this.terms[index] ?? 0);
+    this.trace(Kind.commit, index, this.log[index]?.term ?? 0);
   }
 
   /** etcd writes each WAL file in order, and starts at a record. A write may end in the middle of one. */
@@ -179,8 +189,8 @@ class ObservedMember {
     for (let first = 0, next = 1; first < entries.length; next++) {
       const { index, term } = entries[first] as Entry;
       if (entries[next]?.term === term && entries[next]?.index === index + next - first) continue;
-      this.terms.length = index;
-      for (let at = first; at < next; at++) this.terms.push(term);
+      this.log.length = index;
+      for (let at = first; at < next; at++) this.log.push(entries[at] as Entry);
       this.trace(Kind.append, index, next - first, term, dataBytes(entries.slice(first, next)));
       first = next;
     }

@@ -350,6 +350,10 @@ export class Observation implements MemberObserver {
     if (read?.kind === 'v3')
       world.invariants.ordering.onProposalDone(process.number, read.header.ID, entry.index);
     this.logFilesAtApply = process.syncsDone.newLogFiles;
+    world.applied[entry.index] ??= {
+      entry,
+      revision: revision > process.appliedRevision ? revision : undefined,
+    };
     process.appliedRevision = revision;
     if (entry.type !== EntryType.normal) world.invariants.ordering.changes.add(entry.index);
     const state = process.member?.state;

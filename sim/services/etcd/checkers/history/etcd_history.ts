@@ -30,7 +30,7 @@ export interface EtcdHistory {
   readonly watches: readonly WatchRecord[];
   /** The operations that involve auth, with their users. Absent if not recorded. */
   readonly auth?: readonly AuthOperation[];
-  /** The final content of the members' WALs. Absent if not collected. */
+  /** The committed writes, in log order. They only guide the search. Absent if not collected. */
   readonly persisted?: readonly PersistedEntry[];
   /** The bound on clock drift. Absent if the members' clocks ran at the correct rate. */
   readonly clocks?: ClockBound;
@@ -64,7 +64,7 @@ export interface ClockBound {
   readonly electionMs?: number;
 }
 
-/** A request found in a WAL, and the revision it was applied at if it changed the store. */
+/** A request in the members' log, and the revision that it produced if that is known. */
 export interface PersistedEntry {
   readonly request: EtcdRequest;
   readonly revision?: number;

@@ -19,7 +19,6 @@ import type {
 } from './etcd_history.ts';
 import { type Fields, HistoryFormatError, parseLine } from '../../../../checkers/history/file_reading.ts';
 import type { OperationOutcome } from '../../../../checkers/history/operation.ts';
-import { usualOperation } from './usual_lines.ts';
 
 /** The format version that docs/reference/checkers.md describes. */
 const historyVersion = 1;
@@ -128,12 +127,10 @@ export function readJsonLines(
     for (let at = 0; at < text.length; line++) {
       const next = text.indexOf('\n', at);
       const end = next < 0 ? text.length : next;
-      const usual = usualOperation(text, at);
-      const content = usual === null ? text.slice(at, end) : '';
+      const content = text.slice(at, end);
       at = end + 1;
-      if (usual !== null) add(usual);
-      else if (content.trim() === '') continue;
-      else read(content);
+      if (content.trim() === '') continue;
+      read(content);
       isFirst = false;
     }
   return {

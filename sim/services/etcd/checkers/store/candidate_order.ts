@@ -9,7 +9,7 @@
  * checks a million operations in about a second.
  */
 import type { EtcdHistory } from '../history/etcd_history.ts';
-import { type Candidate, Candidates, explainsAll, type OpenClass } from './candidates.ts';
+import { Candidates, explainsAll, type OpenClass } from './candidates.ts';
 import { KeyFacts, type NextSeen } from './key_facts.ts';
 import { type ObservedWrite, ObservedWrites } from './observed_writes.ts';
 import type { PackedHistory, PastRead } from './packed_history.ts';
@@ -65,19 +65,15 @@ const Rank = {
  */
 const guessedKeysMin = 256;
 
-/**
- * Builds the heuristic that ranks the candidate writes for each unclaimed revision. Returns null if there are
- * too many candidates to list.
- */
+/** Builds the heuristic that ranks the candidate writes for each unclaimed revision. */
 export function orderCandidates(
   plan: PackedHistory,
   slots: Slots,
-  history: Pick<EtcdHistory, 'watches' | 'persisted'>,
+  watches: EtcdHistory['watches'],
   past: readonly PastRead[],
-): CandidateOrder | null {
-  const facts = new KeyFacts(plan, slots, new ObservedWrites(plan, slots, history, past));
-  const candidates = new Candidates(plan, slots, facts);
-  return candidates.tooMany ? null : new CandidateOrder(candidates, slots, plan.effects.size > 0);
+): CandidateOrder {
+  const facts = new KeyFacts(plan, slots, new ObservedWrites(plan, slots, watches, past));
+  return new CandidateOrder(new Candidates(plan, slots, facts), slots, plan.effects.size > 0);
 }
 
 /**
@@ -235,7 +231,7 @@ export class CandidateOrder {
     this.ranked = -1;
     this.foundKey = -1;
     const evidence = this.facts.evidence.get(slot);
-    let count = this.rankOthers(index, slot, evidence, mod, usage);
+    let count = this.rankOthers(slot, evidence, mod, usage);
     if (evidence !== undefined) return this.rankSeen(slot, evidence, mod, usage, count);
     const { active, required } = this;
     active.moveTo(index);
@@ -252,7 +248,6 @@ export class CandidateOrder {
    * start of `entries`. Returns how many it wrote.
    */
   private rankOthers(
-    index: number,
     slot: number,
     evidence: readonly ObservedWrite[] | undefined,
     mod: Int32Array,
@@ -260,8 +255,10 @@ export class CandidateOrder {
   ): number {
     const { candidates, entries, ranks } = this;
     let count = 0;
-    for (const candidate of candidates.others[index] as readonly Candidate[]) {
-      const { operation, certain, highest, expects } = candidate;
+    for (const candidate of candidates.singles) {
+      const { operation, certain, lowest, highest, expects } = candidate;
+      if (lowest > slot) break;
+      if (highest < slot) continue;
       if (expects >= 0 && mod[certain[0] as number] !== expects) {
         entries[count] = operation;
         ranks[count++] = Rank.nothing;

@@ -5,7 +5,6 @@
  */
 import type { Compare } from '../../../../../core/api/kv.ts';
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
-import { requestText } from '../history/call_format.ts';
 import {
   type EtcdRequest,
   type EtcdResponse,
@@ -55,8 +54,6 @@ export interface OpenClass {
   readonly members: readonly number[];
 }
 
-const listedMax = 20_000_000;
-
 type ByEffect = Map<number, Map<Candidate['effects'][number]['value'], Candidate[]>>;
 
 export class Candidates {
@@ -71,12 +68,7 @@ export class Candidates {
    * The writes without a response that are neither `assigned` nor in any of the `classes`, sorted by the
    * earliest revision that each can have produced.
    */
-  singles: readonly Candidate[] = [];
-  /**
-   * For each revision that no response claims, indexed like `slots.open`: the `singles` that may have
-   * produced it.
-   */
-  readonly others: (readonly Candidate[])[] = [];
+  readonly singles: readonly Candidate[];
   /**
    * Per operation: 1 if it must have produced a particular revision, because no other operation matches the
    * change that was observed there.
@@ -91,8 +83,7 @@ export class Candidates {
    * time.
    */
   readonly lowest: Float64Array;
-  /** True if the lists in `others` exceeded their size limit (`listedMax`) and are incomplete. */
-  readonly tooMany: boolean;
+  readonly all: readonly Candidate[];
   readonly facts: KeyFacts;
   /**
    * The keys that an operation always changes if it changes anything. Covers only writes without a response
@@ -105,7 +96,6 @@ export class Candidates {
   private readonly hasComparedValue: Uint8Array;
   /** Per operation: 1 if it is one of several operations that match the change observed at some revision. */
   private readonly wanted: Uint8Array;
-  private readonly all: readonly Candidate[];
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
 
@@ -125,7 +115,9 @@ export class Candidates {
     for (const list of this.identified) for (const operation of list ?? []) this.wanted[operation] = 1;
     this.hasComparedValue = comparedValues(plan);
     this.classes = this.classify(all);
-    this.tooMany = !this.fillRest(all);
+    this.singles = all
+      .filter((each) => this.assigned[each.operation] === 0 && this.classOf(each) < 0)
+      .sort((a, b) => a.lowest - b.lowest || a.operation - b.operation);
   }
 
   /**
@@ -301,7 +293,7 @@ export class Candidates {
     return true;
   }
 
-  // --- Candidates for revisions whose change a read, a watch event or a WAL entry reveals
+  // --- Candidates for revisions whose change a read or a watch event reveals
 
   /**
    * Returns an operation that observed a change at this slot which no open operation can have made there, or
@@ -317,26 +309,15 @@ export class Candidates {
   private identify(all: readonly Candidate[]): (number[] | null)[] {
     const { facts, slots } = this;
     const lists: (number[] | null)[] = slots.open.map(() => null);
-    if (facts.evidence.size === 0 && facts.persisted.size === 0) return lists;
+    if (facts.evidence.size === 0) return lists;
     const byKey = this.byEffect(all);
-    const byText = new Map<string, Candidate[]>();
-    if (facts.persisted.size > 0) {
-      for (const each of all) addTo(byText, requestText(this.plan.at(each.operation).input), each);
-    }
     slots.open.forEach((slot, index) => {
       const evidence = facts.evidence.get(slot) ?? [];
-      const text = facts.persisted.get(slot);
       const first = evidence.find(({ value }) => value !== undefined);
-      if (text === undefined && first === undefined) return;
-      const possible = text !== undefined ? byText.get(text) : this.explainers(byKey, first as ObservedWrite);
-      const list: number[] = [];
-      // If there is only one observation, every candidate in `possible` already matches it, so `explainsAll`
-      // can be skipped.
-      const isExplained = text === undefined && evidence.length === 1;
-      for (const candidate of possible ?? []) {
-        if (this.fits(candidate, slot) && (isExplained || explainsAll(candidate, evidence)))
-          list.push(candidate.operation);
-      }
+      if (first === undefined) return;
+      const list = this.explainers(byKey, first)
+        .filter((candidate) => this.fits(candidate, slot) && explainsAll(candidate, evidence))
+        .map(({ operation }) => operation);
       lists[index] = list;
       if (list.length === 1) this.assigned[list[0] as number] = 1;
     });
@@ -418,32 +399,6 @@ export class Candidates {
     if (input.kind === 'delete_range')
       return isOneKey(input.delete_range.range_end) ? Plain.delete : Plain.no;
     return input.kind === 'put' && isBlindPut(input.put) ? Plain.put : Plain.no;
-  }
-
-  /** Fills `singles` and `others`. Returns false if `others` would exceed `listedMax` entries in total. */
-  private fillRest(all: readonly Candidate[]): boolean {
-    const { slots, identified, others } = this;
-    const inClass = new Uint8Array(this.plan.count);
-    for (const { members } of this.classes) for (const member of members) inClass[member] = 1;
-    const single = all.filter(
-      ({ operation, lowest, highest }) =>
-        inClass[operation] === 0 && this.assigned[operation] === 0 && lowest <= highest,
-    );
-    single.sort((a, b) => a.lowest - b.lowest || a.operation - b.operation);
-    this.singles = single;
-    let active: Candidate[] = [];
-    let next = 0;
-    let listed = 0;
-    slots.open.forEach((slot, index) => {
-      for (; next < single.length && (single[next] as Candidate).lowest <= slot; next++)
-        active.push(single[next] as Candidate);
-      if (active.some(({ highest }) => highest < slot))
-        active = active.filter(({ highest }) => highest >= slot);
-      const list = identified[index] !== null || listed > listedMax ? [] : active.slice();
-      others.push(list);
-      listed += list.length;
-    });
-    return listed <= listedMax;
   }
 }
 

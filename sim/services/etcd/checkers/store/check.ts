@@ -5,7 +5,7 @@
  * Revisions almost determine the order: each write reports the revision it produced, and each read the
  * revision it saw. It remains to check that no two writes share a revision, that the order respects real
  * time, and that a replay yields the same responses. All of that takes linear time. A search is needed only
- * for revisions that no response claims.
+ * for revisions that no response claims. If the members' log is known, it follows that log (commit_order.ts).
  *
  * Terms used in this directory:
  *
@@ -15,7 +15,7 @@
  * - bucket: the operations that observed the state at one slot.
  * - plain operation: a single-key put, get, delete or swap without special options (columns.ts).
  */
-import { type EtcdHistory, grantedLease } from '../history/etcd_history.ts';
+import { type EtcdHistory, grantedLease, type PersistedEntry } from '../history/etcd_history.ts';
 import { type Budget, describeSpentBudget } from '../../../../checkers/linearizability/model.ts';
 import {
   type HistoryCheck,
@@ -165,9 +165,7 @@ function decide(
   // If the ends of leases exclude every order, an order that ignores them shows which response it
   // contradicts.
   const { found, order } =
-    informed.found?.verdict === 'violation' && leaseEnds.bySlot.size > 0 ? search(unrestricted) : informed;
-  if (found === null)
-    return undecided('unknown', msg('store/too-many-unknown', 'too many operations without a response'));
+    informed.found.verdict === 'violation' && leaseEnds.bySlot.size > 0 ? search(unrestricted) : informed;
   const { steps } = found;
   if (found.verdict === 'violation') return violation(explainer.clash(slots, order, found), steps);
   if (found.verdict === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
@@ -215,7 +213,7 @@ function fittingLeases(
       if (left <= 0 || ruledOut.length >= ruledOutMax || budget.isOver?.() === true) return 'unknown';
       const without = [...ruledOut, guess];
       const { found } = search(without, left);
-      if (found === null || found.verdict === 'unknown') return 'unknown';
+      if (found.verdict === 'unknown') return 'unknown';
       // Every search replays the whole history, however few guesses it makes.
       left -= found.steps + plan.count;
       if (found.verdict === 'violation') continue;
@@ -273,12 +271,8 @@ function explainFinding(
 }
 
 interface SearchOutcome {
-  /** The search result. Null if the search did not run because there are too many candidate writes. */
-  readonly found: StoreSearchResult | null;
-  /**
-   * The heuristic that ordered the candidate writes. Null if responses claim every revision, or if there are
-   * too many candidates.
-   */
+  readonly found: StoreSearchResult;
+  /** The heuristic that ordered the candidate writes. Null if responses claim every revision. */
   readonly order: CandidateOrder | null;
 }
 
@@ -295,23 +289,24 @@ function searchWith(
   restrictions: Restrictions,
 ): SearchOutcome {
   const [firstOpen] = slots.open;
+  const { persisted = [] } = history;
   const search = (watched: WatchConstraints | null): SearchOutcome => {
     const past = watched === null ? plan.past : [...plan.past, ...watched.reads()].sort(comparePastReads);
-    const order = firstOpen === undefined ? null : orderCandidates(plan, slots, history, past);
-    if (firstOpen !== undefined && order === null) return { found: null, order };
-    return {
-      found: new StoreSearch(plan, slots, order, compactions, past, watched).run(budget, restrictions),
-      order,
-    };
+    const order = firstOpen === undefined ? null : orderCandidates(plan, slots, history.watches, past);
+    const run = (log: readonly PersistedEntry[]): StoreSearchResult =>
+      new StoreSearch(plan, slots, order, compactions, past, watched, log).run(budget, restrictions);
+    const found = run(persisted);
+    // A wrong log may have led the search astray.
+    return { found: found.verdict === 'unknown' && persisted.length > 0 ? run([]) : found, order };
   };
   if (firstOpen === undefined || history.watches.length === 0) return search(null);
   const withAll = search(new WatchConstraints(history.watches, plan.table, firstOpen + slots.initial));
-  if (withAll.found?.verdict === 'linearizable') return withAll;
+  if (withAll.found.verdict === 'linearizable') return withAll;
   const without = search(null);
   // If the search with watch constraints was undecided, a linearization that fits the watches may still
   // exist. Return the undecided result, so that the watches are not checked against a linearization that
   // ignores them.
-  return withAll.found?.verdict !== 'violation' && without.found?.verdict === 'linearizable'
+  return withAll.found.verdict !== 'violation' && without.found.verdict === 'linearizable'
     ? withAll
     : without;
 }

@@ -19,7 +19,6 @@ import type { Slots } from './slots.ts';
  */
 export class KeyFacts {
   readonly evidence: ReadonlyMap<number, readonly ObservedWrite[]>;
-  readonly persisted: ReadonlyMap<number, string>;
   /**
    * Per key: the intervals of slots (revisions) in which reads prove that the key did not change. In each
    * entry, `value` is the slot of an observed put, and `other` is the last slot at which that put was still
@@ -50,7 +49,6 @@ export class KeyFacts {
   constructor(plan: PackedHistory, slots: Slots, seen: ObservedWrites) {
     this.seen = seen;
     this.evidence = seen.evidence;
-    this.persisted = seen.persisted;
     this.missing = seen.missing.found;
     const keys = plan.table.size;
     const segments = new Segments(plan, slots, seen).collect((key, from, until) => {

@@ -1,11 +1,10 @@
 /**
- * Collects what reads, watch events and WALs reveal about open slots (revisions that no response claims):
+ * Collects what reads and watch events reveal about open slots (revisions that no response claims):
  * which key changed there, and to which value. Also infers missing changes. For example, a key that was
  * absent and later exists must have been put in between.
  */
 import type { DeleteRangeRequest, RangeRequest, RequestOp } from '../../../../../core/api/kv.ts';
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
-import { requestText } from '../history/call_format.ts';
 import {
   type DeleteRangeResult,
   type EtcdHistory,
@@ -34,7 +33,7 @@ export interface ObservedWrite {
 }
 
 /**
- * An index of the writes that the history's reads, watch events and WALs reveal, by slot (revision) and key.
+ * An index of the writes that the history's reads and watch events reveal, by slot (revision) and key.
  * It is built only if there is an open slot: a revision that no response claims. To save memory, the per-key
  * lists keep only the first entry after each open slot.
  */
@@ -43,11 +42,6 @@ export class ObservedWrites {
    * For each revision that no response claims, by slot: what was observed about the change that produced it.
    */
   readonly evidence = new Map<number, ObservedWrite[]>();
-  /**
-   * For each revision that no response claims, by slot: the request that the members' WALs hold for it,
-   * formatted by `requestText`.
-   */
-  readonly persisted = new Map<number, string>();
   /** Per key: the slots (revisions) at which a completed write changed it. */
   readonly writes = new Lists();
   /** Per key: the slots (revisions) at which it was observed to be absent. */
@@ -87,12 +81,7 @@ export class ObservedWrites {
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
 
-  constructor(
-    plan: PackedHistory,
-    slots: Slots,
-    { watches, persisted }: Pick<EtcdHistory, 'watches' | 'persisted'>,
-    past: readonly PastRead[],
-  ) {
+  constructor(plan: PackedHistory, slots: Slots, watches: EtcdHistory['watches'], past: readonly PastRead[]) {
     this.plan = plan;
     this.slots = slots;
     const keys = plan.table.size;
@@ -116,10 +105,6 @@ export class ObservedWrites {
           });
         }
       }
-    }
-    for (const { request, revision } of persisted ?? []) {
-      if (revision === undefined || !slots.isOpen(revision - slots.initial)) continue;
-      this.persisted.set(revision - slots.initial, requestText(request));
     }
     this.deduce();
     for (const lists of [this.writes, this.absent, this.present, this.differs]) lists.finish(keys);

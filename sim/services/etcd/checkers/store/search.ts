@@ -9,10 +9,11 @@
  *     seen       x = 1       y = 9    x = 3                   <- so put(y, 9) made 3, and put(x, 2) made 5
  */
 import { type ByteString, toText } from '../../../../../core/base/bytes.ts';
-import { type EtcdRequest, isBlindPut } from '../history/etcd_history.ts';
+import { type EtcdRequest, isBlindPut, type PersistedEntry } from '../history/etcd_history.ts';
 import { type Budget, Meter } from '../../../../checkers/linearizability/model.ts';
 import type { CandidateOrder } from './candidate_order.ts';
 import { Plain, Role } from './columns.ts';
+import { CommitOrder } from './commit_order.ts';
 import type { Compactions } from './errors_and_compactions.ts';
 import type { LeaseEnds } from './lease_ends.ts';
 import type { PackedHistory, PastRead } from './packed_history.ts';
@@ -74,6 +75,7 @@ export class StoreSearch {
   /** The writes that may have produced each unclaimed revision. Null if responses claim every revision. */
   private readonly candidates: CandidateOrder['candidates'] | null;
   private readonly order: CandidateOrder | null;
+  private readonly commitOrder: CommitOrder | null;
   private readonly store: ReplayStore;
   private readonly replay: Replay;
   private readonly responses: ResponseChecker;
@@ -85,15 +87,9 @@ export class StoreSearch {
   private clash: StoreClash | null = null;
   private tried: readonly number[] = [];
   // The following arrays have one entry per open slot (a revision that no response claims).
-  /** The slot's candidate writes, best first. The list is valid until the search changes an earlier slot. */
-  private readonly lists: (readonly number[] | null)[];
-  private readonly position: Int32Array;
+  /** The slot's untried candidates, best first. They are valid until the search changes an earlier slot. */
+  private readonly untried: Iterator<number, readonly number[]>[] = [];
   private readonly marks: Int32Array;
-  /**
-   * 1 if the slot's write was picked from a sample of keys (`CandidateOrder.isGuess`), and so may not be the
-   * first entry in `lists`.
-   */
-  private readonly guessed: Uint8Array;
   private readonly blamed: (Blame | null)[];
   /**
    * The keys that the slot's write must change. Any candidate that leaves one of them unchanged is known to
@@ -134,12 +130,14 @@ export class StoreSearch {
     compactions: Compactions,
     past: readonly PastRead[],
     watched: WatchConstraints | null,
+    log: readonly PersistedEntry[],
   ) {
     const candidates = order === null ? null : order.candidates;
     this.plan = plan;
     this.slots = slots;
     this.candidates = candidates;
     this.order = order;
+    this.commitOrder = candidates && log.length > 0 ? new CommitOrder(plan, slots, candidates, log) : null;
     this.store = new ReplayStore(plan.table.size, plan.leases.size);
     this.replay = new Replay(this.store, plan.table, plan.leases);
     this.responses = new ResponseChecker(plan, slots, this.replay, past);
@@ -147,10 +145,7 @@ export class StoreSearch {
     this.watched = watched;
     this.makers = slots.owner.slice();
     const open = slots.open.length;
-    this.lists = Array.from({ length: open }, () => null);
-    this.position = new Int32Array(open).fill(-1);
     this.marks = new Int32Array(open);
-    this.guessed = new Uint8Array(open);
     this.blamed = Array.from({ length: open }, () => null);
     this.refuted = Array.from({ length: open }, () => null);
     this.extra = new Int32Array(candidates?.classes.length ?? 0);
@@ -178,11 +173,9 @@ export class StoreSearch {
       let blame: Blame | null = null;
       const owner = slots.owner[s] as number;
       if (s > 0 && owner === -1) {
-        this.position[openAt] = -1;
-        this.lists[openAt] = null;
+        this.untried[openAt] = this.candidatesAt(openAt);
         this.blamed[openAt] = null;
         this.refuted[openAt] = null;
-        this.guessed[openAt] = 0;
         this.marks[openAt] = this.store.mark();
         blame = this.fill(openAt++);
       } else if (s > 0) {
@@ -280,30 +273,38 @@ export class StoreSearch {
    * earlier slots whose choices may have caused the failure.
    */
   private fill(index: number): Blame | null {
-    const { order, slots, store } = this;
-    if (this.position[index] === -1 && this.lists[index] === null && this.guessed[index] === 0) {
-      // The best candidate usually works, so avoid sorting the rest.
-      const best = order?.bestAt(index, store.mod, this) ?? null;
-      if (best !== null && this.take(best, index)) {
-        // A candidate found by sampling is not necessarily first in the sorted list. So if it fails later,
-        // the whole list is tried from its start.
-        if (order?.isGuess === true) this.guessed[index] = 1;
-        else this.position[index] = 0;
-        return null;
-      }
-    }
-    const list = (this.lists[index] ??= order?.listAt(index, store.mod, this) ?? []);
-    for (let at = (this.position[index] as number) + 1; at < list.length; at++) {
-      if (this.isRefuted(list[at] as number, index) || !this.take(list[at] as number, index)) continue;
-      this.position[index] = at;
-      return null;
-    }
-    const slot = slots.open[index] as number;
+    const untried = this.untried[index] as Iterator<number, readonly number[]>;
+    let next = untried.next();
+    for (; next.done !== true; next = untried.next())
+      if (!this.isRefuted(next.value, index) && this.take(next.value, index)) return null;
+    const slot = this.slots.open[index] as number;
     if (slot > (this.clash?.slot ?? -1)) {
       this.clash = { operation: -1, slot, text: null, key: null };
-      this.tried = list;
+      this.tried = next.value;
     }
     return this.blameAt(index);
+  }
+
+  /**
+   * Yields the candidates for an open slot, and finally returns their list. The first one usually fits, so the
+   * others are ranked only on demand.
+   */
+  private *candidatesAt(index: number): Generator<number, readonly number[]> {
+    const { store, fills, classOf } = this;
+    const order = this.order as CandidateOrder;
+    const yielded = new Set<number>();
+    for (const operation of this.commitOrder?.proposals(index, this.makers, (i) => fills[i] !== -1) ?? []) {
+      // One member of a class stands for all of them.
+      const entry = (classOf[operation] as number) < 0 ? operation : ~(classOf[operation] as number);
+      if (yielded.has(entry)) continue;
+      yielded.add(entry);
+      yield operation;
+    }
+    const best = order.bestAt(index, store.mod, this);
+    if (best !== null && !yielded.has(best)) yield best;
+    const list = order.listAt(index, store.mod, this);
+    yield* list.filter((entry) => entry !== best && !yielded.has(entry));
+    return list;
   }
 
   /**
