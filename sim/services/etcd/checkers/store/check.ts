@@ -22,7 +22,7 @@ import {
   type TimeText,
   virtualTime,
 } from '../../../../checkers/linearizability/report.ts';
-import { type CandidateOrder, orderCandidates } from './candidate_order.ts';
+import { CandidateOrder } from './candidate_order.ts';
 import { type Changes, changesOf } from './changes.ts';
 import { Role } from './columns.ts';
 import { checkWithoutRevision, Compactions } from './errors_and_compactions.ts';
@@ -292,7 +292,7 @@ function searchWith(
   const { persisted = [] } = history;
   const search = (watched: WatchConstraints | null): SearchOutcome => {
     const past = watched === null ? plan.past : [...plan.past, ...watched.reads()].sort(comparePastReads);
-    const order = firstOpen === undefined ? null : orderCandidates(plan, slots, history.watches, past);
+    const order = firstOpen === undefined ? null : new CandidateOrder(plan, slots, history.watches, past);
     const run = (log: readonly PersistedEntry[]): StoreSearchResult =>
       new StoreSearch(plan, slots, order, compactions, past, watched, log).run(budget, restrictions);
     const found = run(persisted);

@@ -8,7 +8,7 @@
  * So x was put once between revisions 5 and 8, again at 9, and was unchanged from 10 to 12.
  */
 import { Plain } from './columns.ts';
-import type { MissingChange, ObservedWrite, ObservedWrites } from './observed_writes.ts';
+import type { ObservedWrite, ObservedWrites } from './observed_writes.ts';
 import type { PackedHistory } from './packed_history.ts';
 import { Cursor, Lists } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
@@ -37,7 +37,6 @@ export class KeyFacts {
   readonly segmentFrom: Int32Array;
   readonly segmentTo: Int32Array;
   readonly quota: Int32Array;
-  readonly missing: readonly MissingChange[];
   private readonly seen: ObservedWrites;
   private readonly calms: Cursor;
   private readonly known: Cursor;
@@ -49,7 +48,6 @@ export class KeyFacts {
   constructor(plan: PackedHistory, slots: Slots, seen: ObservedWrites) {
     this.seen = seen;
     this.evidence = seen.evidence;
-    this.missing = seen.missing.found;
     const keys = plan.table.size;
     const segments = new Segments(plan, slots, seen).collect((key, from, until) => {
       if (slots.isOpen(from) || slots.openBetween(from + 1, until)) this.calm.add(key, from, until);
@@ -71,22 +69,13 @@ export class KeyFacts {
    * -1.
    */
   segmentAt(key: number, slot: number): number {
-    const at = this.segmentEndingFrom(key, slot);
-    return at >= 0 && (this.segmentFrom[at] as number) < slot ? at : -1;
-  }
-
-  /**
-   * Returns the index of the key's first segment (a range between two observed versions) that ends at or
-   * after `slot`, or -1.
-   */
-  segmentEndingFrom(key: number, slot: number): number {
     const { segmentTo, segmentStart } = this;
     const [start, end] = [segmentStart[key] as number, segmentStart[key + 1] as number];
     let at = Math.max(start, this.segmentPlace[key] as number);
     while (at < end && (segmentTo[at] as number) < slot) at++;
     while (at > start && (segmentTo[at - 1] as number) >= slot) at--;
     this.segmentPlace[key] = at;
-    return at < end ? at : -1;
+    return at < end && (this.segmentFrom[at] as number) < slot ? at : -1;
   }
 
   /** Whether the key may have changed at the slot, given the mod revisions and versions observed later. */
@@ -106,42 +95,14 @@ export class KeyFacts {
   }
 
   /**
-   * Returns the first slot (revision) after `slot` at which a completed write or an observed put changed the
-   * key, or Infinity.
-   */
-  rewritten(key: number, slot: number): number {
-    return Math.min(this.known.above(key, slot), this.calms.above(key, slot));
-  }
-
-  /**
-   * Returns the first slot (revision) at or after `slot` at which the key was observed to exist, or Infinity.
-   */
-  presentFrom(key: number, slot: number): number {
-    return this.exists.above(key, slot - 1);
-  }
-
-  /**
-   * Returns the first slot (revision) at or after `slot` at which the key was observed to be absent, or
-   * Infinity.
-   */
-  absentFrom(key: number, slot: number): number {
-    return this.gone.above(key, slot - 1);
-  }
-
-  /** The first slot, at or after `slot`, at which a txn's compare of the key's mod revision failed. */
-  differsFrom(key: number, slot: number): number {
-    return this.changes.above(key, slot - 1);
-  }
-
-  /**
    * Finds the next observation of the key at or after `slot` and before the key's next known write, and
    * stores it in `found`. `mod` is the key's current mod revision. `found.at` is Infinity if there is no such
    * observation.
    */
   next(key: number, slot: number, mod: number, found: NextSeen): void {
-    const rewritten = this.rewritten(key, slot);
-    const present = this.presentFrom(key, slot);
-    const absent = this.absentFrom(key, slot);
+    const rewritten = Math.min(this.known.above(key, slot), this.calms.above(key, slot));
+    const present = this.exists.above(key, slot - 1);
+    const absent = this.gone.above(key, slot - 1);
     found.kind = 'nothing';
     found.at = Infinity;
     if (present < rewritten && present <= absent) {
@@ -312,7 +273,7 @@ class Segments {
     if (this.slots.openBetween((at[key] as number) + 1, slot)) {
       this.ends.add(key, at[key] as number, slot);
       const missing = version - (this.version[key] as number) - (ordinal - (base[key] as number));
-      // An absurd version must not make the schedule plan millions of changes.
+      // An absurd version must not overflow the quota's 32 bits.
       this.quotas.add(key, Math.min(missing, this.slots.open.length), 0);
     }
     at[key] = slot;

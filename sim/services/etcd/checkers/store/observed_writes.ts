@@ -1,7 +1,6 @@
 /**
  * Collects what reads and watch events reveal about open slots (revisions that no response claims):
- * which key changed there, and to which value. Also infers missing changes. For example, a key that was
- * absent and later exists must have been put in between.
+ * which key changed there, and to which value.
  */
 import type { DeleteRangeRequest, RangeRequest, RequestOp } from '../../../../../core/api/kv.ts';
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
@@ -20,7 +19,7 @@ import {
 } from '../history/etcd_history.ts';
 import { Plain, Role } from './columns.ts';
 import type { PackedHistory, PastRead } from './packed_history.ts';
-import { Lists, lowerBound } from './slot_lists.ts';
+import { Lists } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
 /** An observation, by a read or a watch event, of the change at a revision that no response claims. */
@@ -73,7 +72,6 @@ export class ObservedWrites {
    * operation.
    */
   readonly changedKeys = new Map<number, number[]>();
-  readonly missing: MissingChanges;
   // Per key: the slot most recently added to `writes`, `absent` and `present`, or -1.
   private readonly lastWrite: Int32Array;
   private readonly lastAbsent: Int32Array;
@@ -91,7 +89,6 @@ export class ObservedWrites {
     this.seenUntil = new Int32Array(slots.count + 1);
     this.seenCreate = new Int32Array(slots.count + 1);
     this.seenVersion = new Int32Array(slots.count + 1);
-    this.missing = new MissingChanges(slots, plan.table.size);
     this.collect();
     for (const { by, revision, request, response } of past)
       this.visitRange(by, request, response, revision - slots.initial, -1, -1);
@@ -111,7 +108,6 @@ export class ObservedWrites {
     // Sort the lists. Reads of old revisions are added out of order, and an observed create revision adds an
     // entry for an earlier slot.
     for (const lists of [this.writes, this.absent, this.present]) lists.putInOrder();
-    this.missing.finish(plan, this.writes, this.absent);
   }
 
   /**
@@ -205,36 +201,23 @@ export class ObservedWrites {
     const mod = columns.mod[i] as number;
     switch (columns.plain[i]) {
       case Plain.put:
-        this.missing.put(key, at);
         return this.wrote(key, at);
       case Plain.delete:
-        if (columns.detail[i] === 0) {
-          this.missing.sawAbsent(key, at);
-          return this.sawAbsent(key, at);
-        }
-        this.missing.sawPresent(key, at - 1, 0);
-        this.missing.deleted(key, at);
+        if (columns.detail[i] === 0) return this.sawAbsent(key, at);
         this.sawPresent(key, at - 1);
         return this.wrote(key, at);
       case Plain.swap:
         if (columns.role[i] === Role.write) {
           this.expected(i, key, (columns.operand[i] as number) - initial, at - 1);
-          if (columns.operand[i] === 0) this.missing.sawAbsent(key, at - 1);
-          this.missing.put(key, at);
           return this.wrote(key, at);
         }
-        this.missing.sawOther(key, at, (columns.operand[i] as number) - initial);
         this.differs.add(key, at, columns.operand[i] as number);
         if (columns.detail[i] === 0) return;
         break;
       default:
     }
-    if (mod === 0) {
-      this.missing.sawAbsent(key, at);
-      return this.sawAbsent(key, at);
-    }
+    if (mod === 0) return this.sawAbsent(key, at);
     const slot = mod - initial;
-    this.missing.sawPresent(key, at, slot);
     this.saw(i, key, columns.value[i], slot, columns.create[i] as number, columns.version[i] as number, at);
   }
 
@@ -387,10 +370,7 @@ export class ObservedWrites {
     if (created !== slot && this.slots.owner[created] === -1) {
       this.add(created, { key, value: undefined, seenBy: i });
     }
-    if (created > 0) {
-      this.sawAbsent(key, created - 1);
-      this.missing.created(key, created);
-    }
+    if (created > 0) this.sawAbsent(key, created - 1);
     if (this.seenKey[slot] === key) {
       this.seenCreate[slot] = create;
       this.seenVersion[slot] = version;
@@ -429,135 +409,4 @@ export class ObservedWrites {
     lastOf[key] = slot;
     lists.add(key, slot, 0);
   }
-}
-
-/** The known state of a key at some slot. */
-const State = { unknown: 0, absent: 1, present: 2 } as const;
-
-/** A change that no response claims, but that must have happened in the slots (from, to]. */
-export interface MissingChange {
-  readonly key: number;
-  readonly isPut: boolean;
-  readonly from: number;
-  readonly to: number;
-}
-
-/**
- * Infers changes that must have happened but that no response claims. For example, if a key was absent and is
- * later observed to exist, it must have been put in between. Call the methods in slot (revision) order. Where
- * responses report versions, `KeyFacts` derives more precise information.
- */
-class MissingChanges {
-  readonly found: MissingChange[] = [];
-  private readonly slots: Slots;
-  /**
-   * Per open slot (a revision that no response claims): the key that was observed to have been created there.
-   */
-  private readonly openCreates = new Map<number, number>();
-  // Per key: `state` is its last known state, `at` is the slot at which that state was known, and `madeAt` is
-  // the slot of its last put (0 if unknown).
-  private readonly state: Uint8Array;
-  private readonly at: Int32Array;
-  private readonly madeAt: Int32Array;
-  /**
-   * Per slot: if its put is of a key that was last known to exist, the slot at which that was known.
-   * Otherwise 0.
-   */
-  private readonly presentBefore: Int32Array;
-
-  constructor(slots: Slots, keys: number) {
-    this.slots = slots;
-    this.state = new Uint8Array(keys).fill(State.absent);
-    this.at = new Int32Array(keys);
-    this.madeAt = new Int32Array(keys);
-    this.presentBefore = new Int32Array(slots.count + 1);
-  }
-
-  put(key: number, slot: number): void {
-    if (this.state[key] === State.present) this.presentBefore[slot] = this.at[key] as number;
-    this.set(key, State.present, slot, slot);
-  }
-
-  deleted(key: number, slot: number): void {
-    this.set(key, State.absent, slot, 0);
-  }
-
-  /** Records that the key changed at this slot, after which it is unknown whether the key exists. */
-  changed(key: number, slot: number): void {
-    this.set(key, State.unknown, slot, 0);
-  }
-
-  sawAbsent(key: number, slot: number): void {
-    if (this.state[key] === State.present) this.need(key, false, this.at[key] as number, slot);
-    this.set(key, State.absent, slot, 0);
-  }
-
-  /**
-   * Records that the key was observed to exist at `slot`. `made` is the slot that put the key, or 0 if not
-   * reported.
-   */
-  sawPresent(key: number, slot: number, made: number): void {
-    if (this.state[key] === State.absent && made === 0) this.need(key, true, this.at[key] as number, slot);
-    this.set(key, State.present, slot, made);
-  }
-
-  /** Records that at `slot` a compare showed that the key's last put was not at slot `made`. */
-  sawOther(key: number, slot: number, made: number): void {
-    if (made <= 0) return this.sawPresent(key, slot, 0);
-    if (this.madeAt[key] !== made) return;
-    this.need(key, true, this.at[key] as number, slot);
-    this.set(key, State.unknown, slot, 0);
-  }
-
-  /** Records that a response reported `slot` as the key's create revision. */
-  created(key: number, slot: number): void {
-    if (this.slots.isOpen(slot)) this.openCreates.set(slot, key);
-    const before = this.presentBefore[slot] as number;
-    if (before === 0) return;
-    this.presentBefore[slot] = 0;
-    this.need(key, false, before, slot - 1);
-  }
-
-  /**
-   * Call once after the last slot. If an existing key was created again at a revision that no response
-   * claims, records that a delete must have come first. `writes` and `absent` are the lists of
-   * `ObservedWrites`.
-   */
-  finish(plan: PackedHistory, writes: Lists, absent: Lists): void {
-    for (const [slot, key] of this.openCreates) {
-      const first = lastBelow(writes, key, slot);
-      if (first < 0) continue;
-      const last = this.lastWrite(plan, key, first, slot);
-      const isDelete = plan.columns.plain[this.slots.owner[last] as number] === Plain.delete;
-      if (!isDelete && lastBelow(absent, key, slot - 1) < last) this.need(key, false, last, slot - 1);
-    }
-  }
-
-  /**
-   * Returns the slot of the key's last write, searching forwards from the write at `first`. The search stops
-   * at `end`, or at the first revision that no response claims.
-   */
-  private lastWrite({ columns }: PackedHistory, key: number, first: number, end: number): number {
-    let last = first;
-    for (let slot = first + 1; slot < end && !this.slots.isOpen(slot); slot++)
-      if (columns.key[this.slots.owner[slot] as number] === key) last = slot;
-    return last;
-  }
-
-  private set(key: number, state: number, slot: number, made: number): void {
-    this.state[key] = state;
-    this.at[key] = slot;
-    this.madeAt[key] = made;
-  }
-
-  private need(key: number, isPut: boolean, from: number, to: number): void {
-    if (this.slots.openBetween(from + 1, to)) this.found.push({ key, isPut, from, to });
-  }
-}
-
-/** Returns the last slot in the key's list that is below `bound`, or -1 if there is none. */
-function lastBelow({ start, value }: Lists, key: number, bound: number): number {
-  const first = start[key] as number;
-  const at = lowerBound(value, bound, first, start[key + 1] as number);
-  return at === first ? -1 : (value[at - 1] as number);
 }

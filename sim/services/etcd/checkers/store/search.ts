@@ -117,11 +117,6 @@ export class StoreSearch {
    * the key have been assigned to revisions in that segment.
    */
   readonly spent: Int32Array;
-  /**
-   * Per class of interchangeable writes: how many of its writes have been assigned to revisions beyond the
-   * writes that the key's observed version numbers require.
-   */
-  readonly extra: Int32Array;
 
   constructor(
     plan: PackedHistory,
@@ -148,7 +143,6 @@ export class StoreSearch {
     this.marks = new Int32Array(open);
     this.blamed = Array.from({ length: open }, () => null);
     this.refuted = Array.from({ length: open }, () => null);
-    this.extra = new Int32Array(candidates?.classes.length ?? 0);
     this.firstFree = new Int32Array(candidates?.classes.length ?? 0);
     const operations = candidates === null ? 0 : plan.count;
     this.classOf = new Int32Array(operations).fill(-1);
@@ -285,10 +279,7 @@ export class StoreSearch {
     return this.blameAt(index);
   }
 
-  /**
-   * Yields the candidates for an open slot, and finally returns their list. The first one usually fits, so the
-   * others are ranked only on demand.
-   */
+  /** Yields the candidates for an open slot, those of the commit order first. Returns the list of all. */
   private *candidatesAt(index: number): Generator<number, readonly number[]> {
     const { store, fills, classOf } = this;
     const order = this.order as CandidateOrder;
@@ -300,8 +291,9 @@ export class StoreSearch {
       yielded.add(entry);
       yield operation;
     }
-    const best = order.bestAt(index, store.mod, this);
-    if (best !== null && !yielded.has(best)) yield best;
+    // A list for every slot would take quadratic memory, so it is kept only once its first entry has failed.
+    const best = order.listAt(index, store.mod, this)[0];
+    if (best !== undefined && !yielded.has(best)) yield best;
     const list = order.listAt(index, store.mod, this);
     yield* list.filter((entry) => entry !== best && !yielded.has(entry));
     return list;
@@ -417,9 +409,7 @@ export class StoreSearch {
     if (facts.evidence.has(slot)) return;
     for (const key of candidates.certainOf(operation)) {
       const segment = facts.segmentAt(key, slot);
-      const number = segment < 0 ? (this.classOf[operation] as number) : -1;
       if (segment >= 0) this.spent[segment] = (this.spent[segment] as number) + by;
-      else if (number >= 0) this.extra[number] = (this.extra[number] as number) + by;
     }
   }
 
