@@ -30,7 +30,7 @@ import { formatFooter, formatRow, printOpening } from '../shared/run_report.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { explainModuleState } from '../../sim/pool/confirm.ts';
 import { runExitCode, verdictNameOf } from '../../sim/report/verdict.ts';
-import { findCluster } from '../../sim/services/etcd/service.ts';
+import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
@@ -153,8 +153,8 @@ export function execute(request: RunRequest, showProgress: boolean): TimedRun {
 /** Writes the clients' history as JSON lines. A run file does not contain it, so this repeats the run. */
 export function writeHistory(path: string, request: RunRequest): void {
   const run = openRun(request);
-  const cluster = findCluster(run);
-  if (cluster === null) {
+  const cluster = clusters.get(run.world);
+  if (cluster === undefined) {
     run.dispose();
     throw new UsageError(
       `--history writes etcd's history, but ${request.scenario.name} has no etcd(). Remove the flag.`,

@@ -271,6 +271,7 @@ export class Applier {
     if (write === null) {
       const applied = applyV2(v2, request, this.clock.wallNs());
       this.host.v2MayExpire = true;
+      this.observer?.onV2Applied?.(request, applied);
       const waiter = this.proposer.take(Number(request.id));
       if (waiter?.kind === 'v2') this.host.ports.network.respondV2?.(waiter.invocation.id, applied);
     } else if (write.kind === 'clusterVersion') {

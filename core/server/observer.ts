@@ -1,4 +1,5 @@
 import type { ConfState, Entry } from '../raft/entry.ts';
+import type { V2ApplyResult, V2Request } from '../store/v2/request.ts';
 import type { Configuration } from '../raft/membership.ts';
 import type { ClusterMember } from './state.ts';
 import type { ByteString } from '../base/bytes.ts';
@@ -18,6 +19,8 @@ export interface MemberObserver {
   onApply(entry: Entry, revision: number, digest: number): void;
   /** The entry that is being applied has failed with this error. */
   onRejected?(error: string): void;
+  /** A v2 request has been applied, whether or not its client waits on this member. */
+  onV2Applied?(request: V2Request, result: V2ApplyResult): void;
   /** The member is about to acknowledge the write at (index, term) to a client. */
   onWriteAcknowledged(index: number, term: number): void;
   /**

@@ -79,7 +79,7 @@ export const v2Watches: EtcdScenario = {
   // The time that clients get to finish after the fault phase ends. It allows for one request that times out
   // and two long pauses of a slow watcher.
   windDownMs: 30_000,
-  check: (observed) => checkV2Watchers(observed),
+  check: checkV2Watchers,
   sometimes: {
     [changed]: 'reported',
     'a watcher’s index had been cleared from the event history': atEnd(hasLogged(v2WatcherTopics.cleared)),

@@ -2,6 +2,8 @@
  * Clients on the members' machines that write, compare and read a few nodes through the v2 API. The history
  * must be linearizable.
  */
+import type { Budget } from '../../sim/checkers/linearizability/model.ts';
+import type { LinearizabilityReport } from '../../sim/checkers/linearizability/check.ts';
 import type { V2Operation, V2Request } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { checkV2, v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
@@ -9,7 +11,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, type Weights } from './traffic.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
-import { summaryOf } from '../../sim/checkers/history/messages.ts';
+import { counted, summaryOf } from '../../sim/checkers/history/messages.ts';
 import { checkInput } from '../../sim/base/input.ts';
 import { v2TrafficSchema } from './options.ts';
 import { clientLogs, type RunLogs } from './client_logs.ts';
@@ -47,12 +49,8 @@ const directory = '/d';
 const queue = '/q';
 /** A client switches to the next member after this many operations. */
 const operationsPerMember = 10;
-/**
- * The step limit of the linearizability search. If the search exceeds it, the check is retried on the first
- * half of the history, up to `halvingsMax` times.
- */
-const stepsMax = 150_000;
-export const halvingsMax = 4;
+/** The step limit of the linearizability search. Beyond it, the run is inconclusive. */
+const stepsMax = 1_000_000;
 
 /**
  * Returns a workload that reads, writes and compares a few v2 nodes. Two of them are in a directory that is
@@ -123,52 +121,48 @@ interface Returned extends Pick<V2Operation, 'id' | 'outcome' | 'returnNs' | 're
 /**
  * Checks that the v2 history is linearizable. An operation without a response may take effect at any time
  * after its call.
- *
- * If the search runs out of steps, only the beginning of the history is checked, or none of it. That is not a
- * violation, and the report's `detail` says how many operations were checked.
  */
 export function checkV2Traffic(observed: RunLogs): readonly PropertyReport[] {
+  return [checkV2Store(observed, checkV2)];
+}
+
+/**
+ * Runs a linearizability check, first with the lost responses filled in from what the members applied. That is
+ * one of the possible outcomes, so it can prove the history valid. Only the clients' own view can refute it.
+ */
+export function checkV2Store(
+  observed: RunLogs,
+  check: (operations: readonly V2Operation[], budget: Budget) => LinearizabilityReport,
+): PropertyReport {
   const history = historyOf(observed);
-  let { length } = history;
-  for (let halvings = 0; halvings <= halvingsMax; halvings++, length >>= 1) {
-    const { violations, verdict } = checkV2(firstOf(history, length), { stepsMax });
-    if (verdict === 'unknown') continue;
-    const atNs = history[length - 1]?.callNs ?? 0;
-    const detail = msg('workload/operations-checked', '{checked} of {total} operations', {
-      checked: length,
-      total: history.length,
-    });
-    return [{ ...v2Guarantee, detail, violations: violations.map((each) => ({ ...summaryOf(each), atNs })) }];
-  }
-  return [
-    {
-      ...v2Guarantee,
-      detail: msg('workload/no-operations-checked', 'none of {total} operations could be checked', {
-        total: history.length,
-      }),
-      violations: [],
-    },
-  ];
+  const applied = resultsOf(observed, 'v2-applied');
+  const completed = history.flatMap((each) => {
+    const result = each.outcome.status === 'unknown' ? applied.get(each.id) : each;
+    return result === undefined ? [] : { ...each, ...result };
+  });
+  const hinted = check(completed, { stepsMax });
+  const { verdict, violations } = hinted.verdict === 'linearizable' ? hinted : check(history, { stepsMax });
+  return {
+    ...v2Guarantee,
+    detail: counted(history.length, 'operation'),
+    violations: violations.map((each) => ({ ...summaryOf(each), atNs: each.atNs })),
+    ...(verdict === 'unknown' && {
+      undecided: msg('store/too-many-unknown', 'too many operations without a response'),
+    }),
+  };
 }
 
 /** Returns the v2 operations in call order. */
 export function historyOf(observed: RunLogs): readonly V2Operation[] {
-  const returned = new Map(clientLogs<Returned>(observed, 'v2-response').map(({ data }) => [data.id, data]));
+  const returned = resultsOf(observed, 'v2-response');
   return clientLogs<Invocation>(observed, 'v2-request').map(({ client, data: invocation }) => {
     const completion = returned.get(invocation.id) ?? noResponse;
     return { process: invocation.id, client: `c${client}`, ...invocation, ...completion };
   });
 }
 
-/**
- * Returns the history as it was when operation number `length` (from 0) was called. Earlier operations that
- * had not returned by then get an unknown outcome.
- */
-export function firstOf(history: readonly V2Operation[], length: number): readonly V2Operation[] {
-  const endNs = history[length]?.callNs ?? Infinity;
-  return history
-    .slice(0, length)
-    .map((each) => (each.returnNs !== null && each.returnNs >= endNs ? { ...each, ...noResponse } : each));
+function resultsOf(observed: RunLogs, topic: string): ReadonlyMap<number, Returned> {
+  return new Map(clientLogs<Returned>(observed, topic).map(({ data }) => [data.id, data]));
 }
 
 const noResponse = { outcome: { status: 'unknown' }, returnNs: null, returnSequence: null } as const;

@@ -4,8 +4,7 @@
  */
 import { type V2WatchGuarantee, v2WatchGuarantees } from '../../sim/services/etcd/checkers/v2/evidence.ts';
 import type { V2Operation, V2Watch, V2WatchEvent } from '../../sim/services/etcd/checkers/v2/operation.ts';
-import { v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
-import { checkV2History, type V2HistoryReport } from '../../sim/services/etcd/checkers/v2/watches.ts';
+import { checkV2History } from '../../sim/services/etcd/checkers/v2/watches.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import {
   type OpenV2Watch,
@@ -13,7 +12,7 @@ import {
   v2WatchTopics,
 } from '../../sim/services/etcd/workload/v2.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { firstOf, halvingsMax, historyOf } from './v2_traffic.ts';
+import { checkV2Store, historyOf } from './v2_traffic.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
@@ -134,22 +133,13 @@ function* isSettled(client: WorkloadClient, watch: OpenV2Watch, member: number):
   return false;
 }
 
-/**
- * The default step limit of the linearizability search. It is lower than for `v2Traffic` alone, because these
- * histories are ten times longer. The check of watch events needs no search and is not limited.
- */
-const usualStepsMax = 30_000;
-
-/**
- * Checks v2 operations and watches together. All watch events are checked. If the linearizability search
- * exceeds `stepsMax`, it is retried on the first half of the history, then on the first quarter, and so on.
- * The report's `detail` says how many operations were checked.
- */
-export function checkV2Watchers(observed: RunLogs, stepsMax = usualStepsMax): readonly PropertyReport[] {
+/** Checks that the v2 operations are linearizable, and that the watch events agree with them. */
+export function checkV2Watchers(observed: RunLogs): readonly PropertyReport[] {
   const operations = historyOf(observed);
   const watches = watchesOf(observed);
   const settled = settledIndex(observed, operations, watches);
-  const whole = checkV2History({ operations, watches }, { stepsMax, settled });
+  // The check of the events needs no search.
+  const whole = checkV2History({ operations, watches }, { stepsMax: 0, settled });
   let events = 0;
   for (const watch of watches) events += watch.events.length;
   const watchReports = (Object.keys(v2WatchGuarantees) as V2WatchGuarantee[]).map(
@@ -165,51 +155,11 @@ export function checkV2Watchers(observed: RunLogs, stepsMax = usualStepsMax): re
       };
     },
   );
-  return [storeCheck(operations, watches, whole, stepsMax), ...watchReports];
-}
-
-function storeCheck(
-  operations: readonly V2Operation[],
-  watches: readonly V2Watch[],
-  whole: V2HistoryReport,
-  stepsMax: number,
-): PropertyReport {
-  let { store } = whole;
-  let { length } = operations;
-  for (let halvings = 0; halvings < halvingsMax && store.verdict === 'unknown'; halvings++) {
-    length >>= 1;
-    const endNs = operations[length]?.callNs ?? Infinity;
-    const first = { operations: firstOf(operations, length), watches: watchesUntil(watches, endNs) };
-    ({ store } = checkV2History(first, { stepsMax }));
-  }
-  if (store.verdict === 'unknown') {
-    return {
-      ...v2Guarantee,
-      detail: msg('workload/no-operations-checked', 'none of {total} operations could be checked', {
-        total: operations.length,
-      }),
-      violations: [],
-    };
-  }
-  return {
-    ...v2Guarantee,
-    detail: msg('workload/operations-checked', '{checked} of {total} operations', {
-      checked: length,
-      total: operations.length,
-    }),
-    violations: store.violations.map((each) => ({ ...summaryOf(each), atNs: each.atNs })),
-  };
-}
-
-/** Returns the watches as they stood at `endNs`. */
-function watchesUntil(watches: readonly V2Watch[], endNs: number): readonly V2Watch[] {
-  return watches
-    .filter(({ callNs }) => callNs < endNs)
-    .map((watch) => ({
-      ...watch,
-      returnNs: watch.returnNs !== null && watch.returnNs < endNs ? watch.returnNs : null,
-      events: watch.events.filter(({ atNs }) => atNs < endNs),
-    }));
+  const store = checkV2Store(
+    observed,
+    (each, budget) => checkV2History({ operations: each, watches }, budget).store,
+  );
+  return [store, ...watchReports];
 }
 
 /**

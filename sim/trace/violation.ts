@@ -103,6 +103,8 @@ export interface PropertyReport extends Property {
    * passes, and its report includes this message.
    */
   readonly notGuaranteed?: StructuredMessage;
+  /** The reason why the check could not decide. Without a violation, the run is then inconclusive. */
+  readonly undecided?: StructuredMessage;
 }
 
 /** Creates a violation of the property with this id. */

@@ -26,9 +26,9 @@ function linesOf(
   return clientLogs(run.state);
 }
 
-/** Ids of the violated properties. Skips the linearizability search, which `v2_traffic.test.ts` covers. */
+/** Ids of the violated properties. Leaves out linearizability, which `v2_traffic.test.ts` covers. */
 function broken(lines: readonly ClientLog[]): readonly string[] {
-  const checks = checkV2Watchers(logsOf(lines), 1);
+  const checks = checkV2Watchers(logsOf(lines)).slice(1);
   return checks.filter(({ violations }) => violations.length > 0).map(({ id }) => id);
 }
 
@@ -162,6 +162,14 @@ describe('watches of the v2 API in a cluster with faults', () => {
     expect(watches.filter(({ stream }) => !stream).flatMap(({ events }) => events).length).toBeGreaterThan(
       20,
     );
+  });
+
+  it('are checked to the end of a whole run, with hundreds of expiries', { tags: 'slow' }, () => {
+    const { checks } = openRun({ scenario: v2Watches, seed: '5' }).close().info.verdict;
+    expect(checks.find(({ id }) => id === 'v2/linearizability')).toMatchObject({
+      status: 'passed',
+      detail: { message: expect.stringMatching(/^\d,\d{3} operations$/) },
+    });
   });
 
   it('are replayed exactly', { tags: 'slow' }, () => {

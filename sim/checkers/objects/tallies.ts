@@ -189,8 +189,8 @@ function rangeText(least: number, most: number): MessageField {
 }
 
 /**
- * The maximum number of possible sums to enumerate for adds without a response. Beyond it, only the bounds
- * are checked.
+ * The maximum number of possible sums to enumerate for adds without a response. Beyond it, a read within the
+ * bounds may remain undecided.
  */
 const sumsMax = 4096;
 
@@ -212,23 +212,22 @@ const eventualCounterTally: Tally = {
     let sums = new Set([sum]);
     for (const add of unknown)
       if (add !== 0 && sums.size <= sumsMax) sums = new Set([...sums].flatMap((each) => [each, each + add]));
-    return reads.flatMap((read): TallyViolation[] => {
-      const shown = Number((read.outcome as { readonly output?: unknown }).output);
-      const isRight = sums.size > sumsMax ? shown >= least && shown <= most : sums.has(shown);
-      const expected = rangeText(least, most);
-      return isRight
-        ? []
-        : [
-            {
-              text: (context) =>
-                msg('object/wrong-final-count', '{operation}, but the adds sum to {expected}', {
-                  ...context,
-                  expected,
-                }),
-              operations: [read],
-            },
-          ];
+    const unexplained = reads.filter((read) => !sums.has(Number(responseOf(read))));
+    const wrong = unexplained.filter((read) => {
+      const shown = Number(responseOf(read));
+      return sums.size <= sumsMax || !(shown >= least && shown <= most);
     });
+    if (wrong.length === 0 && unexplained.length > 0)
+      return msg('store/too-many-unknown', 'too many operations without a response');
+    const expected = rangeText(least, most);
+    return wrong.map((read) => ({
+      text: (context) =>
+        msg('object/wrong-final-count', '{operation}, but the adds sum to {expected}', {
+          ...context,
+          expected,
+        }),
+      operations: [read],
+    }));
   },
 };
 

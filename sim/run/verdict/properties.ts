@@ -199,10 +199,11 @@ export function checkFinalState(
 }
 
 function resultOf(
-  { violations, notGuaranteed, ...property }: PropertyReport,
+  { violations, notGuaranteed, undecided, ...property }: PropertyReport,
   isGuaranteed: boolean,
 ): CheckResult {
   if (violations.length > 0) return { ...property, status: isGuaranteed ? 'violated' : 'not guaranteed' };
+  if (undecided !== undefined) return { ...property, status: 'unknown', detail: undecided };
   return notGuaranteed === undefined
     ? { ...property, status: 'passed' }
     : { ...property, status: 'not guaranteed', detail: notGuaranteed };

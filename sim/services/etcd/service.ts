@@ -19,7 +19,7 @@ import { clientRules } from './workload/client_rules.ts';
 import { Cluster } from './builtin/cluster.ts';
 import { etcdFaults } from './faults/index.ts';
 import { converge } from './builtin/convergence.ts';
-import { createInstance, type EtcdInstance, type EtcdState } from './cluster/instance.ts';
+import { clusters, createInstance, type EtcdInstance, type EtcdState } from './cluster/instance.ts';
 import { checkKnobs, drawKnobs, knobsSchema } from './state/knobs.ts';
 import { explainNoProgress, LivenessChecker } from './builtin/liveness.ts';
 import type { EtcdNemesisMethods } from './cluster/nemesis.ts';
@@ -257,7 +257,8 @@ export function withEtcdOptions(scenario: EtcdScenario, options: EtcdOptions): E
  * or runs upstream's.
  */
 export function findCluster({ world }: Pick<Run, 'world'>): Cluster | null {
-  return clusters.get(world) ?? null;
+  const cluster = clusters.get(world);
+  return cluster instanceof Cluster ? cluster : null;
 }
 
 /** Like `findCluster`, but throws UsageError if there is no cluster. */
@@ -273,10 +274,8 @@ export function clusterOf(run: Pick<Run, 'world'>): Cluster {
 /**
  * The cluster of each world. Keeping it out of `EtcdInstance` keeps the server's types out of the public API.
  */
-const clusters = new WeakMap<World, Cluster>();
 
 function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
-  clusters.set(cluster.world.shared, cluster);
   return {
     ...createInstance(cluster, triggeredFaults, {
       converge: (catchUp) => converge(cluster, catchUp),

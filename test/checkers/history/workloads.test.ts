@@ -256,6 +256,14 @@ describe("Maelstrom's counters", () => {
     expect(check(text(1))[1]).toBe('failed');
   });
 
+  it('are undecided if the adds without a response have too many possible sums', () => {
+    const lost = Array.from({ length: 14 }, (_, at) =>
+      ['invoke', 'info'].map((type) => `${at + 1} ${type} add ${2 << at}`),
+    ).flat();
+    const verdictOf = (last: number) => check(ednOf([...lost, `0 done read ${last}`]), 'eventual-counter')[1];
+    expect([6, 7, -2].map(verdictOf)).toEqual(['passed', 'inconclusive', 'failed']);
+  });
+
   it('are checked by the last read of each process if no read is marked final', () => {
     const lost = Array.from({ length: 20 }, (_, at) => [
       `${at + 1} invoke add 2`,

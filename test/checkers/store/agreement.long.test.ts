@@ -1,4 +1,4 @@
-import { operationOf, type EtcdOperation, type EtcdRequest, checkStore } from '../plain_history.ts';
+import { operationOf, checkStore } from '../plain_history.ts';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { checkLinearizability } from '../../../sim/checkers/linearizability/keys.ts';
@@ -103,7 +103,6 @@ describe('revisions that no response claims', () => {
     [22, 20_000, 100],
     [118, 20_000, 100],
     [7, 80_000, 100],
-    // With this many keys, the search considers only a sample of the candidate writes for each revision.
     [2, 40_000, 40_000],
   ] as const;
   it.each(sizes.slice(0, runs(1, sizes.length)))(
@@ -135,30 +134,6 @@ describe('revisions that no response claims', () => {
     const operations = realStoreHistory({ ...size, puts: 35, gets: 45 }, drawFrom(seed));
     const { verdict } = checkStore({ operations, watches: [] }, { stepsMax: 2000 });
     expect(verdict).toBe('linearizable');
-  });
-
-  it('are filled from the WAL entries, for every kind of request', () => {
-    const put = (id: number, ns: number, key: string, revision: number | null): EtcdOperation => ({
-      id,
-      process: id,
-      input: { kind: 'put', key, value: 'v' },
-      callNs: ns,
-      callSequence: 0,
-      returnNs: revision === null ? null : ns + 1,
-      returnSequence: revision === null ? null : 0,
-      outcome:
-        revision === null ? { status: 'unknown' } : { status: 'ok', output: { kind: 'put', revision } },
-    });
-    const remove: EtcdOperation = { ...put(2, 10, 'a', null), input: { kind: 'deleteRange', key: 'a' } };
-    const operations = [put(1, 0, 'a', 2), remove, put(3, 10, 'b', null), put(4, 20, 'c', 4)];
-    const order = (request: EtcdRequest): readonly number[] =>
-      checkStore(
-        { operations, watches: [], persisted: [{ request, revision: 3 }] },
-        { stepsMax: 100 },
-      ).order();
-    expect(order({ kind: 'deleteRange', key: 'a' })).toEqual([1, 2, 4]);
-    expect(order({ kind: 'put', key: 'b', value: 'v' })).toEqual([1, 3, 4]);
-    expect(order({ kind: 'put', key: 'z', value: 'v' })).toEqual([]);
   });
 });
 

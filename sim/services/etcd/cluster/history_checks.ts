@@ -10,15 +10,15 @@
  */
 import { readRaftEntry } from '../../../../core/api/raft_request.ts';
 import { EntryType } from '../../../../core/raft/entry.ts';
-import { mayWrite } from '../checkers/store/columns.ts';
+import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { authGuarantee } from '../checkers/auth.ts';
 import { checkEtcd, historyCheckers } from '../checkers/etcd_checks.ts';
-import type { EtcdHistory, EtcdRequest } from '../checkers/history/etcd_history.ts';
+import { type EtcdHistory, isCheckedRequest } from '../checkers/history/etcd_history.ts';
 import { storeGuarantee } from '../checkers/store/check.ts';
 import type { Operation } from '../../../checkers/history/operation.ts';
 import type { LinearizabilityReport } from '../../../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../../../checkers/linearizability/keys.ts';
-import { type CallHistory, etcdHistoryOf, registersOf } from '../clients/call_history.ts';
+import { etcdHistoryOf, registersOf } from '../clients/call_history.ts';
 import type { BaseCluster } from './base_cluster.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import type { CheckResult, Property, Violation } from '../../../trace/violation.ts';
@@ -58,10 +58,17 @@ export function checkClusterHistory(cluster: BaseCluster, safetyLostNs: number):
   const byKeys = limitToGuaranteed(ofKeys, safetyLostNs, () =>
     checkLinearizability(until(registers, safetyLostNs), { stepsMax: searchStepsMax }),
   );
-  if (!isMoreThanKeys(cluster)) return { ...byKeys, linearizations };
+  // Single-key operations are already checked per key.
+  if (!cluster.history.isMoreThanKeys && gap === undefined) return { ...byKeys, linearizations };
   const history = wholeHistoryOf(cluster);
+  const isImported = cluster.world.options.imported !== undefined;
+  const missing = isImported
+    ? msg('check/imported-store', 'the writes of the imported data are not in the history')
+    : gap;
   const check = (part: EtcdHistory): CheckFindings =>
-    gap === undefined ? checkWholeStore(part) : checkDespiteGaps(part, gaps, gap);
+    missing === undefined
+      ? checkWholeStore(part)
+      : checkDespiteGaps(part, isImported || gaps.has(null), missing);
   const ofStore = limitToGuaranteed(check(history), safetyLostNs, () =>
     check(historyUntil(history, safetyLostNs)),
   );
@@ -80,20 +87,11 @@ export function wholeHistoryOf(cluster: BaseCluster): EtcdHistory {
     ...etcdHistoryOf(cluster.history),
     persisted: cluster.committedEntries().flatMap(({ entry, revision }) => {
       const read = entry.type === EntryType.normal ? readRaftEntry(entry.data) : null;
-      const request = read?.kind === 'v3' ? (read.request as EtcdRequest) : null;
-      return request !== null && mayWrite(request) ? { request, ...(revision && { revision }) } : [];
+      const request = read?.kind === 'v3' ? (read.request as ClientRequest) : null;
+      return request !== null && isCheckedRequest(request) ? { request, ...(revision && { revision }) } : [];
     }),
     clocks: { fastPpm, slowPpm, electionMs: cluster.world.timing.electionMs },
   };
-}
-
-/**
- * Whether to run the whole-store check. It is skipped if the workload used only single-key operations, which
- * are already checked per key. It is also skipped with imported data, because the store's initial state is
- * then unknown.
- */
-function isMoreThanKeys({ history, world }: BaseCluster): boolean {
-  return (history.isMoreThanKeys || history.gaps.size > 0) && world.options.imported === undefined;
 }
 
 function limitToGuaranteed(
@@ -125,19 +123,33 @@ function limitToGuaranteed(
  */
 const storeStepsMax = 60_000;
 
-const checkWholeStore = (history: EtcdHistory): CheckFindings =>
-  checkEtcd(history, { stepsMax: storeStepsMax });
+/**
+ * Checks the whole store. A history that contradicts the commit order may have too many other orders to refute
+ * them all. The revisions that detcd's own members were seen to apply then settle it.
+ */
+export function checkWholeStore(history: EtcdHistory, stepsMax = storeStepsMax): CheckFindings {
+  const report = checkEtcd(history, { stepsMax });
+  const { persisted = [] } = history;
+  if (report.store !== 'unknown' || persisted.every(({ revision }) => revision === undefined)) return report;
+  const observed = persisted.map((entry) => ({ ...entry, isObserved: true as const }));
+  const { checks, violations } = checkEtcd({ ...history, persisted: observed }, { stepsMax });
+  const premise = msg(
+    'check/as-applied',
+    'The writes without a response are placed as the members applied them.',
+  );
+  return { checks, violations: violations.map((each) => ({ ...each, details: [...each.details, premise] })) };
+}
 
 /** A missing write shifts all later revisions, so at most the check of users and roles still applies. */
 function checkDespiteGaps(
   history: EtcdHistory,
-  gaps: CallHistory['gaps'],
+  mayAffectAuth: boolean,
   reason: StructuredMessage,
 ): CheckFindings {
   const ofAuth = checkWholeStore({
     operations: [],
     watches: [],
-    auth: gaps.has(null) ? [] : (history.auth ?? []),
+    auth: mayAffectAuth ? [] : (history.auth ?? []),
   });
   const applicable = ofAuth.checks.filter(({ id }) => id === authGuarantee.id);
   const others = historyCheckers

@@ -43,6 +43,9 @@ export interface ClusterInspector extends RecoveryChecks {
   readKeys(): readonly KeyValue[];
 }
 
+/** The cluster of each run that has one, by the run's world. */
+export const clusters = new WeakMap<object, BaseCluster>();
+
 /** Returns the hooks that both implementations of etcd have. */
 export function createInstance(
   cluster: BaseCluster,
@@ -50,6 +53,7 @@ export function createInstance(
   inspector: ClusterInspector,
 ): EtcdInstance {
   const { world, copies } = cluster;
+  clusters.set(world.shared, cluster);
   const { knobs = {}, imported } = world.options;
   const records = imported?.map(recordOf);
   if (records !== undefined) cluster.history.freshPrefix = clientPrefix(records);

@@ -26,9 +26,10 @@ import { epochNs } from '../../../world/time.ts';
 
 /**
  * The topics under which `addClientLog` records a v2 operation's invocation and its result. An operation
- * with no recorded result may have taken effect.
+ * with no recorded result may have taken effect. `applied` has a write's result on the first member that
+ * applied it, which its client may never receive.
  */
-const v2Topics = { requested: 'v2-request', responded: 'v2-response' } as const;
+const v2Topics = { requested: 'v2-request', responded: 'v2-response', applied: 'v2-applied' } as const;
 
 /**
  * The run's interface for v2 calls and watches: the current time, the client timeout, and a way to record
@@ -51,6 +52,8 @@ export class V2Calls {
   sender: V2Sender = () => false;
   private readonly world: V2Host;
   private readonly responses = new Map<number, { readonly response: V2Result; readonly ns: number }>();
+  /** The client of each write that no member has applied, by call. */
+  private readonly unapplied = new Map<number, number>();
   private last = 0;
   private sequence = 0;
 
@@ -60,6 +63,15 @@ export class V2Calls {
 
   onResponse(call: number, response: V2Result): void {
     this.responses.set(call, { response, ns: this.world.scheduler.nowNs });
+  }
+
+  /** Called whenever a member applies a v2 request. */
+  onApplied({ time }: StoreRequest, result: V2Result): void {
+    const id = Number(time);
+    const client = this.unapplied.get(id);
+    if (client === undefined || (result.kind !== 'event' && result.kind !== 'error')) return;
+    this.unapplied.delete(id);
+    this.record('applied', client, id, { status: 'ok', output: responseOf(result) });
   }
 
   /** Runs one v2 operation on a member for a client's script. */
@@ -73,22 +85,31 @@ export class V2Calls {
       callNs,
       callSequence: ++this.sequence,
     });
-    if (!this.sender(member, id, storeRequest(input, callNs)))
-      return this.record(client, id, { status: 'fail' });
+    if (input.kind !== 'get') this.unapplied.set(id, client);
+    // Only a SYNC uses the field `time`, so it can carry the call's number through the log.
+    if (!this.sender(member, id, { ...storeRequest(input, callNs), time: BigInt(id) }))
+      return this.record('responded', client, id, { status: 'fail' });
     yield* until(() => this.responses.has(id), world.knob('clientTimeoutMs'));
     const found = this.responses.get(id);
     if (found === undefined || (found.response.kind !== 'event' && found.response.kind !== 'error'))
       return { status: 'unknown' };
-    return this.record(client, id, { status: 'ok', output: responseOf(found.response) }, found.ns);
+    return this.record(
+      'responded',
+      client,
+      id,
+      { status: 'ok', output: responseOf(found.response) },
+      found.ns,
+    );
   }
 
   private record(
+    topic: 'responded' | 'applied',
     client: number,
     id: number,
     outcome: V2Operation['outcome'],
     returnNs = this.world.scheduler.nowNs,
   ): V2Operation['outcome'] {
-    this.world.shared.addClientLog(client, v2Topics.responded, {
+    this.world.shared.addClientLog(client, v2Topics[topic], {
       id,
       outcome,
       returnNs,

@@ -8,6 +8,7 @@
  * tail is replaced and again when the new tail is applied, after a clean stop, and during a snapshot or a
  * defragmentation. Half of these tests also tear a meta page of the backend.
  */
+import type { V2ApplyResult, V2Request } from '../../../../../core/store/v2/request.ts';
 import { AssertionError } from '../../../../../core/base/assert.ts';
 import { type ByteString, toText } from '../../../../../core/base/bytes.ts';
 import { crc32c } from '../../../../../core/base/crc32c.ts';
@@ -367,6 +368,10 @@ export class Observation implements MemberObserver {
     this.alarms = alarms;
     world.trace.add(kindApply, process.number, process.cause, entry.index, revision);
     process.journal?.onApply(world.trace.length - 1, entry);
+  }
+
+  onV2Applied(request: V2Request, result: V2ApplyResult): void {
+    this.world.v2.onApplied(request, result);
   }
 
   onRejected(error: string): void {

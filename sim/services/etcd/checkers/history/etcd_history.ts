@@ -30,7 +30,7 @@ export interface EtcdHistory {
   readonly watches: readonly WatchRecord[];
   /** The operations that involve auth, with their users. Absent if not recorded. */
   readonly auth?: readonly AuthOperation[];
-  /** The committed writes, in log order. They only guide the search. Absent if not collected. */
+  /** The committed requests, in log order. They only guide the search. Absent if not collected. */
   readonly persisted?: readonly PersistedEntry[];
   /** The bound on clock drift. Absent if the members' clocks ran at the correct rate. */
   readonly clocks?: ClockBound;
@@ -68,6 +68,8 @@ export interface ClockBound {
 export interface PersistedEntry {
   readonly request: EtcdRequest;
   readonly revision?: number;
+  /** Set if the simulator saw it produce that revision, and the check may rely on that. No file can state it. */
+  readonly isObserved?: true;
 }
 
 // --- The requests that the checkers cover

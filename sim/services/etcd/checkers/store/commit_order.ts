@@ -3,6 +3,7 @@
  *
  * The log is only a hint: it decides which candidates the search tries first. The search verifies them like
  * any other, and tries the others if they fail. So a wrong log can cost steps, but cannot change a verdict.
+ * The exception is an entry that is marked as observed (see cluster/history_checks.ts).
  *
  * An entry may state its revision. The entries of a WAL do not, and some of them change nothing, so they are
  * aligned with the revisions that the search has already explained:
@@ -23,6 +24,8 @@ import type { Slots } from './slots.ts';
 
 /** The log of one search. A position is an index into the log. */
 export class CommitOrder {
+  /** The slots for which the proposals are the only candidates. */
+  readonly observed = new Set<number>();
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
   private readonly candidates: Candidates;
@@ -42,10 +45,11 @@ export class CommitOrder {
     // A completed revoke can have produced only its own revision, so it precedes the lease's expiry.
     for (const each of candidates.all.toSorted((a, b) => a.highest - b.highest || a.lowest - b.lowest))
       addTo(byShape, shapeOf(plan.at(each.operation).input), each);
-    log.forEach(({ request, revision }, position) => {
+    withoutRejected(log).forEach(({ request, revision, isObserved }, position) => {
       const shape = shapeOf(request);
       addTo(this.positionsByShape, shape, position);
       if (revision !== undefined) this.statedPositions.set(revision - slots.initial, position);
+      if (revision !== undefined && isObserved) this.observed.add(revision - slots.initial);
       const matching = byShape.get(shape);
       if (matching === undefined) return;
       this.matched.push(position);
@@ -61,15 +65,16 @@ export class CommitOrder {
     const { matched, matches, candidates } = this;
     const slot = this.slots.open[index] as number;
     const identified = candidates.identified[index];
+    // Without other candidates, the search must learn which slot has used an operation, to jump back there.
     const isPossible = (each: Candidate): boolean =>
-      !isUsed(each.operation) && (identified?.includes(each.operation) ?? candidates.fits(each, slot));
+      (this.observed.has(slot) || !isUsed(each.operation)) &&
+      (identified?.includes(each.operation) ?? candidates.fits(each, slot));
     const previous = this.align(index, makers);
     const stated = this.statedPositions.get(slot);
     const [first, last] = [stated ?? previous + 1, stated ?? Infinity];
     for (let at = lowerBound(matched, first, 0, matched.length); at < matched.length; at++) {
       if ((matched[at] as number) > last) return;
-      const found = matches[at]?.find(isPossible);
-      if (found !== undefined) yield found.operation;
+      for (const each of matches[at] ?? []) if (isPossible(each)) yield each.operation;
     }
   }
 
@@ -89,6 +94,30 @@ export class CommitOrder {
     // If the request occurs only earlier, an equal request was matched too late, and this corrects that.
     return positions[lowerBound(positions, after + 1, 0, positions.length)] ?? positions.at(-1) ?? after;
   }
+}
+
+/**
+ * Drops the entries that failed for a missing lease or a compacted revision. The replay cannot tell those,
+ * because grants, compactions and the end of a lease without keys produce no revision.
+ */
+function withoutRejected(log: readonly PersistedEntry[]): PersistedEntry[] {
+  const leases = new Set([noLease]);
+  let compacted = 0;
+  const fails = (request: EtcdRequest): boolean => {
+    if (request.kind === 'put') return !leases.has(request.put.lease ?? noLease);
+    if (request.kind === 'range') return (request.range.revision || Infinity) < compacted;
+    if (request.kind !== 'txn' || !mayWrite(request)) return false;
+    const { compare, success, failure } = request.txn;
+    const branches = compare.length === 0 ? [success] : [success, failure];
+    return branches.every((branch) => !branch.some(mayWrite) || branch.some(fails));
+  };
+  return log.filter(({ request, revision }) => {
+    if (request.kind === 'lease_grant') leases.add(request.lease_grant.ID ?? noLease);
+    if (request.kind === 'lease_revoke' && request.lease_revoke.ID !== noLease)
+      leases.delete(request.lease_revoke.ID);
+    if (request.kind === 'compact') compacted = Math.max(compacted, request.compact.revision);
+    return revision !== undefined || !fails(request);
+  });
 }
 
 /** Returns a map key that is equal for requests with the same conditions and the same writes. */

@@ -16,7 +16,7 @@ import { searchByModel } from '../../../../checkers/linearizability/wing_gong_lo
 import { Role } from './columns.ts';
 import type { RealTimeClash } from './errors_and_compactions.ts';
 import type { PackedHistory } from './packed_history.ts';
-import type { Guess, Slots } from './slots.ts';
+import { type Guess, returnedBefore, type Slots } from './slots.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 /**
@@ -290,6 +290,15 @@ class Places {
     const withKeys = new Set(
       events.flatMap(([i, input]) => (input === 'use' ? (this.slotOf.get(i) ?? []) : [])),
     );
+    const guessed = events.filter((each) => this.isGuessedUse(each));
+    // `Slots` knows only the completed writes. An operation also precedes the guessed ones that were called later.
+    const highestBucket = (i: number): number =>
+      guessed
+        .filter(([put]) => returnedBefore(this.plan.at(i), this.plan.at(put)))
+        .reduce(
+          (high, [put]) => Math.min(high, (this.slotOf.get(put) as number) - 1),
+          this.slots.highestBucket(i),
+        );
     return events.map(([i, input, reported], at): LeaseOperation => {
       const made = this.slotOf.get(i);
       // An operation that produced a revision took effect.
@@ -298,10 +307,7 @@ class Places {
         role[i] === Role.grant || role[i] === Role.revoke || role[i] === Role.observe
           ? (revision[i] as number) - this.slots.initial
           : null;
-      const [low, high] = [
-        made ?? own ?? this.slots.lowestBucket(i),
-        made ?? own ?? this.slots.highestBucket(i),
-      ];
+      const [low, high] = [made ?? own ?? this.slots.lowestBucket(i), made ?? own ?? highestBucket(i)];
       return {
         id: i,
         process: at,

@@ -288,9 +288,10 @@ export class StoreSearch {
       // One member of a class stands for all of them.
       const entry = (classOf[operation] as number) < 0 ? operation : ~(classOf[operation] as number);
       if (yielded.has(entry)) continue;
-      yielded.add(entry);
+      if (fills[operation] === -1) yielded.add(entry);
       yield operation;
     }
+    if (this.commitOrder?.observed.has(this.slots.open[index] as number) === true) return [...yielded];
     // A list for every slot would take quadratic memory, so it is kept only once its first entry has failed.
     const best = order.listAt(index, store.mod, this)[0];
     if (best !== undefined && !yielded.has(best)) yield best;

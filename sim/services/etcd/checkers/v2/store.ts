@@ -17,6 +17,7 @@ import {
   undecided,
 } from '../../../../checkers/linearizability/check.ts';
 import { impossible, type Model } from '../../../../checkers/linearizability/model.ts';
+import { searchByModel } from '../../../../checkers/linearizability/wing_gong_lowe.ts';
 import {
   cleanPath,
   nameInOrder,
@@ -56,7 +57,14 @@ export function checkV2(
   const operations = relevant.flatMap((operation, at) =>
     withExpiry(operation, at, ++id, clockErrorNs, expired?.get(operation.id) ?? null),
   );
-  const report = checkAgainstModel(operations, v2Model, { ...options, guarantee: v2Guarantee });
+  const model: Model<V2State, V2Request, V2Response> = {
+    ...v2Model,
+    fast: (part, budget) => searchByModel(inIndexOrder(part))(part, budget),
+  };
+  const report = checkAgainstModel(withLateExpiries(operations), model, {
+    ...options,
+    guarantee: v2Guarantee,
+  });
   if (report.verdict === 'violation' && relevant.some(isNameless))
     return undecided(
       report,
@@ -64,6 +72,52 @@ export function checkV2(
     );
   const detail = counted(relevant.length, 'operation');
   return { ...report, checks: report.checks.map((check) => ({ ...check, detail })) };
+}
+
+/** Returns a model that rejects a change at once if it skips another whose index is known. */
+function inIndexOrder(operations: readonly V2Operation[]): typeof v2Model {
+  const indexes = operations
+    .flatMap(({ input, outcome }) =>
+      input.kind !== 'get' && outcome.status === 'ok' && outcome.output.error === null
+        ? (outcome.output.node?.modifiedIndex ?? [])
+        : [],
+    )
+    .sort((a, b) => a - b);
+  const following = new Map(indexes.map((index, at) => [indexes[at - 1] ?? emptyV2.index, index]));
+  return {
+    ...v2Model,
+    step(state, request, response) {
+      const next = v2Model.step(state, request, response);
+      return next === impossible || next.index > (following.get(state.index) ?? Infinity) ? impossible : next;
+    },
+  };
+}
+
+/**
+ * Delays each expiry that no watcher saw until an operation can notice it, and drops it if none can. Otherwise
+ * the search would try every subset of these expiries at each dead end.
+ */
+function withLateExpiries(operations: readonly V2Operation[]): V2Operation[] {
+  const isUnseen = ({ input, outcome }: V2Operation): boolean =>
+    input.kind === 'expire' && outcome.status !== 'ok';
+  const prefixOf = (key: string): string => cleanPath(key).replace(/\/?$/, '/');
+  const others = operations
+    .filter((each) => !isUnseen(each))
+    .sort((a, b) => a.callNs - b.callNs)
+    .map((each) => ({ ...each, prefix: prefixOf(keyOf(each) ?? each.input.key) }));
+  return operations.flatMap((expiry) => {
+    if (!isUnseen(expiry)) return expiry;
+    const own = prefixOf(expiry.input.key);
+    const parent = prefixOf(parentOf(cleanPath(expiry.input.key)));
+    const first = others.find(
+      ({ input: { kind, recursive }, outcome, returnNs, prefix }) =>
+        (outcome.status !== 'ok' || (returnNs ?? Infinity) >= expiry.callNs) &&
+        (prefix.startsWith(own) ||
+          (kind === 'get' && recursive !== true ? prefix === parent : own.startsWith(prefix))),
+    );
+    if (first === undefined) return [];
+    return first.callNs > expiry.callNs ? { ...expiry, callNs: first.callNs, callSequence: 0 } : expiry;
+  });
 }
 
 function isNameless({ input, outcome }: V2Operation): boolean {

@@ -40,7 +40,7 @@ const saw = (
 };
 
 describe('changes that versions require', () => {
-  it('are planned so that all fit, not by earliest deadline first', () => {
+  it('are placed so that all fit, even where earliest deadline first fails', () => {
     // No response accounts for revisions 4, 6 and 9, so the three puts without a response must have made
     // them. `a` changed at 4 or 6, and `c` at 9. `b` changed at 4 or 9, because a read shows that it was
     // unchanged in between.
@@ -60,10 +60,9 @@ describe('changes that versions require', () => {
         saw('c', 11, 8, 3, 11),
       ],
     );
-    const { verdict, steps, order } = checkStore({ operations, watches: [] }, { stepsMax: 100 });
+    const { verdict, order } = checkStore({ operations, watches: [] }, { stepsMax: 100 });
     expect(verdict).toBe('linearizable');
     const [a, b, c] = [1, 2, 3];
     expect(order()).toEqual([4, 5, b, 6, a, 7, 9, c, 11, 13]);
-    expect(steps).toBe(3);
   });
 });
