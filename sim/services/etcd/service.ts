@@ -271,10 +271,6 @@ export function clusterOf(run: Pick<Run, 'world'>): Cluster {
   return cluster;
 }
 
-/**
- * The cluster of each world. Keeping it out of `EtcdInstance` keeps the server's types out of the public API.
- */
-
 function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
   return {
     ...createInstance(cluster, triggeredFaults, {

@@ -43,7 +43,7 @@ export interface ClusterInspector extends RecoveryChecks {
   readKeys(): readonly KeyValue[];
 }
 
-/** The cluster of each run that has one, by the run's world. */
+/** The cluster of each world. Keeping it out of `EtcdInstance` keeps its types out of the public API. */
 export const clusters = new WeakMap<object, BaseCluster>();
 
 /** Returns the hooks that both implementations of etcd have. */
