@@ -79,7 +79,9 @@ export const rangeResponseBytesMax = 512 * 1024 * 1024;
  * A request waits this long for its result: 5 s for queue and disk plus two election timeouts (etcd:
  * ReqTimeout).
  */
-export const requestTimeoutMs = 5000 + 2 * electionTicks * heartbeatIntervalMs;
+export const requestTimeoutMsOf = (electionMs: number): number => 5000 + 2 * electionMs;
+/** The request timeout with the default election timeout. */
+export const requestTimeoutMs = requestTimeoutMsOf(electionTicks * heartbeatIntervalMs);
 
 /** A ReadIndex request to the leader is retried after this long (etcd: readIndexRetryTime). */
 export const readIndexRetryMs = 500;
@@ -271,7 +273,7 @@ export const memberLimits: MemberLimits = {
 
 /** The limits that can be set per member. */
 export type MemberLimits = {
-  /** How long a request waits for its result. Default: 7,000. */
+  /** How long a request waits for its result. Default: 5,000 plus two election timeouts. */
   readonly requestTimeoutMs: number;
   /** The largest total of entry bytes in one MsgApp. Default: 1 MiB. */
   readonly messageBytesMax: number;

@@ -5,6 +5,7 @@
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { printError } from '../../core/host/printing.ts';
+import { nsPerMs } from '../../core/limits.ts';
 import { version } from '../../core/version.ts';
 import { type Run, openRun } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
@@ -120,7 +121,7 @@ function matchesRecording({ trace }: Run, recorded: RunFile, path: string): bool
   return false;
 }
 
-/** The virtual time that a member has to flush everything after SIGTERM. */
+/** The virtual time that a member has to flush everything, after its drain and its leadership transfer. */
 const terminationNs = 10_000_000_000;
 
 /**
@@ -133,7 +134,8 @@ export function terminateMember(run: Run, number: number): boolean {
   const member = process.requireMember();
   deterministic(() => {
     process.terminate();
-    run.world.run(run.nowNs + terminationNs, () => !process.isUp);
+    const waitsNs = 2 * process.config.requestTimeoutMs * nsPerMs;
+    run.world.run(run.nowNs + waitsNs + terminationNs, () => !process.isUp);
   });
   return member.stopped;
 }

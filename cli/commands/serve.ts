@@ -49,8 +49,9 @@ async function serveUntilStopped(args: readonly string[]): Promise<number> {
   const config = serveConfigOf(values);
   const writeLog = printError;
   for (const warning of warnings) writeLog(`detcd ${name}: warning: ${warning}\n`);
-  let end: (code: number) => void = () => undefined;
-  const ended = new Promise<number>((resolve) => (end = resolve));
+  let code: number = exitCodes.passed;
+  let end: () => void = () => undefined;
+  const ended = new Promise<void>((resolve) => (end = resolve));
   // Import lazily, because loading gRPC takes longer than most other commands take to run.
   const {
     serve: startServing,
@@ -66,16 +67,17 @@ async function serveUntilStopped(args: readonly string[]): Promise<number> {
     writeLog,
     onFailed: (reason) => {
       writeLog(`detcd ${name}: ${reason}\n`);
-      end(exitCodes.failed);
+      code = exitCodes.failed;
+      end();
     },
   });
   const onSignal = (signal: NodeJS.Signals): void => {
     served.host.log.line('info', `received ${signal}, shutting down...`);
-    end(exitCodes.passed);
+    end();
   };
   process.once('SIGTERM', onSignal);
   process.once('SIGINT', onSignal);
-  const code = await ended;
+  await ended;
   await served.stop();
   return code;
 }

@@ -10,6 +10,7 @@
  * If a step fails, the resources of all earlier steps are released.
  */
 import { existsSync, mkdirSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { TlsOptions } from 'node:tls';
 import { useLongCopies } from '../base/bytes.ts';
 import { noNode } from '../base/ids.ts';
@@ -45,6 +46,8 @@ export { handleConnectionError, describeErrorWithLocation };
 
 /** How often to check whether the member is ready. */
 const readyPollMs = 10;
+/** The time that clients get to read their last responses after the member has stopped. */
+const closeWithinMs = 1000;
 
 export interface ServeOptions {
   /** Receives each log line. */
@@ -79,7 +82,7 @@ export class RunningMember {
     this.monitor = parts.monitor;
   }
 
-  /** Stops gracefully: responds to pending requests, syncs all data and unlocks the directory. Idempotent. */
+  /** Stops gracefully (core/server/stop.ts) and unlocks the directory. Idempotent. */
   stop(): Promise<void> {
     this.stopping ??= this.end();
     return this.stopping;
@@ -88,7 +91,7 @@ export class RunningMember {
   private async end(): Promise<void> {
     this.monitor.stop();
     const stopped = this.host.stop();
-    await this.server.close();
+    await this.server.close(stopped.then(() => delay(closeWithinMs, undefined, { ref: false })));
     await stopped;
     this.lock.release();
   }
@@ -161,7 +164,7 @@ export async function serve(config: ServeConfig, options: ServeOptions): Promise
     return new RunningMember({ host, server, lock, monitor });
   } catch (error) {
     monitor?.stop();
-    await Promise.all([host?.stop(), server?.close(0), peers?.stop()]);
+    await Promise.all([host?.stop(), server?.close(), peers?.stop()]);
     lock.release();
     if (!(error instanceof ConfigError || error instanceof DiskError)) throw error;
     throw new ConfigError(withRecoveryAdvice(error.message, config, new ReadOnlyDisk(config.dataDirectory)));

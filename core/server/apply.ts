@@ -29,7 +29,7 @@ import {
 } from '../api/rpcs.ts';
 import { assertDefined, AssertionError } from '../base/assert.ts';
 import type { ByteString } from '../base/bytes.ts';
-import { noNode } from '../base/ids.ts';
+import { noNode, type RequestId } from '../base/ids.ts';
 import { ProtobufError } from '../base/protobuf.ts';
 import { v2PathCostMax, sharedEntryBytesMax } from '../limits.ts';
 import { type Clock, DiskError, type Failpoint, FailpointCrash } from '../ports.ts';
@@ -56,7 +56,7 @@ import { walDirectory } from './boot.ts';
 import type { FailpointSite, MemberConfig } from './config.ts';
 import type { MemberObserver } from './observer.ts';
 import type { Proposer, V3Waiter, Waiter } from './pending.ts';
-import type { EtcdPorts } from './ports.ts';
+import type { EtcdPorts, V2Result } from './ports.ts';
 import {
   BackendSink,
   Membership,
@@ -86,6 +86,7 @@ export interface ApplierHost {
   readonly leaseClock: { onRevoked(lease: LeaseId): void; isRevoking(lease: LeaseId): boolean };
   /** Raises the NOSPACE alarm after a put or lease grant that exceeds the quota was applied. */
   readonly requests: { raiseNoSpace(): void };
+  respondV2(id: RequestId, result: V2Result): void;
   /** Called with the result of an entry that a request on this member was waiting for. */
   onResult(waiter: V3Waiter, response: ClientResponse): void;
   /** Called after a conf change was applied or rejected. `waiter` is set if this member proposed it. */
@@ -273,7 +274,7 @@ export class Applier {
       this.host.v2MayExpire = true;
       this.observer?.onV2Applied?.(request, applied);
       const waiter = this.proposer.take(Number(request.id));
-      if (waiter?.kind === 'v2') this.host.ports.network.respondV2?.(waiter.invocation.id, applied);
+      if (waiter?.kind === 'v2') this.host.respondV2(waiter.invocation.id, applied);
     } else if (write.kind === 'clusterVersion') {
       this.withSinks(isNew, (sinks) => membership.setVersion(write.version, sinks));
     } else {

@@ -13,14 +13,7 @@ import type { ByteString } from '../base/bytes.ts';
 import { noNode } from '../base/ids.ts';
 import { leaseCheckIntervalMs, nsPerMs } from '../limits.ts';
 import { type LeaseId, noLease } from '../store/mvcc/revision.ts';
-import {
-  type Invocation,
-  isLeader,
-  propose,
-  type RequestContext,
-  takeExpired,
-  timeoutErrorOf,
-} from './pending.ts';
+import { type Invocation, isLeader, propose, type RequestContext, takeExpired } from './pending.ts';
 import { type PeerResponse, type PeerCall, Timer } from './ports.ts';
 
 /** Handles lease grant, keep-alive and time-to-live requests. */
@@ -175,7 +168,7 @@ export class LeaseRequests {
     const invocations = this.waiting.sort((a, b) => a.deadlineNs - b.deadlineNs || a.id - b.id);
     this.waiting = [];
     for (const invocation of takeExpired(invocations, nowNs))
-      this.context.respond(invocation, timeoutErrorOf(this.context, invocation));
+      this.context.respond(invocation, errors.timeout);
     for (const invocation of invocations) this.handleTtlRequest(invocation);
   }
 }

@@ -159,7 +159,7 @@ export class Member implements PortHandler<EtcdTraffic> {
    * Whether the member serves requests. False before it has booted, and once it is stopping or has failed.
    */
   get ready(): boolean {
-    return this.accepting !== null && !this.failed;
+    return this.serving !== null && !this.failed;
   }
 
   /**
@@ -174,7 +174,7 @@ export class Member implements PortHandler<EtcdTraffic> {
     return !joins || membership.version !== null || membership.get(id) !== undefined;
   }
 
-  /** True while a graceful stop is flushing state to disk. */
+  /** True while a graceful stop is in progress. */
   get isStopping(): boolean {
     return this.stopping && !this.stopped;
   }
@@ -186,6 +186,11 @@ export class Member implements PortHandler<EtcdTraffic> {
 
   /** The running member if it accepts inputs, otherwise null. */
   private get accepting(): RunningMember | null {
+    return this.running?.hasLeftRaft === true ? null : this.running;
+  }
+
+  /** The running member if it accepts new client requests, otherwise null. */
+  private get serving(): RunningMember | null {
     return this.stopping ? null : this.running;
   }
 
@@ -292,14 +297,15 @@ export class Member implements PortHandler<EtcdTraffic> {
   // --- Inputs: timers, messages, disk completions and requests
 
   /**
-   * Begins a graceful stop, like etcd's on SIGTERM. From now on only `onDisk` is handled. Once `stopped` is
-   * true, everything applied is durable and the consistent index equals the applied index. Pending requests
-   * fail with an unknown outcome.
+   * Begins a graceful stop (stop.ts). Keep passing all inputs until `stopped` is true. Everything applied is
+   * then durable, and the consistent index equals the applied index.
    */
   stop(): void {
     if (this.stopping) return;
     this.stopping = true;
-    this.running?.stop();
+    if (this.running === null) return;
+    this.running.stop();
+    this.advance(this.running);
   }
 
   private armTick(): void {
@@ -307,10 +313,9 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   onTimer(token: Token): void {
-    if (this.stopping) return;
-    const { running } = this;
-    if (token === Timer.tick) this.armTick();
+    const running = this.accepting;
     if (running === null) return;
+    if (token === Timer.tick) this.armTick();
     if (token === Timer.tick) this.tick(running);
     else running.onTimer(token);
     this.advance(running);
@@ -355,7 +360,7 @@ export class Member implements PortHandler<EtcdTraffic> {
   /**
    * Starts receiving a snapshot whose database arrives in chunks. The caller writes the chunks to the
    * returned transfer, then calls `onSnapshotReceived` or aborts the transfer. Returns null if the member has
-   * not booted or is stopping.
+   * not booted or is about to exit.
    */
   receiveSnapshot(message: SnapMessage): DbTransfer | null {
     return this.accepting?.receiveSnapshot(message) ?? null;
@@ -394,34 +399,36 @@ export class Member implements PortHandler<EtcdTraffic> {
     }
     try {
       running.onDisk(token);
-      if (!this.stopping) running.advance();
+      running.advance();
     } catch (failure) {
       this.failOn(failure);
     }
   }
 
   onRequest(id: RequestId, request: ClientRequest, token?: ByteString): void {
-    const running = this.accepting;
+    const running = this.serving;
     if (running === null) {
       this.ports.network.respond(id, errors.stopped);
       return;
     }
+    running.openRequests++;
     running.requests.onRequest(id, request, token);
     this.advance(running);
   }
 
   onV2Request(id: RequestId, request: V2Request): void {
-    const running = this.accepting;
+    const running = this.serving;
     if (running === null) {
       this.ports.network.respondV2?.(id, { kind: 'refused', reason: errors.stopped });
       return;
     }
+    running.openRequests++;
     running.requests.onV2Request(id, request);
     this.advance(running);
   }
 
   onWatchOpen(stream: StreamId, window: number, token?: ByteString): void {
-    const running = this.accepting;
+    const running = this.serving;
     if (running === null) this.ports.network.closeWatch(stream, errors.stopped.message);
     else {
       running.watches.open(stream, window, token);

@@ -76,7 +76,7 @@ export interface RequestContext {
   readonly reads: ReadQueue;
   readonly peers: PeerCalls;
   readonly links: PeerLinks;
-  /** When this member learned of the current leader. */
+  /** When this member last became the leader. */
   readonly leaderSinceNs: number;
   /** Whether this member is the leader and a quorum has confirmed that since its last process pause. */
   isConfirmedLeader(): boolean;
@@ -610,6 +610,11 @@ export class PeerLinks {
     return isDue;
   }
 
+  /** How long the peer has been continuously connected, or -1 if it is not connected. */
+  ageNs(peer: NodeId, nowNs: number): number {
+    return this.isActive(peer, nowNs) ? nowNs - (this.links.get(peer) as Link).activeSinceNs : -1;
+  }
+
   isActive(peer: NodeId, nowNs: number): boolean {
     const link = this.links.get(peer);
     return link !== undefined && nowNs - link.lastContactNs <= this.silenceNs;
@@ -622,7 +627,7 @@ export class PeerLinks {
 
 /**
  * Chooses the timeout error by its likely cause (etcd: parseProposeCtxErr): a leader failure, a lost
- * connection to the leader or to a quorum, or neither.
+ * connection to the leader or to a quorum, or neither. Only the failed leader's successor reports the first.
  */
 export function timeoutErrorOf(
   context: RequestContext,

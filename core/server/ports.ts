@@ -40,6 +40,8 @@ export interface EtcdNetwork extends Network<EtcdTraffic> {
   respondV2?(request: RequestId, result: V2Result): void;
   /** The implementation that a peer reported at the last contact. If absent, all members run detcd. */
   programOf?(member: NodeId): MemberProgram;
+  /** How long the connection to a peer has been open, or -1 if it is closed. */
+  connectionAgeNs?(member: NodeId): number;
 }
 
 export interface EtcdPorts extends Ports<EtcdTraffic> {
@@ -136,6 +138,7 @@ export const Timer = {
   autoCompaction: 7,
   corruption: 8,
   v2Sync: 9,
+  transfer: 10,
 } as const;
 
 /**

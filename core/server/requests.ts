@@ -346,10 +346,9 @@ export class ClientRequests {
     const { context } = this;
     for (const { invocation } of context.proposer.takeExpired(nowNs))
       context.respond(invocation, timeoutErrorOf(context, invocation));
-    // As in etcd, reads get the generic timeout error.
+    // As in etcd, reads and forwarded requests get the generic timeout error.
     for (const invocation of context.reads.tick(nowNs)) context.respond(invocation, errors.timeout);
-    for (const invocation of context.peers.takeExpired(nowNs))
-      context.respond(invocation, timeoutErrorOf(context, invocation));
+    for (const invocation of context.peers.takeExpired(nowNs)) context.respond(invocation, errors.timeout);
     this.leases.tick(nowNs);
     this.maintenance.checkTransfers(nowNs);
     while ((this.awaitingToken[0]?.deadlineNs ?? Infinity) <= nowNs) {

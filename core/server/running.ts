@@ -7,7 +7,7 @@
  */
 import { errors } from '../api/errors.ts';
 import { type ClientResponse, withMember } from '../api/rpcs.ts';
-import { type NodeId, noNode } from '../base/ids.ts';
+import { type NodeId, noNode, type RequestId } from '../base/ids.ts';
 import { linkSilenceMs, nsPerMs } from '../limits.ts';
 import type { Token } from '../ports.ts';
 import type { Snapshot } from '../raft/entry.ts';
@@ -39,11 +39,12 @@ import {
   type V3Waiter,
   type Waiter,
 } from './pending.ts';
-import { type EtcdPorts, Owner, ownerOf, Timer, type Tokens } from './ports.ts';
+import { type EtcdPorts, Owner, ownerOf, Timer, type Tokens, type V2Result } from './ports.ts';
 import { RaftLoop, type RaftLoopHost } from './raft_loop.ts';
 import { ClientRequests, toPeerResponse, PeerRequests, type PeerRequestsHost } from './requests.ts';
 import { SnapshotInbox, SnapshotMaker, SnapshotOutbox, type SnapshotReport } from './snapshots.ts';
 import type { MembershipError, MemberState } from './state.ts';
+import { GracefulStop } from './stop.ts';
 import { Watches } from './watches.ts';
 
 interface RunningParts {
@@ -92,9 +93,11 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
    * of its in-flight syncs.
    */
   private replacedBackend: Backend | null = null;
-  private ending: CleanStop | null = null;
+  private ending: GracefulStop | null = null;
+  /** The number of client requests that have no response yet. */
+  openRequests = 0;
 
-  /** When this member learned of the current leader. */
+  /** When this member last became the leader. */
   leaderSinceNs = -Infinity;
   /** When this member learned that it was removed from the cluster, or -1. */
   removedAtNs = -1;
@@ -169,6 +172,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
 
   /** Does all the work that is possible without waiting. Call it after every input. */
   advance(): void {
+    if (this.hasLeftRaft) return;
     for (let first = true; ; first = false) {
       this.requests.flush();
       if (!this.loop.pump() && !first) break;
@@ -180,6 +184,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
       if (!served && !this.proposer.isReady(this.node)) break;
     }
     this.armCommit();
+    if (this.ending?.checkDrain() === true) this.advance();
   }
 
   private armV2Clock(): void {
@@ -193,9 +198,16 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     const { network } = this.ports;
     if (forV2 === true) {
       const reason = response.kind === 'error' ? response : errors.stopped;
-      network.respondV2?.(id, { kind: 'refused', reason });
-    } else if (forPeer !== true) network.respond(id, this.complete(response));
-    else network.respondToPeer(id, toPeerResponse(response, request?.kind));
+      this.respondV2(id, { kind: 'refused', reason });
+    } else if (forPeer !== true) {
+      this.openRequests--;
+      network.respond(id, this.complete(response));
+    } else network.respondToPeer(id, toPeerResponse(response, request?.kind));
+  }
+
+  respondV2(id: RequestId, result: V2Result): void {
+    this.openRequests--;
+    this.ports.network.respondV2?.(id, result);
   }
 
   private complete(response: ClientResponse): ClientResponse {
@@ -215,7 +227,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
       void (this.state.backend.onDisk(token) || this.replacedBackend?.onDisk(token));
     else if (owner === Owner.snapshot)
       this.maker.onSynced(token, this.outbox.allowsCompaction(this.ports.clock.nowNs()));
-    else if (this.ending === null) {
+    else if (!this.hasLeftRaft) {
       if (owner === Owner.raftLoop) this.loop.onSynced(token);
       else if (owner === Owner.receipt) this.onSnapshotSynced(token);
       else if (owner === Owner.maintenance) this.requests.maintenance.onSynced(token);
@@ -240,14 +252,15 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     this.snapDbs.purge(this.applier.appliedIndex);
   }
 
-  /**
-   * Begins a graceful stop. Nothing more is applied or sent, and pending requests fail with an unknown
-   * outcome. The next start recovers any unfinished Ready or snapshot installation, as after a crash.
-   */
+  /** Begins a graceful stop. */
   stop(): void {
-    this.failAllPending();
     const { maker, wal, tokens } = this;
-    this.ending ??= new CleanStop({ maker, wal, backend: this.state.backend, tokens });
+    this.ending ??= new GracefulStop(this, { maker, wal, tokens });
+  }
+
+  /** True once a graceful stop waits only for the disk. */
+  get hasLeftRaft(): boolean {
+    return this.ending?.hasLeftRaft === true;
   }
 
   /** Fails all pending requests and closes all watch streams with `errors.stopped`. */
@@ -276,6 +289,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     else if (token === Timer.autoCompaction) this.compactor.onAutoTimer();
     else if (token === Timer.corruption) this.corruption.onTimer();
     else if (token === Timer.v2Sync) this.v2Clock.onTimer();
+    else if (token === Timer.transfer) this.ending?.onTimer();
   }
 
   tick(nowNs: number): void {
@@ -341,7 +355,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     if (leader === this.leader) return;
     this.leader = leader;
     if (leader === noNode) return;
-    this.leaderSinceNs = nowNs;
+    if (role === 'leader') this.leaderSinceNs = nowNs;
     this.requests.onLeaderChanged();
     this.requests.maintenance.checkTransfers(nowNs);
   }
@@ -487,54 +501,5 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
       this.state.store.currentRevision,
       this.state.store.digest,
     );
-  }
-}
-
-interface CleanStopParts {
-  readonly maker: Pick<SnapshotMaker, 'busy'>;
-  readonly wal: Pick<Wal, 'sync'>;
-  readonly backend: Pick<Backend, 'commit'>;
-  readonly tokens: Tokens;
-}
-
-/** The step that a graceful stop is waiting for. */
-type Stage = 'snapshot' | 'log' | 'backend' | 'done';
-
-/**
- * The disk steps of a graceful stop: finish the snapshot in progress, sync the WAL, then commit the backend
- * with the last applied index. This order keeps the backend from getting ahead of the WAL.
- */
-export class CleanStop {
-  private readonly parts: CleanStopParts;
-  private stage: Stage = 'snapshot';
-  private token: Token = -1;
-
-  constructor(parts: CleanStopParts) {
-    this.parts = parts;
-    this.onSynced(this.token);
-  }
-
-  /** True once everything is durable. */
-  get done(): boolean {
-    return this.stage === 'done';
-  }
-
-  /**
-   * Advances to the next step if this sync completed the current one. Call it after every successful sync.
-   */
-  onSynced(token: Token): void {
-    const { maker, wal, backend } = this.parts;
-    if (this.stage === 'snapshot') {
-      if (!maker.busy) wal.sync(this.enter('log'));
-    } else if (token === this.token) {
-      if (this.stage === 'log') backend.commit(this.enter('backend'));
-      else this.stage = 'done';
-    }
-  }
-
-  private enter(stage: Stage): Token {
-    this.stage = stage;
-    this.token = this.parts.tokens.next(Owner.none);
-    return this.token;
   }
 }

@@ -127,7 +127,7 @@ export interface NemesisHost extends Pick<
   apply(action: AnyAction): boolean;
 }
 
-/** How long to wait for an etcd member to exit after SIGTERM. It takes longer only if its disk is stalled. */
+/** How long to wait for a built-in etcd member to exit after SIGTERM, which no SIGKILL follows. */
 const stopTimeoutMs = 10_000;
 
 /** How often a script polls for the current leader. */
@@ -662,9 +662,7 @@ export class Nemesis implements VerbHost {
     const target = this.target(member, undefined);
     const isSupervised = this.processes(member).length > 0;
     // Another script may restart it as soon as it has exited, so `isUp` need never be false.
-    const ended = yield* isSupervised
-      ? until(() => !target.isTerminating, graceMsMax + 1)
-      : until(() => !this.isUp(member), stopTimeoutMs);
+    const ended = yield* until(() => !target.isTerminating, isSupervised ? graceMsMax + 1 : stopTimeoutMs);
     yield* sleep(downMs);
     this.restart(member);
     return ended;

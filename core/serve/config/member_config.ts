@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { compareStrings } from '../../base/bytes.ts';
 import { type NodeId, nodeId, NodeIdTable } from '../../base/ids.ts';
 import { ProtobufError, ProtobufReader, type ProtobufWriter } from '../../base/protobuf.ts';
-import { walPreallocationBytes } from '../../limits.ts';
+import { requestTimeoutMsOf, walPreallocationBytes } from '../../limits.ts';
 import type { Disk } from '../../ports.ts';
 import { walDirectory } from '../../server/boot.ts';
 import { type InitialMember, type MemberConfig, memberDefaults } from '../../server/config.ts';
@@ -66,6 +66,7 @@ export function memberConfigOf(config: ServeConfig, disk: Disk, joined: JoinedCl
     walPreallocationBytes,
     heartbeatIntervalMs,
     electionTicks,
+    requestTimeoutMs: requestTimeoutMsOf(electionTicks * heartbeatIntervalMs),
     strictReconfiguration,
     forceNewCluster,
     skippedEntries: skippedEntriesOf(config),

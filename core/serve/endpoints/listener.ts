@@ -27,9 +27,6 @@ import { ConnectionFaultIsolator } from '../security/fault_isolation.ts';
 import type { GrpcServer } from './grpc_server.ts';
 import type { HttpRouter } from './http.ts';
 
-/** The grace period for open calls when the member stops. */
-const closeWithinMs = 1000;
-
 export class ClientServer {
   private readonly http: HttpServer;
   private readonly metrics: HttpServer;
@@ -71,16 +68,16 @@ export class ClientServer {
         await listener.listen(url);
       }
     } catch (error) {
-      await this.close(0);
+      await this.close();
       throw error;
     }
   }
 
-  /** Stops accepting connections and calls. Destroys the connections that are still open after `withinMs`. */
-  async close(withinMs: number = closeWithinMs): Promise<void> {
+  /** Stops accepting connections and calls. Destroys the connections that are still open at `deadline`. */
+  async close(deadline = Promise.resolve()): Promise<void> {
     this.grpc.drain();
     for (const server of [this.http, this.metrics]) server.closeIdleConnections();
-    await Promise.all(this.listeners.splice(0).map((listener) => listener.close(withinMs)));
+    await Promise.all(this.listeners.splice(0).map((listener) => listener.close(deadline)));
     this.grpc.destroy();
     for (const server of [this.http, this.metrics]) server.closeAllConnections();
   }
@@ -224,17 +221,10 @@ class Listener {
     socket.on('readable', onReadable);
   }
 
-  /** Stops accepting connections. Destroys the connections that are still open after `graceMs`. */
-  close(graceMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const killer = setTimeout(() => {
-        for (const socket of this.connections) socket.destroy();
-      }, graceMs);
-      this.server.close(() => {
-        clearTimeout(killer);
-        resolve();
-      });
-    });
+  /** Stops accepting connections. Destroys the connections that are still open at `deadline`. */
+  close(deadline: Promise<void>): Promise<void> {
+    void deadline.then(() => this.connections.forEach((socket) => socket.destroy()));
+    return new Promise((resolve) => this.server.close(() => resolve()));
   }
 }
 

@@ -421,6 +421,7 @@ export class MemberHost {
   private end(): void {
     this.ended = true;
     this.failPending();
+    if (this.stopListeners.length > 0) this.close();
     this.parts.onFailed(this.observer.failure);
   }
 

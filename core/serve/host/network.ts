@@ -58,6 +58,8 @@ export interface PeerTransport {
   onMembers?(): void;
   /** Returns whether a peer runs detcd or a real etcd, if that is known. */
   programOf?(member: NodeId): MemberProgram;
+  /** How long the connection to a peer has been open, or -1 if it is closed. */
+  connectionAgeNs?(member: NodeId): number;
   /** Stops the transport. The handler is not called afterwards. */
   stop(): Promise<void>;
 }
@@ -124,6 +126,10 @@ export class NodeNetwork implements EtcdNetwork {
 
   respondToPeer(call: RequestId, response: PeerResponse): void {
     this.peers.respondToPeer(call, response);
+  }
+
+  connectionAgeNs(member: NodeId): number {
+    return this.peers.connectionAgeNs?.(member) ?? Infinity;
   }
 
   programOf(member: NodeId): MemberProgram {

@@ -163,6 +163,10 @@ export class RaftHttp implements PeerTransport {
     if (!this.peers.has(id)) this.onMembers();
   }
 
+  connectionAgeNs(member: NodeId): number {
+    return this.peers.get(member)?.connectionAgeNs ?? -1;
+  }
+
   programOf(member: NodeId): MemberProgram {
     return this.peers.get(member)?.program ?? 'unknown';
   }

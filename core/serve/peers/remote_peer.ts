@@ -7,6 +7,7 @@ import type { ClientRequest, IncomingHttpHeaders, IncomingMessage, ServerRespons
 import { Readable } from 'node:stream';
 import { bigEndian64 } from '../../base/bytes.ts';
 import type { NodeId } from '../../base/ids.ts';
+import { nsPerMs } from '../../limits.ts';
 import type { Log } from '../../ports.ts';
 import { type Message, MessageType } from '../../raft/message.ts';
 import type { MemberProgram } from '../../server/ports.ts';
@@ -64,6 +65,7 @@ export class RemotePeer {
   private readonly readers: readonly StreamReader[];
   private posts = 0;
   private isActive = false;
+  private activeSinceMs = 0;
   private lastFailure = '';
   private stopped = false;
 
@@ -103,8 +105,15 @@ export class RemotePeer {
     });
   }
 
+  /** How long the peer has been active, or -1 if it is not. */
+  get connectionAgeNs(): number {
+    return this.isActive ? (performance.now() - this.activeSinceMs) * nsPerMs : -1;
+  }
+
   private markActive(): void {
-    if (!this.isActive) this.parts.log.line('info', `rafthttp: peer ${this.hex} became active`);
+    if (this.isActive) return;
+    this.activeSinceMs = performance.now();
+    this.parts.log.line('info', `rafthttp: peer ${this.hex} became active`);
     this.isActive = true;
   }
 

@@ -12,6 +12,7 @@ import type { ScheduledFault } from '../../../faults/schedule.ts';
 import { finalKey } from '../../../run/workload/partial_workload.ts';
 import type { Script } from '../../../world/script.ts';
 import type { RecordedWatch } from '../clients/call_history.ts';
+import type { EtcdMachine } from '../state/machine.ts';
 import type { BaseCluster } from './base_cluster.ts';
 import { clientTimeoutMs } from '../state/limits.ts';
 import type { ClientActor } from '../clients/client_actor.ts';
@@ -300,7 +301,7 @@ export function* heal(
     for (const member of members) if (cluster.disk(member).hasUnsynced()) powerOff(cluster, member);
     injector.applyUnrecorded({ kind: 'diskSwap', members });
   }
-  const stopping: number[] = [];
+  const stopping: EtcdMachine[] = [];
   for (const machine of cluster.processes) {
     const { number: member, disk, failpoints } = machine;
     if (!only.includes(member)) continue;
@@ -309,7 +310,7 @@ export function* heal(
     // A write that failed before the disk was healed stops the member at its next sync, after recovery.
     if (machine.hasPendingDiskError()) powerOff(cluster, member);
     if (cluster.isPaused(member)) injector.applyUnrecorded({ kind: 'resume', member });
-    if (machine.member?.isStopping === true) stopping.push(member);
+    if (machine.isTerminating) stopping.push(machine);
     // A wiped member must not rejoin under its old id (etcd: "already been bootstrapped").
     if (cluster.isUp(member) || cluster.copies.isWiped(member)) continue;
     // Do not start a machine that was removed or never added.
@@ -326,13 +327,9 @@ export function* heal(
   );
   const { scheduler, timing } = cluster.world;
   yield waitAtMost((awakeNs - scheduler.nowNs) / nsPerMs);
-  // A graceful stop takes a leadership transfer and a few syncs.
-  yield waitAtMost(5 * timing.roundMs, () => stopping.every((member) => !cluster.isUp(member)));
-  for (const member of stopping) {
-    // An upstream member may take longer. Its machine restarts it once it has exited.
-    if (!cluster.isUp(member) || cluster.processes[member - 1]?.isTerminating === true)
-      cluster.injector.applyUnrecorded({ kind: 'restart', member });
-  }
+  yield waitAtMost(timing.stopMs, () => !stopping.some(({ isTerminating }) => isTerminating));
+  for (const { number: member, canStart } of stopping)
+    if (canStart) injector.applyUnrecorded({ kind: 'restart', member });
 }
 
 function powerOff(cluster: BaseCluster, member: number): void {

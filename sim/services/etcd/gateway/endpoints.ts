@@ -60,7 +60,13 @@ export function startEtcdGateway(process: NodeProcess): void {
     };
     socket.on('data', sniff);
   };
-  net.createServer(accept).listen(2379);
+  const server = net.createServer(accept).listen(2379);
+  // As in `detcd serve`, the open calls finish, and clients take their new ones to another member.
+  const drain = (): void => {
+    server.close();
+    grpc.drain();
+  };
+  process.remote<MemberCalls>().send.onTerminate(process.registerOnce(drain));
 }
 
 function createRemoteMember(

@@ -45,6 +45,9 @@ export function createMemberCalls(
   return {
     ...inspectionCalls(machine),
     ...v2Calls(process, machine, isAccepting),
+    onTerminate(callback: CallbackId): void {
+      machine.onTerminate = () => process.post(callback);
+    },
     load: () => ({
       requestsWaiting: machine.openRequests.size + machine.openV2Calls.size,
       streamsOpen: streams.size,

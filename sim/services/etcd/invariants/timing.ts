@@ -1,5 +1,5 @@
 /** The deadlines that follow from a cluster's configuration. */
-import { nsPerMs } from '../../../../core/limits.ts';
+import { nsPerMs, requestTimeoutMsOf } from '../../../../core/limits.ts';
 import { type MemberConfig, memberDefaults } from '../../../../core/server/config.ts';
 import { defaultLinks, type LinkParameters } from '../../../world/network.ts';
 
@@ -18,6 +18,8 @@ export interface Timing {
   readonly progressMs: number;
   /** The time in which a member or a watcher that is behind must get further. */
   readonly catchUpMs: number;
+  /** The time for a graceful stop: a drain and a leadership transfer that both time out, and a few syncs. */
+  readonly stopMs: number;
 }
 
 /** Returns `Timing.lagMs`. */
@@ -37,5 +39,6 @@ export function timingOf(settings: Partial<MemberConfig> = {}, links = defaultLi
   const successRate = Math.max(0.05, (1 - links.lossPer10k / 10_000) ** 8);
   const roundMs = Math.ceil((timeoutMs + 4 * lagMs) / successRate);
   const catchUpMs = Math.max(10 * roundMs, 2 * (config.watchSyncIntervalMs + config.watchVictimIntervalMs));
-  return { electionMs, lagMs, roundMs, progressMs: 20 * roundMs, catchUpMs };
+  const stopMs = 2 * (settings.requestTimeoutMs ?? requestTimeoutMsOf(electionMs)) + 5 * roundMs;
+  return { electionMs, lagMs, roundMs, progressMs: 20 * roundMs, catchUpMs, stopMs };
 }

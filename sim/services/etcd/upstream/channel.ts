@@ -2,12 +2,7 @@
  * etcd's API over gRPC, from one machine or client to the members. A channel keeps one connection to each
  * member, and replaces it once it has failed.
  */
-import {
-  errorFromMessage,
-  type ErrorResponse,
-  type GrpcCode,
-  grpcCodes,
-} from '../../../../core/api/errors.ts';
+import { errorFromMessage, type ErrorResponse, type GrpcCode } from '../../../../core/api/errors.ts';
 import { type ClientRequest, type ClientResponse, watchRpc } from '../../../../core/api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
 import {
@@ -22,6 +17,7 @@ import { tcpOf } from '../../../run/world/tcp_bridge.ts';
 import type { World } from '../../../run/world/world.ts';
 import { TcpSockets } from '../../../world/tcp.ts';
 import type { KeepAlive, TcpPath } from '../../../world/tcp_segment.ts';
+import { connectionLost } from '../builtin/member/transport.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { type CallEnd, type CallHandler, type GrpcCall, GrpcConnection } from './grpc_connection.ts';
 import { lagMsOf } from '../invariants/timing.ts';
@@ -36,12 +32,6 @@ export const clientPort = 2379;
 const connectTimeoutNs = 1000 * nsPerMs;
 /** An idle watch notices within 4 s that its member has lost power. */
 const keepAlive: KeepAlive = { idleSeconds: 2, intervalSeconds: 1, probes: 2 };
-
-const connectionLost: ErrorResponse = {
-  kind: 'error',
-  code: grpcCodes.UNAVAILABLE,
-  message: 'connection lost',
-};
 
 const channelPaths = new WeakSet<TcpPath>();
 

@@ -17,7 +17,12 @@ import { type ByteString, emptyByteString, fromText, toBytes } from '../../../..
 import { crc32c } from '../../../../../core/base/crc32c.ts';
 import { type NodeId, nodeId, NodeIdTable, type RequestId, requestId } from '../../../../../core/base/ids.ts';
 import { type BugId, type BugSwitches, isBugId } from '../../../../../core/bugs.ts';
-import { nsPerMs } from '../../../../../core/limits.ts';
+import {
+  electionTicks,
+  heartbeatIntervalMs,
+  nsPerMs,
+  requestTimeoutMsOf,
+} from '../../../../../core/limits.ts';
 import {
   type DiskErrorCode,
   FailpointCrash,
@@ -68,7 +73,7 @@ import { memberSettingsOf } from '../../state/knobs.ts';
 import { MemberViewer } from './member_view.ts';
 import { Observation, type SyncsDone } from './observation.ts';
 import type { PeerResponseEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
-import { type RequestEnvelope, simulatorToken, type Transport } from './transport.ts';
+import { connectionLost, type RequestEnvelope, simulatorToken, type Transport } from './transport.ts';
 import { adminEndpoint, Ev, type World, type WorldOptions } from '../../state/world.ts';
 
 interface OpenRequest {
@@ -135,6 +140,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** Whether the member has ever been leader. See `startConfig`. */
   private hasLed = false;
   private pausedNs = 0;
+  /** When the process started, or null once its peers have seen it end. They do not see a power loss. */
+  private connectedNs: number | null = null;
+  private startsAfterExit = false;
+  /** Tells the gateway of the current process about SIGTERM. */
+  onTerminate: (() => void) | null = null;
   /** The kind of input that the member is handling, as an `Input` value. */
   private input: number = Input.start;
   readonly syncsDone: SyncsDone;
@@ -245,6 +255,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   boot(incarnation: number): void {
     if (incarnation !== this.incarnation) return;
     this.booting = false;
+    this.connectedNs = this.world.scheduler.nowNs;
     this.cause = this.world.trace.add(Kind.boot, this.number, -1, this.incarnation);
     this.observation = new Observation(this.world, this);
     this.openRequests.clear();
@@ -325,12 +336,48 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   /**
-   * Sends SIGTERM. The process exits once the member has synced everything. A paused process is resumed
-   * first.
+   * Sends SIGTERM. A paused process is resumed first. No SIGKILL follows, because it would hide a stop that
+   * never ends.
    */
   terminate(cause = -1): void {
+    this.startsAfterExit = false;
     if (this.paused) this.resume(cause);
+    if (this.isTerminating) return;
+    this.onTerminate?.();
     this.handle(Input.terminate, cause, 0, null);
+  }
+
+  override get isTerminating(): boolean {
+    return this.member?.isStopping === true;
+  }
+
+  override get canStart(): boolean {
+    return this.isTerminating ? !this.startsAfterExit : super.canStart;
+  }
+
+  override scheduleBoot(delayNs?: number): void {
+    if (this.isTerminating) this.startsAfterExit = true;
+    else super.scheduleBoot(delayNs);
+  }
+
+  /** The kernel closes the connections of a killed process, so its clients do not wait for a timeout. */
+  override kill(cause: number): void {
+    this.transport.watches.closeAll(this.number);
+    for (const { envelope } of this.openRequests.values()) {
+      const { client, call, operation, respond } = envelope;
+      if (respond === undefined && client !== adminEndpoint)
+        this.transport.sendResponse(cause, this.number, client, {
+          call,
+          operation,
+          response: connectionLost,
+        });
+    }
+    super.kill(cause);
+  }
+
+  protected override end(lostPower = false): void {
+    if (!lostPower) this.connectedNs = null;
+    super.end(lostPower);
   }
 
   override closeStreams(): void {
@@ -344,6 +391,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.world.v2Watches.memberDown(this.number);
     this.localStreams.clear();
     this.member = null;
+    this.onTerminate = null;
+    this.startsAfterExit = false;
     this.respondedStreams.clear();
     this.openRequests.clear();
     this.openV2Calls.clear();
@@ -631,10 +680,20 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       this.unproposed = null;
     }
     if (this.member?.stopped === true) this.observation.onStopped(this.member);
-    if (this.member?.failed === true || this.member?.stopped === true) this.end();
+    else if (this.member?.failed !== true) return;
+    // After a failed sync, a start needs the fault atlas's consent again.
+    const restarts = this.startsAfterExit && !this.disk.hidesLoss;
+    this.end();
+    if (restarts) this.scheduleBoot();
   }
 
   // --- The network, random and log interfaces that the member calls
+
+  connectionAgeNs(member: NodeId): number {
+    const peer = this.world.shared.endpoints[member];
+    const sinceNs = peer instanceof MemberProcess ? peer.connectedNs : null;
+    return sinceNs === null ? -1 : this.world.scheduler.nowNs - sinceNs;
+  }
 
   callPeer(to: NodeId, call: PeerCall, token: Token): void {
     const { number: from, incarnation } = this;
@@ -934,6 +993,7 @@ export function memberConfigs(options: WorldOptions): MemberConfig[] {
   const bindings = imported.map(({ node }, i): readonly [NodeId, bigint] => [nodeId(i + 1), node]);
   return ids.map((id) => ({
     ...memberDefaults,
+    requestTimeoutMs: requestTimeoutMsOf((member?.electionTicks ?? electionTicks) * heartbeatIntervalMs),
     ...memberSettingsOf(knobs),
     ...member,
     id,

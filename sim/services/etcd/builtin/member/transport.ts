@@ -8,6 +8,7 @@
  * - A corrupted frame is never delivered. The receiver detects the bad checksum and resets the connection,
  *   which loses everything else in flight on it.
  */
+import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../../core/api/rpcs.ts';
 import { assert } from '../../../../../core/base/assert.ts';
 import { type ByteString, fromText } from '../../../../../core/base/bytes.ts';
@@ -60,6 +61,13 @@ export interface ResponseEnvelope {
   readonly operation: number;
   readonly response: ClientResponse | null;
 }
+
+/** The result of a call whose connection closed before the response. */
+export const connectionLost: ErrorResponse = {
+  kind: 'error',
+  code: grpcCodes.UNAVAILABLE,
+  message: 'connection lost',
+};
 
 /** A snapshot in flight. */
 export interface SnapshotEnvelope {
