@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Token } from '../../core/ports.ts';
 import { Tokens } from '../../core/server/ports.ts';
-import { CleanStop } from '../../core/server/running.ts';
+import { GracefulStop } from '../../core/server/stop.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { inspectDirectory } from '../../cli/data_directory/import_directory.ts';
 import { openRun, type Run } from '../../sim/run/run.ts';
@@ -54,12 +54,13 @@ describe('a clean stop', () => {
       run.runUntil(ms * nsPerMs);
       const process = processOf(run, 2);
       const member = process.requireMember();
-      const { appliedIndex } = member;
-      const contents = contentsOfStore(storeOf(clusterOf(run), 2), 3);
+      const store = storeOf(clusterOf(run), 2);
       const lost = examined(imageOf(run, 2));
-      if ((lost.appliedIndex ?? 0) < appliedIndex) behind++;
+      if ((lost.appliedIndex ?? 0) < member.appliedIndex) behind++;
       expect(terminateMember(run, 2)).toBe(true);
       expect(member.stopped).toBe(true);
+      const { appliedIndex } = member;
+      const contents = contentsOfStore(store, 3);
       expect(process.isUp).toBe(false);
       expect(process.disk.hasUnsynced()).toBe(false);
       const image = imageOf(run, 2);
@@ -88,12 +89,19 @@ describe('a clean stop', () => {
   it('finishes the pending snapshot, then syncs the WAL, then commits the backend', () => {
     const requested: (readonly [string, Token])[] = [];
     const maker = { busy: true };
-    const stop = new CleanStop({
+    const follower = {
+      openRequests: 0,
+      failAllPending: () => undefined,
+      node: { role: 'follower' },
+      ports: { clock: { nowNs: () => 0 } },
+      state: { backend: { commit: (token: Token) => void requested.push(['backend', token]) } },
+    };
+    const stop = new GracefulStop(follower as never, {
       maker,
       wal: { sync: (token) => void requested.push(['log', token]) },
-      backend: { commit: (token) => void requested.push(['backend', token ?? -1]) },
       tokens: new Tokens(),
     });
+    stop.checkDrain();
     stop.onSynced(3);
     expect(requested).toEqual([]);
     maker.busy = false;
@@ -114,7 +122,7 @@ describe('a clean stop', () => {
     expect(requested).toHaveLength(2);
   });
 
-  it('rejects new work immediately, and leaves pending requests with an unknown outcome', () => {
+  it('rejects new work immediately, and keeps applying until it has a successor', () => {
     const run = started('long-way-back', '4');
     run.runUntil(3000 * nsPerMs);
     const leader = clusterOf(run).leader();
@@ -128,14 +136,12 @@ describe('a clean stop', () => {
     expect(open()).toBe(true);
     const applied = member.appliedIndex;
     expect(member.ready).toBe(true);
-    member.stop();
+    process.terminate();
     expect(member.ready).toBe(false);
     expect(member.stopped).toBe(false);
     member.stop();
     expect(terminateMember(run, leader)).toBe(true);
-    expect(member.appliedIndex).toBe(applied);
-    run.runUntil(8000 * nsPerMs);
-    // The other members have elected a new leader.
+    expect(member.appliedIndex).toBeGreaterThan(applied);
     expect(clusterOf(run).leader()).not.toBe(leader);
     expect(clusterOf(run).leader()).not.toBe(0);
     expect(clusterOf(run).violations).toEqual([]);
@@ -148,7 +154,7 @@ describe('a clean stop', () => {
     expect(terminateMember(run, 1)).toBe(false);
     expect(processOf(run, 1).isUp).toBe(true);
     run.injector.apply({ kind: 'diskRelease', member: 1 });
-    run.runUntil(15_000 * nsPerMs);
+    run.world.run(run.nowNs + 1000 * nsPerMs, () => false);
     expect(processOf(run, 1).isUp).toBe(false);
     expect(terminateMember(run, 1)).toBe(false);
   });

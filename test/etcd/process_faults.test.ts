@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { errors } from '../../core/api/errors.ts';
+import { nodeId } from '../../core/base/ids.ts';
+import { bytes } from '../../core/client/keys.ts';
 import { failpointSites } from '../../core/server/config.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import { etcd } from '../../sim/services/etcd/service.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { formatCrashOutcome } from '../../sim/world/disk/disk.ts';
 import { kindsOf, passed, rows, timeOf, scenarioWith } from './fault_scenario.ts';
@@ -25,6 +29,47 @@ describe('a graceful stop', () => {
     expect(file.trace.timesNs[ended]).toBeGreaterThanOrEqual(timeOf(file, 0));
     expect(rows(file, 'crash')).toEqual([]);
     expect(rows(file, 'boot')).toHaveLength(4);
+  });
+
+  it.each([0, 1, 2, 3])('hands over to follower %i if the others have just been killed', (position) => {
+    let [expected, successor] = [-1, 0];
+    passed(
+      scenarioWith(
+        function* (nemesis) {
+          yield* nemesis.sleep(200);
+          const [leader, followers] = [nemesis.leader(), [...nemesis.followers()]];
+          [expected = -1] = followers.splice(position, 1);
+          for (const member of followers) nemesis.kill(member);
+          for (const member of followers.slice(1)) nemesis.restart(member);
+          yield* nemesis.sleep(200);
+          nemesis.stop(leader);
+          if (yield* nemesis.untilDown(leader, 200)) successor = nemesis.leader();
+        },
+        { machines: { etcd: etcd({ members: 5 }) } },
+      ),
+    );
+    expect(successor).toBe(expected);
+  });
+
+  it.each([
+    [['stop', 'restart'], 1, true],
+    [['pause', 'stop'], 1, false],
+    [['stop', 'restart', 'stop'], 1, false],
+    [['stop', 'restart', 'kill'], 0, false],
+  ] as const)('of a leader with %j', (steps, cleanExits, endsUp) => {
+    let isUp: boolean | undefined;
+    const file = passed(
+      scenarioWith(function* (nemesis) {
+        const leader = nemesis.leader();
+        for (const step of steps) {
+          yield* nemesis.sleep(30);
+          nemesis[step](leader);
+        }
+        yield* nemesis.sleep(300);
+        isUp = nemesis.isUp(leader);
+      }),
+    );
+    expect([rows(file, 'stopped').length, isUp]).toEqual([cleanExits, endsUp]);
   });
 
   it('that is pending at the end of a run completes, and the member restarts', () => {
@@ -59,6 +104,37 @@ describe('a graceful stop', () => {
     expect(kindsOf(file)).toEqual(['diskStall', 'stop', 'note', 'diskRelease', 'restart']);
     expect(file.info.faultSchedule[2]).toMatchObject({ text: 'still up' });
   });
+});
+
+it.each([
+  ['kill', 'connection lost', 1],
+  ['crash', 'no response within 7000 ms', 7],
+  // The request timeout is 5 s and two election timeouts.
+  ['a partition', errors.timeout.message, 6],
+] as const)('after %s, a request that is open ends with "%s"', (step, message, seconds) => {
+  let seen: unknown;
+  passed(
+    scenarioWith(
+      function* (nemesis) {
+        yield* nemesis.sleep(1900 - nemesis.nowNs / 1e6);
+        nemesis.partition([1], [2, 3]);
+        yield* nemesis.sleep(1100);
+        if (step !== 'a partition') nemesis[step](1);
+      },
+      {
+        machines: { etcd: etcd({ electionTicks: 5, knobs: {}, triggeredFaults: false }) },
+        clients: 1,
+        durationMs: 9500,
+        *workload({ etcd: client }) {
+          yield* client.sleep(2000);
+          const put = yield* client.put(bytes('k'), bytes('v'), { endpoint: nodeId(1), timeoutMs: 7000 });
+          seen = { ...put, seconds: Math.round((yield* client.now()) / 1e9) - 2 };
+          yield* client.put(bytes('k'), bytes('w'), { endpoint: nodeId(2) });
+        },
+      },
+    ),
+  );
+  expect(seen).toMatchObject({ status: 'unknown', message, seconds });
 });
 
 it('after a kill, unsynced writes are visible to the next process but lost in a later power loss', () => {

@@ -120,25 +120,3 @@ describe('the corruption check', () => {
     expect(cluster.call(leader, alarms)).toMatchObject({ alarm: { alarms: [] } });
   });
 });
-
-describe('a member that stops', () => {
-  it('fails all pending requests with an unknown outcome', () => {
-    const cluster = new LocalCluster();
-    const leader = cluster.elect();
-    const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('expected three members');
-    follower.stalled = true;
-    cluster.filter = () => false;
-    const ids = [
-      follower.request(put('x')),
-      follower.request(get('x')),
-      follower.request({ kind: 'lease_keep_alive', lease_keep_alive: { ID: 7n } }),
-      follower.request({ kind: 'defragment', defragment: {} }),
-    ];
-    const stream = follower.openStream();
-    leader.paused = true;
-    follower.member.stop();
-    for (const id of ids) expect(follower.responses.get(id)).toEqual(errors.stopped);
-    expect(stream.closed).toBe(errors.stopped.message);
-  });
-});

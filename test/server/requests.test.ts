@@ -60,16 +60,18 @@ describe('admission', () => {
   it('a timeout reports that the previous leader failed', () => {
     const cluster = new LocalCluster();
     const leader = cluster.elect();
-    const [follower] = cluster.followers();
-    if (follower === undefined) throw new Error('expected three members');
-    // The forwarded proposal is dropped, then the leader crashes.
-    cluster.filter = ({ type, from }) => !(type === MessageType.prop && from === follower.number);
-    const id = follower.request(put('x'));
+    // The forwarded proposals are dropped, then the leader crashes.
+    cluster.filter = ({ type }) => type !== MessageType.prop;
+    const puts = cluster.followers().map((member) => [member, member.request(put('x'))] as const);
     cluster.settle();
     cluster.crash(leader);
     cluster.run(requestTimeoutMs + 200);
-    expect(cluster.leader()).not.toBeNull();
-    expect(follower.responses.get(id)).toEqual(errors.timeoutLeaderFailure);
+    const byRole = puts.map(([{ member, responses }, id]) => [member.role, responses.get(id)]);
+    // As in etcd, only its successor does.
+    expect(Object.fromEntries(byRole)).toEqual({
+      leader: errors.timeoutLeaderFailure,
+      follower: errors.timeout,
+    });
   });
 
   it('a timeout reports that the connection to the leader was lost', () => {

@@ -68,6 +68,8 @@ testRegressions([
   },
   {
     condition: 'a leader that stops on a stalled disk never ends its leadership transfer',
+    // The stop gives up waiting before Raft would abort the transfer.
+    etcd: { requestTimeoutMs: 300 },
     reach(run) {
       run.electFirst();
       run.nemesis.stallDisk(1);

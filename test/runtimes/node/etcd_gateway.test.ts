@@ -78,6 +78,24 @@ it('a series of timeouts on an isolated member is no liveness violation', { tags
   expect(violations).toEqual([]);
 });
 
+it('a member that stops finishes an open call, and refuses new connections', { tags: 'slow' }, () => {
+  const code = `await sleep(200);
+    post('kv/put', { key, value }, 'n1').then(({ header }) => console.log(header.revision));
+    await sleep(300);
+    await get('/version', {}, 'n1').catch(({ cause }) => console.log(cause.code));`;
+  const { lines, violations } = runClient(code, {
+    durationMs: 5000,
+    *nemesis(nemesis) {
+      for (const member of [1, 2, 3]) nemesis.stallDisk(member);
+      yield* nemesis.sleep(400);
+      nemesis.stop(1);
+      yield* nemesis.sleep(300);
+      for (const member of [1, 2, 3]) nemesis.releaseDisk(member);
+    },
+  });
+  expect([lines, violations]).toEqual([['ECONNREFUSED', '2'], []]);
+});
+
 it('attributes calls to the user of their token', { tags: 'slow' }, () => {
   const { lines, info } = runClient(`
     const root = { name: 'root', password: 'secret' };
