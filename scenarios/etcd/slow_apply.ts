@@ -39,6 +39,7 @@ export const slowApply: EtcdScenario = {
   *nemesis(nemesis) {
     for (;;) {
       const leader = yield* nemesis.untilLeader();
+      if (leader === 0) continue;
       yield* nemesis.sleepBetween(100, 1000);
       // Upstream applies in a goroutine of its own, which a slow disk does not hold up.
       if (nemesis.failpointSites('sleep').includes(applySite))

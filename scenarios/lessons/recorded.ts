@@ -130,7 +130,7 @@ const recordings: readonly Recording[] = [
       { atNs: 1_637_919_500, kind: 'partition', from: [1, 3, 4, 5], to: [2] },
       { atNs: 1_637_919_500, kind: 'admin', via: 3, request: 'moveLeader', member: 2 },
       { atNs: 2_638_919_500, kind: 'admin', via: 3, request: 'moveLeader', member: 2 },
-      { atNs: 2_711_209_487, kind: 'stop', member: 3 },
+      { atNs: 2_711_209_487, kind: 'kill', member: 3 },
       { atNs: 2_864_209_487, kind: 'restart', member: 3 },
       { atNs: 3_660_919_500, kind: 'admin', via: 3, request: 'moveLeader', member: 2 },
       { atNs: 4_050_000_000, kind: 'hold', from: [5], to: [1, 4] },
@@ -165,7 +165,7 @@ const recordings: readonly Recording[] = [
     name: 'recorded-v2-watches',
     source: 'v2-watches',
     faults: [
-      { atNs: 1_319_965_742, kind: 'stop', member: 3 },
+      { atNs: 1_319_965_742, kind: 'kill', member: 3 },
       { atNs: 1_429_965_742, kind: 'restart', member: 3 },
       { atNs: 2_266_000_000, kind: 'partition', from: [2], to: [1, 3] },
       { atNs: 2_266_000_000, kind: 'partition', from: [1, 3], to: [2] },

@@ -3,6 +3,7 @@
  * `leaseLifetimeMsMax` computes the resulting limit, and `checkLeaseLifetimes` enforces it.
  */
 import { bytes, prefixRange } from '../../core/client/keys.ts';
+import { timingOf } from '../../sim/services/etcd/invariants/timing.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
@@ -33,11 +34,12 @@ export function leaseLifetimeMsMax(ttlSeconds: number): number {
 
 /**
  * Returns whether an unrenewed lease lived too long. Each election beyond the scheduled leadership transfers
- * extends the limit by `handOverMs`.
+ * extends the limit by `handOverMs`. `changeCostMs` assumes default rounds, so longer ones extend it too.
  */
-function hasOutlived(ttlSeconds: number, livedMs: number, elections: number): boolean {
+function hasOutlived(ttlSeconds: number, livedMs: number, elections: number, roundMs: number): boolean {
   const unplanned = Math.max(0, elections - Math.ceil(livedMs / handOverMs));
-  return livedMs > leaseLifetimeMsMax(ttlSeconds) + unplanned * handOverMs;
+  const slowerMs = elections * 3 * (roundMs - timingOf().roundMs);
+  return livedMs > leaseLifetimeMsMax(ttlSeconds) + unplanned * handOverMs + slowerMs;
 }
 
 /** Lets leases expire one at a time, each with several keys. */
@@ -134,7 +136,10 @@ function* waitForEnd(client: WorkloadClient, { key, ttlSeconds, grantedNs, term 
       return;
     }
     // Only a successful read proves that the key exists, and only as of the time that the read was sent.
-    if (got.status === 'ok' && hasOutlived(ttlSeconds, sentMs, got.response.header.raft_term - term)) {
+    if (
+      got.status === 'ok' &&
+      hasOutlived(ttlSeconds, sentMs, got.response.header.raft_term - term, client.roundMs)
+    ) {
       client.log('outlived', { key, ttlSeconds, livedMs: sentMs });
       return;
     }

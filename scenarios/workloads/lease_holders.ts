@@ -5,6 +5,7 @@
 import type { LeaseKeeper } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
+import { timingOf } from '../../sim/services/etcd/invariants/timing.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
@@ -21,13 +22,13 @@ interface HeldLease {
 }
 
 /**
- * Once faults stop, an unrenewed lease must expire within its TTL plus this time, which covers an election
- * and the expiry scan.
+ * Once faults stop, an unrenewed lease must expire within its TTL plus this time, which covers an election,
+ * the new leader's extension of all leases, and the expiry scan.
  */
-const graceMs = 8000;
+const graceMs = (roundMs: number): number => 3 * roundMs + 5000;
 /** The longest TTL in this workload, in seconds. */
 const longestTtl = 6;
-export const leaseWindDownMs = 2 * longestTtl * 1000 + 2 * graceMs;
+export const leaseWindDownMs = 2 * longestTtl * 1000 + 2 * graceMs(timingOf().roundMs);
 
 interface LeaseHolderOptions {
   /**
@@ -110,7 +111,7 @@ function* awaitExpiry(client: WorkloadClient, { key, lease, ttl }: HeldLease): S
       return;
     }
     // Only a successful read proves that the key exists, and only as of the time that the read was sent.
-    if (got.status === 'ok' && waitedNs > (ttl * 1000 + graceMs) * 1_000_000) {
+    if (got.status === 'ok' && waitedNs > (ttl * 1000 + graceMs(client.roundMs)) * 1_000_000) {
       client.log('immortal', { key, lease: String(lease) });
       return;
     }

@@ -40,6 +40,10 @@ class TimingClient implements WorkloadClient {
     return this.client.members;
   }
 
+  get roundMs(): number {
+    return this.client.roundMs;
+  }
+
   get random(): WorkloadClient['random'] {
     return this.client.random;
   }

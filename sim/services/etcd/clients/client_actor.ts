@@ -594,6 +594,7 @@ export class ClientActor implements ClientPorts {
     return {
       number,
       members: this.world.options.members,
+      roundMs: this.world.timing.roundMs,
       random,
       etcd,
       get over(): boolean {

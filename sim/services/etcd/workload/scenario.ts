@@ -104,6 +104,11 @@ export interface WorkloadClient {
   readonly number: number;
   /** The initial cluster size, for calls that target a specific member. */
   readonly members: number;
+  /**
+   * The time for one attempt to elect a leader and commit (`Timing.roundMs`).
+   * @internal
+   */
+  readonly roundMs: number;
   /** The client's own random stream. */
   readonly random: RandomStream;
   /** The full etcd API. Keys and values are byte strings. */
