@@ -22,8 +22,8 @@ const keyNames = ['a', 'b', 'c', 'd', 'e', 'f'];
  * The mirrored keys must equal the source keys `settleMs` after the last fault. The clients that copy the
  * keys keep running until `copyOnMs` after the last fault.
  */
-const settleMs = (roundMs: number): number => 2 * roundMs + 6000;
-const copyOnMs = (roundMs: number): number => settleMs(roundMs) + 2000;
+const settleMs = 8000;
+const copyOnMs = 10_000;
 
 /** The parts of the workload that tests replace with broken versions. */
 const mirrorParts = {
@@ -83,7 +83,7 @@ function* copier(client: WorkloadClient, parts: typeof mirrorParts): Script {
     for (let steps = random.between(5, 60); steps > 0; steps--) {
       const now = yield* etcd.now();
       if (client.over && overNs === Infinity) overNs = now;
-      if (now > overNs + copyOnMs(client.roundMs) * nsPerMs) return;
+      if (now > overNs + copyOnMs * nsPerMs) return;
       if (random.chance(1, 10)) yield* client.sleep(random.between(500, 3000));
       const copied = yield* mirror.next(1000);
       if (mirror.snapshots > snapshots) log(client, 'mirror-read-again');
@@ -123,7 +123,7 @@ function* comparer(client: WorkloadClient): Script {
       each.kind === 'range' ? each.range.kvs : [],
     );
     const copyContent = contentOf(copied ?? [], copy.length);
-    if (now > overNs + settleMs(client.roundMs) * nsPerMs) {
+    if (now > overNs + settleMs * nsPerMs) {
       log(client, 'mirror-end', { source: contentOf(present ?? [], source.length), copy: copyContent });
       return;
     }

@@ -119,9 +119,10 @@ function* hold(client: WorkloadClient, name: string, ttlSeconds: number): Script
     return null;
   }
   const grantedNs = yield* etcd.now();
-  const { ID: lease } = granted.response;
+  // A member raises a TTL that is short for its election timeout.
+  const { ID: lease, TTL } = granted.response;
   for (const end of ['z', 'a']) yield* etcd.put(bytes(`${prefix}${name}/${end}`), bytes('held'), { lease });
-  return { key: `${prefix}${name}/a`, ttlSeconds, grantedNs, term: granted.response.header.raft_term };
+  return { key: `${prefix}${name}/a`, ttlSeconds: TTL, grantedNs, term: granted.response.header.raft_term };
 }
 
 /** Polls an unrenewed lease's key and records whether it expired in time. */

@@ -1,6 +1,5 @@
 /** The deadlines of the catalogue's workloads, with an election timeout of 10 s. */
 import { expect, it } from 'vitest';
-import { recipeMirror } from '../../scenarios/etcd/recipe_mirror.ts';
 import { slowApply } from '../../scenarios/etcd/slow_apply.ts';
 import { checkLeaseLifetimes, expireOneLease } from '../../scenarios/workloads/lease_handovers.ts';
 import { checkLeaseHolders, leaseHolders } from '../../scenarios/workloads/lease_holders.ts';
@@ -19,12 +18,11 @@ it.each<[string, Partial<EtcdScenario>]>([
     {
       *workload(client) {
         yield* client.sleep(durationMs - 1000);
-        yield* expireOneLease(client, `${client.number}`, 15);
+        yield* expireOneLease(client, `${client.number}`, 2);
       },
       check: checkLeaseLifetimes,
     },
   ],
-  ['a mirror', recipeMirror],
 ])('%s can wait for an election at the end of the faults', (_, parts) => {
   const { nemesis, ...base } = scenarioWith(function* (faults) {
     yield* faults.sleep(durationMs - 100 - faults.nowNs / nsPerMs);

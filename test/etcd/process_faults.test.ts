@@ -31,25 +31,29 @@ describe('a graceful stop', () => {
     expect(rows(file, 'boot')).toHaveLength(4);
   });
 
-  it.each([0, 1, 2, 3])('hands over to follower %i if the others have just been killed', (position) => {
-    let [expected, successor] = [-1, 0];
-    passed(
-      scenarioWith(
-        function* (nemesis) {
-          yield* nemesis.sleep(200);
-          const [leader, followers] = [nemesis.leader(), [...nemesis.followers()]];
-          [expected = -1] = followers.splice(position, 1);
-          for (const member of followers) nemesis.kill(member);
-          for (const member of followers.slice(1)) nemesis.restart(member);
-          yield* nemesis.sleep(200);
-          nemesis.stop(leader);
-          if (yield* nemesis.untilDown(leader, 200)) successor = nemesis.leader();
-        },
-        { machines: { etcd: etcd({ members: 5 }) } },
-      ),
-    );
-    expect(successor).toBe(expected);
-  });
+  it.each([0, 1, 2, 3])(
+    'hands over to follower %i if the others have just been killed',
+    { tags: 'slow' },
+    (position) => {
+      let [expected, successor] = [-1, 0];
+      passed(
+        scenarioWith(
+          function* (nemesis) {
+            yield* nemesis.sleep(200);
+            const [leader, followers] = [nemesis.leader(), [...nemesis.followers()]];
+            [expected = -1] = followers.splice(position, 1);
+            for (const member of followers) nemesis.kill(member);
+            for (const member of followers.slice(1)) nemesis.restart(member);
+            yield* nemesis.sleep(200);
+            nemesis.stop(leader);
+            if (yield* nemesis.untilDown(leader, 200)) successor = nemesis.leader();
+          },
+          { machines: { etcd: etcd({ members: 5 }) } },
+        ),
+      );
+      expect(successor).toBe(expected);
+    },
+  );
 
   it.each([
     [['stop', 'restart'], 1, true],
