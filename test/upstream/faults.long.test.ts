@@ -76,13 +76,14 @@ function observe(fault: Fault, role: Role, version: string | null, seed = 1): Ob
         const [when, call] = probes[Math.floor((number - 1) / 3)] ?? probes[0];
         const [key, endpoint] = [bytes(`k${number}`), nodeId((number % 3) + 1)];
         const options = { endpoint, timeoutMs };
-        while (faultMs === Infinity) yield* client.sleep(100);
+        while (!Number.isFinite(faultMs)) yield* client.sleep(100);
         // This also opens the connection.
         const ID = BigInt(number);
         yield* client.call({ kind: 'lease_grant', lease_grant: { ID, TTL: 60 } }, options);
         if (call === 'pulse') {
           options.timeoutMs = 8 * (fault === 'slowDisk' ? slowSyncMs : syncMs);
-          for (let i = 0; endpoint !== target; i++) {
+          if (endpoint === target) return;
+          for (let i = 0; ; i++) {
             const put = yield* client.put(key, bytes(`${i}`), options);
             const nowMs = (yield* client.now()) / nsPerMs;
             if (nowMs > endMs) return;
@@ -92,7 +93,6 @@ function observe(fault: Fault, role: Role, version: string | null, seed = 1): Ob
             }
             yield* client.sleep(syncMs);
           }
-          return;
         }
         // Whether a write that another member has just forwarded survives is a race.
         if (when === 'open' && endpoint !== target) return;
