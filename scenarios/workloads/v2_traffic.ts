@@ -127,8 +127,9 @@ export function checkV2Traffic(observed: RunLogs): readonly PropertyReport[] {
 }
 
 /**
- * Runs a linearizability check, first with the lost responses filled in from what the members applied. That is
- * one of the possible outcomes, so it can prove the history valid. Only the clients' own view can refute it.
+ * Runs a linearizability check, first with the lost responses filled in from what the members applied. That
+ * is one of the possible outcomes, so it can prove the history valid. Only the clients' own view can refute
+ * it.
  */
 export function checkV2Store(
   observed: RunLogs,

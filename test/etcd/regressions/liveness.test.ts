@@ -15,7 +15,9 @@ function awaitExpiry(run: DirectedRun): void {
   run.sleep((run.state(1).lessor.lookup(lease)?.expiryMs ?? 0) - run.nowMs - 50);
 }
 
-/** Whether the lease still exists after a fault-free time that is shorter than the leader's retry interval. */
+/**
+ * Whether the lease still exists after a fault-free time that is shorter than the leader's retry interval.
+ */
 function survivesRevoke(run: DirectedRun): boolean {
   run.sleep(2000);
   const expiryMs = run.state(1).lessor.lookup(lease)?.expiryMs ?? -Infinity;

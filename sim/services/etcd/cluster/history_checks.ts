@@ -124,8 +124,8 @@ function limitToGuaranteed(
 const storeStepsMax = 60_000;
 
 /**
- * Checks the whole store. A history that contradicts the commit order may have too many other orders to refute
- * them all. The revisions that detcd's own members were seen to apply then settle it.
+ * Checks the whole store. A history that contradicts the commit order may have too many other orders to
+ * refute them all. The revisions that detcd's own members were seen to apply then settle it.
  */
 export function checkWholeStore(history: EtcdHistory, stepsMax = storeStepsMax): CheckFindings {
   const report = checkEtcd(history, { stepsMax });

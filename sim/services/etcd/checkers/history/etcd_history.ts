@@ -68,7 +68,9 @@ export interface ClockBound {
 export interface PersistedEntry {
   readonly request: EtcdRequest;
   readonly revision?: number;
-  /** Set if the simulator saw it produce that revision, and the check may rely on that. No file can state it. */
+  /**
+   * Set if the simulator saw it produce that revision, and the check may rely on that. No file can state it.
+   */
   readonly isObserved?: true;
 }
 

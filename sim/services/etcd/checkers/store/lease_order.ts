@@ -291,7 +291,8 @@ class Places {
       events.flatMap(([i, input]) => (input === 'use' ? (this.slotOf.get(i) ?? []) : [])),
     );
     const guessed = events.filter((each) => this.isGuessedUse(each));
-    // `Slots` knows only the completed writes. An operation also precedes the guessed ones that were called later.
+    // `Slots` knows only the completed writes. An operation also precedes the guessed ones that were called
+    // later.
     const highestBucket = (i: number): number =>
       guessed
         .filter(([put]) => returnedBefore(this.plan.at(i), this.plan.at(put)))

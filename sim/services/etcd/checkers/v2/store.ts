@@ -94,8 +94,8 @@ function inIndexOrder(operations: readonly V2Operation[]): typeof v2Model {
 }
 
 /**
- * Delays each expiry that no watcher saw until an operation can notice it, and drops it if none can. Otherwise
- * the search would try every subset of these expiries at each dead end.
+ * Delays each expiry that no watcher saw until an operation can notice it, and drops it if none can.
+ * Otherwise the search would try every subset of these expiries at each dead end.
  */
 function withLateExpiries(operations: readonly V2Operation[]): V2Operation[] {
   const isUnseen = ({ input, outcome }: V2Operation): boolean =>
