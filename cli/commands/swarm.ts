@@ -196,6 +196,7 @@ interface SwarmOptions {
   readonly knownFailuresPath: string | undefined;
   /** The scenarios that the user chose, by name. The canary's need not be among them. */
   readonly scenarios: ReadonlyMap<string, ChosenScenario>;
+  readonly isCatalogue: boolean;
   readonly jobs: number;
   readonly timeMs: number;
   readonly runLimitMs: number;
@@ -264,6 +265,7 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
     settings,
     knownFailuresPath: flags.knownFailures?.path,
     scenarios: chosen,
+    isCatalogue: names.length === 0,
     jobs: Math.min(jobs, Math.ceil(runs / shard.count)),
     timeMs,
     runLimitMs: flags.runLimit ?? runLimitMsDefault,
@@ -413,6 +415,7 @@ function sessionLine(options: SwarmOptions): SessionLine {
     goalRuns,
     jobs,
     shard: plan.shard,
+    ...(options.isCatalogue && { isCatalogue: true }),
     ...(plan.runs === Infinity || timeMs !== Infinity
       ? { isTimed: true }
       : { runs: countRemainingRuns(plan, []) }),

@@ -33,7 +33,9 @@ export const authTrespass: EtcdScenario = {
   subject: subjects.auth,
   description:
     'Users try to reach forbidden keys through open ranges, watches, previous values and nested txns, while permissions change, members install snapshots and leases expire.',
-  machines: { etcd: etcd({ members: 3, membersMin: 2, snapshotCount: 40, catchUpEntries: 3 }) },
+  machines: {
+    etcd: etcd({ members: 3, needs: ['watch'], membersMin: 2, snapshotCount: 40, catchUpEntries: 3 }),
+  },
   clients: leaseHolder,
   durationMs: 20_000,
   workload: (client) => (client.number === leaseHolder ? holdLeases(client) : churn(client)),

@@ -79,6 +79,7 @@ export const cleaningUp: EtcdScenario = {
   machines: {
     etcd: etcd({
       members: 3,
+      needs: ['compactionBatchLimit'],
       // Small batches, so that a compaction takes several commits.
       compactionBatchLimit: 3,
     }),

@@ -59,6 +59,7 @@ export const defragStorm: EtcdScenario = {
   machines: {
     etcd: etcd({
       members: 3,
+      needs: ['defragment'],
       snapshotCount: 40,
       catchUpEntries: 3,
       compactionBatchLimit: 20,

@@ -22,7 +22,7 @@ export const hungLeader: EtcdScenario = {
   subject: subjects.disks,
   description:
     'The leader’s disk stalls for longer than many lease TTLs, while the others elect a new leader and clients renew their leases with it.',
-  machines: { etcd: etcd({ members: 3 }) },
+  machines: { etcd: etcd({ members: 3, needs: ['diskStall'] }) },
   clients: writer,
   durationMs: 30_000,
   workload: (client) => (client.number === writer ? write(client) : leaseHolders()(client)),

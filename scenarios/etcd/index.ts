@@ -162,7 +162,15 @@ const scenarios: readonly EtcdScenario[] = [
   lateMessages,
 ];
 
-/** The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. */
+/**
+ * The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. Most mix many
+ * faults and requests, and keep their subject without some of them.
+ */
 export const catalogue: readonly EtcdScenario[] = scenarios.map((scenario) =>
-  withEtcdOptions(scenario, { knobs: 'drawn', triggeredFaults: true, ...scenario.machines.etcd.options }),
+  withEtcdOptions(scenario, {
+    knobs: 'drawn',
+    triggeredFaults: true,
+    needs: ['crash'],
+    ...scenario.machines.etcd.options,
+  }),
 );

@@ -51,6 +51,7 @@ export const leaseHandOvers: EtcdScenario = {
   machines: {
     etcd: etcd({
       members: 3,
+      needs: ['leaseCheckpointMs'],
       leaseCheckpoints: true,
       leaseCheckpointMs: 1000,
       persistLeaseCheckpoints: true,

@@ -12,6 +12,7 @@ export const longWayBack: EtcdScenario = {
   machines: {
     etcd: etcd({
       members: 3,
+      needs: ['catchUpEntries'],
       // Small values, as in etcd's own tests, so that a few seconds of absence require a snapshot.
       snapshotCount: 50,
       catchUpEntries: 10,

@@ -14,7 +14,7 @@ export const openLoop: EtcdScenario = {
   subject: subjects.mixed,
   description:
     'Operations arrive at their own rate, regardless of responses. The leader’s disk stalls and others are slow, and the cluster must clear the backlog when they recover.',
-  machines: { etcd: etcd({ members: 3 }) },
+  machines: { etcd: etcd({ members: 3, needs: ['diskStall'] }) },
   clients: 8,
   durationMs: 25_000,
   workload: registers({

@@ -14,7 +14,7 @@ export const overwrittenWrites: EtcdScenario = {
   subject: subjects.disks,
   description:
     'A follower slowly syncs a batch of entries, of which only the first are committed. Meanwhile a new leader replaces the others, so the follower must write that part of its log again.',
-  machines: { etcd: etcd({ members: 5 }) },
+  machines: { etcd: etcd({ members: 5, needs: ['diskStall'] }) },
   clients: 8,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 60 }),

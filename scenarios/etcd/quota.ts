@@ -82,7 +82,15 @@ export const quota: EtcdScenario = {
   subject: subjects.compaction,
   description:
     'Writers fill the database to its quota. An operator then deletes, compacts, defragments and disarms the alarm, while members crash.',
-  machines: { etcd: etcd({ members: 3, quotaBytes: 700 * 1024, snapshotCount: 200, catchUpEntries: 20 }) },
+  machines: {
+    etcd: etcd({
+      members: 3,
+      needs: ['defragment'],
+      quotaBytes: 700 * 1024,
+      snapshotCount: 200,
+      catchUpEntries: 20,
+    }),
+  },
   clients: 4,
   durationMs: 20_000,
   workload: quotaLoad,

@@ -27,6 +27,7 @@ export const slowApply: EtcdScenario = {
   machines: {
     etcd: etcd({
       members: 3,
+      needs: ['messageBytesMax'],
       messageBytesMax: 1,
     }),
   },

@@ -50,6 +50,7 @@ export const snapshotStorm: EtcdScenario = {
   machines: {
     etcd: etcd({
       members: 3,
+      needs: ['catchUpEntries'],
       membersMin: 3,
       snapshotCount: 10,
       catchUpEntries: 2,

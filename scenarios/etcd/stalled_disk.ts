@@ -11,7 +11,7 @@ export const stalledDisk: EtcdScenario = {
   subject: subjects.disks,
   description:
     'The leader’s disk stalls: operations neither complete nor fail. The others elect a new leader, and the old one steps down when its disk recovers. Sometimes it loses power during the stall, and its startup waits for the disk.',
-  machines: { etcd: etcd({ members: 5 }) },
+  machines: { etcd: etcd({ members: 5, needs: ['diskStall'] }) },
   clients: 4,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),

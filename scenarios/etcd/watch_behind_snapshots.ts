@@ -10,7 +10,15 @@ export const watchBehindSnapshots: EtcdScenario = {
   subject: subjects.leasesAndWatches,
   description:
     'Clients watch on followers that are partitioned until they need a snapshot, and on members that crash while installing one.',
-  machines: { etcd: etcd({ members: 3, membersMin: 2, snapshotCount: 30, catchUpEntries: 3 }) },
+  machines: {
+    etcd: etcd({
+      members: 3,
+      needs: ['catchUpEntries'],
+      membersMin: 2,
+      snapshotCount: 30,
+      catchUpEntries: 3,
+    }),
+  },
   clients: 6,
   durationMs: 25_000,
   workload: roles(

@@ -104,6 +104,7 @@ const together = 8;
 
 interface HeldLease {
   readonly key: string;
+  readonly lease: bigint;
   readonly ttlSeconds: number;
   readonly grantedNs: number;
   /** The Raft term in which the lease was granted. */
@@ -122,11 +123,17 @@ function* hold(client: WorkloadClient, name: string, ttlSeconds: number): Script
   // A member raises a TTL that is short for its election timeout.
   const { ID: lease, TTL } = granted.response;
   for (const end of ['z', 'a']) yield* etcd.put(bytes(`${prefix}${name}/${end}`), bytes('held'), { lease });
-  return { key: `${prefix}${name}/a`, ttlSeconds: TTL, grantedNs, term: granted.response.header.raft_term };
+  return {
+    key: `${prefix}${name}/a`,
+    lease,
+    ttlSeconds: TTL,
+    grantedNs,
+    term: granted.response.header.raft_term,
+  };
 }
 
 /** Polls an unrenewed lease's key and records whether it expired in time. */
-function* waitForEnd(client: WorkloadClient, { key, ttlSeconds, grantedNs, term }: HeldLease): Script {
+function* waitForEnd(client: WorkloadClient, { key, lease, ttlSeconds, grantedNs, term }: HeldLease): Script {
   const { etcd } = client;
   for (;;) {
     const sentMs = Math.floor(((yield* etcd.now()) - grantedNs) / 1_000_000);
@@ -141,7 +148,7 @@ function* waitForEnd(client: WorkloadClient, { key, ttlSeconds, grantedNs, term 
       got.status === 'ok' &&
       hasOutlived(ttlSeconds, sentMs, got.response.header.raft_term - term, client.roundMs)
     ) {
-      client.log('outlived', { key, ttlSeconds, livedMs: sentMs });
+      client.log('outlived', { key, lease: String(lease), ttlSeconds, livedMs: sentMs });
       return;
     }
     yield* client.sleep(300);
@@ -163,13 +170,14 @@ export function checkLeaseLifetimes(observed: WorkloadRecord): readonly Property
       detail: msg('workload/leases-ended', '{count} leases expired', {
         count: clientLogs(observed, 'ended').length,
       }),
-      violations: outlived.map(({ client, data, ns }) => ({
-        ...msg('workload/lease-outlived', 'c{client}: a lease outlived its deadline: {data}', {
+      violations: outlived.map(({ client, data, ns }) => {
+        const message = msg('workload/lease-outlived', 'c{client}: a lease outlived its deadline: {data}', {
           client,
           data: JSON.stringify(data),
-        }),
-        atNs: ns,
-      })),
+        });
+        const { lease = null } = (data ?? {}) as { readonly lease?: string };
+        return { ...message, fields: { ...message.fields, lease }, atNs: ns };
+      }),
     },
   ];
 }

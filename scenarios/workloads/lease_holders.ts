@@ -119,7 +119,7 @@ function* awaitExpiry(client: WorkloadClient, { key, lease, ttl }: HeldLease): S
 }
 
 function describeLifetime(client: number, topic: string, data: unknown): StructuredMessage {
-  const { key = '' } = (data ?? {}) as { readonly key?: string };
+  const { key = '', lease = null } = (data ?? {}) as { readonly key?: string; readonly lease?: string };
   const state =
     topic === 'immortal'
       ? msg('workload/key-outlives', 'still there after its lease was due')
@@ -129,7 +129,7 @@ function describeLifetime(client: number, topic: string, data: unknown): Structu
     key,
     state,
   });
-  return { ...message, fields: { ...message.fields, topic, data: JSON.stringify(data) } };
+  return { ...message, fields: { ...message.fields, topic, lease, data: JSON.stringify(data) } };
 }
 
 export function checkLeaseHolders(observed: WorkloadRecord): readonly PropertyReport[] {

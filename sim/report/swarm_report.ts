@@ -27,6 +27,8 @@ import { headlineLines } from './violation_text.ts';
 import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
 import { formatEntry } from './known_failures.ts';
 import { interrupted, type TestVerdict, verdictOf } from '../run/verdict/verdict.ts';
+import { lostSubject } from '../run/verdict/vacuity.ts';
+import { groupBy } from '../base/group_by.ts';
 import type { Reason } from '../trace/outcome.ts';
 import { msg } from '../base/message.ts';
 
@@ -36,6 +38,12 @@ interface CampaignResults {
   readonly counted: SwarmTally;
   readonly goalRuns: number;
   readonly verdict: TestVerdict;
+  /** The scenarios of a default swarm that lost their subject. Only their failures count. */
+  readonly notApplicable: readonly {
+    readonly scenario: string;
+    readonly runs: number;
+    readonly message: string;
+  }[];
   /**
    * Descriptions of the shards and runs that have no results yet. They make a swarm without failures
    * inconclusive.
@@ -76,7 +84,14 @@ export function collect(
       }
     }
   }
-  const counted = tally(files.flatMap(({ results }) => results));
+  const all = files.flatMap(({ results }) => results);
+  const isCatalogue = files.every(({ sessions }) => sessions.every((session) => session.isCatalogue));
+  const isUncounted = (run: SwarmResult): boolean =>
+    isCatalogue && run.passed && lostSubject([run]).length > 0;
+  const counted = tally(all.filter((run) => !isUncounted(run)));
+  const notApplicable = [...groupBy(all.filter(isUncounted), ({ scenario }) => scenario)].flatMap(
+    ([scenario, own]) => lostSubject(own).map((reason) => ({ ...reason, scenario, runs: own.length })),
+  );
   const missing = missingParts(files, allShards);
   const gaps = [
     ...conflictsIn(files),
@@ -86,6 +101,7 @@ export function collect(
   return {
     build: files[0]?.sessions[0]?.build ?? '',
     counted,
+    notApplicable,
     goalRuns,
     verdict: verdictOf(counted.results, checkGoals ? 'test' : 'sample', [
       ...failureReasons(counted, goalRuns),
@@ -159,6 +175,7 @@ export function reportJson(collected: CampaignResults) {
     reasons: verdict.reasons.filter(({ outcome }) => outcome === 'failed'),
     inconclusive: verdict.reasons.filter(({ outcome }) => outcome !== 'failed'),
     missing,
+    notApplicable: collected.notApplicable,
     files,
     failedRuns: counted.failedRuns,
     elapsedMs,
@@ -207,10 +224,20 @@ export function formatSwarmReport(
     );
     out.push('', title, ...formatExplanation(explanation).map((line) => `  ${line}`));
   }
-  out.push('', ...verdictLines(collected.verdict, summaryOf(collected), style));
+  out.push(
+    '',
+    ...notApplicableLines(collected),
+    ...verdictLines(collected.verdict, summaryOf(collected), style),
+  );
   const firstFailure = counted.groups[0]?.runs[0];
   if (firstFailure !== undefined) out.push(`  reproduce   ${commandFor(firstFailure, collected)}`);
   return out.join('\n');
+}
+
+function notApplicableLines({ notApplicable }: CampaignResults): string[] {
+  return notApplicable.map(({ scenario, runs, message }) =>
+    printable(`  not applicable, and not counted: ${scenario} (${plural(runs, 'run')}): ${message}`),
+  );
 }
 
 /** The text of the verdict line. */
@@ -411,7 +438,10 @@ ${Object.keys(counted.failpoints).length === 0 ? '' : `<h2>Failpoints</h2>\n${co
 
 function verdictSection(collected: CampaignResults): string {
   const { outcome } = collected.verdict;
-  const lines = verdictLines(collected.verdict, summaryOf(collected), (text) => text).map(escapeHtml);
+  const lines = [
+    ...notApplicableLines(collected),
+    ...verdictLines(collected.verdict, summaryOf(collected), (text) => text),
+  ].map(escapeHtml);
   const mark = outcome === 'passed' ? 'good' : outcome === 'inconclusive' ? 'warn' : 'bad';
   const last = lines.pop();
   return `<p class="${mark}">${last}</p>${lines.length === 0 ? '' : `<pre style="white-space: pre-wrap">${lines.join('\n')}</pre>`}`;

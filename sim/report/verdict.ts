@@ -23,6 +23,7 @@ const labels: Readonly<Record<Note['kind'], string>> = {
   leftOut: 'left out',
   excused: 'excused',
   stale: 'stale build',
+  lostSubject: 'scenario not applicable',
 };
 const itemsShown = 3;
 const errorsShown = 5;
@@ -65,7 +66,8 @@ export function noteLines(
       const ids = alike.map((note) => `${note.message} (${plural(note.runs, 'run')})`);
       return [`${status}: ${abridge(ids)}`];
     }
-    const shown = alike.slice(0, verbose ? Infinity : kind === 'error' ? errorsShown : itemsShown);
+    const isComplete = verbose || kind === 'leftOut';
+    const shown = alike.slice(0, isComplete ? Infinity : kind === 'error' ? errorsShown : itemsShown);
     return [
       ...shown.flatMap((note) => [
         `${label}${note.count > note.runs ? ` ${grouped(note.count)} times` : ''}${runs === 1 ? '' : share(note.runs)}${note.runs < runs ? where(note) : ''}: ${describeWarning(note)}`,

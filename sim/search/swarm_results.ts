@@ -56,6 +56,8 @@ export interface SessionLine {
   readonly runs?: number;
   /** Set if the session is limited by time. It is then complete only with an `end` line. */
   readonly isTimed?: true;
+  /** Set if the user named no scenario. One that loses its subject is then only listed. */
+  readonly isCatalogue?: true;
 }
 
 export interface SessionSource {
@@ -108,6 +110,7 @@ const sessionSchema = versionSchema.extend({
   shard: z.object({ number: count, count }),
   scenarios: strings.optional(),
   runs: count.optional(),
+  isCatalogue: z.literal(true).optional(),
   isTimed: z.literal(true).optional(),
 });
 

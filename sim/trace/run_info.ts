@@ -24,9 +24,10 @@ export interface RunWarning extends StructuredMessage {
   /**
    * Set if it limits what a pass means: a failure was `excused` by its cause, a part of the test was
    * `leftOut`, or a property went `unchecked`. A program that is `stale` is not built from its current
-   * source, which makes a pass inconclusive.
+   * source, and `lostSubject` says that the run lacks what its scenario is about. Both make a pass
+   * inconclusive.
    */
-  readonly kind?: 'excused' | 'leftOut' | 'unchecked' | 'stale';
+  readonly kind?: 'excused' | 'leftOut' | 'unchecked' | 'stale' | 'lostSubject';
   /** The trace events that show the cause of an excused failure. */
   readonly evidence?: readonly number[];
 }

@@ -25,7 +25,7 @@ const sourceLine = z.object({
 /** A `RunWarning`. */
 export const warningSchema = message.extend({
   location: z.optional(sourceLine),
-  kind: z.enum(['excused', 'leftOut', 'unchecked', 'stale']).optional(),
+  kind: z.enum(['excused', 'leftOut', 'unchecked', 'stale', 'lostSubject']).optional(),
   evidence: z.optional(arrayOf(integer)),
 });
 

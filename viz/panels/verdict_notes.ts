@@ -12,6 +12,7 @@ const labels: Readonly<Record<Note['kind'], string>> = {
   leftOut: translatable('left out'),
   excused: translatable('excused'),
   stale: translatable('stale build'),
+  lostSubject: translatable('scenario not applicable'),
 };
 const notesShown = 50;
 

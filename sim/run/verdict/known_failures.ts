@@ -83,8 +83,10 @@ export class KnownFailures {
       matches.find(({ entry, known }) => violation === known || followsFrom(violation, known, entry))?.entry;
     const violations = verdict.violations.filter((each) => excuseFor(each) === undefined);
     const checks = verdict.checks.map((check): CheckResult => {
-      // A known failure can end a run before a check is decided. That must not stop the search.
-      if (check.status === 'unknown' && matches.length > 0) return { ...check, status: 'not exercised' };
+      // A failure that the user has listed can end a run before a check is decided. That must not stop the
+      // search. A run goes on after those of a service, so they explain no undecided check.
+      if (check.status === 'unknown' && matches.some(({ entry }) => this.listed.includes(entry)))
+        return { ...check, status: 'not exercised' };
       const own = verdict.violations.find(({ id }) => id === check.id);
       const entry = own && excuseFor(own);
       if (entry === undefined || violations.some(({ id }) => id === check.id)) return check;

@@ -51,6 +51,18 @@ export const currentBuild: Property = {
   guarantee: 'The programs are built from their current source.',
 };
 
+const hasSubject: Property = {
+  id: 'scenario/subject',
+  guarantee: 'The run has the settings, faults and requests that its scenario is about.',
+};
+
+/** Returns the reason, if some run of one scenario has left out what the scenario is about. */
+export function lostSubject(runs: readonly RunFacts[]): InconclusiveReason[] {
+  const lost = runs.flatMap(({ warnings = [] }) => warnings).find(({ kind }) => kind === 'lostSubject');
+  if (lost === undefined) return [];
+  return [{ id: hasSubject.id, messageId: lost.messageId, fields: lost.fields, message: lost.message }];
+}
+
 const staysUp: Property = {
   id: 'process/stays-up',
   guarantee: 'Each program stays up or completes its work at least once.',
@@ -98,8 +110,9 @@ export function markedChecks(
     .filter(({ id }) => !checks.some((check) => check.id === id))
     .map((reason): CheckResult => ({
       guarantee:
-        [operationsSucceed, outcomesKnown, staysUp, currentBuild].find(({ id }) => id === reason.id)
-          ?.guarantee ?? reason.message,
+        [operationsSucceed, outcomesKnown, staysUp, currentBuild, hasSubject].find(
+          ({ id }) => id === reason.id,
+        )?.guarantee ?? reason.message,
       id: reason.id,
       status: 'unknown',
       detail: messageOf(reason),

@@ -8,6 +8,7 @@ import { type RunInfo, verdictNameOf } from '../../trace/run_info.ts';
 import {
   type InconclusiveReason,
   inconclusiveReasons,
+  lostSubject,
   markedChecks,
   neverHeld,
   type Scope,
@@ -99,6 +100,7 @@ function vacuityOf(runs: readonly RunResult[], scope: Scope): Reason[] {
   return [...groupBy(runs, ({ scenario }) => scenario)].flatMap(([scenario, own]) =>
     [
       ...staleBuild(own),
+      ...lostSubject(own),
       ...inconclusiveReasons(
         own.flatMap(({ activity }) => activity ?? []),
         scope,

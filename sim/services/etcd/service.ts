@@ -66,6 +66,12 @@ export interface EtcdOptions extends MemberSettings {
    * The reason why the scenario needs detcd's own etcd. With `--etcd`, it is then reported as not applicable.
    */
   readonly builtInOnly?: string;
+  /**
+   * The settings, and the kinds of faults and requests, that the scenario is about, such as `catchUpEntries`,
+   * `diskStall` or `defragment`. A run on upstream etcd that leaves one out is inconclusive. The default is
+   * every setting, every fault of the nemesis script, and every kind of request that is left out entirely.
+   */
+  readonly needs?: readonly string[];
 }
 
 /** An etcd cluster in a scenario. */
@@ -101,6 +107,7 @@ const optionsSchema = z
     version: z.union([aVersion, z.array(aVersion).min(1)]),
     upgrades: z.array(aVersion),
     builtInOnly: z.string(),
+    needs: z.array(z.string()),
     ...Object.fromEntries(
       Object.keys(memberLimits).map((name) => [name, name.endsWith('Ms') ? amount : limit]),
     ),
@@ -139,6 +146,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     version,
     upgrades,
     builtInOnly: _,
+    needs: _needs,
     ...member
   } = checkInput(optionsSchema, options, 'etcd()');
   if (upgrades !== undefined && version === undefined)

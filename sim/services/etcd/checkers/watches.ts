@@ -143,7 +143,7 @@ export const watchGuarantees = {
 export type WatchGuarantee = keyof typeof watchGuarantees;
 
 /** The first event that a watch wrongly received or missed. */
-interface WatchViolation extends StructuredMessage {
+export interface WatchViolation extends StructuredMessage {
   readonly guarantee: WatchGuarantee;
   readonly watch: number;
   readonly details: readonly StructuredMessage[];
@@ -151,6 +151,8 @@ interface WatchViolation extends StructuredMessage {
   /** The revision of the wrong or missing event. */
   readonly revision: number;
   readonly key: string | null;
+  /** The change that was due at that revision, if the watch never received it. */
+  readonly missed?: { readonly revision: number; readonly isDelete: boolean };
 }
 
 const notLookedUp = -2;
@@ -292,7 +294,13 @@ class WatchReader {
       watch.client === undefined
         ? msg('watch/id', 'watch {id}', { id: watch.id })
         : msg('watch/id-and-client', 'watch {id} of {client}', { id: watch.id, client: watch.client });
+    const due = this.due();
+    const isMissed =
+      key !== null &&
+      this.changes?.revision[due] === revision &&
+      this.comesLater(revision, this.formatter.keyOf(due)) === null;
     this.violation ??= {
+      ...(isMissed && { missed: { revision, isDelete: this.changes?.create[due] === 0 } }),
       guarantee,
       watch: watch.id,
       ...what({

@@ -108,8 +108,6 @@ type AuthCall = AuthRequest | SignIn;
  */
 export interface RecordedWatch extends WatchRecord {
   readonly responses: ReceivedResponse[];
-  /** Whether the client has resumed it on another stream. */
-  isResumed?: true;
 }
 
 /** The calls and watches of a run's clients, and the counters that number them. */
@@ -518,7 +516,6 @@ export class CallRecorder implements ClientObserver {
   onWatchResumed(id: WatchId, revision: number): void {
     const record = this.watches.get(id);
     if (record === undefined) return;
-    record.isResumed = true;
     this.world.facts.watchesResumed++;
     this.world.invariants.ordering.onResumed(this.endpoint, record.id, revision, nextRevisionOf(record));
     this.traceWatch(record, revision, 0, { kind: 'resumed' });

@@ -38,6 +38,8 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   isBroken = false;
   /** Whether a violation is a known panic. The run goes on after one, so that it hides nothing. */
   isKnownPanic: (violation: TracedViolation) => boolean = () => false;
+  /** Called when a script names a failpoint that this etcd lacks. */
+  onMissingFailpoint = (): void => undefined;
   private violationsSeen = 0;
 
   constructor(
@@ -102,7 +104,10 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
       );
       const traced = { ...violation, atNs: trace.nowNs, event };
       this.violations.push(traced);
-      if (this.isKnownPanic(traced)) continue;
+      if (this.isKnownPanic(traced)) {
+        invariants.violationsKept++;
+        continue;
+      }
       this.isBroken = true;
       if (!latentInvariants.has(violation.invariant)) this.world.shared.endFaultsEarly();
     }

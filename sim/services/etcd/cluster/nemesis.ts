@@ -93,6 +93,7 @@ function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemes
         }),
         { kind: 'leftOut' },
       );
+      cluster.onMissingFailpoint();
       return false;
     },
     failpointSites: (effect = 'crash') => cluster.faultContext.failpointSites(effect),

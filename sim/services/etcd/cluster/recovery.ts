@@ -113,6 +113,9 @@ export class Recovery {
       cluster.members.filter((member) => !quorum.includes(member)),
       client === undefined ? this.read(quorum, when) : this.write(client, [], when),
     );
+    // A known panic has taken a member from the quorum, so only the whole cluster must make progress.
+    if (!cluster.isBroken && violations.some(({ members }) => members.some((each) => quorum.includes(each))))
+      this.stalled = null;
   }
 
   private *finish(): RecoveryScript<void> {

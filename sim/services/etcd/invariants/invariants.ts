@@ -127,6 +127,8 @@ function zeros(): Record<InvariantName, number> {
 }
 
 export class Invariants {
+  /** A known panic raises it, so that it does not take the place of a new one. */
+  violationsKept = violationsKept;
   /** The first few violations of each invariant, in the order in which they were found. */
   readonly violations: InvariantViolation[] = [];
   /** How many times each invariant was violated. */
@@ -212,7 +214,7 @@ export class Invariants {
     const violation = { invariant, description, members, ...(location && { location }) };
     const expected = this.expects(violation);
     const count = ++(expected ? this.brokenAsExpected : this.broken)[invariant];
-    if (count <= violationsKept) (expected ? this.expected : this.violations).push(violation);
+    if (count <= this.violationsKept) (expected ? this.expected : this.violations).push(violation);
   }
 
   /** Counts a check of `safety`, and records its violation if it has found one. */

@@ -35,6 +35,7 @@ import { UpstreamMember } from './member_log.ts';
 import { Membership } from './membership.ts';
 import { PeerTraffic } from './peer_traffic.ts';
 import { ProgramCalls } from './program_calls.ts';
+import type { Subject } from './subject.ts';
 import { buildEtcd, findVersion } from './versions.ts';
 
 /** Longer than etcd's own request timeout of 7 s, so that the member reports why a request failed. */
@@ -75,13 +76,14 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     versionsOf: (machine: number) => readonly string[],
     hasPrograms: boolean,
     issues: IssueFilter,
+    subject: Subject,
   ) {
     const world = new World(shared, options);
     const membership = new Membership(world);
-    const transport = new GrpcTransport(world, membership, issues);
+    const transport = new GrpcTransport(world, membership, issues, subject);
     const machines = Array.from(
       { length: world.machines },
-      (_, i) => new UpstreamMachine(world, i + 1, issues),
+      (_, i) => new UpstreamMachine(world, i + 1, issues.evidence),
     );
     super(world, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
@@ -89,6 +91,11 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     this.calls = transport.calls;
     this.traffic = new PeerTraffic(shared, world.invariants);
     this.faultContext = this.createFaultContext();
+    const { evidence } = issues;
+    this.traffic.onEntry = (entry) => evidence.onEntry(entry, world.scheduler.nowNs);
+    evidence.machineOf = (id) => membership.machineOf(id);
+    evidence.batchBytesMax =
+      { ...options.knobs, ...options.member }.messageBytesMax ?? evidence.batchBytesMax;
     transport.clientAt = (endpoint) => this.client(endpoint);
     world.v2Watches.opener = rejectV2;
     world.v2.sender = (_, call) => {

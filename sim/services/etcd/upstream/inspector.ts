@@ -196,8 +196,8 @@ export class UpstreamInspector implements ClusterInspector {
       ({ number, isUp, incarnation }) =>
         members.includes(number) && (isUp || (incarnation > 0 && !copies.lostMembers().includes(number))),
     );
-    const down = machines.find(({ isUp }) => !isUp);
-    // A known panic excuses a member that is down, but not a divergence of the others.
+    // A known panic excuses a member that is down, but no difference between the others.
+    const down = machines.find(({ isUp, knownPanic }) => !isUp && knownPanic === null);
     const difference = yield* this.tryToCompare(machines.filter(({ isUp }) => isUp));
     if (down === undefined || difference?.isCorruption === true) return difference;
     return {

@@ -6,7 +6,7 @@
  *     a matching failure   is named, and counted as known   is named, and fails the run
  *
  * Only faults, settings and the requests of the workload's clients can be avoided. A program sends what it
- * likes.
+ * likes, and a failure after such a trigger fails the run, with a hint.
  */
 import { errors } from '../../../../core/api/errors.ts';
 import type { RangeResponse, RequestOp, ResponseOp, TxnRequest } from '../../../../core/api/kv.ts';
@@ -15,19 +15,14 @@ import type { WatchRequest } from '../../../../core/api/watch.ts';
 import type { ByteString } from '../../../../core/base/bytes.ts';
 import { endOfKeys } from '../../../../core/client/keys.ts';
 import { msg } from '../../../base/message.ts';
+import type { CheckReport } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
 import type { KnownFailure } from '../../../trace/known_failure.ts';
 import type { Violation } from '../../../trace/violation.ts';
 import type { CallHistory } from '../clients/call_history.ts';
-import {
-  affects,
-  type IssueTrigger,
-  type KnownIssue,
-  knownIssues,
-  type RunEvidence,
-  triggers,
-} from './known_issues.ts';
-import type { LogFields } from './member_log.ts';
+import type { Matcher, RunRecord } from './causes.ts';
+import { Evidence } from './evidence.ts';
+import { affects, type IssueTrigger, type KnownIssue, knownIssues, triggers } from './known_issues.ts';
 import type { EtcdVersion } from './versions.ts';
 
 /** The response to a request that is avoided. A client neither retries it, nor takes it to have an effect. */
@@ -40,17 +35,13 @@ const beyondAllKeys = '\xff'.repeat(8) as ByteString;
 export class IssueFilter {
   /** The entries that tolerate the violations which `identify` has matched. */
   readonly knownFailures: readonly KnownFailure[];
+  readonly evidence = new Evidence();
   private readonly world: Pick<World, 'warn'>;
   /** The issues that some member has, in the order in which they are matched. */
   private readonly present: readonly KnownIssue[];
   private readonly allowed: ReadonlySet<IssueTrigger | undefined>;
-  private readonly occurred = new Set<IssueTrigger | undefined>([undefined]);
-  /** The machines whose member is in the middle of these. */
-  private readonly busy = { defragmenting: new Set<number>(), installing: new Set<number>() };
-  private readonly duringDefragmentation = new Set<'crash' | 'snapshot'>();
-  /** `toNs` is Infinity until the response. */
-  private readonly snapshotWaits: { machine: number; peer: unknown; fromNs: number; toNs: number }[] = [];
-  private readonly failedRevokesNs: number[] = [];
+  private readonly tolerated: readonly KnownIssue[];
+  private readonly occurred = new Set<IssueTrigger | undefined>();
 
   /** `enabled` has the ids that `--bug` names. */
   constructor(
@@ -60,19 +51,16 @@ export class IssueFilter {
   ) {
     const isEnabled = ({ id }: KnownIssue): boolean => enabled.includes(id);
     const present = knownIssues.filter((issue) => releases.some((release) => affects(issue, release)));
-    const tolerated = present.filter((issue) => !isEnabled(issue));
     this.world = world;
-    // Where symptoms overlap, the enabled issue is the best guess. Those of a divergence are the vaguest.
-    const rankOf = (issue: KnownIssue): number => (issue.diverges ? 2 : 0) + (isEnabled(issue) ? 0 : 1);
-    this.present = present.toSorted((a, b) => rankOf(a) - rankOf(b));
+    this.tolerated = present.filter((issue) => !isEnabled(issue));
+    this.present = [...present.filter(isEnabled), ...this.tolerated];
     this.allowed = new Set(knownIssues.filter(isEnabled).map(({ trigger }) => trigger));
     for (const { id } of knownIssues.filter((issue) => isEnabled(issue) && !present.includes(issue)))
       world.warn(msg('upstream/not-affected', 'this release is not known to have {issue}', { issue: id }));
-    this.knownFailures = tolerated.map(({ id, title, panics }) => ({
+    this.knownFailures = this.tolerated.map(({ id, title }) => ({
       id: '*',
       cause: { issue: id },
       reason: `${id}: ${title}`,
-      ...(panics && { consequences: ['etcd/progress', 'etcd/convergence'] }),
     }));
   }
 
@@ -109,32 +97,6 @@ export class IssueFilter {
       : request;
   }
 
-  /** Called with each line that a member logs. */
-  onLog(machine: number, { msg: message, 'remote-peer-id': peer }: LogFields, nowNs: number): void {
-    if (message === 'failed to revoke lease') this.failedRevokesNs.push(nowNs);
-    else if (message === 'sending database snapshot')
-      this.snapshotWaits.push({ machine, peer, fromNs: nowNs, toNs: Infinity });
-    else if (/^(?:sent|failed to send) database snapshot$/.test(message))
-      for (const wait of this.snapshotWaits)
-        if (wait.machine === machine && wait.peer === peer) wait.toNs = Math.min(wait.toNs, nowNs);
-    const { defragmenting, installing } = this.busy;
-    if (message === 'defragmenting') {
-      this.occurred.add('defragmentation');
-      defragmenting.add(machine);
-    } else if (message === 'applying snapshot') installing.add(machine);
-    else if (message === 'closed old backend file') installing.delete(machine);
-    if (defragmenting.has(machine) && installing.has(machine)) this.duringDefragmentation.add('snapshot');
-    if (/^(?:finished|failed to) defragment/.test(message)) defragmenting.delete(machine);
-  }
-
-  /** Called when a member's process has ended. */
-  onEnd(machine: number, nowNs: number): void {
-    for (const wait of this.snapshotWaits)
-      if (wait.machine === machine) wait.toNs = Math.min(wait.toNs, nowNs);
-    if (this.busy.defragmenting.delete(machine)) this.duringDefragmentation.add('crash');
-    this.busy.installing.delete(machine);
-  }
-
   /** Removes the leases from the responses to keys-only ranges, if the release omits them. */
   maskHistory({ calls }: CallHistory): void {
     for (const { request, outcome } of calls) {
@@ -157,27 +119,70 @@ export class IssueFilter {
     }
   }
 
-  /** Returns the violation, with the known issue that it matches as its `cause`. */
-  identify(
-    violation: Violation,
-    evidence: Omit<RunEvidence, 'duringDefragmentation' | 'snapshotWaits' | 'failedRevokesNs'>,
-  ): Violation {
-    const run = {
-      ...evidence,
-      duringDefragmentation: this.duringDefragmentation,
-      snapshotWaits: this.snapshotWaits,
-      failedRevokesNs: this.failedRevokesNs,
-    };
-    const issue = this.present.find(
-      (each) => this.occurred.has(each.trigger) && each.matches(violation, run),
-    );
-    if (issue === undefined) return violation;
-    const line = msg('upstream/known-issue', 'This matches the known issue {issue}: {title}.', {
-      issue: issue.id,
-      title: issue.title,
-    });
-    return { ...violation, cause: { issue: issue.id }, details: [line, ...violation.details] };
+  /** Checks the history, and again without each known violation, because a checker stops at the first. */
+  checkPastKnown(check: () => CheckReport, run: RunRecord): CheckReport {
+    const known: Violation[] = [];
+    for (;;) {
+      const report = check();
+      const removals = report.violations.flatMap((violation) => {
+        const { issue, result } = this.match(violation, run) ?? {};
+        if (issue === undefined || !this.tolerated.includes(issue) || typeof result !== 'function') return [];
+        known.push(attribute(violation, issue));
+        return result;
+      });
+      if (removals.length === 0) return { ...report, violations: [...report.violations, ...known] };
+      for (const remove of removals) remove();
+    }
   }
+
+  /**
+   * Returns the violation, with the known issue that has caused it as its `cause`. A cluster cannot recover
+   * if known panics keep so many of its `voters` down that the others are no quorum.
+   */
+  identify(violation: Violation, run: RunRecord, voters: readonly Voter[] = []): Violation {
+    if (violation.cause?.['issue'] !== undefined) return violation;
+    const up = voters.filter(({ isUp }) => isUp).length;
+    const panics = voters.flatMap(({ knownPanic }) => knownPanic ?? []);
+    const lacksQuorum = 2 * up <= voters.length && 2 * (up + panics.length) > voters.length;
+    const isOfRecovery = violation.id === 'etcd/progress' || violation.id === 'etcd/convergence';
+    const { issue } =
+      this.match(lacksQuorum && isOfRecovery ? (panics[0] as Violation) : violation, run) ?? {};
+    if (issue !== undefined) return attribute(violation, issue);
+    const hints = this.present
+      .filter(({ trigger }) => this.occurred.has(trigger))
+      .map(({ id, title }) =>
+        msg('upstream/had-trigger', 'This run had the trigger of the known issue {issue}: {title}.', {
+          issue: id,
+          title,
+        }),
+      );
+    return { ...violation, details: [...hints, ...violation.details] };
+  }
+
+  private match(
+    violation: Violation,
+    run: RunRecord,
+  ): { issue: KnownIssue; result: ReturnType<Matcher> } | null {
+    for (const issue of this.present) {
+      const result = issue.matches?.(violation, run) ?? false;
+      if (result !== false) return { issue, result };
+    }
+    return null;
+  }
+}
+
+/** A voter at the end of a run, with the known panic that keeps it down. */
+interface Voter {
+  readonly isUp: boolean;
+  readonly knownPanic: Violation | null;
+}
+
+function attribute(violation: Violation, { id: issue, title }: KnownIssue): Violation {
+  const line = msg('upstream/known-issue', 'This matches the known issue {issue}: {title}.', {
+    issue,
+    title,
+  });
+  return { ...violation, cause: { issue }, details: [line, ...violation.details] };
 }
 
 const readErrors: ReadonlySet<unknown> = new Set([

@@ -6,16 +6,18 @@ import { nsPerSecond } from '../../../../core/limits.ts';
 import type { ProcessHost } from '../../../run/machines/process.ts';
 import { ProcessMachine } from '../../../run/machines/process_machine.ts';
 import type { GoCrash } from '../../../runtimes/go/output.ts';
+import type { Violation } from '../../../trace/violation.ts';
 import type { Boundary } from '../../../world/boundaries.ts';
+import type { CrashMode } from '../../../world/disk/faults.ts';
 import type { CrashOutcome } from '../../../world/disk/disk.ts';
 import { ArmedFailpoints } from '../state/failpoints.ts';
 import type { MemberMachine } from '../faults/context.ts';
 import type { EtcdMachine } from '../state/machine.ts';
 import type { World } from '../state/world.ts';
 import { Channel } from './channel.ts';
+import type { Evidence } from './evidence.ts';
 import { describeFiring } from './failpoints.ts';
 import { failpointFails, injectedError } from './hooks.ts';
-import type { IssueFilter } from './issue_filter.ts';
 import { parseLine, type UpstreamMember } from './member_log.ts';
 
 /** The machine of a member or a spare. */
@@ -30,16 +32,15 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   latest: UpstreamMember | null = null;
   /** The version of its latest process, as the user wrote it. */
   version = '';
-  /** Whether it has exited with a segment of its WAL missing between two others. */
-  hadWalGap = false;
-  /** The times at which it started without a WAL, as one of two voters. */
-  readonly secondVoterStartsNs: number[] = [];
+  /** The known panic that ended its latest process. */
+  knownPanic: Violation | null = null;
+  private filesBeforeCrash: readonly string[] = [];
   private readonly world: World;
-  private readonly issues: IssueFilter;
+  private readonly evidence: Evidence;
 
-  constructor(world: World, number: number, issues: IssueFilter) {
+  constructor(world: World, number: number, evidence: Evidence) {
     super(world.shared, number);
-    this.issues = issues;
+    this.evidence = evidence;
     this.world = world;
     this.channel = new Channel(world.shared, number);
   }
@@ -54,12 +55,11 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
 
   /** Whether its disk has a WAL, in which case a member restarts instead of joining. */
   get hasLog(): boolean {
-    return this.segmentNumbers().length > 0;
+    return this.disk.list('member/wal').some((name) => name.endsWith('.wal'));
   }
 
-  private segmentNumbers(): number[] {
-    const names = this.disk.list('member/wal').filter((name) => name.endsWith('.wal'));
-    return names.map((name) => Number.parseInt(name, 16));
+  private listFiles(): string[] {
+    return [...this.disk.list('member/wal'), ...this.disk.list('member/snap')];
   }
 
   hasBug(): boolean {
@@ -75,12 +75,13 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     this.latest = member;
     this.version = version;
     this.world.invariants.checkCounts.noPanic++;
-    if (this.world.roster.voters.length === 2 && !this.hasLog)
-      this.secondVoterStartsNs.push(this.world.scheduler.nowNs);
+    this.knownPanic = null;
+    this.evidence.processes.push(member.evidence);
+    member.evidence.isSecondVoter = this.world.roster.voters.length === 2 && !this.hasLog;
     host.onEnd((lostPower) => {
       this.failpoints.awakeNs = 0;
       if (!lostPower && host.isTerminating) this.world.facts.gracefulStops++;
-      this.issues.onEnd(this.number, this.world.scheduler.nowNs);
+      member.evidence.endNs = this.world.scheduler.nowNs;
       this.channel.close();
     });
   }
@@ -88,10 +89,8 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   /** Called at each I/O boundary of the process. */
   onBoundary({ kind, target, text }: Boundary): void {
     const line = kind === 'log' ? parseLine(text) : null;
-    if (line !== null) {
-      this.issues.onLog(this.number, line, this.world.scheduler.nowNs);
-      this.member?.onLine(line);
-    } else if (kind === 'sync' && target.endsWith('/db')) this.world.onTrigger('commit', this.number);
+    if (line !== null) this.member?.onLine(line);
+    else if (kind === 'sync' && target.endsWith('/db')) this.world.onTrigger('commit', this.number);
   }
 
   /** Called when the process passes a failpoint. Returns the result of the import (hooks.ts). */
@@ -99,6 +98,10 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const { world, number, failpoints } = this;
     const before = failpoints.fired.length;
     const failpoint = failpoints.reach(site);
+    if (site === 'beforeApplyOneEntryNormal' || site === 'beforeApplyOneConfChange') {
+      const { evidence } = this.latest as UpstreamMember;
+      evidence.appliedNs.set(++evidence.appliedIndex, world.scheduler.nowNs + (failpoint?.sleepNs ?? 0));
+    }
     if (failpoint === null) return 0;
     const { sleepNs, error, mode = this.disk.hasLied ? 'drop' : 'random' } = failpoint;
     failpoints.awakeNs = Math.max(failpoints.awakeNs, world.scheduler.nowNs + (sleepNs ?? 0));
@@ -119,8 +122,6 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const { world, number, latest } = this;
     if (latest === null || latest.isStopping || !world.roster.members.includes(number)) return;
     const failure = (latest.failure ??= crash?.text ?? `exit code ${code}`);
-    const segments = this.segmentNumbers();
-    this.hadWalGap ||= Math.max(...segments) - Math.min(...segments) >= segments.length;
     const restartSoon = (): void =>
       world.shared.after(nsPerSecond, () => this.canStart && this.latest === latest && this.scheduleBoot());
     // etcd gives up after most errors of its storage, on purpose.
@@ -140,8 +141,15 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
       );
   }
 
+  override crash(mode: CrashMode, cause: number): void {
+    this.filesBeforeCrash = this.listFiles();
+    super.crash(mode, cause);
+  }
+
   protected override onPowerLoss({ droppedSectors, tornFiles }: CrashOutcome): void {
-    const { facts } = this.world;
+    const { facts, scheduler } = this.world;
+    const files = { before: this.filesBeforeCrash, after: this.listFiles() };
+    this.evidence.powerLosses.push({ machine: this.number, ns: scheduler.nowNs, ...files });
     facts.crashes++;
     facts.droppedSectors += droppedSectors;
     facts.tornFiles += tornFiles;

@@ -7,6 +7,7 @@ import type { ProcessHost } from '../../../run/machines/process.ts';
 import { Kind, type RoleName, roleNames } from '../../../trace/kinds.ts';
 import type { MemberState } from '../state/machine.ts';
 import type { Trigger, World } from '../state/world.ts';
+import { ProcessEvidence } from './evidence.ts';
 import type { Membership } from './membership.ts';
 import type { PeerTraffic } from './peer_traffic.ts';
 
@@ -53,6 +54,7 @@ export class UpstreamMember implements MemberState {
   /** The index of the last snapshot that it has installed, or 0. */
   installedIndex = 0;
   readonly host: ProcessHost;
+  readonly evidence: ProcessEvidence;
   private readonly world: World;
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
@@ -64,6 +66,7 @@ export class UpstreamMember implements MemberState {
     this.host = host;
     this.membership = membership;
     this.traffic = traffic;
+    this.evidence = new ProcessEvidence(host.machine.number, world.scheduler.nowNs);
   }
 
   get isStopping(): boolean {
@@ -92,6 +95,7 @@ export class UpstreamMember implements MemberState {
   onLine(line: LogFields): void {
     const { world, membership, number } = this;
     const { msg: message, level, error } = line;
+    this.evidence.onLine(line, world.scheduler.nowNs);
     if (level === 'fatal' || level === 'panic')
       this.failure ??= typeof error === 'string' ? `${message}: ${error}` : message;
     const trigger = triggers.get(message);
@@ -124,6 +128,7 @@ export class UpstreamMember implements MemberState {
       case 'applied snapshot':
         world.facts.snapshotsInstalled++;
         this.installedIndex = Number(line['incoming-leader-snapshot-index']);
+        this.evidence.appliedIndex = this.installedIndex;
         this.trace(Kind.snapshotInstalled, this.installedIndex, this.term, 0);
         return world.onTrigger('snapshotInstalled', number);
       case 'Recovering from snapshot backend':
@@ -150,6 +155,7 @@ export class UpstreamMember implements MemberState {
     ) {
       this.ready = true;
       this.recoveredCommit = Number(match[1]);
+      this.evidence.appliedIndex = Number(match[2]);
       this.trace(
         Kind.recovered,
         Number(match[3]) - Number(match[2]),
@@ -172,8 +178,12 @@ export class UpstreamMember implements MemberState {
     [this.role, this.term, this.leader] = [role, term, leader];
     if (this.ready) this.traceRole();
     if (role === 'candidate') world.facts.becameCandidate(number, term);
-    if (before === 'leader' && role !== 'leader') world.facts.stepDowns++;
+    if (before === 'leader' && role !== 'leader') {
+      world.facts.stepDowns++;
+      for (const period of this.evidence.led.slice(-1)) period.toNs = world.scheduler.nowNs;
+    }
     if (before === 'leader' || role !== 'leader') return;
+    this.evidence.led.push({ fromNs: world.scheduler.nowNs, toNs: Infinity });
     world.facts.becameLeader(term);
     world.onTrigger('lead', number);
   }

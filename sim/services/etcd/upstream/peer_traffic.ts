@@ -42,6 +42,8 @@ const peerPort = 2380;
 
 /** The peer traffic and the logs of one cluster. */
 export class PeerTraffic {
+  /** Called with each entry that a member sends or writes to its WAL. */
+  onEntry: (entry: Entry) => void = () => undefined;
   private readonly invariants: PeerInvariants;
   private readonly ids = new SeenIds();
   private readonly connections = new WeakMap<TcpPath, PeerConnection>();
@@ -62,7 +64,9 @@ export class PeerTraffic {
     const member = new ObservedMember(host, this.members.get(number)?.log ?? []);
     this.members.set(number, member);
     host.tcp.decoder = (sender, bytes) => this.decode(member, sender, bytes) ?? other?.(sender, bytes);
-    host.files.onWrite = (path, offsetBytes, bytes) => member.onFileWrite(path, offsetBytes, bytes);
+    host.files.onWrite = (path, offsetBytes, bytes) => {
+      for (const entry of member.onFileWrite(path, offsetBytes, bytes)) this.onEntry(entry);
+    };
   }
 
   /** The highest index that the machine's latest process is known to have committed, or 0. */
@@ -92,6 +96,7 @@ export class PeerTraffic {
     this.connections.set(path, connection);
     const found = connection.push(isAccepted ? 'server' : 'client', bytes);
     for (const { message } of found) {
+      for (const entry of messageEntries(message)) this.onEntry(entry);
       member.onSend(remote.machine, message);
       this.invariants.onSend(local.machine, remote.machine, message);
     }
@@ -178,8 +183,8 @@ class ObservedMember {
   }
 
   /** etcd writes each WAL file in order, and starts at a record. A write may end in the middle of one. */
-  onFileWrite(path: string, offsetBytes: number, bytes: Uint8Array): void {
-    if (!path.endsWith('.wal')) return;
+  onFileWrite(path: string, offsetBytes: number, bytes: Uint8Array): readonly Entry[] {
+    if (!path.endsWith('.wal')) return [];
     if (this.wal?.path !== path || this.wal.end !== offsetBytes)
       this.wal = { path, end: offsetBytes, feed: new ByteFeed(readWal((entry) => this.written.push(entry))) };
     this.wal.end += bytes.length;
@@ -194,6 +199,7 @@ class ObservedMember {
       this.trace(Kind.append, index, next - first, term, dataBytes(entries.slice(first, next)));
       first = next;
     }
+    return entries;
   }
 
   private trace(kind: number, ...values: [number, number, number?, number?]): void {

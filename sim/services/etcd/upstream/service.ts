@@ -3,6 +3,8 @@
  * and the history checkers are the same. What needs the internals of detcd's own etcd is reported as not
  * applicable: a check in the verdict, and a fault or a setting as a warning.
  */
+import { errors } from '../../../../core/api/errors.ts';
+import { requestKinds } from '../../../../core/api/rpcs.ts';
 import { failpointSites } from '../../../../core/server/config.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
@@ -12,7 +14,7 @@ import type { AnyService, CheckReport, ServiceContext } from '../../../run/scena
 import type { World } from '../../../run/world/world.ts';
 import { startPreemptions } from '../../../runtimes/go/preemption.ts';
 import { releaseGoProcesses } from '../../../runtimes/go/runtime.ts';
-import { type CheckResult, createViolation, type Violation } from '../../../trace/violation.ts';
+import { type CheckResult, createViolation } from '../../../trace/violation.ts';
 import { type Script, until } from '../../../world/script.ts';
 import { createInstance, type EtcdInstance } from '../cluster/instance.ts';
 import { invariantGuarantees, type InvariantName } from '../invariants/invariants.ts';
@@ -25,6 +27,7 @@ import { hasSetting } from './flags.ts';
 import { UpstreamInspector } from './inspector.ts';
 import { IssueFilter } from './issue_filter.ts';
 import { type IssueTrigger, knownIssues } from './known_issues.ts';
+import { afterOmission, Subject } from './subject.ts';
 import { buildEtcd, findVersion } from './versions.ts';
 
 /** The invariants that can be checked from outside the members. */
@@ -112,60 +115,71 @@ function createUpstreamInstance(
     hooks: buildEtcd(each).hooks,
   }));
   const issues = new IssueFilter(world, builds, parameters.bugs ?? []);
-  const hasFlag = (setting: string): boolean => builds.every((build) => hasSetting(build, setting));
-  const usable = <Settings extends object>(settings: Settings | undefined): Settings =>
+  const subject = new Subject(world, options.needs);
+  const usable = <Settings extends object>(settings: Settings | undefined, isChosen: boolean): Settings =>
     Object.fromEntries(
-      Object.entries(settings ?? {}).filter(
-        ([name]) => hasFlag(name) && !issues.avoids(triggersBySetting[name] ?? null),
-      ),
+      Object.entries(settings ?? {}).filter(([setting]) => {
+        const hasFlag = builds.every((build) => hasSetting(build, setting));
+        if (hasFlag && !issues.avoids(triggersBySetting[setting] ?? null)) return true;
+        if (isChosen) subject.leaveOut(setting, hasFlag ? 0 : undefined);
+        if (isChosen && !hasFlag)
+          world.warn(
+            msg(
+              'upstream/no-flag',
+              'the setting {setting} is not applicable: this version of upstream etcd has no flag for it',
+              { setting },
+            ),
+            { kind: 'leftOut' },
+          );
+        return false;
+      }),
     ) as Settings;
-  const chosen = [
-    ...Object.keys(worldOptions.member ?? {}),
-    ...(options.knobs === 'drawn' ? [] : Object.keys(worldOptions.knobs ?? {})),
-  ];
-  for (const setting of chosen.filter((each) => !hasFlag(each)))
-    world.warn(
-      msg(
-        'upstream/no-flag',
-        'the setting {setting} is not applicable: this version of upstream etcd has no flag for it',
-        { setting },
-      ),
-      { kind: 'leftOut' },
-    );
   const hasPrograms = world.sizes.machines > machines.length || !context.providesClients;
   const cluster = new UpstreamCluster(
     world,
     injector,
-    { ...worldOptions, member: usable(worldOptions.member), knobs: usable(worldOptions.knobs) },
+    {
+      ...worldOptions,
+      member: usable(worldOptions.member, true),
+      knobs: usable(worldOptions.knobs, options.knobs !== 'drawn'),
+    },
     (machine) => [...new Set([initial[Math.min(machine, initial.length) - 1] as string, ...upgrades])],
     hasPrograms,
     issues,
+    subject,
   );
   const inspector = new UpstreamInspector(cluster, hasPrograms, issues);
   const instance = createInstance(cluster, triggeredFaults === true, inspector);
   const isReady = (): boolean =>
     cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
   const noChecks: CheckReport = { checks: [], violations: [] };
-  const identify = (violation: Violation): Violation => {
-    const { history, processes } = cluster;
-    const {
-      facts,
-      options: { member, knobs },
-    } = cluster.world;
-    if (hasPrograms) issues.addTriggersOf(history);
-    return issues.identify(violation, {
-      history,
-      facts: facts.facts(),
-      settings: new Set(Object.keys({ ...member, ...knobs })),
-      hasWalGap: processes.some(({ hadWalGap }) => hadWalGap),
-      faults: new Set(injector.record.map(({ kind }) => kind)),
-      secondVoterStartsNs: processes.flatMap(({ secondVoterStartsNs }) => secondVoterStartsNs),
+  const { history, processes } = cluster;
+  const run = { history, evidence: issues.evidence, timing: cluster.world.timing };
+  cluster.isKnownPanic = ({ invariant, description, atNs, members: [member = 0] }) => {
+    const panic = createViolation(invariantGuarantees[invariant].id, description, atNs);
+    const machine = invariant === 'noPanic' ? processes[member - 1] : undefined;
+    if (machine === undefined || world.knownFailuresOf(issues.identify(panic, run)).length === 0)
+      return false;
+    machine.knownPanic = panic;
+    return true;
+  };
+  /** Whether a fault comes from the scenario's own script, and not from a nemesis of detcd's. */
+  let isScripted = context.nemesisOptions === null;
+  const unscripted = (nemesis: EtcdNemesis): EtcdNemesis => {
+    const inject = nemesis.inject.bind(nemesis) as (action: AnyAction) => boolean;
+    return Object.assign(nemesis, {
+      inject(action: AnyAction) {
+        const before = isScripted;
+        isScripted = false;
+        try {
+          return inject(action);
+        } finally {
+          isScripted = before;
+        }
+      },
     });
   };
-  cluster.isKnownPanic = ({ invariant, description, atNs }) =>
-    invariant === 'noPanic' &&
-    world.knownFailuresOf(identify(createViolation(invariantGuarantees.noPanic.id, description, atNs)))
-      .length > 0;
+  cluster.onMissingFailpoint = () => subject.leaveOut('failpoint');
   const ownIds = new Set<string>();
   const own = (report: CheckReport): CheckReport => {
     for (const { id } of [...report.checks, ...report.violations]) ownIds.add(id);
@@ -177,9 +191,18 @@ function createUpstreamInstance(
       ...instance.recordedOptions,
       ...(parameters.etcd !== undefined && { etcd: parameters.etcd }),
     },
-    knownFailures: issues.knownFailures,
-    // The other properties are about the programs, even if their ids look like etcd's.
-    identify: (violation) => (hasPrograms && !ownIds.has(violation.id) ? violation : identify(violation)),
+    knownFailures: [...issues.knownFailures, afterOmission],
+    identify(violation) {
+      if (hasPrograms) issues.addTriggersOf(history);
+      const voters = processes.filter(({ number }) => cluster.world.roster.voters.includes(number));
+      const identified = issues.identify(violation, run, voters);
+      if (identified.cause?.['issue'] !== undefined) return identified;
+      const last = history.calls.findLast(
+        ({ request, outcome }) => request.kind === 'put' && outcome !== null,
+      );
+      const isFull = last?.outcome?.status !== 'ok' && last?.outcome?.error === errors.noSpace;
+      return subject.setAside(identified, { isOfEtcd: ownIds.has(violation.id), isFull });
+    },
     isReady,
     // No fault lands before the cluster has formed, because upstream does not survive a crash during its
     // bootstrap (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
@@ -187,9 +210,18 @@ function createUpstreamInstance(
       // After this long, the run goes on, and its checks report why the cluster does not serve.
       yield* until(isReady, cluster.world.timing.progressMs);
     },
-    vetoes: (action) => vetoes(world, action) || issues.avoids(triggerOf(cluster, action)),
+    vetoes(action) {
+      const { nowNs } = world.scheduler;
+      const isApplicable = !vetoes(world, action);
+      // The recovery phase cuts the power of a member only if it could not recover otherwise.
+      if (isApplicable && (nowNs >= world.faultsEndNs || !issues.avoids(triggerOf(cluster, action))))
+        return false;
+      if (isScripted) subject.leaveOut(action.kind, isApplicable ? nowNs : undefined);
+      return true;
+    },
     dispose: () => releaseGoProcesses(world),
-    startFaults(createNemesis) {
+    startFaults(create) {
+      const createNemesis = (stream: string): EtcdNemesis => unscripted(create(stream));
       instance.startFaults?.(createNemesis);
       if (triggeredFaults !== false && context.nemesisOptions?.faults?.includes('preemption') !== false)
         startPreemptions(world, createNemesis(`preempt/${context.name}`), machines);
@@ -198,12 +230,17 @@ function createUpstreamInstance(
         world.startNemesis(resetDuringPartitions(world, createNemesis(`resets/${context.name}`)), 1);
     },
     *recoveryGoals(step, workloadContinues) {
+      for (const { from, to } of issues.evidence.lostSnapshots())
+        if (issues.avoids('lostSnapshot'))
+          injector.applyUnrecorded({ kind: 'tcpReset', from: [from], to: [to] });
       yield* instance.recoveryGoals?.(step, workloadContinues) ?? [];
       if (step === 'final' && hasPrograms) yield* inspector.recordFinalRead();
     },
     checkHistory() {
-      issues.maskHistory(cluster.history);
-      return cluster.programCalls.recorder.withEvidence(own(instance.checkHistory?.() ?? noChecks));
+      subject.conclude();
+      issues.maskHistory(history);
+      const report = issues.checkPastKnown(() => instance.checkHistory?.() ?? noChecks, run);
+      return cluster.programCalls.recorder.withEvidence(own(report));
     },
     report() {
       const report = own(instance.report?.() ?? noChecks);
@@ -261,14 +298,25 @@ function triggerOf({ world, processes }: UpstreamCluster, action: AnyAction): Is
   if (processes[member - 1] === undefined) return null;
   if (kind === 'diskStall' || kind === 'flood') return kind;
   if (effect === 'sleep' || (kind === 'preempt' && forNs !== 0)) return 'stall';
-  const endsProcess = effect !== null || kind === 'crash' || kind === 'kill';
+  const endsProcess = effect !== null || kind === 'crash' || kind === 'kill' || kind === 'diskFaults';
   return endsProcess && world.roster.voters.length === 1 ? 'soleVoterCrash' : null;
 }
 
 function checkApplicable(
-  { name, parameters: { etcd, bugs = [] } }: ServiceContext,
+  { name, injector, parameters: { etcd, bugs = [] } }: ServiceContext,
   options: EtcdOptions,
 ): void {
+  const names: readonly string[] = [
+    ...requestKinds,
+    'watch',
+    'progress',
+    ...Object.keys({ ...options, ...(options.knobs !== 'drawn' && options.knobs) }),
+  ];
+  const unknown = options.needs?.find((kind) => !names.includes(kind) && !injector.faults.find({ kind }));
+  if (unknown !== undefined)
+    throw new UsageError(
+      `machines.${name}: \`needs\` has "${unknown}". Name one of its settings, or a kind of fault or request, such as diskStall or defragment.`,
+    );
   const { upgrades: _, ...own } = options;
   const reason = bugs.some((bug) => !issueIds.includes(bug))
     ? "injected bugs exist only in detcd's own etcd"

@@ -1,0 +1,315 @@
+/**
+ * Recognizes the known issues that a run cannot avoid. Each matcher ties the lease, watch or member of one
+ * violation to a recorded fact of the issue's cause. docs/reference/upstream-findings.md explains the causes.
+ */
+import { basename } from 'node:path/posix';
+import { type RaftRequest, readRaftEntry } from '../../../../core/api/raft_request.ts';
+import { bodyOf } from '../../../../core/api/wire.ts';
+import { nsPerMs, requestTimeoutMs } from '../../../../core/limits.ts';
+import { entriesBytes, EntryType } from '../../../../core/raft/entry.ts';
+import type { Violation } from '../../../trace/violation.ts';
+import type { EtcdViolation } from '../checkers/etcd_checks.ts';
+import { type ReceivedResponse, startRevisionOf } from '../checkers/history/etcd_history.ts';
+import type { WatchViolation } from '../checkers/watches.ts';
+import type { CallHistory, RecordedCall, RecordedWatch } from '../clients/call_history.ts';
+import type { Timing } from '../invariants/timing.ts';
+import type { Evidence, ProcessEvidence } from './evidence.ts';
+
+/** The record of a run. */
+export interface RunRecord {
+  readonly evidence: Evidence;
+  readonly history: Pick<CallHistory, 'calls' | 'watches'>;
+  readonly timing: Timing;
+}
+
+/**
+ * Returns false unless the issue has caused this violation. A checker stops at the first violation of a lease
+ * or a watch. If more of it is left to check, the result is a function that takes the known part out of the
+ * history.
+ */
+export type Matcher = (violation: Violation, run: RunRecord) => boolean | (() => void);
+
+// --- Panics
+
+/** Returns the process that ended with this error. The text is etcd's own. */
+function panicked({ id, fields: { member, text }, atNs }: Violation, error: RegExp, evidence: Evidence) {
+  return id === 'etcd/no-panic' && typeof member === 'string' && typeof text === 'string' && error.test(text)
+    ? evidence.processAt(Number(member.slice(1)), atNs)
+    : undefined;
+}
+
+/** The names of snapshot files and WAL segments begin with a hexadecimal number. */
+const numberOf = (path: unknown): number => Number.parseInt(basename(String(path)), 16);
+
+const lackedIndex = (member: ProcessEvidence | undefined): unknown =>
+  member?.logged('lacksFile').at(-1)?.['snapshot-index'];
+
+const isFileOf = (index: unknown, path: unknown): boolean =>
+  String(path).endsWith('.snap.db') && numberOf(path) === index;
+
+/** The member removed the missing file itself, after it had received a later snapshot. */
+export const supersededSnapshot: Matcher = (violation, { evidence }) => {
+  const member = panicked(violation, /^failed to open snapshot backend: failed to find/, evidence);
+  const index = lackedIndex(member);
+  const later = member?.logged('savedFile').find(({ path }) => numberOf(path) > Number(index));
+  const removal = member?.logged('removedFile').find(({ path }) => isFileOf(index, path));
+  return later !== undefined && removal !== undefined && later.ns <= removal.ns;
+};
+
+/** The member had saved the missing file and never removed it, but it was gone after the next power loss. */
+export const unsyncedSnapshot: Matcher = (violation, { evidence }) => {
+  const member = panicked(violation, /^failed to recover v3 backend from snapshot: failed to find/, evidence);
+  const isIt = (path: unknown): boolean => isFileOf(lackedIndex(member), path);
+  const find = (topic: 'savedFile' | 'removedFile') =>
+    evidence.processes
+      .flatMap((each) => (each.machine === member?.machine ? each.logged(topic) : []))
+      .findLast(({ path }) => isIt(path));
+  const savedNs = find('savedFile')?.ns ?? Infinity;
+  const loss = evidence.powerLosses.find(({ machine, ns }) => machine === member?.machine && ns >= savedNs);
+  return (
+    loss !== undefined &&
+    loss.ns <= violation.atNs &&
+    !loss.after.some(isIt) &&
+    find('removedFile') === undefined
+  );
+};
+
+/** A power loss brought back a segment that the member had removed, but not the next one. */
+export const partlyUndonePurge: Matcher = (violation, { evidence }) => {
+  const member = panicked(violation, /crc mismatch/, evidence);
+  const segmentsOf = (names: readonly string[]) =>
+    names.filter((name) => name.endsWith('.wal')).map(numberOf);
+  return evidence.powerLosses.some(({ machine, ns, before, after }) => {
+    const [oldest, left] = [Math.min(...segmentsOf(before)), segmentsOf(after)];
+    const hasGap = left.some((each) => each + 1 < oldest && !left.includes(each + 1));
+    return machine === member?.machine && ns <= violation.atNs && hasGap;
+  });
+};
+
+// --- Leases
+
+const leaseOf = ({ fields: { lease } }: Violation): bigint =>
+  typeof lease === 'string' ? BigInt(lease) : 0n;
+
+const callOf = (id: number | undefined, { history }: RunRecord): RecordedCall | undefined =>
+  history.calls.find((call) => call.id === id);
+
+const entriesWith = ({ entries }: Evidence, isWanted: (request: RaftRequest) => boolean) =>
+  [...entries.values()].filter(({ type, data }) => {
+    const entry = type === EntryType.normal ? readRaftEntry(data) : null;
+    return entry?.kind === 'v3' && isWanted(entry.request);
+  });
+
+/** Whether a process began to apply an entry only at or after a time, if at all. */
+const isPending = ({ appliedNs, appliedIndex }: ProcessEvidence, index: number, ns: number): boolean =>
+  index > appliedIndex || (appliedNs.get(index) ?? -1) >= ns;
+
+const forgetOutcome = (call: RecordedCall) => (): void => {
+  call.outcome = { status: 'unknown', message: '', error: null };
+};
+
+/** A checkpoint of the lease was in the log during the renewal, and the leader had not applied it before. */
+export const checkpointDuringRenewal: Matcher = (violation, run) => {
+  const { id, operations, atNs } = violation;
+  if (id !== 'lease/renewal-holds' && id !== 'lease/holder-keeps-lease') return false;
+  const lease = leaseOf(violation);
+  const renewal =
+    callOf(operations[0], run) ??
+    run.history.calls.findLast(
+      ({ request, returnNs }) =>
+        request.kind === 'lease_keep_alive' && request.lease_keep_alive.ID === lease && returnNs < atNs,
+    );
+  if (renewal === undefined) return false;
+  const { callNs, returnNs } = renewal;
+  const leaders = run.evidence.leadersWithin(callNs, returnNs);
+  const races = entriesWith(
+    run.evidence,
+    (request) =>
+      request.kind === 'lease_checkpoint' &&
+      request.lease_checkpoint.checkpoints.some(({ ID, remaining_TTL: left }) => ID === lease && left > 0),
+  ).some(
+    ({ index, writtenNs }) => writtenNs <= returnNs && leaders.some((each) => isPending(each, index, callNs)),
+  );
+  return races && forgetOutcome(renewal);
+};
+
+/**
+ * The leader had not applied the grant when it was asked to renew the lease. With `needsBacklog`, the entries up
+ * to the grant must also have exceeded one batch, because the leader waits for that much.
+ */
+export const unappliedGrant =
+  ({ needsBacklog }: { readonly needsBacklog: boolean }): Matcher =>
+  (violation, run) => {
+    const { evidence } = run;
+    const call = violation.id === 'lease/no-early-expiry' ? callOf(violation.operations[1], run) : undefined;
+    if (call?.request.kind !== 'lease_keep_alive') return false;
+    const [grant] = entriesWith(
+      evidence,
+      (request) => request.kind === 'lease_grant' && request.lease_grant.ID === leaseOf(violation),
+    );
+    const isBehind = (leader: ProcessEvidence): boolean => {
+      if (grant === undefined || !isPending(leader, grant.index, call.callNs)) return false;
+      const backlog = [...evidence.entries.values()].filter(
+        ({ index }) => index <= grant.index && isPending(leader, index, grant.writtenNs),
+      );
+      return !needsBacklog || (backlog.length > 1 && entriesBytes(backlog) > evidence.batchBytesMax);
+    };
+    return evidence.leadersWithin(call.callNs, call.returnNs).some(isBehind) && forgetOutcome(call);
+  };
+
+/** Raft dropped the revocation of this lease, and the retry was not overdue. */
+export const droppedRevoke: Matcher = (violation, { evidence, timing }) => {
+  if (violation.id !== 'lease/holder-sees-expiry') return false;
+  const lease = leaseOf(violation);
+  const [retry] = entriesWith(
+    evidence,
+    (each) => each.kind === 'lease_revoke' && each.lease_revoke.ID === lease,
+  );
+  const untilNs = Math.min(violation.atNs, retry?.writtenNs ?? Infinity);
+  return evidence.processes
+    .flatMap((each) => each.logged('failedRevoke'))
+    .some(
+      ({ ns, error, 'lease-id': id }) =>
+        id === lease.toString(16).padStart(16, '0') &&
+        error === 'raft proposal dropped' &&
+        ns <= untilNs &&
+        untilNs - ns <= (requestTimeoutMs + timing.roundMs) * nsPerMs,
+    );
+};
+
+// --- Membership
+
+/** The request was pending while a second voter started, whose query about downgrades got no answer. */
+export const blockedJoin: Matcher = ({ id, atNs, fields: { ms } }, { evidence }) =>
+  id === 'etcd/prompt-responses' &&
+  evidence.processes.some(
+    (each) =>
+      each.isSecondVoter &&
+      each.logged('failedDowngradeQuery').length > 0 &&
+      each.startNs <= atNs &&
+      atNs - Number(ms) * nsPerMs <= (each.logged('serves')[0]?.ns ?? each.endNs),
+  );
+
+// --- Watches
+
+/** Makes a matcher for the violations that the watch checker finds. */
+const ofWatch =
+  (matches: (watch: RecordedWatch, found: WatchViolation, run: RunRecord) => ReturnType<Matcher>): Matcher =>
+  (violation, run) => {
+    const found = (violation as EtcdViolation).data as WatchViolation | undefined;
+    const watch = run.history.watches.find(({ id }) => id === found?.watch);
+    return found !== undefined && watch !== undefined && matches(watch, found, run);
+  };
+
+const headerOf = (body: unknown) =>
+  (body as { readonly header?: { readonly member_id: bigint; readonly revision: number } }).header;
+
+const senderOf = ({ response, ns }: ReceivedResponse, evidence: Evidence): ProcessEvidence | undefined =>
+  evidence.processAt(evidence.machineOf(headerOf(response)?.member_id ?? 0n), ns);
+
+const revisionsOf = ({ responses }: RecordedWatch): number[] =>
+  responses.flatMap(({ response }) => response.events ?? []).map(({ kv }) => kv.mod_revision);
+
+/** Replaces a watch by its part from a revision on. Only the earlier events at its beginning are removed. */
+const startAt =
+  (watch: RecordedWatch, start: number, { history: { watches } }: RunRecord) =>
+  (): void => {
+    let hasStarted = false;
+    const responses = watch.responses.flatMap((each) => {
+      const { events, header, canceled, compact_revision: compacted } = each.response;
+      const rest = (events ?? []).filter(({ kv }) => (hasStarted ||= kv.mod_revision >= start));
+      const isProgress = !canceled && events?.length === 0 && header.revision >= start;
+      const isKept = hasStarted || isProgress || compacted > start;
+      return isKept ? { ...each, response: { ...each.response, events: rest } } : [];
+    });
+    watches[watches.indexOf(watch)] = {
+      ...watch,
+      request: { ...watch.request, start_revision: start },
+      responses,
+    };
+  };
+
+/** The watch has a negative start revision, so the member should have rejected it. */
+export const negativeStart = ofWatch(({ request }) => (request.start_revision ?? 0) < 0);
+
+/** The member applied the watch's first event between the request for the watch and its confirmation. */
+export const writeDuringCreation = ofWatch((watch, { guarantee, revision }, run) => {
+  const [created] = watch.responses;
+  if (guarantee !== 'notBefore' || startRevisionOf(watch.request) > 0 || created === undefined) return false;
+  const later = run.history.calls.flatMap((call) => {
+    const header = call.outcome?.status === 'ok' ? headerOf(bodyOf(call.outcome.response)) : undefined;
+    return header !== undefined && header.revision >= revision ? { ...call, header } : [];
+  });
+  const wasApplied = later.some(
+    ({ header, returnNs }) =>
+      header.member_id === headerOf(created.response)?.member_id && returnNs <= watch.callNs,
+  );
+  const write = later.find(({ header, request }) => header.revision === revision && request.kind === 'put');
+  const member = senderOf(created, run.evidence);
+  // The end of an apply is not visible. One that began earlier counts until some client has seen its revision.
+  const wasApplying =
+    later.every(({ returnNs }) => returnNs > watch.callNs) ||
+    [...(member?.appliedNs.values() ?? [])].some((ns) => watch.callNs <= ns && ns <= created.ns) ||
+    (member?.restoredRevisions(watch.callNs, created.ns).length ?? 0) > 0;
+  return (
+    revisionsOf(watch)[0] === revision &&
+    !wasApplied &&
+    wasApplying &&
+    (write?.callNs ?? 0) <= created.ns &&
+    startAt(watch, revision, run)
+  );
+});
+
+/** Returns the revisions of the snapshots under a watch, if the violation is its cancellation. */
+function snapshotsBeforeCancel(watch: RecordedWatch, found: WatchViolation, evidence: Evidence): number[] {
+  const last = watch.responses.at(-1);
+  return last !== undefined && found.key === null && last.response.compact_revision === found.revision
+    ? (senderOf(last, evidence)?.restoredRevisions(watch.callNs, last.ns) ?? [])
+    : [];
+}
+
+/** Only progress had taken the watch past the compaction, and its member then installed a snapshot. */
+export const snapshotUnderIdleWatch = ofWatch((watch, found, { evidence }) => {
+  const revisionAt = (at: number): number => watch.responses.at(at)?.response.header.revision ?? 0;
+  const start = startRevisionOf(watch.request) || revisionAt(0) + 1;
+  const [next, progress] = [Math.max(start, (revisionsOf(watch).at(-1) ?? 0) + 1), revisionAt(-2)];
+  return (
+    next < found.revision &&
+    found.revision <= progress + 1 &&
+    snapshotsBeforeCancel(watch, found, evidence).some((revision) => revision >= progress)
+  );
+});
+
+/** One snapshot moved a watch on a future revision back, to a revision that a later one had compacted. */
+export const snapshotsUnderFutureWatch = ofWatch((watch, found, { evidence }) => {
+  const [first = 0, ...later] = snapshotsBeforeCancel(watch, found, evidence);
+  return later.length > 0 && first + 1 < found.revision && found.revision <= startRevisionOf(watch.request);
+});
+
+/** Returns the revisions of the compactions that were in the log at a time. */
+function compactionsUntil(ns: number, evidence: Evidence): number[] {
+  return entriesWith(evidence, ({ kind }) => kind === 'compact').flatMap(({ data, writtenNs }) => {
+    const entry = readRaftEntry(data);
+    return writtenNs <= ns && entry.kind === 'v3' && entry.request.kind === 'compact'
+      ? entry.request.compact.revision
+      : [];
+  });
+}
+
+/** The missing event is a delete, and the store had been compacted at exactly its revision. */
+export const compactedTombstone = ofWatch(
+  (watch, { missed, atNs }, run) =>
+    missed?.isDelete === true &&
+    compactionsUntil(atNs, run.evidence).includes(missed.revision) &&
+    startAt(watch, missed.revision + 1, run),
+);
+
+/** A compaction overtook the watch, which then received nothing from before that compaction. */
+export const overtakenWatch = ofWatch((watch, { missed, atNs }, run) => {
+  if (missed === undefined) return false;
+  const next = revisionsOf(watch).find((revision) => revision >= missed.revision) ?? Infinity;
+  return (
+    compactionsUntil(atNs, run.evidence).some((each) => missed.revision < each && each <= next) &&
+    (next === Infinity || startAt(watch, next, run))
+  );
+});
