@@ -87,6 +87,7 @@ export function scoreboard({ sets }) {
     `[#${issue}](https://github.com/etcd-io/etcd/issues/${issue}) ${row.title}`,
     row.revert === undefined ? row.affected : `None: ${row.affected} with the fix reverted`,
     `\`${row.scenario}\``,
+    row.isTargeted ? 'Yes' : 'No',
     failure === null ? `Not in ${row.runs} seeds` : `Seed ${failure.seed}`,
     `${Math.round(row.cpuSeconds)} s`,
     fixed === null ? 'No fix yet' : `${fixed}: ${twinRuns - falsePositives.length} of ${twinRuns} pass`,
@@ -96,8 +97,11 @@ export function scoreboard({ sets }) {
     return failure === null ? [] : `- **#${issue}**, \`${failure.id}\`: \`${shortened}\``;
   });
   return [
-    `detcd reproduces ${evidence.length} of the ${rows.length} bugs.`,
-    [['Issue', 'Last affected release', 'Scenario', 'First failure', 'CPU time', 'With the fix'], ...table],
+    `detcd reproduces ${evidence.length} of the ${rows.length} bugs. ${rows.filter(({ isTargeted }) => isTargeted).length} of the rows have a targeted scenario.`,
+    [
+      ['Issue', 'Last affected release', 'Scenario', 'Targeted', 'First failure', 'CPU time', 'With the fix'],
+      ...table,
+    ],
     '## Evidence',
     evidence.join('\n'),
   ];

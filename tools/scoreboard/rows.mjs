@@ -7,11 +7,17 @@
  * @property {string} affected The last release that has the bug, on the branch that is tested.
  * @property {string | null} fixed The first release that has the fix, or null if there is none.
  * @property {string} scenario A scenario of the catalogue. Its seeds choose the faults.
- * @property {string} [messageId] The kind of violation, if a match with the known issue is not enough.
+ * @property {boolean} isTargeted Whether the scenario was written or tuned with this bug in mind.
+ * @property {string[]} properties The ids of the properties that the bug violates.
+ * @property {string} [messageId] The kind of violation, if the property is not enough.
  * @property {Revert} [revert] For a bug that no release has: the edits that restore it in `affected`.
  */
 
 /** @typedef {{ file: string, edits: [RegExp, string][] }} Revert */
+
+const stale = ['history/linearizability', 'history/revisions', 'store/linearizability'];
+const diverged = [...stale, 'etcd/hash-kv'];
+const missed = ['watch/resumable', 'watch/reliable', 'watch/atomic'];
 
 /** @type {Row[]} */
 export const rows = [
@@ -21,6 +27,8 @@ export const rows = [
     affected: 'v3.5.2',
     fixed: 'v3.5.3',
     scenario: 'multi-key-txns',
+    isTargeted: false,
+    properties: diverged,
   },
   {
     name: '14370',
@@ -28,6 +36,8 @@ export const rows = [
     affected: 'v3.5.4',
     fixed: 'v3.5.5',
     scenario: 'all-alone',
+    isTargeted: true,
+    properties: diverged,
   },
   {
     name: '14571',
@@ -35,6 +45,8 @@ export const rows = [
     affected: 'v3.5.5',
     fixed: 'v3.5.6',
     scenario: 'auth-trespass',
+    isTargeted: true,
+    properties: diverged,
   },
   {
     name: '14685',
@@ -42,6 +54,8 @@ export const rows = [
     affected: 'v3.5.5',
     fixed: 'v3.5.6',
     scenario: 'defrag-storm',
+    isTargeted: true,
+    properties: diverged,
   },
   {
     name: '15220',
@@ -49,6 +63,8 @@ export const rows = [
     affected: 'v3.5.7',
     fixed: 'v3.5.8',
     scenario: 'slow-readers',
+    isTargeted: true,
+    properties: ['watch/bookmarkable'],
   },
   {
     name: '15271',
@@ -56,6 +72,8 @@ export const rows = [
     affected: 'v3.5.7',
     fixed: 'v3.5.8',
     scenario: 'snapshot-storm',
+    isTargeted: true,
+    properties: ['watch/ordered', 'watch/unique'],
   },
   {
     name: '17247',
@@ -63,6 +81,8 @@ export const rows = [
     affected: 'v3.6.18',
     fixed: 'v3.6.18',
     scenario: 'defrag-storm',
+    isTargeted: false,
+    properties: ['watch/unique'],
     messageId: 'watch/duplicate-event',
     revert: {
       file: 'server/storage/backend/tx_buffer.go',
@@ -78,6 +98,8 @@ export const rows = [
     affected: 'v3.5.12',
     fixed: 'v3.5.13',
     scenario: 'kubernetes',
+    isTargeted: true,
+    properties: missed,
   },
   {
     name: '17780',
@@ -85,6 +107,8 @@ export const rows = [
     affected: 'v3.5.13',
     fixed: 'v3.5.14',
     scenario: 'cleaning-up',
+    isTargeted: true,
+    properties: diverged,
   },
   {
     name: '18089',
@@ -92,6 +116,8 @@ export const rows = [
     affected: 'v3.5.15',
     fixed: 'v3.5.16',
     scenario: 'cleaning-up',
+    isTargeted: true,
+    properties: missed,
   },
   {
     name: '18055',
@@ -99,6 +125,8 @@ export const rows = [
     affected: 'v3.7.5',
     fixed: null,
     scenario: 'snapshot-storm',
+    isTargeted: true,
+    properties: ['etcd/no-panic'],
   },
   {
     name: '18667',
@@ -106,6 +134,8 @@ export const rows = [
     affected: 'v3.6.18',
     fixed: 'v3.7.5',
     scenario: 'defrag-storm',
+    isTargeted: true,
+    properties: diverged,
   },
   {
     name: '19179',
@@ -113,6 +143,8 @@ export const rows = [
     affected: 'v3.5.17',
     fixed: 'v3.5.18',
     scenario: 'cleaning-up',
+    isTargeted: true,
+    properties: missed,
   },
   {
     name: '20221-progress',
@@ -120,6 +152,8 @@ export const rows = [
     affected: 'v3.6.1',
     fixed: 'v3.6.2',
     scenario: 'snapshot-storm',
+    isTargeted: true,
+    properties: ['watch/start-revision'],
     messageId: 'watch/progress-before-start',
   },
   {
@@ -128,6 +162,8 @@ export const rows = [
     affected: 'v3.6.1',
     fixed: 'v3.6.2',
     scenario: 'snapshot-storm',
+    isTargeted: true,
+    properties: ['watch/start-revision'],
     messageId: 'watch/before-start',
   },
   {
@@ -136,6 +172,8 @@ export const rows = [
     affected: 'v3.6.4',
     fixed: 'v3.6.5',
     scenario: 'snapshot-storm',
+    isTargeted: true,
+    properties: [...diverged, 'etcd/no-panic'],
   },
   {
     name: '20418',
@@ -143,5 +181,7 @@ export const rows = [
     affected: 'v3.6.8',
     fixed: 'v3.6.9',
     scenario: 'late-messages',
+    isTargeted: true,
+    properties: stale,
   },
 ];

@@ -31,7 +31,7 @@ export const upstream: BugSet = {
   description: "etcd's track record, on its own releases; needs Go",
   seeds: 100,
   cases: () =>
-    rows.map(({ name, affected, fixed, scenario, messageId, revert }) => ({
+    rows.map(({ name, affected, fixed, scenario, properties, messageId, revert }) => ({
       name,
       async prepare({ checkout, from, simulate }) {
         const issue = `etcd-${Number.parseInt(name, 10)}`;
@@ -46,7 +46,7 @@ export const upstream: BugSet = {
           ...(fixed !== null && { fixed: simulate({ etcd: fixed, bugs }) }),
           isExpected: (failure) =>
             isViolation(failure) &&
-            (revert !== undefined || failure.cause?.['issue'] === issue) &&
+            properties.includes(failure.id) &&
             (messageId === undefined || failure.messageId === messageId),
           plan: inTurn([scenario], from),
         };
