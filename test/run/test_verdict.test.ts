@@ -44,6 +44,14 @@ it('is inconclusive unless a property has held on some data', () => {
   expect(reasonsOf({ ...logging(1n, 1n), always: { other: () => true } })).toEqual([]);
 });
 
+it('lists everything that was left out', () => {
+  const warnings = ['a', 'b', 'c', 'd'].map((name) => ({
+    ...msg('test/left', '{name}', { name }),
+    kind: 'leftOut' as const,
+  }));
+  expect(noteLines(verdictOf([result('a', 1, { warnings })], 'test')).at(-1)).toBe('left out: d');
+});
+
 it('groups the notes over seeds, in any batches', () => {
   const runs = [1, 2, 3].map((seed) =>
     result('a', seed, {

@@ -152,7 +152,7 @@ describe.runIf(hasGo)('upstream etcd', () => {
     'has %s, which %s avoids on %s unless it is enabled, and which %s lacks',
     (issue, name, affected, fixed) => {
       const request = { etcd: affected, durationMs: 8000, bugs: [issue] };
-      const seed = findSeed(name, request, ({ cause }) => cause?.['issue'] === issue);
+      const seed = findSeed(name, request, ({ details }) => details[0]?.fields['issue'] === issue);
       const avoiding = runOf(name, seed, { ...request, bugs: [] });
       expect([violatedIn(avoiding), violatedIn(runOf(name, seed, { ...request, etcd: fixed }))]).toEqual([
         [],
@@ -239,7 +239,7 @@ describe.runIf(hasGo)('upstream etcd', () => {
     const issue = 'etcd-stale-applied-index';
     expect(runScenario(request).info.verdict.violations).toEqual([]);
     expect(runScenario({ ...request, bugs: [issue] }).info.verdict.violations).toMatchObject([
-      { id: 'etcd/convergence', cause: { issue } },
+      { id: 'etcd/convergence' },
     ]);
   });
 

@@ -13,7 +13,8 @@ import { fromText } from '../../core/base/bytes.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import { KnownFailures } from '../../sim/run/verdict/known_failures.ts';
 import { CallHistory, type RecordedCall } from '../../sim/services/etcd/clients/call_history.ts';
-import { StreamProgress } from '../../sim/services/etcd/upstream/client_transport.ts';
+import { timingOf } from '../../sim/services/etcd/invariants/timing.ts';
+import { FutureWatches, StreamProgress } from '../../sim/services/etcd/upstream/client_transport.ts';
 import { IssueFilter } from '../../sim/services/etcd/upstream/issue_filter.ts';
 import {
   affects,
@@ -21,7 +22,6 @@ import {
   knownIssues,
   triggers,
 } from '../../sim/services/etcd/upstream/known_issues.ts';
-import type { RunFacts } from '../../sim/services/etcd/workload/scenario.ts';
 import { knownFailuresSchema } from '../../sim/trace/known_failure.ts';
 import { createViolation, type Violation } from '../../sim/trace/violation.ts';
 import { rows } from '../../tools/scoreboard/rows.mjs';
@@ -32,19 +32,17 @@ const releaseOf = (version: string) => {
   return { minor, patch };
 };
 
-/** Returns the filter of a run, and a function that tells which issue a violation matches in it. */
+/** Returns the filter of a run, and a function that tells the issue in a hint, and whether it excuses. */
 function filterOf(version: string, ...enabled: string[]) {
   const warnings: StructuredMessage[] = [];
   const filter = new IssueFilter({ warn: (each) => void warnings.push(each) }, [releaseOf(version)], enabled);
   const history = new CallHistory(0, () => 1);
-  const facts = { crashes: 1, snapshotsInstalled: 1 } as RunFacts;
-  const classify = (violation: Violation, secondVoterStartsNs: number[] = []) => {
-    const [faults, settings] = [new Set<string>(), new Set<string>()];
-    const run = { history, facts, hasWalGap: false, faults, settings, secondVoterStartsNs };
+  const classify = (violation: Violation) => {
+    const run = { history, evidence: filter.evidence, timing: timingOf() };
     filter.addTriggersOf(history);
     const named = filter.identify(violation, run);
     const isTolerated = new KnownFailures([], filter.knownFailures).matching(named).length > 0;
-    return [named.cause?.['issue'], isTolerated];
+    return [named.details[0]?.fields['issue'], isTolerated];
   };
   return { filter, warnings, history, classify };
 }
@@ -59,7 +57,6 @@ const pastRead: RequestOp = { kind: 'range', range: { key, revision: 2 } };
 const failedTxn = (error: unknown) =>
   ({ id: 1, request: txnOf(put, pastRead), user: null, outcome: { status: 'fail', error } }) as RecordedCall;
 const divergence = createViolation('etcd/hash-kv', msg('sample', 'the hashes differ'), 0);
-const panicOf = (text: string) => createViolation('etcd/no-panic', msg('etcd/panic', '{text}', { text }), 0);
 
 describe('a known issue', () => {
   it('has its trigger avoided, with a warning, on the releases that have it', () => {
@@ -88,83 +85,25 @@ describe('a known issue', () => {
     ]);
   });
 
-  it('is named and tolerated if a program has sent its trigger', () => {
+  it('is named but not tolerated if a program has sent its trigger', () => {
     const { history, classify } = filterOf('3.6.12');
     history.calls.push(failedTxn(errors.noLeader));
     expect(classify(divergence)).toEqual([undefined, false]);
     history.calls.push(failedTxn(errors.compacted));
-    expect(classify(divergence)).toEqual(['etcd-18667', true]);
-  });
-
-  it('wins over a tolerated one with the same symptom once it is enabled', () => {
-    const { filter, history, classify } = filterOf('3.5.15', 'etcd-19179');
-    filter.avoids('smallCompactionBatch');
-    const request: ClientRequest = { kind: 'compact', compact: { revision: 5 } };
-    history.calls.push({ request, user: null, outcome: null } as RecordedCall);
-    const missed = createViolation(
-      'watch/reliable',
-      msg('watch/skipped-change', '{revision}', { revision: 5 }),
-      0,
-    );
-    expect(classify(missed)).toEqual(['etcd-19179', false]);
+    expect(classify(divergence)).toEqual(['etcd-18667', false]);
   });
 
   it('causes a warning if it is enabled for a release without it', () => {
     expect(filterOf('3.7.5', 'etcd-14370').warnings).toMatchObject([{ messageId: 'upstream/not-affected' }]);
   });
 
-  it('excuses a slow response only while a second voter joins', () => {
-    const { classify } = filterOf('3.7.5');
-    const slow = createViolation('etcd/prompt-responses', msg('sample', 'slow'), 20e9);
-    expect([classify(slow, [9e9])[0], classify(slow, [1e9])[0]]).toEqual(['etcd-18385', undefined]);
-  });
-
-  it("does not excuse a violation in a program's own history", () => {
-    const { history, classify } = filterOf('3.6.12');
-    history.calls.push(failedTxn(errors.compacted));
-    const citing = (id: number) => ({ ...divergence, id: 'history/linearizability', operations: [id] });
-    expect([classify(citing(1))[1], classify(citing(2))[1]]).toEqual([true, false]);
-  });
-
-  it('excuses a stall only after a long wait for the response to a snapshot', () => {
-    const issueAfter = (waitNs: number) => {
-      const { filter, classify } = filterOf('3.7.5');
-      filter.onLog(1, { msg: 'sending database snapshot' }, 0);
-      filter.onLog(1, { msg: 'failed to send database snapshot' }, waitNs);
-      return classify(createViolation('etcd/progress', msg('sample', 'stalled'), 31e9))[0];
-    };
-    expect([issueAfter(30e9), issueAfter(5e9)]).toEqual(['etcd-lost-snapshot', undefined]);
-  });
-
-  it('excuses a late expiry only soon after a failed revocation', () => {
-    const { filter, classify } = filterOf('3.7.5');
-    filter.onLog(1, { msg: 'failed to revoke lease' }, 10e9);
-    const issueAt = (atNs: number) =>
-      classify(createViolation('lease/holder-sees-expiry', msg('sample', 'late'), atNs))[0];
-    expect([9e9, 18e9, 25e9].map(issueAt)).toEqual([undefined, 'etcd-slow-revoke', undefined]);
-  });
-
-  it('is recognized by its own panic only', () => {
-    const { classify } = filterOf('3.7.5');
-    const texts = ['failed to open snapshot backend: failed to find database snapshot file', 'another'];
-    expect(texts.map((text) => classify(panicOf(text)))).toEqual([
-      ['etcd-18055', true],
-      [undefined, false],
-    ]);
-  });
-
-  it('is distinguished from another with the same trigger by what the defragmentation overlapped with', () => {
-    const issueAfter = (...lines: string[]) => {
-      const { filter, classify } = filterOf('3.5.5', 'etcd-14685');
-      for (const line of lines) filter.onLog(1, { msg: line }, 0);
-      filter.onEnd(1, 0);
-      return classify(divergence)[0];
-    };
-    expect([
-      issueAfter('defragmenting'),
-      issueAfter('defragmenting', 'applying snapshot', 'finished defragmenting directory'),
-      issueAfter('defragmenting', 'finished defragmenting directory', 'applying snapshot'),
-    ]).toEqual(['etcd-14685', 'etcd-20271', undefined]);
+  it('does not turn an undecided check into a pass', () => {
+    const verdict = new KnownFailures([], filterOf('3.7.5').filter.knownFailures).applyTo({
+      passed: false,
+      checks: [{ id: 'store/linearizability', guarantee: '', status: 'unknown' }],
+      violations: [{ ...divergence, cause: { issue: 'etcd-18055' } }],
+    });
+    expect(verdict).toMatchObject({ passed: false, violations: [], checks: [{ status: 'unknown' }] });
   });
 
   it('affects a later minor version only if it has no fix', () => {
@@ -190,6 +129,23 @@ it('takes a progress response for early only if its request preceded a newer wat
   );
 });
 
+it('takes from a future watch only early progress, and the events between a snapshot and its start', () => {
+  const snapshots: number[] = [];
+  const stream = new FutureWatches(() => snapshots);
+  const receive = (revision: number, revisions: number[] = [], created = false) => {
+    const events = revisions.map((each) => ({
+      kv: { mod_revision: each },
+    })) as unknown as WatchResponse['events'];
+    const response = { ...zeroMessage(watchResponse), header: revisionHeader(revision), created, events };
+    return stream.withoutPremature(response)?.events.map(({ kv }) => kv.mod_revision);
+  };
+  stream.onRequest({ kind: 'create', create: { key, start_revision: 9 } }, 0);
+  receive(3, [], true);
+  expect([receive(2), receive(5), receive(8), receive(9, [8, 9])]).toEqual([[], undefined, [], [8, 9]]);
+  snapshots.push(6);
+  expect([receive(9, [6, 8, 9]), receive(8, [8])]).toEqual([[6, 9], undefined]);
+});
+
 function describeReleases({ releases }: KnownIssue): string {
   return Object.entries(releases)
     .map(([minor, [first, fixed]]) => {
@@ -211,7 +167,7 @@ describe('the documents (DETCD_UPDATE=1 regenerates them)', () => {
       .toSorted((a, b) => (a.id < b.id ? -1 : 1))
       .map((issue) => {
         const avoided = issue.trigger === undefined ? 'nothing' : triggers[issue.trigger];
-        return `| \`${issue.id}\` | ${issue.title} | ${describeReleases(issue)} | ${avoided} |\n`;
+        return `| \`${issue.id}\` | ${issue.title} | ${describeReleases(issue)} | ${avoided} | ${issue.matches ? 'yes' : 'no'} |\n`;
       });
     const text = readFileSync(filepath, 'utf8').replace(/(?:^\| `etcd-.*\n)+/m, table.join(''));
     expectFile(filepath, await format(text, { ...(await resolveConfig(filepath)), filepath }));

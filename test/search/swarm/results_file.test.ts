@@ -97,6 +97,20 @@ describe('merged results files', () => {
     expect(both.counted.scenarios[0]?.goals).toEqual([{ goal: 'g', reached: 1, of: 2 }]);
   });
 
+  it('list a scenario without its subject, whose passes count for nothing and whose failures count', () => {
+    const warnings = [{ messageId: 'test/lost', fields: {}, message: 'lost', kind: 'lostSubject' } as const];
+    const runs = [result('a', 1), result('b', 1, { warnings })];
+    const ofCatalogue = (name: string, all: typeof runs) =>
+      collect([readResults(written(name, all, { ...session, isCatalogue: true }))]);
+    const found = ofCatalogue('all.jsonl', runs);
+    expect(reportJson(found)).toMatchObject({ passed: true, runs: 1, notApplicable: [{ scenario: 'b' }] });
+    expect(formatSwarmReport(found, (plain) => plain)).toContain('not counted: b (1 run): lost');
+    const failed = result('b', 2, { warnings, passed: false });
+    expect(ofCatalogue('failed.jsonl', [...runs, failed]).verdict.outcome).toBe('failed');
+    const { reasons } = collect([readResults(written('named.jsonl', runs))]).verdict;
+    expect(reasons).toMatchObject([{ outcome: 'inconclusive', id: 'scenario/subject' }]);
+  });
+
   it('are inconclusive while a shard is missing or unfinished', () => {
     const shard = (number: number) => ({ ...session, shard: { number, count: 3 }, runs: 2 });
     const one = readResults(written('m1.jsonl', [result('a', 1), result('a', 4)], shard(1)));

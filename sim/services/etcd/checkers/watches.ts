@@ -151,8 +151,11 @@ export interface WatchViolation extends StructuredMessage {
   /** The revision of the wrong or missing event. */
   readonly revision: number;
   readonly key: string | null;
-  /** The change that was due at that revision, if the watch never received it. */
-  readonly missed?: { readonly revision: number; readonly isDelete: boolean };
+  /**
+   * Set if the watch never received the change that was due at `revision`: the lowest revision whose
+   * compaction can remove that change. It is its own for a delete, and otherwise that of the key's next one.
+   */
+  readonly obsoleteAt?: number;
 }
 
 const notLookedUp = -2;
@@ -300,7 +303,7 @@ class WatchReader {
       this.changes?.revision[due] === revision &&
       this.comesLater(revision, this.formatter.keyOf(due)) === null;
     this.violation ??= {
-      ...(isMissed && { missed: { revision, isDelete: this.changes?.create[due] === 0 } }),
+      ...(isMissed && { obsoleteAt: obsoleteAt(due, this.changes) }),
       guarantee,
       watch: watch.id,
       ...what({
@@ -666,6 +669,11 @@ class WatchReader {
       ),
     );
   }
+}
+
+function obsoleteAt(change: number, { create, key, ofKey, revision }: Changes): number {
+  const end = create[change] === 0 ? change : ofKey[key[change] as number]?.find((each) => each > change);
+  return revision[end ?? -1] ?? Number.MAX_SAFE_INTEGER;
 }
 
 const linesMax = 12;

@@ -95,9 +95,9 @@ const callOf = (id: number | undefined, { history }: RunRecord): RecordedCall | 
   history.calls.find((call) => call.id === id);
 
 const entriesWith = ({ entries }: Evidence, isWanted: (request: RaftRequest) => boolean) =>
-  [...entries.values()].filter(({ type, data }) => {
+  [...entries.values()].flatMap(({ type, data, ...place }) => {
     const entry = type === EntryType.normal ? readRaftEntry(data) : null;
-    return entry?.kind === 'v3' && isWanted(entry.request);
+    return entry?.kind === 'v3' && isWanted(entry.request) ? { ...place, request: entry.request } : [];
   });
 
 /** Whether a process began to apply an entry only at or after a time, if at all. */
@@ -286,30 +286,23 @@ export const snapshotsUnderFutureWatch = ofWatch((watch, found, { evidence }) =>
   return later.length > 0 && first + 1 < found.revision && found.revision <= startRevisionOf(watch.request);
 });
 
-/** Returns the revisions of the compactions that were in the log at a time. */
-function compactionsUntil(ns: number, evidence: Evidence): number[] {
-  return entriesWith(evidence, ({ kind }) => kind === 'compact').flatMap(({ data, writtenNs }) => {
-    const entry = readRaftEntry(data);
-    return writtenNs <= ns && entry.kind === 'v3' && entry.request.kind === 'compact'
-      ? entry.request.compact.revision
-      : [];
-  });
+/** Returns the revisions of the compactions that could remove a missed change before it was missed. */
+function compactionsOf({ atNs, obsoleteAt = Infinity }: WatchViolation, evidence: Evidence): number[] {
+  return entriesWith(evidence, () => true)
+    .flatMap(({ request, writtenNs }) =>
+      request.kind === 'compact' && writtenNs <= atNs ? request.compact.revision : [],
+    )
+    .filter((revision) => revision >= obsoleteAt);
 }
 
 /** The missing event is a delete, and the store had been compacted at exactly its revision. */
 export const compactedTombstone = ofWatch(
-  (watch, { missed, atNs }, run) =>
-    missed?.isDelete === true &&
-    compactionsUntil(atNs, run.evidence).includes(missed.revision) &&
-    startAt(watch, missed.revision + 1, run),
+  (watch, found, run) =>
+    compactionsOf(found, run.evidence).includes(found.revision) && startAt(watch, found.revision + 1, run),
 );
 
-/** A compaction overtook the watch, which then received nothing from before that compaction. */
-export const overtakenWatch = ofWatch((watch, { missed, atNs }, run) => {
-  if (missed === undefined) return false;
-  const next = revisionsOf(watch).find((revision) => revision >= missed.revision) ?? Infinity;
-  return (
-    compactionsUntil(atNs, run.evidence).some((each) => missed.revision < each && each <= next) &&
-    (next === Infinity || startAt(watch, next, run))
-  );
+/** A compaction had overtaken the watch, and removed the missing event. */
+export const overtakenWatch = ofWatch((watch, found, run) => {
+  const compacted = compactionsOf(found, run.evidence).findLast((revision) => revision > found.revision);
+  return compacted !== undefined && startAt(watch, compacted, run);
 });

@@ -1,0 +1,336 @@
+/** Each matcher of a known issue, on its own cause and on other causes of the same violation. */
+import { describe, expect, it } from 'vitest';
+import { encodeRaftRequest, type RaftRequest } from '../../core/api/raft_request.ts';
+import { fromText } from '../../core/base/bytes.ts';
+import { type Entry, EntryType } from '../../core/raft/entry.ts';
+import { verbatim } from '../../sim/base/message.ts';
+import { checkEtcd } from '../../sim/services/etcd/checkers/etcd_checks.ts';
+import type { ReceivedResponse } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
+import {
+  CallHistory,
+  etcdHistoryOf,
+  type RecordedCall,
+} from '../../sim/services/etcd/clients/call_history.ts';
+import { timingOf } from '../../sim/services/etcd/invariants/timing.ts';
+import { Evidence, ProcessEvidence } from '../../sim/services/etcd/upstream/evidence.ts';
+import { IssueFilter } from '../../sim/services/etcd/upstream/issue_filter.ts';
+import { knownIssues } from '../../sim/services/etcd/upstream/known_issues.ts';
+import { createViolation, type Violation } from '../../sim/trace/violation.ts';
+
+const second = 1e9;
+const key = fromText('a');
+const headerAt = (revision: number, member = 1n) => ({ revision, member_id: member, raft_term: 2 });
+
+/** A run of two members, of which n1 leads. Times are in seconds, and a call takes one. */
+class Sample {
+  readonly evidence = new Evidence();
+  readonly history = new CallHistory(0, () => 0);
+  readonly timing = timingOf();
+  readonly leader = new ProcessEvidence(1, 0);
+  private readonly reported: Violation[] = [];
+
+  constructor() {
+    this.evidence.processes.push(this.leader, new ProcessEvidence(2, 0));
+    this.evidence.machineOf = Number;
+    this.leader.led.push({ fromNs: 0, toNs: Infinity });
+    this.restore(0, 1).restore(0, 1, 2);
+  }
+
+  log(at: number, msg: string, fields: object = {}, machine = 1): this {
+    this.evidence.processAt(machine, 0)?.onLine({ msg, ...fields }, at * second);
+    return this;
+  }
+
+  restore(at: number, revision: number, machine = 1): this {
+    return this.log(at, 'kvstore restored', { 'current-rev': revision }, machine);
+  }
+
+  powerLoss(at: number, before: string[], after: string[], machine = 1): this {
+    this.evidence.powerLosses.push({ machine, ns: at * second, before, after });
+    return this;
+  }
+
+  entry(written: number, applied: number, request: RaftRequest): this {
+    const index = ++this.leader.appliedIndex;
+    const data = encodeRaftRequest({ header: { ID: index }, request });
+    this.evidence.onEntry({ index, term: 2, type: EntryType.normal, data } as Entry, written * second);
+    this.leader.appliedNs.set(index, applied * second);
+    return this;
+  }
+
+  call(at: number, kind: string, request: object, response: object): this {
+    const { history } = this;
+    const id = history.calls.length + 1;
+    history.calls.push({
+      id,
+      process: id,
+      client: 'c1',
+      callNs: at * second,
+      callSequence: history.nextSequence(),
+      returnNs: (at + 1) * second,
+      returnSequence: history.nextSequence(),
+      request: { kind, [kind]: request },
+      user: null,
+      isText: false,
+      outcome: { status: 'ok', response: { kind, [kind]: { header: headerAt(1), ...response } } },
+    } as unknown as RecordedCall);
+    return this;
+  }
+
+  /** Writes the revisions 2 to 6, each at ten times its number. */
+  writes({ deleteAt = 0, via = 1n } = {}): this {
+    for (let revision = 2; revision <= 6; revision++) {
+      const header = headerAt(revision, via);
+      if (revision === deleteAt) this.call(10 * revision, 'delete_range', { key }, { header, deleted: 1 });
+      else this.call(10 * revision, 'put', { key, value: String(revision) }, { header });
+    }
+    return this;
+  }
+
+  /** Adds a watch that n1 confirms a second later. Its other responses come at 100. */
+  watch(at: number, request: object, confirmed: number, ...later: object[]): this {
+    const plain = { created: false, canceled: false, compact_revision: 0, fragment: false, events: [] };
+    const responses = [{ created: true, header: headerAt(confirmed) }, ...later].map(
+      (fields, position): ReceivedResponse => ({
+        ns: (position === 0 ? at + 1 : 100) * second,
+        sequence: this.history.nextSequence(),
+        response: { ...plain, header: headerAt(6), ...fields },
+      }),
+    );
+    this.history.watches.push({
+      id: 1,
+      request: { key, ...request },
+      callNs: at * second,
+      callSequence: 0,
+      responses,
+    });
+    return this;
+  }
+
+  report(at: number, id: string, fields: Violation['fields'] = {}): this {
+    this.reported.push({ ...createViolation(id, verbatim('sample'), at * second), fields });
+    return this;
+  }
+
+  panic(text: string): this {
+    return this.report(9, 'etcd/no-panic', { member: 'n1', text });
+  }
+
+  readonly check = () => ({
+    checks: [],
+    violations: [
+      ...this.reported,
+      ...checkEtcd(etcdHistoryOf(this.history), { stepsMax: 10_000 }).violations,
+    ],
+  });
+}
+
+const puts = (...revisions: number[]) => ({
+  events: revisions.map((each) => ({ type: 'PUT', kv: { key, value: String(each), mod_revision: each } })),
+});
+const cancel = (revision: number) => ({ canceled: true, compact_revision: revision, header: headerAt(0) });
+const compact = (revision: number): RaftRequest => ({ kind: 'compact', compact: { revision } });
+const file = (index: number) => ({ path: `/member/snap/${index}.snap.db` });
+const [saved, deleted] = ['saved database snapshot to disk', 'found orphaned .snap.db file; deleting'];
+const lacking = (action: string) =>
+  new Sample()
+    .log(8, 'failed to find [SNAPSHOT-INDEX].snap.db', { 'snapshot-index': 5 })
+    .panic(`failed to ${action}: failed to find database snapshot file`);
+const unopened = () => lacking('open snapshot backend').log(1, saved, file(5));
+const unrecovered = () => lacking('recover v3 backend from snapshot');
+const corrupt = () => new Sample().panic('walpb: crc mismatch');
+
+const granted = () => new Sample().call(1, 'lease_grant', { ID: 7n, TTL: 10 }, { ID: 7n, TTL: 10 });
+const renew = (sample: Sample, at: number, TTL: number) =>
+  sample.call(at, 'lease_keep_alive', { ID: 7n }, { ID: 7n, TTL });
+const grant = (ID: bigint): RaftRequest => ({ kind: 'lease_grant', lease_grant: { ID, TTL: 10 } });
+function notFound(batchBytesMax: number): Sample {
+  const sample = renew(granted(), 3, 0);
+  sample.evidence.batchBytesMax = batchBytesMax;
+  return sample;
+}
+const cutShort = () => renew(renew(granted(), 8, 10), 14, 0);
+const checkpoint = (ID: bigint, left: number): RaftRequest => ({
+  kind: 'lease_checkpoint',
+  lease_checkpoint: { checkpoints: [{ ID, remaining_TTL: left }] },
+});
+const outlived = (failedAt: number, lease = '7', error = 'raft proposal dropped') =>
+  new Sample()
+    .log(failedAt, 'failed to revoke lease', { 'lease-id': lease.padStart(16, '0'), error })
+    .report(20, 'lease/holder-sees-expiry', { lease: '7' });
+
+function slow(at: number, isSecondVoter = true, line = 'failed to get downgrade enabled status'): Sample {
+  const sample = new Sample().log(7, line).log(9, 'ready to serve client requests');
+  sample.leader.isSecondVoter = isSecondVoter;
+  return sample.report(at, 'etcd/prompt-responses', { ms: 2000 });
+}
+
+const written = (options = {}) => new Sample().writes(options);
+const idle = (request = {}) => written().watch(1, { key: 'b', ...request }, 1, {}, cancel(4));
+const future = () => written().watch(1, { start_revision: 9 }, 1, cancel(5));
+const skipping = (deleteAt: number, ...received: number[]) =>
+  written({ deleteAt }).watch(90, { start_revision: 3 }, 6, puts(...received));
+
+/** By issue: a run with its cause, and runs that violate the same property for other reasons. */
+const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>]> = {
+  'etcd-18055': [
+    () => unopened().log(2, saved, file(6)).log(3, deleted, file(5)),
+    {
+      'the removal of the latest snapshot': () => unopened().log(3, deleted, file(5)),
+      'a file that vanished': () => unopened().log(2, saved, file(6)).log(3, deleted, file(4)),
+      'two snapshots of another member': () =>
+        unopened().log(2, saved, file(6), 2).log(3, deleted, file(5), 2),
+    },
+  ],
+  'etcd-22340': [
+    () => unrecovered().log(1, saved, file(5)).powerLoss(2, ['5.snap.db'], []),
+    {
+      'a snapshot that was never received': () => unrecovered().powerLoss(2, [], []),
+      'a file that survived': () => unrecovered().log(1, saved, file(5)).powerLoss(2, [], ['5.snap.db']),
+      'a removed file': () =>
+        unrecovered().log(1, saved, file(5)).log(2, deleted, file(5)).powerLoss(3, [], []),
+    },
+  ],
+  'etcd-purge-gap': [
+    () => corrupt().powerLoss(1, ['3.wal'], ['1.wal', '3.wal']),
+    {
+      'a purge of the wrong segment': () => corrupt().powerLoss(1, ['1.wal', '3.wal'], ['1.wal', '3.wal']),
+      'the gap of another member': () => corrupt().powerLoss(1, ['3.wal'], ['1.wal', '3.wal'], 2),
+    },
+  ],
+  'etcd-early-renewal': [
+    () => notFound(1).entry(1, 4, grant(6n)).entry(1, 5, grant(7n)),
+    {
+      'a leader that does not wait for one batch': () =>
+        notFound(1e6).entry(1, 4, grant(6n)).entry(1, 5, grant(7n)),
+      'a leader that does not wait for one entry': () => notFound(1).entry(1, 5, grant(7n)),
+      'an applied grant': () => notFound(1).entry(1, 2, grant(6n)).entry(1, 2, grant(7n)),
+    },
+  ],
+  'etcd-13675': [
+    () => notFound(1e6).entry(1, 5, grant(7n)),
+    { 'an applied grant': () => notFound(1e6).entry(1, 2, grant(7n)).entry(1, 5, grant(6n)) },
+  ],
+  'etcd-short-renewal': [
+    () => cutShort().entry(7.9, 8.5, checkpoint(7n, 3)),
+    {
+      'a checkpoint that is never cleared': () => cutShort().entry(7, 7.1, checkpoint(7n, 4)),
+      'a later checkpoint': () => cutShort().entry(10, 10, checkpoint(7n, 1)),
+      'the clearing of a checkpoint': () => cutShort().entry(8.1, 8.5, checkpoint(7n, 0)),
+      'the checkpoint of another lease': () => cutShort().entry(7.9, 8.5, checkpoint(6n, 3)),
+    },
+  ],
+  'etcd-slow-revoke': [
+    () => outlived(15),
+    {
+      'a revocation that is never retried': () => outlived(10),
+      'the revocation of another lease': () => outlived(15, '6'),
+      'a denied revocation': () => outlived(15, '7', 'auth: permission denied'),
+    },
+  ],
+  'etcd-18385': [
+    () => slow(10),
+    {
+      'a request after the join': () => slow(12),
+      'a third voter': () => slow(10, false),
+      'a join that is slow for another reason': () => slow(10, true, 'another'),
+    },
+  ],
+  'etcd-20709': [
+    () => written().watch(90, { start_revision: -1 }, 6, puts(2)),
+    { 'old events for a valid watch': () => written().watch(90, {}, 6, puts(2)) },
+  ],
+  'etcd-late-confirmation': [
+    () => written().watch(30, {}, 3, puts(3, 4)),
+    {
+      'an event that the member had applied': () =>
+        written().entry(35, 35, grant(6n)).watch(35, {}, 3, puts(3)),
+      'an old event on an idle member': () => written({ via: 2n }).watch(35, {}, 3, puts(3)),
+      'a confirmation with a future revision': () => written().watch(25, {}, 3, puts(3)),
+      'an explicit start': () => written().watch(30, { start_revision: 4 }, 3, puts(3)),
+    },
+  ],
+  'etcd-needless-cancel': [
+    () => idle().restore(99, 6),
+    {
+      'a snapshot of another member': () => idle().restore(99, 6, 2),
+      'a snapshot before the progress': () => idle().restore(35, 3),
+      'a watch from the compacted revision': () => idle({ start_revision: 4 }).restore(99, 6),
+    },
+  ],
+  'etcd-20221': [
+    () => future().restore(25, 2).restore(99, 6),
+    { 'one snapshot': () => future().restore(25, 2) },
+  ],
+  'etcd-18089': [
+    () => skipping(3, 4).entry(80, 80, compact(3)),
+    {
+      'a missed put': () => skipping(0, 4).entry(80, 80, compact(3)),
+      'a later compaction': () => skipping(3, 4).entry(101, 101, compact(3)),
+      'a compaction of another revision': () => skipping(3, 4).entry(80, 80, compact(2)),
+    },
+  ],
+  'etcd-17529': [
+    () => skipping(0, 5).entry(95, 95, compact(5)),
+    {
+      'an event that the compaction kept': () => skipping(0, 4).entry(95, 95, compact(3)),
+      'a later compaction': () => skipping(0, 5).entry(101, 101, compact(5)),
+    },
+  ],
+};
+
+describe.each(knownIssues.filter(({ matches }) => matches !== undefined))('$id', ({ id, matches }) => {
+  const [own = () => new Sample(), others = {}] = cases[id] ?? [];
+  const resultsOf = (sample: Sample) =>
+    sample.check().violations.map((each) => [each.id, matches?.(each, sample) !== false]);
+
+  it('matches its cause, and has a case with another', () => {
+    expect(resultsOf(own())).toEqual([[expect.any(String), true]]);
+    expect(others).not.toEqual({});
+  });
+
+  it.each(Object.entries(others))('does not match %s', (_, other) => {
+    expect(resultsOf(other())).toEqual([[resultsOf(own())[0]?.[0], false]]);
+  });
+});
+
+const filterOf = (minor: number, patch: number, ...enabled: string[]) =>
+  new IssueFilter({ warn: () => undefined }, [{ minor, patch }], enabled);
+
+it.each([
+  ['etcd-late-confirmation', 37, 'watch/reliable', () => written().watch(30, {}, 3, puts(3, 4, 6))],
+  ['etcd-18089', 15, 'watch/unique', () => skipping(3, 4, 5, 5).entry(80, 80, compact(3))],
+  ['etcd-13675', 2, 'lease/no-early-expiry', () => renew(notFound(1), 6, 0).entry(1, 5, grant(7n))],
+])('checks the rest of a watch or a lease after %s', (issue, patch, id, create) => {
+  const sample = create();
+  const { violations } = filterOf(5, patch).checkPastKnown(sample.check, sample);
+  expect(violations.map((each) => each.cause?.['issue'] ?? each.id)).toEqual([id, issue]);
+});
+
+it('excuses a stall after a known panic only if that has cost the quorum', () => {
+  const sample = corrupt().powerLoss(1, ['3.wal'], ['1.wal', '3.wal']).report(30, 'etcd/progress');
+  const [panic, stall] = sample.check().violations as [Violation, Violation];
+  const [up, down] = [
+    { isUp: true, knownPanic: null },
+    { isUp: false, knownPanic: null },
+  ];
+  const known = { ...down, knownPanic: panic };
+  const issues = [
+    [known, known, up],
+    [known, up, up],
+    [known, down, down],
+  ].map((voters) => filterOf(6, 18).identify(stall, sample, voters).cause?.['issue']);
+  expect(issues).toEqual(['etcd-purge-gap', undefined, undefined]);
+});
+
+it('takes a snapshot for lost only if its receiver lost power before the response', () => {
+  const fields = { 'remote-peer-id': '2', 'snapshot-index': 5 };
+  const sending = () => new Sample().log(2, 'sending database snapshot', fields);
+  const samples = [
+    sending().powerLoss(3, [], [], 2),
+    sending().powerLoss(1, [], [], 2),
+    sending().powerLoss(3, [], [], 3),
+    sending().powerLoss(3, [], [], 2).log(4, 'failed to send database snapshot', fields),
+  ];
+  expect(samples.map(({ evidence }) => evidence.lostSnapshots())).toEqual([[{ from: 1, to: 2 }], [], [], []]);
+});
