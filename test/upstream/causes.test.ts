@@ -236,10 +236,6 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a join that is slow for another reason': () => slow(10, true, 'another'),
     },
   ],
-  'etcd-20709': [
-    () => written().watch(90, { start_revision: -1 }, 6, puts(2)),
-    { 'old events for a valid watch': () => written().watch(90, {}, 6, puts(2)) },
-  ],
   'etcd-late-confirmation': [
     () => written().watch(30, {}, 3, puts(3, 4)),
     {

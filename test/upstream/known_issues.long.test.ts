@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { loader } from '../../cli/shared/run_selection.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
+import { checkLeaseLifetimes, expireOneLease } from '../../scenarios/workloads/lease_handovers.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { checkPromptResponses, withResponseTiming } from '../../scenarios/workloads/response_times.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -73,6 +74,7 @@ describe.runIf(hasGo)('upstream etcd', () => {
       { messageBytesMax: 1 },
       {
         clients: 9,
+        durationMs: 4000,
         *workload(client) {
           while (!client.over) {
             const granted = yield* client.etcd.leaseGrant(600);
@@ -91,13 +93,12 @@ describe.runIf(hasGo)('upstream etcd', () => {
     const result = runWith(
       { members: 1, spares: 1 },
       {
-        durationMs: 15_000,
+        durationMs: 20_000,
         workload: withResponseTiming(registers({ ...mixedRegisters, pauseMeanMs: 100 })),
         check: checkPromptResponses,
         *nemesis(nemesis) {
-          yield* nemesis.sleep(1000);
-          yield* nemesis.admin('add', 2, 1);
-          nemesis.restart(2);
+          yield* nemesis.sleep(6000);
+          yield* nemesis.addMember(2);
         },
       },
     );
@@ -164,6 +165,70 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(result).toMatchObject(only('etcd-18055'));
   });
 
+  it('retries a dropped revocation late', () => {
+    const result = runWith(
+      {},
+      {
+        durationMs: 24_000,
+        workload: (client) => expireOneLease(client, 'key', 2),
+        check: checkLeaseLifetimes,
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(500);
+          const [member = 0] = nemesis.followers();
+          nemesis.crash(member);
+          for (; ; yield* nemesis.sleep(100))
+            nemesis.inject({ kind: 'admin', request: 'moveLeader', member, via: nemesis.leader() });
+        },
+      },
+    );
+    expect(result).toMatchObject(only('etcd-slow-revoke'));
+  });
+
+  it('loses the file of a snapshot, and goes on without that member', () => {
+    const result = runWith(
+      { ...snapshots, version: 'v3.6.1' },
+      {
+        durationMs: 40_000,
+        *nemesis(nemesis) {
+          const [member = 0] = nemesis.followers();
+          while (nemesis.isUp(member)) {
+            nemesis.failpoint(member, 'applyBeforeOpenSnapshot');
+            yield* forceSnapshot(nemesis, member);
+            yield* nemesis.untilDown(member, 2000);
+            nemesis.restart(member);
+            yield* nemesis.sleep(1000);
+          }
+        },
+      },
+    );
+    expect(result).toMatchObject(only('etcd-22340'));
+  });
+
+  it('cannot start with a gap in its WAL', () => {
+    const settings = {
+      members: 1,
+      snapshotCount: 5,
+      walSegmentBytes: 1000,
+      walFilesKept: 1,
+      purgeIntervalMs: 500,
+    };
+    const result = runWith(settings, {
+      durationMs: 20_000,
+      *workload(client) {
+        for (; !client.over; yield* client.sleep(30)) yield* client.put('key', 'value'.repeat(100));
+      },
+      *nemesis(nemesis) {
+        for (;;) {
+          yield* nemesis.untilLog('purged');
+          yield* nemesis.sleep(1);
+          yield* nemesis.bounce(1, 20);
+          yield* nemesis.sleep(300);
+        }
+      },
+    });
+    expect(result).toMatchObject(only('etcd-purge-gap'));
+  });
+
   it('does not wait for a lost snapshot, unless that issue is enabled', () => {
     const parts: Partial<EtcdScenario> = {
       durationMs: 5000,
@@ -188,7 +253,8 @@ describe.runIf(hasGo)('upstream etcd', () => {
       runWith({ members: 1, version: 'v3.5.5', ...options }, { durationMs: 2000, ...parts }).outcome;
     const defragmenting: Partial<EtcdScenario> = {
       *workload(client) {
-        client.log((yield* client.etcd.defragment(nodeId(1))).status);
+        const { status } = yield* client.etcd.defragment(nodeId(1));
+        client.log(status);
       },
       check: ({ logs }) => logs('ok').length === 1,
     };

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { env } from 'node:process';
 import { format, resolveConfig } from 'prettier';
 import { describe, expect, it } from 'vitest';
+import { loader } from '../../cli/shared/run_selection.ts';
 import { errors } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import { type ClientRequest, revisionHeader } from '../../core/api/rpcs.ts';
@@ -11,9 +12,11 @@ import { type WatchResponse, watchResponse } from '../../core/api/watch.ts';
 import { zeroMessage } from '../../core/api/wire.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
+import { Run } from '../../sim/run/run.ts';
 import { KnownFailures } from '../../sim/run/verdict/known_failures.ts';
 import { CallHistory, type RecordedCall } from '../../sim/services/etcd/clients/call_history.ts';
 import { timingOf } from '../../sim/services/etcd/invariants/timing.ts';
+import { findCluster } from '../../sim/services/etcd/service.ts';
 import { FutureWatches, StreamProgress } from '../../sim/services/etcd/upstream/client_transport.ts';
 import { IssueFilter } from '../../sim/services/etcd/upstream/issue_filter.ts';
 import {
@@ -68,6 +71,12 @@ describe('a known issue', () => {
     expect(filterOf('3.7.0').filter.avoidsRequest(txnOf(put, pastRead), false)).toBe(false);
   });
 
+  it('replaces a watch from a negative revision only on a release that would accept it', () => {
+    const request = { kind: 'create', create: { key, start_revision: -1 } } as const;
+    const isSent = (version: string) => filterOf(version).filter.onWatchRequest(request, false) === request;
+    expect(['3.6.5', '3.6.6'].map(isSent)).toEqual([false, true]);
+  });
+
   it('excuses nothing in a run without its trigger', () => {
     const { filter, classify } = filterOf('3.6.12');
     filter.avoidsRequest(txnOf(put, pastRead), false);
@@ -95,6 +104,17 @@ describe('a known issue', () => {
 
   it('causes a warning if it is enabled for a release without it', () => {
     expect(filterOf('3.7.5', 'etcd-14370').warnings).toMatchObject([{ messageId: 'upstream/not-affected' }]);
+  });
+
+  it('leaves room for a new panic, however often it has panicked', () => {
+    const cluster = findCluster(new Run({ scenario: loader.load('calm-days'), seed: '1' }));
+    if (cluster !== null) cluster.isKnownPanic = ({ members }) => members.includes(1);
+    const broken = [1, 1, 1, 1, 2].map((member) => {
+      cluster?.world.invariants.onPanic(member, 'sample');
+      cluster?.traceViolations();
+      return cluster?.isBroken;
+    });
+    expect(broken).toEqual([false, false, false, false, true]);
   });
 
   it('does not turn an undecided check into a pass', () => {

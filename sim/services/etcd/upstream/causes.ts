@@ -229,9 +229,6 @@ const startAt =
     };
   };
 
-/** The watch has a negative start revision, so the member should have rejected it. */
-export const negativeStart = ofWatch(({ request }) => (request.start_revision ?? 0) < 0);
-
 /** The member applied the watch's first event between the request for the watch and its confirmation. */
 export const writeDuringCreation = ofWatch((watch, { guarantee, revision }, run) => {
   const [created] = watch.responses;

@@ -91,6 +91,9 @@ export class IssueFilter {
   /** Returns the request to send on a watch stream instead of this one, or null to send none. */
   onWatchRequest(request: WatchRequest, isUser: boolean): WatchRequest | null {
     if (request.kind === 'progress' && this.avoids('progressRequest')) return null;
+    // The member rejects an empty range in its turn, as a fixed release rejects the revision.
+    if (request.kind === 'create' && (request.create.start_revision ?? 0) < 0 && this.avoids('negativeWatch'))
+      return { kind: 'create', create: { ...request.create, key: beyondAllKeys, range_end: beyondAllKeys } };
     const isOpen = request.kind === 'create' && request.create.range_end === endOfKeys;
     return isOpen && isUser && this.avoids('openWatch')
       ? { kind: 'create', create: { ...request.create, range_end: beyondAllKeys } }
@@ -109,6 +112,7 @@ export class IssueFilter {
 
   /** Adds the triggers that only the history shows. Call it only if programs may have sent some. */
   addTriggersOf({ watches, calls }: CallHistory): void {
+    if (watches.some(({ request }) => (request.start_revision ?? 0) < 0)) this.occurred.add('negativeWatch');
     const responses = watches.flatMap((watch) => watch.responses);
     if (responses.some(({ response }) => 'watch_id' in response && response.watch_id === -1))
       this.occurred.add('progressRequest').add('earlyProgress');

@@ -19,6 +19,7 @@ export const triggers = {
   defragmentation: 'defragmentations',
   progressRequest: 'progress requests',
   earlyProgress: 'progress responses that may be older than a watch',
+  negativeWatch: 'watches from a negative revision',
   futureWatch: 'what a member sends to a watch before it reaches its start',
   lostSnapshot: 'the wait for a lost snapshot in the recovery phase',
   failingTxnRead: 'txns with a write and a read that can fail',
@@ -120,9 +121,9 @@ export const knownIssues: readonly KnownIssue[] = [
   },
   {
     id: 'etcd-20709',
-    title: 'A watch from a negative revision is accepted',
+    title: 'A watch from a negative revision is accepted, and makes others miss events',
     releases: { 5: [0, 24], 6: [0, 6] },
-    matches: causes.negativeStart,
+    trigger: 'negativeWatch',
   },
   {
     id: 'etcd-late-confirmation',
