@@ -53,7 +53,7 @@ class Sample {
   entry(written: number, applied: number, request: RaftRequest): this {
     const index = ++this.leader.appliedIndex;
     const data = encodeRaftRequest({ header: { ID: index }, request });
-    this.evidence.onEntry({ index, term: 2, type: EntryType.normal, data } as Entry, written * second);
+    this.evidence.onEntry(1, { index, term: 2, type: EntryType.normal, data } as Entry, written * second);
     this.leader.appliedNs.set(index, applied * second);
     return this;
   }
@@ -154,6 +154,13 @@ const checkpoint = (ID: bigint, left: number): RaftRequest => ({
   kind: 'lease_checkpoint',
   lease_checkpoint: { checkpoints: [{ ID, remaining_TTL: left }] },
 });
+const revoke: RaftRequest = { kind: 'lease_revoke', lease_revoke: { ID: 7n } };
+function deposed(resumedAt: number, sender = 1): Sample {
+  const sample = cutShort().entry(5, resumedAt, grant(6n)).entry(12, 12, revoke);
+  sample.leader.led[0] = { fromNs: 0, toNs: 4 * second };
+  sample.evidence.onEntry(sender, { ...sample.evidence.entries.get(2), index: 0 } as Entry, 12 * second);
+  return sample;
+}
 const outlived = (failedAt: number, lease = '7', error = 'raft proposal dropped') =>
   new Sample()
     .log(failedAt, 'failed to revoke lease', { 'lease-id': lease.padStart(16, '0'), error })
@@ -219,6 +226,18 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'the clearing of a checkpoint': () => cutShort().entry(8.1, 8.5, checkpoint(7n, 0)),
       'the checkpoint of another lease': () => cutShort().entry(7.9, 8.5, checkpoint(6n, 3)),
     },
+  ],
+  'etcd-revoked-renewal': [
+    () => cutShort().entry(8.1, 8.9, checkpoint(7n, 0)).entry(8.5, 10, revoke),
+    {
+      'the renewal of an expired lease': () => cutShort().entry(6, 6, checkpoint(7n, 0)).entry(7, 10, revoke),
+      'a revocation after the renewal': () =>
+        cutShort().entry(8.1, 8.9, checkpoint(7n, 0)).entry(11, 11, revoke),
+    },
+  ],
+  'etcd-15247': [
+    () => deposed(12),
+    { 'a former leader that kept up': () => deposed(5), 'a member that never led': () => deposed(12, 2) },
   ],
   'etcd-slow-revoke': [
     () => outlived(15),

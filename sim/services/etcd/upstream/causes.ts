@@ -13,7 +13,7 @@ import { type ReceivedResponse, startRevisionOf } from '../checkers/history/etcd
 import type { WatchViolation } from '../checkers/watches.ts';
 import type { CallHistory, RecordedCall, RecordedWatch } from '../clients/call_history.ts';
 import type { Timing } from '../invariants/timing.ts';
-import type { Evidence, ProcessEvidence } from './evidence.ts';
+import type { Evidence, ProcessEvidence, TimedEntry } from './evidence.ts';
 
 /** The record of a run. */
 export interface RunRecord {
@@ -94,7 +94,10 @@ const leaseOf = ({ fields: { lease } }: Violation): bigint =>
 const callOf = (id: number | undefined, { history }: RunRecord): RecordedCall | undefined =>
   history.calls.find((call) => call.id === id);
 
-const entriesWith = ({ entries }: Evidence, isWanted: (request: RaftRequest) => boolean) =>
+const entriesWith = (
+  entries: { values(): Iterable<TimedEntry> },
+  isWanted: (request: RaftRequest) => boolean,
+) =>
   [...entries.values()].flatMap(({ type, data, ...place }) => {
     const entry = type === EntryType.normal ? readRaftEntry(data) : null;
     return entry?.kind === 'v3' && isWanted(entry.request) ? { ...place, request: entry.request } : [];
@@ -108,30 +111,75 @@ const forgetOutcome = (call: RecordedCall) => (): void => {
   call.outcome = { status: 'unknown', message: '', error: null };
 };
 
-/** A checkpoint of the lease was in the log during the renewal, and the leader had not applied it before. */
-export const checkpointDuringRenewal: Matcher = (violation, run) => {
-  const { id, operations, atNs } = violation;
-  if (id !== 'lease/renewal-holds' && id !== 'lease/holder-keeps-lease') return false;
-  const lease = leaseOf(violation);
-  const renewal =
-    callOf(operations[0], run) ??
-    run.history.calls.findLast(
-      ({ request, returnNs }) =>
-        request.kind === 'lease_keep_alive' && request.lease_keep_alive.ID === lease && returnNs < atNs,
-    );
-  if (renewal === undefined) return false;
-  const { callNs, returnNs } = renewal;
-  const leaders = run.evidence.leadersWithin(callNs, returnNs);
-  const races = entriesWith(
-    run.evidence,
+const isRevokeOf =
+  (lease: bigint) =>
+  (request: RaftRequest): boolean =>
+    request.kind === 'lease_revoke' && request.lease_revoke.ID === lease;
+
+/** A checkpoint without a remaining TTL clears the one before it. */
+const checkpointsOf = (lease: bigint, clears: boolean, { entries }: Evidence) =>
+  entriesWith(
+    entries,
     (request) =>
       request.kind === 'lease_checkpoint' &&
-      request.lease_checkpoint.checkpoints.some(({ ID, remaining_TTL: left }) => ID === lease && left > 0),
-  ).some(
-    ({ index, writtenNs }) => writtenNs <= returnNs && leaders.some((each) => isPending(each, index, callNs)),
+      request.lease_checkpoint.checkpoints.some(
+        ({ ID, remaining_TTL: left }) => ID === lease && left > 0 !== clears,
+      ),
   );
-  return races && forgetOutcome(renewal);
-};
+
+/** Makes a matcher for a lease that ended although it was renewed. */
+const ofRenewal =
+  (matches: (lease: bigint, renewal: RecordedCall, evidence: Evidence) => boolean): Matcher =>
+  (violation, run) => {
+    const { id, operations, atNs } = violation;
+    if (id !== 'lease/renewal-holds' && id !== 'lease/holder-keeps-lease') return false;
+    const lease = leaseOf(violation);
+    // The holder's own check cites no operation.
+    const renewal =
+      callOf(operations[0], run) ??
+      run.history.calls.findLast(
+        ({ request, returnNs }) =>
+          request.kind === 'lease_keep_alive' &&
+          request.lease_keep_alive.ID === lease &&
+          returnNs >= 0 &&
+          returnNs < atNs,
+      );
+    return renewal !== undefined && matches(lease, renewal, run.evidence) && forgetOutcome(renewal);
+  };
+
+/** A checkpoint of the lease was in the log during the renewal, and the leader had not applied it before. */
+export const checkpointDuringRenewal = ofRenewal((lease, { callNs, returnNs }, evidence) =>
+  checkpointsOf(lease, false, evidence).some(
+    ({ index, writtenNs }) =>
+      writtenNs <= returnNs &&
+      evidence.leadersWithin(callNs, returnNs).some((each) => isPending(each, index, callNs)),
+  ),
+);
+
+/** The leader proposed the lease's revocation while a renewal waited for the clearing of its checkpoint. */
+export const expiryDuringRenewal = ofRenewal((lease, { callNs, returnNs }, evidence) => {
+  const [revoke] = entriesWith(evidence.entries, isRevokeOf(lease));
+  const clearing = checkpointsOf(lease, true, evidence).findLast(({ index }) => index < (revoke?.index ?? 0));
+  if (revoke === undefined || clearing === undefined || revoke.writtenNs > returnNs) return false;
+  return evidence
+    .leadersWithin(callNs, returnNs)
+    .some(
+      (leader) =>
+        isPending(leader, clearing.index, Math.min(callNs, revoke.writtenNs)) &&
+        isPending(leader, revoke.index, callNs),
+    );
+});
+
+/** A former leader sent the revocation, and had applied nothing of its successor's by the renewal. */
+export const revokeByStalledLeader = ofRenewal((lease, { callNs }, { processes, entries }) =>
+  processes.some((member) =>
+    entriesWith(member.forwarded, isRevokeOf(lease)).some(({ writtenNs }) => {
+      const deposedNs = member.led.findLast(({ toNs }) => toNs <= writtenNs)?.toNs ?? Infinity;
+      const next = [...entries.values()].find((entry) => entry.writtenNs >= deposedNs);
+      return next !== undefined && isPending(member, next.index, callNs);
+    }),
+  ),
+);
 
 /**
  * The leader had not applied the grant when it was asked to renew the lease. With `needsBacklog`, the entries up
@@ -144,7 +192,7 @@ export const unappliedGrant =
     const call = violation.id === 'lease/no-early-expiry' ? callOf(violation.operations[1], run) : undefined;
     if (call?.request.kind !== 'lease_keep_alive') return false;
     const [grant] = entriesWith(
-      evidence,
+      evidence.entries,
       (request) => request.kind === 'lease_grant' && request.lease_grant.ID === leaseOf(violation),
     );
     const isBehind = (leader: ProcessEvidence): boolean => {
@@ -161,10 +209,7 @@ export const unappliedGrant =
 export const droppedRevoke: Matcher = (violation, { evidence, timing }) => {
   if (violation.id !== 'lease/holder-sees-expiry') return false;
   const lease = leaseOf(violation);
-  const [retry] = entriesWith(
-    evidence,
-    (each) => each.kind === 'lease_revoke' && each.lease_revoke.ID === lease,
-  );
+  const [retry] = entriesWith(evidence.entries, isRevokeOf(lease));
   const untilNs = Math.min(violation.atNs, retry?.writtenNs ?? Infinity);
   return evidence.processes
     .flatMap((each) => each.logged('failedRevoke'))
@@ -285,7 +330,7 @@ export const snapshotsUnderFutureWatch = ofWatch((watch, found, { evidence }) =>
 
 /** Returns the revisions of the compactions that could remove a missed change before it was missed. */
 function compactionsOf({ atNs, obsoleteAt = Infinity }: WatchViolation, evidence: Evidence): number[] {
-  return entriesWith(evidence, () => true)
+  return entriesWith(evidence.entries, () => true)
     .flatMap(({ request, writtenNs }) =>
       request.kind === 'compact' && writtenNs <= atNs ? request.compact.revision : [],
     )

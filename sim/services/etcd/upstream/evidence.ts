@@ -20,6 +20,9 @@ const topics = new Map<string, string>(
   Object.entries(messages).flatMap(([topic, texts]) => texts.map((text) => [text, topic])),
 );
 
+/** An entry, with the time at which a member first sent or wrote it. */
+export type TimedEntry = Entry & { readonly writtenNs: number };
+
 /** The facts about one process of a member. */
 export class ProcessEvidence {
   readonly machine: number;
@@ -29,6 +32,8 @@ export class ProcessEvidence {
   endNs = Infinity;
   /** The periods in which it was the leader. */
   readonly led: { readonly fromNs: number; toNs: number }[] = [];
+  /** The proposals that it has sent to a leader. */
+  readonly forwarded: TimedEntry[] = [];
   /** By index: the time at which it began to apply the entry. */
   readonly appliedNs = new Map<number, number>();
   /** The index of the last entry that it has begun to apply, or of its snapshot. */
@@ -68,15 +73,16 @@ export class Evidence {
   /** In the order of their starts. */
   readonly processes: ProcessEvidence[] = [];
   readonly powerLosses: PowerLoss[] = [];
-  /** By index: the entry of the highest term, and the time at which a member first sent or wrote it. */
-  readonly entries = new Map<number, Entry & { readonly writtenNs: number }>();
+  /** By index: the entry of the highest term. */
+  readonly entries = new Map<number, TimedEntry>();
   /** The most bytes of committed entries that Raft hands over at once. */
   batchBytesMax = messageBytesMax;
   /** Returns the machine of a member id, or 0. */
   machineOf: (id: bigint) => number = () => 0;
 
-  onEntry(entry: Entry, writtenNs: number): void {
-    if (entry.term > (this.entries.get(entry.index)?.term ?? 0))
+  onEntry(machine: number, entry: Entry, writtenNs: number): void {
+    if (entry.index === 0) this.processAt(machine, writtenNs)?.forwarded.push({ ...entry, writtenNs });
+    else if (entry.term > (this.entries.get(entry.index)?.term ?? 0))
       this.entries.set(entry.index, { ...entry, writtenNs });
   }
 

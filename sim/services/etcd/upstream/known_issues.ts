@@ -2,9 +2,9 @@
  * The known bugs of upstream etcd, by release. docs/reference/upstream-findings.md describes them, and
  * issue_filter.ts applies them to a run.
  *
- * A run avoids an issue's trigger if it can, and then excuses nothing. Otherwise a matcher recognizes the
- * issue by its cause. An issue with neither fails a run like a new bug. Each range of releases comes from the
- * source of the first release that has the fix.
+ * A run avoids an issue's trigger if it can. A trigger excuses nothing: only a matcher does, which recognizes
+ * the issue by its cause. An issue with neither fails a run like a new bug. Each range of releases comes from
+ * the source of the first release that has the fix.
  */
 import * as causes from './causes.ts';
 
@@ -90,6 +90,12 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.checkpointDuringRenewal,
   },
   {
+    id: 'etcd-revoked-renewal',
+    title: 'A renewal succeeds although its lease expired while it cleared a checkpoint',
+    releases: everywhere,
+    matches: causes.expiryDuringRenewal,
+  },
+  {
     id: 'etcd-13675',
     title: 'A leader renews a lease before it has applied the grant',
     releases: { 5: [0, 3] },
@@ -100,6 +106,8 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A deposed leader whose disk has stalled revokes leases',
     releases: { 5: [0, 13] },
     trigger: 'diskStall',
+    // A slow sync or a sleeping failpoint can stall it too.
+    matches: causes.revokeByStalledLeader,
   },
   {
     id: 'etcd-lease-permissions',

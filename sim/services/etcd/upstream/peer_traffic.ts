@@ -43,7 +43,7 @@ const peerPort = 2380;
 /** The peer traffic and the logs of one cluster. */
 export class PeerTraffic {
   /** Called with each entry that a member sends or writes to its WAL. */
-  onEntry: (entry: Entry) => void = () => undefined;
+  onEntry: (machine: number, entry: Entry) => void = () => undefined;
   private readonly invariants: PeerInvariants;
   private readonly ids = new SeenIds();
   private readonly connections = new WeakMap<TcpPath, PeerConnection>();
@@ -65,7 +65,7 @@ export class PeerTraffic {
     this.members.set(number, member);
     host.tcp.decoder = (sender, bytes) => this.decode(member, sender, bytes) ?? other?.(sender, bytes);
     host.files.onWrite = (path, offsetBytes, bytes) => {
-      for (const entry of member.onFileWrite(path, offsetBytes, bytes)) this.onEntry(entry);
+      for (const entry of member.onFileWrite(path, offsetBytes, bytes)) this.onEntry(number, entry);
     };
   }
 
@@ -96,7 +96,7 @@ export class PeerTraffic {
     this.connections.set(path, connection);
     const found = connection.push(isAccepted ? 'server' : 'client', bytes);
     for (const { message } of found) {
-      for (const entry of messageEntries(message)) this.onEntry(entry);
+      for (const entry of messageEntries(message)) this.onEntry(local.machine, entry);
       member.onSend(remote.machine, message);
       this.invariants.onSend(local.machine, remote.machine, message);
     }
