@@ -228,11 +228,12 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
     },
   ],
   'etcd-revoked-renewal': [
-    () => cutShort().entry(8.1, 8.9, checkpoint(7n, 0)).entry(8.5, 10, revoke),
+    () => cutShort().entry(1, 1, grant(7n)).entry(8.1, 8.9, checkpoint(7n, 0)).entry(8.5, 10, revoke),
     {
-      'the renewal of an expired lease': () => cutShort().entry(6, 6, checkpoint(7n, 0)).entry(7, 10, revoke),
+      'the renewal of an expired lease': () =>
+        cutShort().entry(1, 1, grant(7n)).entry(6, 6, checkpoint(7n, 0)).entry(7, 10, revoke),
       'a revocation after the renewal': () =>
-        cutShort().entry(8.1, 8.9, checkpoint(7n, 0)).entry(11, 11, revoke),
+        cutShort().entry(1, 1, grant(7n)).entry(8.1, 8.9, checkpoint(7n, 0)).entry(11, 11, revoke),
     },
   ],
   'etcd-15247': [

@@ -4,8 +4,6 @@ import { loader } from '../../cli/shared/run_selection.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
 import { checkLeaseLifetimes, expireOneLease } from '../../scenarios/workloads/lease_handovers.ts';
-import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { checkPromptResponses, withResponseTiming } from '../../scenarios/workloads/response_times.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { runResultOf, verdictOf } from '../../sim/run/verdict/verdict.ts';
 import {
@@ -14,6 +12,7 @@ import {
   type EtcdOptions,
   type EtcdScenario,
 } from '../../sim/services/etcd/service.ts';
+import { sumKnownFailures } from '../../sim/trace/known_failure.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { hasGo } from '../runtimes/go/support.ts';
 
@@ -90,19 +89,11 @@ describe.runIf(hasGo)('upstream etcd', () => {
   });
 
   it('is slow while a second voter joins', () => {
-    const result = runWith(
-      { members: 1, spares: 1 },
-      {
-        durationMs: 20_000,
-        workload: withResponseTiming(registers({ ...mixedRegisters, pauseMeanMs: 100 })),
-        check: checkPromptResponses,
-        *nemesis(nemesis) {
-          yield* nemesis.sleep(6000);
-          yield* nemesis.addMember(2);
-        },
-      },
+    const verdicts = ['1', '2', '3', '4'].map(
+      (seed) => runScenario({ scenario: loader.load('calm-changes'), seed, etcd: '3.6' }).info.verdict,
     );
-    expect(result).toMatchObject(only('etcd-18385'));
+    expect(verdicts.flatMap(({ violations }) => violations)).toEqual([]);
+    expect(sumKnownFailures(verdicts)).toMatchObject([{ entry: { cause: { issue: 'etcd-18385' } } }]);
   });
 
   it('confirms a watch after its first event', () => {

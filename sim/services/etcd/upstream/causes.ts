@@ -5,7 +5,7 @@
 import { basename } from 'node:path/posix';
 import { type RaftRequest, readRaftEntry } from '../../../../core/api/raft_request.ts';
 import { bodyOf } from '../../../../core/api/wire.ts';
-import { nsPerMs, requestTimeoutMs } from '../../../../core/limits.ts';
+import { nsPerMs, nsPerSecond, requestTimeoutMs } from '../../../../core/limits.ts';
 import { entriesBytes, EntryType } from '../../../../core/raft/entry.ts';
 import type { Violation } from '../../../trace/violation.ts';
 import type { EtcdViolation } from '../checkers/etcd_checks.ts';
@@ -116,6 +116,14 @@ const isRevokeOf =
   (request: RaftRequest): boolean =>
     request.kind === 'lease_revoke' && request.lease_revoke.ID === lease;
 
+const grantOf = (lease: bigint, { entries }: Evidence) =>
+  entriesWith(entries, (request) => request.kind === 'lease_grant' && request.lease_grant.ID === lease)[0];
+
+const renewalsOf = (lease: bigint, { history }: RunRecord): RecordedCall[] =>
+  history.calls.filter(
+    ({ request }) => request.kind === 'lease_keep_alive' && request.lease_keep_alive.ID === lease,
+  );
+
 /** A checkpoint without a remaining TTL clears the one before it. */
 const checkpointsOf = (lease: bigint, clears: boolean, { entries }: Evidence) =>
   entriesWith(
@@ -129,7 +137,7 @@ const checkpointsOf = (lease: bigint, clears: boolean, { entries }: Evidence) =>
 
 /** Makes a matcher for a lease that ended although it was renewed. */
 const ofRenewal =
-  (matches: (lease: bigint, renewal: RecordedCall, evidence: Evidence) => boolean): Matcher =>
+  (matches: (lease: bigint, renewal: RecordedCall, run: RunRecord) => boolean): Matcher =>
   (violation, run) => {
     const { id, operations, atNs } = violation;
     if (id !== 'lease/renewal-holds' && id !== 'lease/holder-keeps-lease') return false;
@@ -137,18 +145,12 @@ const ofRenewal =
     // The holder's own check cites no operation.
     const renewal =
       callOf(operations[0], run) ??
-      run.history.calls.findLast(
-        ({ request, returnNs }) =>
-          request.kind === 'lease_keep_alive' &&
-          request.lease_keep_alive.ID === lease &&
-          returnNs >= 0 &&
-          returnNs < atNs,
-      );
-    return renewal !== undefined && matches(lease, renewal, run.evidence) && forgetOutcome(renewal);
+      renewalsOf(lease, run).findLast(({ returnNs }) => returnNs >= 0 && returnNs < atNs);
+    return renewal !== undefined && matches(lease, renewal, run) && forgetOutcome(renewal);
   };
 
 /** A checkpoint of the lease was in the log during the renewal, and the leader had not applied it before. */
-export const checkpointDuringRenewal = ofRenewal((lease, { callNs, returnNs }, evidence) =>
+export const checkpointDuringRenewal = ofRenewal((lease, { callNs, returnNs }, { evidence }) =>
   checkpointsOf(lease, false, evidence).some(
     ({ index, writtenNs }) =>
       writtenNs <= returnNs &&
@@ -156,22 +158,28 @@ export const checkpointDuringRenewal = ofRenewal((lease, { callNs, returnNs }, e
   ),
 );
 
-/** The leader proposed the lease's revocation while a renewal waited for the clearing of its checkpoint. */
-export const expiryDuringRenewal = ofRenewal((lease, { callNs, returnNs }, evidence) => {
-  const [revoke] = entriesWith(evidence.entries, isRevokeOf(lease));
-  const clearing = checkpointsOf(lease, true, evidence).findLast(({ index }) => index < (revoke?.index ?? 0));
-  if (revoke === undefined || clearing === undefined || revoke.writtenNs > returnNs) return false;
-  return evidence
-    .leadersWithin(callNs, returnNs)
-    .some(
-      (leader) =>
-        isPending(leader, clearing.index, Math.min(callNs, revoke.writtenNs)) &&
-        isPending(leader, revoke.index, callNs),
-    );
+/** The lease ran out while this renewal, or one before it, waited for the clearing of its checkpoint. */
+export const expiryDuringRenewal = ofRenewal((lease, { callNs, returnNs }, run) => {
+  const { evidence } = run;
+  const [grant, [revoke]] = [grantOf(lease, evidence), entriesWith(evidence.entries, isRevokeOf(lease))];
+  if (grant?.request.kind !== 'lease_grant' || revoke === undefined) return false;
+  const clearedNs =
+    checkpointsOf(lease, true, evidence).findLast(({ index }) => index < revoke.index)?.writtenNs ?? -1;
+  const [waiting, previous] = renewalsOf(lease, run)
+    .filter((each) => each.callNs <= clearedNs)
+    .toReversed();
+  // A slow leader writes the revocation only after its response. A new leader has extended the lease.
+  const dueNs = (previous?.callNs ?? grant.writtenNs) + grant.request.lease_grant.TTL * nsPerSecond;
+  return (
+    waiting !== undefined &&
+    waiting.callNs <= callNs &&
+    [dueNs, revoke.writtenNs].some((ns) => waiting.callNs <= ns && ns <= waiting.returnNs) &&
+    evidence.leadersWithin(callNs, returnNs).some((leader) => isPending(leader, revoke.index, callNs))
+  );
 });
 
 /** A former leader sent the revocation, and had applied nothing of its successor's by the renewal. */
-export const revokeByStalledLeader = ofRenewal((lease, { callNs }, { processes, entries }) =>
+export const revokeByStalledLeader = ofRenewal((lease, { callNs }, { evidence: { processes, entries } }) =>
   processes.some((member) =>
     entriesWith(member.forwarded, isRevokeOf(lease)).some(({ writtenNs }) => {
       const deposedNs = member.led.findLast(({ toNs }) => toNs <= writtenNs)?.toNs ?? Infinity;
@@ -191,10 +199,7 @@ export const unappliedGrant =
     const { evidence } = run;
     const call = violation.id === 'lease/no-early-expiry' ? callOf(violation.operations[1], run) : undefined;
     if (call?.request.kind !== 'lease_keep_alive') return false;
-    const [grant] = entriesWith(
-      evidence.entries,
-      (request) => request.kind === 'lease_grant' && request.lease_grant.ID === leaseOf(violation),
-    );
+    const grant = grantOf(leaseOf(violation), evidence);
     const isBehind = (leader: ProcessEvidence): boolean => {
       if (grant === undefined || !isPending(leader, grant.index, call.callNs)) return false;
       const backlog = [...evidence.entries.values()].filter(
@@ -210,16 +215,19 @@ export const droppedRevoke: Matcher = (violation, { evidence, timing }) => {
   if (violation.id !== 'lease/holder-sees-expiry') return false;
   const lease = leaseOf(violation);
   const [retry] = entriesWith(evidence.entries, isRevokeOf(lease));
-  const untilNs = Math.min(violation.atNs, retry?.writtenNs ?? Infinity);
-  return evidence.processes
-    .flatMap((each) => each.logged('failedRevoke'))
-    .some(
-      ({ ns, error, 'lease-id': id }) =>
+  return evidence.processes.some((leader) =>
+    leader.logged('failedRevoke').some(({ ns, error, 'lease-id': id }) => {
+      // A successor starts the lease's TTL again, and must revoke it in the end.
+      const deposedNs = Math.min(leader.endNs, leader.led.findLast(({ fromNs }) => fromNs <= ns)?.toNs ?? ns);
+      const untilNs = Math.min(violation.atNs, ...(retry === undefined ? [] : [retry.writtenNs, deposedNs]));
+      return (
         id === lease.toString(16).padStart(16, '0') &&
         error === 'raft proposal dropped' &&
-        ns <= untilNs &&
-        untilNs - ns <= (requestTimeoutMs + timing.roundMs) * nsPerMs,
-    );
+        ns <= violation.atNs &&
+        untilNs - ns <= (requestTimeoutMs + timing.roundMs) * nsPerMs
+      );
+    }),
+  );
 };
 
 // --- Membership
