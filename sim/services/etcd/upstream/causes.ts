@@ -190,8 +190,8 @@ export const revokeByStalledLeader = ofRenewal((lease, { callNs }, { evidence: {
 );
 
 /**
- * The leader had not applied the grant when it was asked to renew the lease. With `needsBacklog`, the entries up
- * to the grant must also have exceeded one batch, because the leader waits for that much.
+ * The leader had not applied the grant when it was asked to renew the lease. With `needsBacklog`, the
+ * entries up to the grant must also have exceeded one batch, because the leader waits for that much.
  */
 export const unappliedGrant =
   ({ needsBacklog }: { readonly needsBacklog: boolean }): Matcher =>
@@ -296,7 +296,7 @@ export const writeDuringCreation = ofWatch((watch, { guarantee, revision }, run)
   );
   const write = later.find(({ header, request }) => header.revision === revision && request.kind === 'put');
   const member = senderOf(created, run.evidence);
-  // The end of an apply is not visible. One that began earlier counts until some client has seen its revision.
+  // The end of an apply is not visible. One that began earlier counts until a client sees its revision.
   const wasApplying =
     later.every(({ returnNs }) => returnNs > watch.callNs) ||
     [...(member?.appliedNs.values() ?? [])].some((ns) => watch.callNs <= ns && ns <= created.ns) ||

@@ -1,7 +1,12 @@
 /** Records the facts of a run by which causes.ts tells a known issue from a new bug with the same symptom. */
 import { messageBytesMax } from '../../../../core/limits.ts';
 import type { Entry } from '../../../../core/raft/entry.ts';
-import type { LogFields } from './member_log.ts';
+
+/** The fields of a log line. */
+export interface LogFields {
+  readonly msg: string;
+  readonly [name: string]: unknown;
+}
 
 /** The messages of etcd's log that are kept. They are the same from 3.5.0 to 3.7. */
 const messages = {

@@ -7,15 +7,9 @@ import type { ProcessHost } from '../../../run/machines/process.ts';
 import { Kind, type RoleName, roleNames } from '../../../trace/kinds.ts';
 import type { MemberState } from '../state/machine.ts';
 import type { Trigger, World } from '../state/world.ts';
-import { ProcessEvidence } from './evidence.ts';
+import { type LogFields, ProcessEvidence } from './evidence.ts';
 import type { Membership } from './membership.ts';
 import type { PeerTraffic } from './peer_traffic.ts';
-
-/** The fields of a log line. */
-export interface LogFields {
-  readonly msg: string;
-  readonly [name: string]: unknown;
-}
 
 /** Returns the fields of one of etcd's log lines, or null for other output, such as a stack. */
 export function parseLine(text: string): LogFields | null {
