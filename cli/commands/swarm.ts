@@ -25,6 +25,7 @@ import {
   swarmRuns,
 } from '../../sim/search/swarm.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
+import { wholeApi } from '../../scenarios/etcd/whole_api.ts';
 import { Option } from 'commander';
 import { type CliCommand, type JsonFlags, print, printJson, onInterrupt } from '../shared/command.ts';
 import {
@@ -253,7 +254,10 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   const { goalRuns = bugs.length > 0 || flags.etcd !== undefined ? 0 : enoughRuns } = flags;
   const canaryEvery = hasCanary ? canaryInterval : 0;
   const plan = {
-    scenarios: [...chosen.keys()],
+    // Upstream is checked only through its API, so the scenario that uses all of it gets a third of the runs.
+    scenarios: [...chosen.keys()].flatMap((name, at) =>
+      names.length === 0 && flags.etcd !== undefined && at % 2 === 1 ? [name, wholeApi.name] : name,
+    ),
     firstSeed,
     runs,
     shard,
@@ -405,7 +409,7 @@ function sessionLine(options: SwarmOptions): SessionLine {
   );
   return {
     kind: 'detcd swarm',
-    scenarios: plan.scenarios,
+    scenarios: [...scenarios.keys()],
     version: resultsVersion,
     build: version,
     fingerprints: Object.fromEntries(fingerprints),

@@ -7,6 +7,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { subjects } from '../listing/subjects.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
+import { disarmAlarms } from '../workloads/space.ts';
 import { roles } from '../workloads/traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { hasLogged } from '../workloads/client_logs.ts';
@@ -29,11 +30,12 @@ function* operator(client: WorkloadClient): Script {
     yield* client.sleep(random.between(20, 300));
     // Disarm all alarms on every iteration, because an earlier alarm request may take effect late, or an
     // earlier disarm request may have been lost.
-    yield* disarm(client);
+    yield* disarmAlarms(client);
   }
   // Keep disarming until five checks in a row find no alarm, because an alarm request that timed out may
   // still take effect.
-  for (let quiet = 0; quiet < 5; yield* client.sleep(500)) quiet = (yield* disarm(client)) ? quiet + 1 : 0;
+  for (let quiet = 0; quiet < 5; yield* client.sleep(500))
+    quiet = (yield* disarmAlarms(client)) ? quiet + 1 : 0;
 }
 
 const urlOf = (member: number | bigint, port = 2380) => bytes(`http://n${member}:${port}`);
@@ -62,16 +64,6 @@ function anyChange({ random, members }: WorkloadClient, nearAbsent: number): Cli
     { kind: 'member_remove', member_remove: { ID: BigInt(absent()) } },
     { kind: 'member_list', member_list: {} },
   ]);
-}
-
-/** Disarms all alarms. Returns true only if listing the alarms succeeded and none was active. */
-function* disarm({ etcd }: WorkloadClient): Script<boolean> {
-  const listed = yield* etcd.call({ kind: 'alarm', alarm: { action: 'GET' } });
-  if (listed.status !== 'ok' || listed.response.kind !== 'alarm') return false;
-  const { alarms } = listed.response.alarm;
-  for (const raised of alarms)
-    yield* etcd.call({ kind: 'alarm', alarm: { action: 'DEACTIVATE', ...raised } });
-  return alarms.length === 0;
 }
 
 /**

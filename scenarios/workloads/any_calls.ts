@@ -6,19 +6,29 @@
  * - users, roles and permissions
  * - watches from past, current and future revisions
  *
- * This is not a scenario of its own. In `registers` and `etcdTraffic`, each client runs it instead with a
- * probability of `anyCallsPer100` percent. Scenarios with custom workloads are unaffected.
+ * In `registers` and `etcdTraffic`, each client runs it instead with a probability of `anyCallsPer100` percent.
+ * `anyCallsAsAdmin` adds logins, alarms, membership changes and edge values, for the scenario `whole-api`.
  *
  * These clients write a few keys of their own, so that they conflict, and also read and watch other clients'
  * keys. The general history checkers (sim/checkers) verify the responses.
  */
+import { errors, grpcCodes } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
-import { type ClientRequest, isAuthRequest, type RequestKind, requestKinds } from '../../core/api/rpcs.ts';
+import {
+  type ClientRequest,
+  isAuthRequest,
+  type RequestKind,
+  requestKinds,
+  validateRequest,
+} from '../../core/api/rpcs.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
-import type { WatchHandle } from '../../core/client/api.ts';
+import { nodeId } from '../../core/base/ids.ts';
+import type { Outcome, WatchHandle } from '../../core/client/api.ts';
+import { reactionTo } from '../../core/client/calls.ts';
 import { bytes } from '../../core/client/keys.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
+import { listedMembers } from '../../sim/services/etcd/checkers/api/members.ts';
 import { revisionOf } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import {
   anyClientRequest,
@@ -28,7 +38,8 @@ import {
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { pickWeighted, Traffic, type TrafficOptions, type Weights } from './traffic.ts';
+import { disarmAlarms } from './space.ts';
+import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
 
 type Mix = Weights<RequestKind | 'watch' | 'auth'>;
 
@@ -107,8 +118,8 @@ export function amongAnyCalls(options: TrafficOptions, workload: Workload): Work
 
 class AnyCalls extends Traffic {
   private compacted = 0;
-  private readonly watches: WatchHandle[] = [];
-  private readonly mix = this.random.fork('mix').pick(mixes);
+  protected readonly watches: WatchHandle[] = [];
+  protected readonly mix = this.random.fork('mix').pick(mixes);
   private readonly watchesMax =
     this.mix === manyWatches ? manyMax : this.random.fork('watches').pick([3, 3, 16]);
   private leases = 0;
@@ -122,7 +133,7 @@ class AnyCalls extends Traffic {
     else yield* this.sendRequest(drawn === 'auth' ? this.random.pick(authKinds) : drawn);
   }
 
-  private options(): AnyRequestOptions {
+  protected options(): AnyRequestOptions {
     const { random, client, lastRevision: revision, compacted, values } = this;
     const idOf = (owner: number, nth: number): LeaseId => BigInt(owner * leasesPerClient + nth);
     const others = idOf(random.between(1, 5), random.between(1, this.leases + 1));
@@ -134,7 +145,7 @@ class AnyCalls extends Traffic {
     return { revision, compacted, values, leases };
   }
 
-  private *sendRequest(kind: RequestKind): Script {
+  protected *sendRequest(kind: RequestKind): Script {
     const { etcd } = this;
     // Keep only the two most recent values for requests to draw from, so that some writes repeat a value and
     // differ only in their revisions.
@@ -144,7 +155,7 @@ class AnyCalls extends Traffic {
     const request = this.mix === manyReads ? this.onlyReading(drawn) : drawn;
     if (kind === 'lease_keep_alive') yield* this.untilLate();
     const callNs = yield* etcd.now();
-    const outcome = yield* etcd.call(request);
+    const outcome = yield* this.call(request);
     if (outcome.status !== 'ok') return;
     const { response } = outcome;
     this.observeRevision(revisionOf(response) ?? 0);
@@ -153,6 +164,14 @@ class AnyCalls extends Traffic {
       const { ID: id, TTL } = response.lease_grant;
       this.lease = { id, endNs: callNs + TTL * nsPerSecond };
     }
+  }
+
+  protected call(request: ClientRequest): Script<Outcome> {
+    return this.etcd.call(request);
+  }
+
+  protected drawTtl(_drawn: number): number {
+    return this.random.between(1, ttlSecondsMax);
   }
 
   private onlyReading(request: ClientRequest): ClientRequest {
@@ -179,7 +198,7 @@ class AnyCalls extends Traffic {
       return { kind: 'lease_revoke', lease_revoke: { ID: BigInt(client.number * leasesPerClient + nth) } };
     }
     if (request.kind !== 'lease_grant') return request;
-    const TTL = random.between(1, ttlSecondsMax);
+    const TTL = this.drawTtl(request.lease_grant.TTL);
     if (random.chance(1, 8)) return { kind: 'lease_grant', lease_grant: { ...request.lease_grant, TTL } };
     const ID = BigInt(client.number * leasesPerClient + ++this.leases);
     return { kind: 'lease_grant', lease_grant: { TTL, ID } };
@@ -232,4 +251,161 @@ function someRange(random: RandomStream): { key: ByteString; range_end: ByteStri
   const low = random.below(6);
   const bound = (at: number): ByteString => bytes('abcdefg'.charAt(at) + random.pick(['', '0', '1']));
   return { key: bound(low), range_end: bound(random.between(low + 1, 6)) };
+}
+
+// --- All requests, including those that can stop a cluster
+
+/** The requests by service. Each client uses a random subset of the services, and of each one's requests. */
+const services: readonly Mix[] = [
+  { put: 8, range: 8, txn: 10, delete_range: 3, compact: 2 },
+  { lease_grant: 4, lease_revoke: 2, lease_keep_alive: 3, lease_time_to_live: 4, lease_leases: 3, put: 8 },
+  { watch: 10 },
+  { auth: 10, authenticate: 2, auth_enable: 1, auth_disable: 1 },
+  { member_add: 2, member_update: 2, member_promote: 2, member_remove: 2, member_list: 3 },
+  { alarm: 3, status: 3, hash: 1, hash_kv: 2, defragment: 1, move_leader: 1 },
+];
+
+const root = bytes('root');
+/** Root's password never changes, so that the first client can always disable auth. */
+const password = bytes('secret');
+const users = [root, bytes('u1'), bytes('u2')];
+/** Members at these addresses have no machine. They stay learners, so they never count towards a quorum. */
+const absentUrl = /^http:\/\/n\d{3}:/;
+
+/**
+ * The workload that sends any request to any member, as any user. The first client also keeps the cluster
+ * usable: it disarms alarms, and disables auth at the end. So the scenario needs `windDownMs`.
+ */
+export const anyCallsAsAdmin: Workload = (client) => new AdminCalls(client, trafficDefaults).run();
+
+class AdminCalls extends AnyCalls {
+  protected override readonly mix: Mix = Object.fromEntries([
+    ['put', 2],
+    ...services
+      .filter(() => this.random.chance(1, 2))
+      .flatMap((mix) => Object.entries(mix).filter(() => this.random.chance(3, 4))),
+  ]);
+  private readonly hostilePercent = this.random.pick([0, 0, 10]);
+  /** The members without a machine in the last listing. */
+  private absent: readonly bigint[] = [];
+  private member = 1;
+
+  override *run(): Script {
+    const { client, random } = this;
+    const isKeeper = client.number === 1;
+    if (isKeeper && random.chance(1, 2)) yield* this.enableAuth();
+    while (!client.over) {
+      yield* this.pace.next();
+      yield* isKeeper && random.chance(1, 16) ? this.disarm() : this.next();
+    }
+    for (const watch of this.watches) yield* watch.cancel();
+    // A request that timed out may still take effect.
+    for (let quiet = 0; isKeeper && quiet < 3; yield* client.sleep(500))
+      quiet =
+        (yield* this.disarm()) &&
+        (yield* this.etcd.call({ kind: 'auth_disable', auth_disable: {} })).status === 'ok'
+          ? quiet + 1
+          : 0;
+  }
+
+  /** Random requests would hardly ever get as far as users with permissions. */
+  private *enableAuth(): Script {
+    const { etcd, client, random } = this;
+    while ((yield* etcd.get(root)).status !== 'ok' && !client.over) yield* client.sleep(100);
+    for (const [at, name] of users.entries()) {
+      const role = at === 0 ? root : bytes(`r${at}`);
+      const perm = { permType: random.pick(['READ', 'WRITE', 'READWRITE'] as const), ...someRange(random) };
+      yield* etcd.call({ kind: 'user_add', user_add: { name, password } });
+      yield* etcd.call({ kind: 'role_add', role_add: { name: role } });
+      yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user: name, role } });
+      yield* etcd.call({ kind: 'role_grant_permission', role_grant_permission: { name: role, perm } });
+    }
+    yield* this.sendRequest('auth_enable');
+  }
+
+  /** Signs in as root and disarms all alarms. Returns whether there certainly was none. */
+  private *disarm(): Script<boolean> {
+    yield* this.etcd.authenticate(root, password);
+    return yield* disarmAlarms(this.client);
+  }
+
+  protected override options(): AnyRequestOptions {
+    // The last number is that of the spare.
+    const machines = Array.from({ length: this.client.members + 1 }, (_, i) => BigInt(i + 1));
+    const members = this.absent.length > 0 && this.random.chance(1, 2) ? this.absent : machines;
+    return { ...super.options(), members, hostilePercent: this.hostilePercent, sizeMax: 200 };
+  }
+
+  /** Some leases must outlast restarts and the run. */
+  protected override drawTtl(drawn: number): number {
+    return this.random.chance(1, 2) ? drawn : super.drawTtl(drawn);
+  }
+
+  protected override *call(drawn: ClientRequest): Script<Outcome> {
+    const { client, etcd, random } = this;
+    if (random.chance(1, 6)) this.member = random.between(1, client.members + 1);
+    const outcome = yield* etcd.call(this.recoverable(drawn), { endpoint: nodeId(this.member) });
+    if (outcome.status === 'ok') {
+      if (drawn.kind === 'auth_enable' || drawn.kind === 'member_update') client.log(drawn.kind, {});
+      const absent = listedMembers(outcome.response)?.filter(({ peerURLs }) =>
+        peerURLs.every((url) => absentUrl.test(url)),
+      );
+      this.absent = absent?.map(({ ID }) => ID) ?? this.absent;
+    } else if (outcome.error === null || outcome.error.code === grpcCodes.UNAVAILABLE)
+      this.member = random.between(1, client.members);
+    const isLockedOut =
+      outcome.status !== 'ok' && reactionTo(drawn, outcome.error ?? errors.timeout) === 'signIn';
+    if (random.chance(1, isLockedOut ? 3 : 40)) {
+      yield* etcd.signOut();
+      if (random.chance(4, 5)) yield* etcd.authenticate(random.pick(users), password);
+    }
+    return outcome;
+  }
+
+  /** Replaces the values with which a request would cost the cluster its quorum, or root its password. */
+  private recoverable(request: ClientRequest): ClientRequest {
+    const { random, client, absent } = this;
+    const urlOf = (machine: number | bigint, port = 2380): ByteString => bytes(`http://n${machine}:${port}`);
+    const taken = (): ByteString => urlOf(random.between(1, client.members));
+    const unused = (): ByteString => urlOf(random.between(100, 999));
+    switch (request.kind) {
+      case 'member_add':
+        if (random.chance(2, 3)) return { ...request, member_add: { peerURLs: [unused()], isLearner: true } };
+        return validateRequest(request) === null
+          ? { ...request, member_add: { ...request.member_add, peerURLs: [taken()] } }
+          : request;
+      case 'member_update': {
+        const ID = random.pick(this.options().members ?? []);
+        const own = absent.includes(ID)
+          ? [unused()]
+          : [urlOf(ID), urlOf(ID, 2381)].slice(0, random.between(1, 2));
+        return {
+          ...request,
+          member_update: { ID, peerURLs: [...new Set(random.chance(1, 6) ? [...own, taken()] : own)] },
+        };
+      }
+      case 'member_remove':
+        return { ...request, member_remove: { ID: absent[0] ?? 99n } };
+      case 'user_add':
+        return request.user_add.name === root ? { ...request, user_add: { name: root, password } } : request;
+      case 'user_change_password':
+        return request.user_change_password.name === root
+          ? { ...request, user_change_password: { name: root, password } }
+          : request;
+      case 'alarm':
+        // Few drawn requests have all three fields.
+        return random.chance(1, 2)
+          ? request
+          : {
+              ...request,
+              alarm: {
+                ...request.alarm,
+                action: random.pick(['ACTIVATE', 'DEACTIVATE']),
+                alarm: random.pick(['NOSPACE', 'CORRUPT']),
+              },
+            };
+      default:
+        return request;
+    }
+  }
 }

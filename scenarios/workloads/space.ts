@@ -8,13 +8,14 @@ import { clientLogs, hasLogged } from './client_logs.ts';
 
 export const noSpace = 'etcdserver: mvcc: database space exceeded';
 
-/** Disarms all alarms. Until then, members reject writes even if space has been freed. */
-export function* disarmAlarms({ etcd }: WorkloadClient): Script {
+/** Disarms all alarms. Returns true only if listing the alarms succeeded and none was active. */
+export function* disarmAlarms({ etcd }: WorkloadClient): Script<boolean> {
   const listed = yield* etcd.call({ kind: 'alarm', alarm: { action: 'GET' } });
-  if (listed.status !== 'ok' || listed.response.kind !== 'alarm') return;
-  for (const { memberID, alarm } of listed.response.alarm.alarms) {
-    yield* etcd.call({ kind: 'alarm', alarm: { action: 'DEACTIVATE', memberID, alarm } });
-  }
+  if (listed.status !== 'ok' || listed.response.kind !== 'alarm') return false;
+  const { alarms } = listed.response.alarm;
+  for (const raised of alarms)
+    yield* etcd.call({ kind: 'alarm', alarm: { action: 'DEACTIVATE', ...raised } });
+  return alarms.length === 0;
 }
 
 /**

@@ -214,7 +214,7 @@ export abstract class Traffic {
   protected readonly picker: KeyPicker;
   /** The highest revision that this client has seen in a response. */
   protected lastRevision = 1;
-  private readonly pace: Pace;
+  protected readonly pace: Pace;
   private written = 0;
 
   constructor(client: WorkloadClient, options: TrafficOptions) {

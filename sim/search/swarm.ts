@@ -19,6 +19,7 @@ import type { Reason } from '../trace/outcome.ts';
 
 /** Determines a swarm's runs. The same plan gives the same runs in the same order on every machine. */
 export interface SwarmPlan {
+  /** A scenario that is listed n times gets n seeds in each round. */
   readonly scenarios: readonly string[];
   readonly firstSeed: number;
   /** The number of runs across all shards, excluding canaries. Infinity for a time-limited swarm. */
@@ -81,10 +82,12 @@ export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined
     shard.number >= 1 && shard.number <= shard.count,
     'the shard number must be between 1 and the shard count',
   );
+  const placesOf = scenarios.map((name) => scenarios.flatMap((each, at) => (each === name ? at : [])));
   for (let run = 0; run < plan.runs; run++) {
     const position = run % scenarios.length;
     const round = (run - position) / scenarios.length;
-    const seed = firstSeed + round;
+    const places = placesOf[position] as number[];
+    const seed = firstSeed + round * places.length + places.indexOf(position);
     const isShort = hasShortRuns && seed % fullLengthEvery !== 0;
     if ((round + position) % shard.count === shard.number - 1)
       yield {

@@ -297,6 +297,10 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
       cluster.members.every(
         (number) => typeof cluster.processes[number - 1]?.member?.state?.membership.version === 'string',
       ),
-    shareWith: (further) => cluster.history.shareWith(clusterOf({ world: further }).history),
+    shareWith(further) {
+      const { history, world } = clusterOf({ world: further });
+      cluster.history.shareWith(history);
+      cluster.world.exchanges.shareWith(world.exchanges);
+    },
   };
 }

@@ -379,12 +379,13 @@ function withEntry<Value>(
 // --- Checking permission to read and write keys
 
 /** The key range [low, high). A null `high` means unbounded. */
-interface Span {
+export interface Span {
   readonly low: string;
   readonly high: string | null;
 }
 
-function spanOf(key: ByteString, rangeEnd: ByteString | undefined): Span {
+/** Returns the keys that a request's `key` and `range_end` select. */
+export function spanOf(key: ByteString, rangeEnd: ByteString | undefined): Span {
   if (isOneKey(rangeEnd)) return { low: key, high: `${key}\0` };
   return { low: key, high: rangeEnd === toTheEnd ? null : (rangeEnd as ByteString) };
 }
@@ -399,7 +400,8 @@ interface Needs {
   isAll: boolean;
 }
 
-function addNeeds(request: RequestOp, needs: Needs): Needs {
+/** Adds the ranges of a request to `needs`, and returns that. */
+export function addNeeds(request: RequestOp, needs: Needs): Needs {
   const { read, write } = needs;
   if (request.kind === 'range') read.push(spanOf(request.range.key, request.range.range_end));
   else if (request.kind === 'put') {
@@ -441,19 +443,19 @@ function mayDo(
   if (isOdd || (!needs.isAll && !isDone)) return true;
   const permissions = (user?.roles ?? []).flatMap((role) => state.roles.get(role) ?? []);
   const isAllowed =
-    needs.read.every((span) => isCovered(span, permissions, 'WRITE')) &&
-    needs.write.every((span) => isCovered(span, permissions, 'READ'));
+    needs.read.every((span) => isCovered(span, permissions, 'READ')) &&
+    needs.write.every((span) => isCovered(span, permissions, 'WRITE'));
   return isDone ? isAllowed : output === 'permissionDenied' && !isAllowed;
 }
 
-/** Whether the permissions cover the whole span, ignoring those of type `other`. */
-function isCovered(
+/** Whether the permissions allow this access to the whole span. */
+export function isCovered(
   { low, high }: Span,
   permissions: readonly Permission[],
-  other: Permission['permType'],
+  access: 'READ' | 'WRITE',
 ): boolean {
   const spans = permissions
-    .filter(({ permType }) => permType !== other)
+    .filter(({ permType }) => permType === access || permType === 'READWRITE')
     .map(({ key, range_end }) => spanOf(key, range_end));
   for (let from = low; ;) {
     const next = spans.find((each) => each.low <= from && (each.high === null || each.high > from));
@@ -471,38 +473,12 @@ export const authGuarantee = {
     'Each user can read and write exactly what their roles allow at that moment; all responses about users, roles and permissions fit one order of changes (etcd, role-based access control).',
 } as const satisfies Property;
 
-/**
- * If the linearizability check exceeds its step budget, it is retried on the first half of the history, up to
- * this many times.
- */
-const halvingsMax = 6;
-const stepsMax = 50_000;
+/** Beyond this many steps of the search, the check is undecided. */
+const stepsMax = 1_000_000;
 
 export function checkAuth(
   history: readonly AuthOperation[],
   time: TimeText | undefined,
 ): { readonly checks: readonly HistoryCheck[]; readonly violations: readonly Violation[] } {
-  const options = { stepsMax, guarantee: authGuarantee, ...(time === undefined ? {} : { time }) };
-  for (let length = history.length, halvings = 0; ; length >>= 1, halvings++) {
-    const part = firstOf(history, length);
-    const report = checkAgainstModel(part, authModel, options);
-    if (report.verdict === 'unknown' && halvings < halvingsMax) continue;
-    // Check again with a larger step budget, because finding the operation to blame takes about a dozen more
-    // searches. If those ran out of steps, the last operation would be blamed.
-    return report.verdict === 'violation'
-      ? checkAgainstModel(part, authModel, { ...options, stepsMax: 20 * stepsMax })
-      : report;
-  }
-}
-
-/**
- * Returns the first `length` operations. Those that had not returned when the next operation was called are
- * marked as pending.
- */
-function firstOf(history: readonly AuthOperation[], length: number): readonly AuthOperation[] {
-  const endNs = history[length]?.callNs ?? Infinity;
-  const pending = { outcome: { status: 'unknown' }, returnNs: null, returnSequence: null } as const;
-  return history
-    .slice(0, length)
-    .map((each) => (each.returnNs !== null && each.returnNs >= endNs ? { ...each, ...pending } : each));
+  return checkAgainstModel(history, authModel, { stepsMax, guarantee: authGuarantee, ...(time && { time }) });
 }

@@ -65,6 +65,11 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     this.copies = new LogCopies(world, processes);
     invariants.expects = (violation) => this.copies.expects(violation);
     invariants.logs.forgives = (member) => this.copies.forgives(member);
+    world.exchanges.isCalm = () =>
+      injector.record.length === 0 &&
+      shared.links.lossPer10k === 0 &&
+      world.facts.elections <= 1 &&
+      world.facts.snapshotsInstalled === 0;
     world.onInternalRequest = (member, request) =>
       this.history.addInternalRequest(`n${member}`, request, world.scheduler.nowNs);
   }
@@ -80,6 +85,11 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
 
   /** Returns the log by index, as far as it was observed. The checkers take it as a hint only. */
   abstract committedEntries(): readonly CommittedEntry[];
+
+  /** Returns the id in etcd's API of the member that a machine starts with. */
+  firstIdOf(machine: number): bigint {
+    return BigInt(machine);
+  }
 
   /** Runs the simulation until `untilNs`, or until `stop` returns true. See `World.run`. */
   run(untilNs: number, stop: (() => boolean) | null = null): void {

@@ -1,8 +1,16 @@
-/** Reports the cluster's invariants, and the liveness properties of its recovery. */
+/** Reports the cluster's invariants, the checks of its API, and the liveness properties of its recovery. */
+import { memberDefaults } from '../../../../core/server/config.ts';
 import { countText } from '../../../checkers/history/messages.ts';
 import type { CheckReport } from '../../../run/scenario/service.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
-import { type CheckResult, createViolation, type Violation } from '../../../trace/violation.ts';
+import {
+  type CheckResult,
+  createViolation,
+  type Property,
+  type Violation,
+} from '../../../trace/violation.ts';
+import { apiGuarantees, type ApiReport, checkApi } from '../checkers/api/check.ts';
+import type { ApiSettings } from '../checkers/api/model.ts';
 import type { BaseCluster, TracedViolation } from './base_cluster.ts';
 import type { RecoveryResult } from './recovery.ts';
 import { invariantGuarantees, type InvariantName, causeInvariants } from '../invariants/invariants.ts';
@@ -16,10 +24,61 @@ export function reportProperties(cluster: BaseCluster, end: RecoveryResult | nul
   // With more disk damage than Raft tolerates, neither progress nor convergence is guaranteed.
   const exceeded = safetyLostNs >= 0 || atlas.availabilityLost;
   const atEnd = end === null ? [] : endViolations(end, cluster.world.scheduler.nowNs);
+  // The models take time, so a run in progress does without them.
+  const gap = whyNoModels(cluster);
+  const api =
+    end === null || gap !== undefined
+      ? noApiReport
+      : checkApi(cluster.world.exchanges, apiSettingsOf(cluster));
+  const isGuaranteed = ({ atNs }: Violation): boolean => safetyLostNs < 0 || atNs < safetyLostNs;
+  const [ofApi, expectedOfApi] = [
+    api.violations.filter(isGuaranteed),
+    api.violations.filter((each) => !isGuaranteed(each)),
+  ];
+  const { broken, brokenAsExpected, checkCounts } = cluster.world.invariants;
+  const names = Object.keys(invariantGuarantees) as InvariantName[];
+  // Some properties are checked both in the members' memory and through the API.
+  const properties = new Set<Property>([
+    ...Object.values(invariantGuarantees),
+    ...Object.values(apiGuarantees),
+  ]);
+  const checks = [...properties].map((property): CheckResult => {
+    const name = names.find((each) => invariantGuarantees[each] === property);
+    if (name === undefined && gap !== undefined)
+      return { ...property, status: 'not applicable', detail: gap };
+    const sum = (counts: typeof broken, more: readonly Violation[]): number =>
+      (name === undefined ? 0 : counts[name]) + more.filter(({ id }) => id === property.id).length;
+    const checked = sum(checkCounts, []) + (api.counts.get(property.id) ?? 0);
+    return {
+      ...property,
+      ...statusOfCounts(checked, sum(broken, ofApi), sum(brokenAsExpected, expectedOfApi)),
+    };
+  });
   return {
-    checks: [...invariantChecks(cluster), ...(end === null ? [] : endChecks(end, exceeded))],
-    violations: [...invariantViolations(cluster.violations), ...(exceeded ? [] : atEnd)],
-    expected: [...invariantViolations(cluster.expected), ...(exceeded ? atEnd : [])],
+    checks: [...checks, ...(end === null ? [] : endChecks(end, exceeded))],
+    violations: [...invariantViolations(cluster.violations), ...ofApi, ...(exceeded ? [] : atEnd)],
+    expected: [...invariantViolations(cluster.expected), ...expectedOfApi, ...(exceeded ? atEnd : [])],
+  };
+}
+
+const noApiReport: ApiReport = { counts: new Map(), violations: [] };
+
+function whyNoModels({ world, history }: BaseCluster): StructuredMessage | undefined {
+  return world.options.imported === undefined
+    ? history.gaps.get(null)
+    : msg('api/imported', 'the requests that made the imported data are not known');
+}
+
+function apiSettingsOf(cluster: BaseCluster): ApiSettings {
+  const { world, injector, copies, history } = cluster;
+  return {
+    founders: Array.from({ length: world.options.members }, (_, i) => cluster.firstIdOf(i + 1)),
+    quotaBytes: world.options.member?.quotaBytes ?? memberDefaults.quotaBytes,
+    tokenTtlSeconds: world.knob('authTokenTtlSeconds'),
+    electionMs: world.timing.electionMs,
+    fastPpm: injector.clocks.fastestPpm,
+    isDamaged: copies.damageReport() !== null,
+    hasUnknownKeys: history.gaps.size > 0,
   };
 }
 
@@ -44,22 +103,18 @@ function timesText(count: number): StructuredMessage {
     : msg('check/times', '{count} times', { count: countText(count) });
 }
 
-function invariantChecks(cluster: BaseCluster): CheckResult[] {
-  const { broken, brokenAsExpected, checkCounts } = cluster.world.invariants;
-  return (Object.keys(invariantGuarantees) as InvariantName[]).map((key) => {
-    if (checkCounts[key] + broken[key] + brokenAsExpected[key] === 0)
-      return { ...invariantGuarantees[key], status: 'not exercised' };
-    const status = broken[key] > 0 ? 'violated' : brokenAsExpected[key] > 0 ? 'not guaranteed' : 'passed';
-    const count = broken[key] > 0 ? broken[key] : brokenAsExpected[key];
+function statusOfCounts(
+  checked: number,
+  broken: number,
+  expected: number,
+): Pick<CheckResult, 'status' | 'detail'> {
+  if (broken + expected > 0)
     return {
-      ...invariantGuarantees[key],
-      status,
-      detail:
-        count === 0
-          ? msg('check/checked', 'checked {times}', { times: timesText(checkCounts[key]) })
-          : msg('check/violated', 'violated {times}', { times: timesText(count) }),
+      status: broken > 0 ? 'violated' : 'not guaranteed',
+      detail: msg('check/violated', 'violated {times}', { times: timesText(broken || expected) }),
     };
-  });
+  if (checked === 0) return { status: 'not exercised' };
+  return { status: 'passed', detail: msg('check/checked', 'checked {times}', { times: timesText(checked) }) };
 }
 
 const endGuarantees = {

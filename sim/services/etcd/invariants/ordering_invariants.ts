@@ -27,6 +27,7 @@ import { decodeKey, parseRevisionKey, revisionKey } from '../../../../core/store
 import type { Voters } from './quorum_invariants.ts';
 import { msg, type PendingMessage, type StructuredMessage } from '../../../base/message.ts';
 import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
+import { apiGuarantees } from '../checkers/api/check.ts';
 import type { Property } from '../../../trace/violation.ts';
 import type { Timing } from './timing.ts';
 
@@ -97,11 +98,7 @@ export const orderingGuarantees = {
     guarantee:
       "A client resumes a watch at the revision after the last one that it received, and never before the watch's start (etcd: Watch API, resumable).",
   },
-  endedWatches: {
-    id: 'watch/cancellation',
-    guarantee:
-      'A member sends no events for a watch that it has canceled, or on a closed stream (etcd: Watch API, cancel).',
-  },
+  endedWatches: apiGuarantees.streams,
   watchDelivery: {
     id: 'client/watch-delivery',
     guarantee:

@@ -7,13 +7,13 @@
  *     n2 is a learner, but accepts a put                            violation: it must reject the request
  *     n2's backend has leases 7 and 9, but it lists only 7          violation: the response is inaccurate
  *
- * Errors that are not in `reasons` are not checked.
+ * ../checkers/api checks all responses from outside. The checks here are those that the member's memory makes
+ * stricter.
  *
  * Clients have a similar gap: the history is always valid if a client gives up at once or reports every
  * outcome as unknown. So `Attempts` checks a client's behaviour against what it sent and received.
  */
 import { type ErrorResponse, errors, grpcCodes, outcomeOf } from '../../../../core/api/errors.ts';
-import type { RequestOp } from '../../../../core/api/kv.ts';
 import type { AlarmMember, AlarmRequest, StatusResponse } from '../../../../core/api/maintenance.ts';
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
 import { type ByteString, compareStrings, fromText, toText } from '../../../../core/base/bytes.ts';
@@ -35,7 +35,9 @@ import type { PeerResponse } from '../../../../core/server/ports.ts';
 import type { ClusterMember, MemberState } from '../../../../core/server/state.ts';
 import type { AuthResult } from '../../../../core/store/auth/errors.ts';
 import { type AuthInfo, SimpleTokens, type TokenGrant } from '../../../../core/store/auth/tokens.ts';
-import { inRange } from '../checkers/history/etcd_history.ts';
+import { growthBytes } from '../checkers/api/alarms.ts';
+import { apiGuarantees, missingRejection, unjustifiedRejection } from '../checkers/api/check.ts';
+import { writesTwice } from '../checkers/api/rejections.ts';
 import { storedLeases, type TokenHolder } from './backend_invariants.ts';
 import {
   msg,
@@ -46,16 +48,8 @@ import {
 import type { Property } from '../../../trace/violation.ts';
 
 export const responseGuarantees = {
-  justifiedRejections: {
-    id: 'etcd/justified-rejections',
-    guarantee:
-      "A member rejects a request, a token or a peer's message only for a valid reason, and accepts nothing that it must reject (etcd API: errors).",
-  },
-  ownState: {
-    id: 'etcd/accurate-status',
-    guarantee:
-      'The leases, members and status that a member reports match its actual state (etcd API: LeaseLeases, MemberList, Status).',
-  },
+  justifiedRejections: apiGuarantees.rejections,
+  ownState: apiGuarantees.headers,
   attempts: {
     id: 'client/safe-retries',
     guarantee:
@@ -253,18 +247,6 @@ function allVotersActive({ member, config, peerActivity }: ResponseContext, forN
 }
 
 /**
- * Estimates how many bytes a request adds to the database, as etcd does (quota.go, Cost). It does not reuse
- * core's estimate, so that a bug there is caught.
- */
-function growthBytes(request: ClientRequest): number {
-  if (request.kind === 'put') return 256 + request.put.key.length + (request.put.value?.length ?? 0);
-  if (request.kind !== 'txn') return request.kind === 'lease_grant' ? 64 : 0;
-  const sum = (branch: readonly RequestOp[]): number =>
-    branch.reduce((bytes, op) => bytes + growthBytes(op), 0);
-  return Math.max(sum(request.txn.success), sum(request.txn.failure));
-}
-
-/**
  * Whether this membership change would leave too few started voters for a quorum. A voter counts as started
  * once it has published its name. A one-member cluster may always grow.
  */
@@ -322,28 +304,6 @@ function memberOf({ membership, ids }: MemberState, ID: bigint): ClusterMember |
 }
 
 /**
- * Whether one execution of these txn operations can put a key twice, or both put and delete it. It compares
- * all pairs of operations instead of reusing core's algorithm, so that a bug there is caught.
- */
-function writesTwice(operations: readonly RequestOp[]): boolean {
-  const writesOf = (op: RequestOp): RequestOp[] =>
-    op.kind === 'txn' ? [...op.txn.success, ...op.txn.failure].flatMap(writesOf) : [op];
-  const hits = (put: RequestOp, other: RequestOp): boolean =>
-    put.kind === 'put' &&
-    (other.kind === 'delete_range'
-      ? inRange(put.put.key, other.delete_range.key, other.delete_range.range_end)
-      : other.kind === 'put' && other.put.key === put.put.key);
-  const before: RequestOp[] = [];
-  return operations.some((op) => {
-    if (op.kind === 'txn' && (writesTwice(op.txn.success) || writesTwice(op.txn.failure))) return true;
-    const writes = operations.length === 1 ? [] : writesOf(op);
-    if (writes.some((one) => before.some((other) => hits(one, other) || hits(other, one)))) return true;
-    before.push(...writes);
-    return false;
-  });
-}
-
-/**
  * A v2 write must not be rejected for its size or for lack of space if both the request and the v2 store are
  * below these sizes.
  */
@@ -383,7 +343,13 @@ export class ResponseInvariants {
     } else if (response.kind === 'status') this.onStatus(at, response.status);
     else if (request.kind === 'alarm' && response.kind === 'alarm')
       this.onAlarm(at, request.alarm, response.alarm.alarms);
-    else this.onDone(at, request, response);
+    else if (request.kind === 'move_leader')
+      this.compareReported(
+        id,
+        'leader',
+        `${request.move_leader.targetID}`,
+        `${at.state.ids.foreign(at.member.leader)}`,
+      );
     const due = response.kind === 'error' ? null : rejectionByAlarm(at, request);
     if (due !== null) this.onWronglyAccepted(id, request.kind, due);
   }
@@ -435,52 +401,6 @@ export class ResponseInvariants {
       );
   }
 
-  /** Checks that a successful request had the effect that its response reports. */
-  private onDone(
-    { member, state, config }: ResponseContext,
-    request: ClientRequest,
-    response: ClientResponse,
-  ): void {
-    const partOf = (each: { readonly isLearner?: boolean } | undefined): string =>
-      each === undefined ? 'no member' : each.isLearner === true ? 'a learner' : 'a voter';
-    const changed = (ID: bigint, part: string): void =>
-      this.compareReported(
-        config.id,
-        msg('status/member', 'member {id}', { id: String(ID) }),
-        part,
-        partOf(memberOf(state, ID)),
-      );
-    if (request.kind === 'move_leader')
-      this.compareReported(
-        config.id,
-        'leader',
-        `${request.move_leader.targetID}`,
-        `${state.ids.foreign(member.leader)}`,
-      );
-    else if (request.kind === 'member_add' && response.kind === 'member_add')
-      changed(response.member_add.member.ID, partOf(request.member_add));
-    else if (request.kind === 'member_remove') changed(request.member_remove.ID, partOf(undefined));
-    else if (request.kind === 'member_update') {
-      const { ID, peerURLs } = request.member_update;
-      this.compareReported(
-        config.id,
-        msg('status/member-urls', 'URLs of member {id}', { id: String(ID) }),
-        listText(peerURLs.map(toText)),
-        listText(memberOf(state, ID)?.peerUrls ?? []),
-      );
-    } else if (request.kind === 'lease_grant' && response.kind === 'lease_grant') {
-      // The granted TTL must be at least one and a half election timeouts (etcd: minTTL).
-      const leastSeconds = Math.ceil((1.5 * config.electionTicks * config.heartbeatIntervalMs) / 1000);
-      const expected = Math.max(request.lease_grant.TTL, leastSeconds);
-      this.compareReported(
-        config.id,
-        msg('status/ttl', 'time to live'),
-        `${response.lease_grant.TTL}`,
-        `${expected}`,
-      );
-    }
-  }
-
   /**
    * Checks how the member handled a learner promotion that another member forwarded to it. `response` is its
    * immediate response, or null if it accepted the request for processing.
@@ -497,12 +417,7 @@ export class ResponseInvariants {
 
   /** Reports that the member accepted a request that it had to reject. */
   onWronglyAccepted(member: number, what: string, { message }: ErrorResponse): void {
-    const description = msg(
-      'etcd/invalid-request-accepted',
-      '{member} accepts a {request} that it must reject with "{error}"',
-      { member: this.nameOf(member), request: what.replaceAll('_', ' '), error: message },
-    );
-    this.report('justifiedRejections', description, [member]);
+    this.report('justifiedRejections', missingRejection(this.nameOf(member), what, message), [member]);
   }
 
   /** Called when the member closes a watch stream with this error message. */
@@ -551,13 +466,8 @@ export class ResponseInvariants {
 
   onRefusal(member: number, what: string, refusal: string, isNeeded: boolean): void {
     this.checkCounts.justifiedRejections++;
-    if (isNeeded) return;
-    const description = msg(
-      'etcd/unjustified-rejection',
-      '{member} rejects a {request} with "{error}", but that reason does not apply',
-      { member: this.nameOf(member), request: what.replaceAll('_', ' '), error: refusal },
-    );
-    this.report('justifiedRejections', description, [member]);
+    if (!isNeeded)
+      this.report('justifiedRejections', unjustifiedRejection(this.nameOf(member), what, refusal), [member]);
   }
 
   /** Reports the problem that `Attempts` found in a client's call, if any. */

@@ -17,6 +17,7 @@ import type { DiskImage } from '../../../world/disk/image.ts';
 import type { DropReason } from '../../../world/network.ts';
 import { Journal } from './journal.ts';
 import { type KnobName, knobOf, memberSettingsOf } from './knobs.ts';
+import { ExchangeLog } from '../checkers/api/exchanges.ts';
 import { Invariants } from '../invariants/invariants.ts';
 import type { MemberSettings, RunFacts } from '../workload/scenario.ts';
 import { V2Calls, V2Watches } from '../workload/v2.ts';
@@ -100,6 +101,7 @@ export class World {
   readonly facts = new FactCounter();
   readonly invariants: Invariants;
   readonly roster: Roster;
+  readonly exchanges: ExchangeLog;
   readonly admin = new AdminResults();
   readonly v2 = new V2Calls(this);
   readonly v2Watches = new V2Watches(this);
@@ -137,6 +139,7 @@ export class World {
     this.wireMode = this.random.fork('wire').chance(...wireModeShare);
     const first = Array.from({ length: members }, (_, i) => i + 1);
     this.roster = new Roster(first);
+    this.exchanges = new ExchangeLog(this.scheduler, this.roster);
     this.timing = timingOf({ ...memberSettingsOf(options.knobs ?? {}), ...options.member }, shared.links);
     this.invariants = new Invariants(this.machines, (member) => shared.nameOf(member), this.timing);
   }

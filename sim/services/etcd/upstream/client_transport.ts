@@ -2,6 +2,7 @@
 import type { WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { tcpOf } from '../../../run/world/tcp_bridge.ts';
+import { WatchStream } from '../checkers/api/watch_streams.ts';
 import type { ClientActor, ClientTransport } from '../clients/client_actor.ts';
 import type { StreamFrame } from '../builtin/member/streams.ts';
 import type { RequestEnvelope } from '../builtin/member/transport.ts';
@@ -49,7 +50,9 @@ export class GrpcTransport implements ClientTransport {
       const response = { call, operation, response: avoidedResponse };
       return this.world.shared.after(nsPerMs, () => this.clientAt(client)?.response(response));
     }
+    const exchange = this.world.exchanges.begin({ member: to, token, operation }, request);
     this.channelOf(client).request(to, request, { token, deadlineNs, cause, operation }, (response) => {
+      this.world.exchanges.complete(exchange, response);
       if (
         request.kind === 'authenticate' &&
         response?.kind === 'authenticate' &&
@@ -76,6 +79,7 @@ export class GrpcTransport implements ClientTransport {
     const stream = ++this.lastStream;
     const receive = (frame: StreamFrame): void => this.clientAt(client)?.frame({ stream, frame });
     const progress = new StreamProgress();
+    const observer = new WatchStream(this.world.exchanges, { member, token });
     const { scheduler } = this.world;
     const future = new FutureWatches(
       (sinceNs) =>
@@ -83,6 +87,7 @@ export class GrpcTransport implements ClientTransport {
     );
     const call: WatchCall = this.channelOf(client).watch(member, token, window, {
       onResponse: (sent) => {
+        observer.onResponse(sent);
         if (progress.mayBeEarly(sent) && this.issues.avoids('earlyProgress')) return call.take(1);
         const due = future.withoutPremature(sent);
         const response = due !== sent && this.issues.avoids('futureWatch') ? due : sent;
@@ -107,6 +112,7 @@ export class GrpcTransport implements ClientTransport {
       if (request === null) return;
       future.onRequest(request, scheduler.nowNs);
       progress.onRequest(request);
+      observer.onRequest(request);
       call.send(request);
     };
     this.streams.set(stream, { ...call, send });

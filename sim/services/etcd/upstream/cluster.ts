@@ -10,7 +10,7 @@
  */
 import { errors } from '../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
-import { fromText } from '../../../../core/base/bytes.ts';
+import { type ByteString, emptyByteString, fromText } from '../../../../core/base/bytes.ts';
 import { nsPerSecond } from '../../../../core/limits.ts';
 import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
@@ -19,6 +19,7 @@ import type { ProcessHost, Runtime } from '../../../run/machines/process.ts';
 import type { Endpoint, World as SharedWorld } from '../../../run/world/world.ts';
 import type { Hook } from '../../../runtimes/go/patch.ts';
 import { GoRuntime } from '../../../runtimes/go/runtime.ts';
+import type { Exchange } from '../checkers/api/exchanges.ts';
 import { BaseCluster } from '../cluster/base_cluster.ts';
 import { type ClientActor, ignoredCall } from '../clients/client_actor.ts';
 import type { EtcdFaultContext } from '../faults/context.ts';
@@ -43,7 +44,25 @@ const adminTimeoutNs = 8 * nsPerSecond;
 
 /** Whether the member rejected a request only because the simulator has no credentials. */
 export function needsCredentials(response: ClientResponse | null): boolean {
-  return response === errors.userEmpty || response === errors.permissionDenied;
+  return (
+    response === errors.userEmpty ||
+    response === errors.permissionDenied ||
+    response === errors.invalidAuthToken
+  );
+}
+
+type Respond = (response: ClientResponse | null) => void;
+
+const root = fromText('root');
+
+function rootPasswordIn({ request }: Exchange): ByteString[] {
+  const body =
+    request.kind === 'user_add'
+      ? request.user_add
+      : request.kind === 'user_change_password'
+        ? request.user_change_password
+        : null;
+  return body?.name === root ? [body.password ?? emptyByteString] : [];
 }
 
 function rejectV2(): never {
@@ -58,6 +77,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   /** The failpoints that some member has passed. */
   readonly passedSites = new Set<string>();
   readonly programCalls = new ProgramCalls(this);
+  /** The token of the simulator's own requests, once one of them has needed it. */
+  rootToken: ByteString | undefined;
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
   private readonly hasPrograms: boolean;
@@ -191,15 +212,41 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
 
   // --- Requests from the simulator itself
 
-  /** Sends a member a request that belongs to no client. `respond` is never called if it times out. */
-  request(
-    via: number,
-    request: ClientRequest,
-    cause: number,
-    respond: (response: ClientResponse | null) => void,
-  ): void {
-    const deadlineNs = this.world.scheduler.nowNs + adminTimeoutNs;
-    this.process(via).channel.request(via, this.membership.withIds(request), { deadlineNs, cause }, respond);
+  /**
+   * Sends a member a request that belongs to no client, as root if that is needed. `respond` is never called if
+   * it times out.
+   */
+  request(via: number, request: ClientRequest, cause: number, respond: Respond): void {
+    this.send(via, request, cause, (response) => {
+      if (!needsCredentials(response)) return respond(response);
+      const signIn = ([password, ...older]: readonly ByteString[]): void => {
+        if (password === undefined) return respond(response);
+        this.send(via, { kind: 'authenticate', authenticate: { name: root, password } }, cause, (result) => {
+          if (result === errors.authFailed || result === errors.noPasswordUser) return signIn(older);
+          if (result?.kind === 'authenticate') this.rootToken = result.authenticate.token;
+          else if (result === errors.authNotEnabled) this.rootToken = undefined;
+          else return respond(result);
+          this.send(via, request, cause, respond);
+        });
+      };
+      signIn([...new Set(this.world.exchanges.all.flatMap(rootPasswordIn).reverse())]);
+    });
+  }
+
+  private send(via: number, given: ClientRequest, cause: number, respond: Respond): void {
+    const { scheduler, exchanges } = this.world;
+    const request = this.membership.withIds(given);
+    const token = request.kind === 'authenticate' ? undefined : this.rootToken;
+    const exchange = exchanges.begin({ member: via, token, operation: 0 }, request);
+    const deadlineNs = scheduler.nowNs + adminTimeoutNs;
+    this.process(via).channel.request(via, request, { token, deadlineNs, cause }, (response) => {
+      exchanges.complete(exchange, response);
+      respond(response);
+    });
+  }
+
+  override firstIdOf(machine: number): bigint {
+    return this.membership.firstIdOf(machine);
   }
 
   lastIndex(member: number): number {

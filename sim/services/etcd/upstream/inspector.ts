@@ -4,6 +4,8 @@
  * 1. `Status`: every member must have applied all entries, and be at the same revision.
  * 2. `HashKV`: members of one version must have the same hash at that revision.
  * 3. `Range`: every open watch must have received the last put of each key in its range.
+ * 4. All voters must list the same members, alarms, leases, users and roles. The models of the API also check
+ *    these responses, which reveals state that every member has lost.
  *
  * A lease may expire between two of these requests, so a difference counts only if it lasts until the
  * timeout. Programs may never stop writing. With them, a member need only apply what was committed at the
@@ -11,7 +13,7 @@
  */
 import type { ClientRequest, ClientResponse, ResponseBodies } from '../../../../core/api/rpcs.ts';
 import { bodyOf } from '../../../../core/api/wire.ts';
-import type { ByteString } from '../../../../core/base/bytes.ts';
+import { type ByteString, compareStrings } from '../../../../core/base/bytes.ts';
 import { endOfKeys } from '../../../../core/client/keys.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
@@ -20,6 +22,7 @@ import { UsageError } from '../../../base/usage_error.ts';
 import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
 import type { ClusterInspector } from '../cluster/instance.ts';
 import { type CatchUpGoal, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
+import type { InvariantName } from '../invariants/invariants.ts';
 import { needsCredentials, type UpstreamCluster } from './cluster.ts';
 import type { IssueFilter } from './issue_filter.ts';
 import type { UpstreamMachine } from './machine.ts';
@@ -30,14 +33,23 @@ const pollMs = 250;
 const allKeys = { key: endOfKeys, range_end: endOfKeys };
 const readAll = { kind: 'range', range: { ...allKeys, serializable: true } } as const;
 
+/** The alarms come first: that request goes through the log, so the others find the member up to date. */
+const listings: readonly ClientRequest[] = [
+  { kind: 'alarm', alarm: { action: 'GET' } },
+  { kind: 'member_list', member_list: {} },
+  { kind: 'lease_leases', lease_leases: {} },
+  { kind: 'user_list', user_list: {} },
+  { kind: 'role_list', role_list: {} },
+];
+
 /** A member with its response. */
 type Reply<Kind extends keyof ResponseBodies> = ResponseBodies[Kind] & { readonly member: string };
 
 /** A difference between the members that one round of requests found. */
 interface Difference {
   readonly description: StructuredMessage;
-  /** Whether members that have applied the same entries have different data. */
-  readonly isCorruption?: boolean;
+  /** Set if members that have applied the same entries have different data. */
+  readonly violates?: InvariantName;
   /** For a watch that is behind: by how many revisions. Small batches catch up only ten a second. */
   readonly watchLag?: number;
 }
@@ -56,7 +68,7 @@ class NoReply extends Error {
 
 /** The inspector of one run. */
 export class UpstreamInspector implements ClusterInspector {
-  /** Whether the final checks were impossible, because auth was enabled. */
+  /** Whether the final checks were impossible, because auth was enabled and root's password is unknown. */
   isLockedOut = false;
   private readonly cluster: UpstreamCluster;
   /** The keys as of `revision`. Null until some member has returned them. */
@@ -90,7 +102,7 @@ export class UpstreamInspector implements ClusterInspector {
     if (this.mirror !== null && !this.isLockedOut)
       return [...this.mirror.pairs.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     throw new UsageError(
-      "keys() is not applicable here: upstream etcd's keys can be read only while auth is disabled, and without programs only in `check`. Read them with a client.",
+      "keys() is not applicable here: upstream etcd's keys can be read only if auth is disabled or root has a password, and without programs only in `check`. Read them with a client.",
     );
   }
 
@@ -109,7 +121,7 @@ export class UpstreamInspector implements ClusterInspector {
       if (range?.kind !== 'range') return retry();
       const { header, kvs } = range.range;
       this.setMirror(header.revision, kvs);
-      const watch = machine.channel.watch(machine.number, undefined, Infinity, {
+      const watch = machine.channel.watch(machine.number, cluster.rootToken, Infinity, {
         onClosed: retry,
         onResponse: ({ events, canceled }) => {
           const { mirror } = this;
@@ -160,8 +172,8 @@ export class UpstreamInspector implements ClusterInspector {
       difference = yield* compare();
     }
     yield catchUp({ isMet: () => difference === null, probe }, () => difference?.watchLag ?? 0);
-    if (difference?.isCorruption !== true) return difference?.description ?? null;
-    invariants.violate('equalHashes', difference.description, cluster.members);
+    if (difference?.violates === undefined) return difference?.description ?? null;
+    invariants.violate(difference.violates, difference.description, cluster.members);
     cluster.traceViolations();
     return difference.description;
   }
@@ -174,6 +186,8 @@ export class UpstreamInspector implements ClusterInspector {
     const { world, processes, programCalls } = this.cluster;
     const machine = processes.find(({ number, serves }) => serves && world.roster.voters.includes(number));
     if (machine === undefined || this.isLockedOut) return;
+    // The history does not have the simulator's login.
+    if (this.cluster.rootToken !== undefined) return;
     const request = { kind: 'range', range: allKeys } as const;
     const complete = programCalls.recorder.begin(request, {
       id: world.shared.nextOperationId(),
@@ -199,7 +213,7 @@ export class UpstreamInspector implements ClusterInspector {
     // A known panic excuses a member that is down, but no difference between the others.
     const down = machines.find(({ isUp, knownPanic }) => !isUp && knownPanic === null);
     const difference = yield* this.tryToCompare(machines.filter(({ isUp }) => isUp));
-    if (down === undefined || difference?.isCorruption === true) return difference;
+    if (down === undefined || difference?.violates !== undefined) return difference;
     return {
       description: msg('convergence/member-down', '{member} is not running', { member: `n${down.number}` }),
     };
@@ -237,8 +251,36 @@ export class UpstreamInspector implements ClusterInspector {
     return (
       (isQuiet ? compareRevisions(statuses) : null) ??
       (yield* this.compareHashes(voters, revision)) ??
-      (yield* this.findSilentWatch(voters.slice(0, 1), this.cutoff?.revision ?? Infinity))
+      (yield* this.findSilentWatch(voters.slice(0, 1), this.cutoff?.revision ?? Infinity)) ??
+      (yield* this.compareListings(voters))
     );
+  }
+
+  private *compareListings(machines: readonly UpstreamMachine[]): RecoveryScript<Difference | null> {
+    const requests = [...listings];
+    for (const request of requests) {
+      const replies = yield* this.requestAll(machines, request);
+      const [first, ...others] = replies.map((reply) => ({ member: reply.member, items: itemsOf(reply) }));
+      if (first === undefined) break;
+      const violates = request.kind === 'member_list' ? 'oneMembership' : 'audited';
+      this.cluster.world.invariants.checkCounts[violates]++;
+      const odd = others.find(({ items }) => items !== first.items);
+      if (odd !== undefined) {
+        const description = msg(
+          'upstream/listing-differs',
+          '{member} responds to a {request} with {items}, but {other} with {otherItems}',
+          {
+            ...odd,
+            request: request.kind.replaceAll('_', ' '),
+            other: first.member,
+            otherItems: first.items,
+          },
+        );
+        return { description, violates };
+      }
+      if (listings.includes(request)) requests.push(...replies.slice(0, 1).flatMap(detailRequestsOf));
+    }
+    return null;
   }
 
   /** Requests each member's status, and corrects an applied index that a snapshot has left stale. */
@@ -280,7 +322,7 @@ export class UpstreamInspector implements ClusterInspector {
           otherCompacted: other.compact_revision,
         },
       );
-      return { description, isCorruption: true };
+      return { description, violates: 'equalHashes' };
     }
     return null;
   }
@@ -328,6 +370,26 @@ export class UpstreamInspector implements ClusterInspector {
   }
 }
 
+/** Formats the elements of a response's lists, in an order that does not depend on the member. */
+function itemsOf(reply: object): string {
+  const items = Object.values(reply).filter(Array.isArray).flat();
+  const texts = items.map((item) =>
+    JSON.stringify(item, (_, value: unknown) => (typeof value === 'bigint' ? `${value}` : value)),
+  );
+  return `[${texts.sort(compareStrings).join(', ')}]`;
+}
+
+/** Returns a request for each lease, user or role of a listing. */
+function detailRequestsOf(reply: Reply<keyof ResponseBodies>): ClientRequest[] {
+  if ('leases' in reply)
+    return reply.leases.map(({ ID }) => ({
+      kind: 'lease_time_to_live',
+      lease_time_to_live: { ID, keys: true },
+    }));
+  if ('users' in reply) return reply.users.map((name) => ({ kind: 'user_get', user_get: { name } }));
+  return 'roles' in reply ? reply.roles.map((role) => ({ kind: 'role_get', role_get: { role } })) : [];
+}
+
 /** Finds a member that has not applied the entry `index`. */
 function findLag(statuses: readonly Reply<'status'>[], index: number): Difference | null {
   const behind = statuses.find(({ raftAppliedIndex }) => raftAppliedIndex < index);
@@ -361,5 +423,5 @@ function compareRevisions([first, ...others]: readonly Reply<'status'>[]): Diffe
       index: first.raftAppliedIndex,
     },
   );
-  return { description, isCorruption: true };
+  return { description, violates: 'equalHashes' };
 }

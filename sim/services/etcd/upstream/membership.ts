@@ -39,6 +39,11 @@ export class Membership {
     return [...this.members].findLast(([, each]) => each.machine === machine)?.[0] ?? BigInt(machine);
   }
 
+  /** Returns the id of a machine's first member, or 0 if it is unknown. */
+  firstIdOf(machine: number): bigint {
+    return [...this.members].find(([, each]) => each.machine === machine)?.[0] ?? 0n;
+  }
+
   /** Records the machine of a member. Only the first call for an id counts. */
   locate(id: bigint, machine: number): void {
     const member = this.known(id);

@@ -24,10 +24,11 @@ import {
 } from '../../../../core/api/wire.ts';
 import { type ByteString, fromText } from '../../../../core/base/bytes.ts';
 import { ProtobufError } from '../../../../core/base/protobuf.ts';
+import { isReadOnly } from '../../../../core/client/calls.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import type { ProcessHost } from '../../../run/machines/process.ts';
-import { isAboutAuth } from '../checkers/auth.ts';
-import { isCheckedRequest } from '../checkers/history/etcd_history.ts';
+import type { ExchangeLog } from '../checkers/api/exchanges.ts';
+import { WatchStream } from '../checkers/api/watch_streams.ts';
 import { ProgramRecorder, WatchRecorder } from '../clients/program_recorder.ts';
 import type { BaseCluster } from '../cluster/base_cluster.ts';
 import { clientPort, errorOf, isOfChannel } from './channel.ts';
@@ -53,9 +54,16 @@ function writtenPrefix(path: string, request: Uint8Array): ByteString | null {
   return /\/(?:Proclaim|Resign)$/.test(path) ? decodeMessage(ofLeader, request).leader.key : null;
 }
 
-function isRecorded(kind: RequestKind): boolean {
-  const request = requestOf(kind, zeroMessage(rpcOf(kind).request));
-  return isCheckedRequest(request) || isAboutAuth(request);
+function onlyReads(kind: RequestKind | undefined): boolean {
+  return (
+    kind !== undefined && kind !== 'txn' && isReadOnly(requestOf(kind, zeroMessage(rpcOf(kind).request)))
+  );
+}
+
+function tokenOf(headers: GrpcHeaders): ByteString | undefined {
+  // The JSON gateway passes the token on under the second name (etcd: AuthInfoFromCtx).
+  const given = headers.get('token') ?? headers.get('authorization');
+  return given === undefined ? undefined : fromText(given.replace(/^Bearer /, ''));
 }
 
 /** The calls of all programs to one cluster. */
@@ -84,7 +92,7 @@ export class ProgramCalls {
             },
           ),
         );
-      return new GrpcTap(new ProgramConnection(this.recorder, client, machine));
+      return new GrpcTap(new ProgramConnection(this.recorder, this.cluster.world.exchanges, client, machine));
     };
   }
 }
@@ -93,10 +101,17 @@ export class ProgramCalls {
 export class ProgramConnection implements ConnectionObserver {
   private readonly recorder: ProgramRecorder;
   private readonly client: string;
-  private readonly member: { readonly cause: number };
+  private readonly exchanges: ExchangeLog;
+  private readonly member: { readonly number: number; readonly cause: number };
 
   /** `member.cause` is the trace event that the member is handling. */
-  constructor(recorder: ProgramRecorder, client: string, member: { readonly cause: number }) {
+  constructor(
+    recorder: ProgramRecorder,
+    exchanges: ExchangeLog,
+    client: string,
+    member: ProgramConnection['member'],
+  ) {
+    this.exchanges = exchanges;
     this.recorder = recorder;
     this.client = client;
     this.member = member;
@@ -108,12 +123,12 @@ export class ProgramConnection implements ConnectionObserver {
     const kind = kindsByPath.get(path);
     const isWatch = path === watchRpc.grpcPath;
     const isUnknownWrite = kind === undefined && writingServices.test(path) && !readingMethods.test(path);
-    if (kind === undefined ? !isWatch && !isUnknownWrite : !isRecorded(kind)) return null;
+    if (kind === undefined && !isWatch && !isUnknownWrite) return null;
     const method = path.slice(1);
     const encoding = headers.get('grpc-encoding') ?? 'identity';
     if (encoding !== 'identity') {
       // A history is still valid without some of its reads.
-      if (isWatch || kind === 'range') return null;
+      if (isWatch || onlyReads(kind)) return null;
       const reason = msg(
         'upstream/gap-compressed',
         '{client} compressed a call of {method} with {encoding}, and such calls cannot be recorded',
@@ -122,7 +137,7 @@ export class ProgramConnection implements ConnectionObserver {
       return { onRequest: () => this.addGap(null, reason) };
     }
     if (kind !== undefined) return this.observeCalls(kind, headers);
-    if (isWatch) return this.observeWatches();
+    if (isWatch) return this.observeWatches(headers);
     const reason = msg(
       'upstream/gap-method',
       '{client} called {method}, whose writes happen inside the member and cannot be recorded',
@@ -145,15 +160,18 @@ export class ProgramConnection implements ConnectionObserver {
   /** Observes a unary call, or a stream of lease renewals, to which a member responds in order. */
   private observeCalls(kind: RequestKind, headers: GrpcHeaders): CallObserver {
     const { recorder, client, member } = this;
-    // The JSON gateway passes the token on under the second name (etcd: AuthInfoFromCtx).
-    const given = headers.get('token') ?? headers.get('authorization');
-    const token = given === undefined ? undefined : fromText(given.replace(/^Bearer /, ''));
+    const token = tokenOf(headers);
     const pending: ((response: ClientResponse) => void)[] = [];
     return {
       onRequest: this.decoding((encoded) => {
         const request = decodeRequest(kind, encoded);
         const id = recorder.cluster.history.nextId();
-        pending.push(recorder.begin(request, { id, client, event: member.cause, token }));
+        const complete = recorder.begin(request, { id, client, event: member.cause, token });
+        const exchange = this.exchanges.begin({ member: member.number, token, operation: id }, request);
+        pending.push((response) => {
+          complete(response);
+          this.exchanges.complete(exchange, response);
+        });
       }),
       onResponse: this.decoding((encoded) => pending.shift()?.(decodeResponse(kind, encoded))),
       onTrailers(trailers) {
@@ -163,11 +181,20 @@ export class ProgramConnection implements ConnectionObserver {
     };
   }
 
-  private observeWatches(): CallObserver {
-    const watches = new WatchRecorder(this.recorder.cluster, this.client);
+  private observeWatches(headers: GrpcHeaders): CallObserver {
+    const observers = [
+      new WatchRecorder(this.recorder.cluster, this.client),
+      new WatchStream(this.exchanges, { member: this.member.number, token: tokenOf(headers) }),
+    ];
     return {
-      onRequest: this.decoding((encoded) => watches.onRequest(decodeMessage(watchRpc.request, encoded))),
-      onResponse: this.decoding((encoded) => watches.onResponse(decodeWatchResponse(encoded))),
+      onRequest: this.decoding((encoded) => {
+        const request = decodeMessage(watchRpc.request, encoded);
+        for (const each of observers) each.onRequest(request);
+      }),
+      onResponse: this.decoding((encoded) => {
+        const response = decodeWatchResponse(encoded);
+        for (const each of observers) each.onResponse(response);
+      }),
     };
   }
 

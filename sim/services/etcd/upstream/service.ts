@@ -39,6 +39,13 @@ const observable: readonly InvariantName[] = [
   'noPanic',
   'attempts',
   'resumedWatches',
+  'claimedLeases',
+  'watchDelivery',
+  'justifiedRejections',
+  'ownState',
+  'endedWatches',
+  'oneMembership',
+  'audited',
 ];
 const internalIds: ReadonlySet<string> = new Set(
   Object.entries(invariantGuarantees).flatMap(([name, { id }]) =>
@@ -55,7 +62,10 @@ const triggersBySetting: Readonly<Record<string, IssueTrigger>> = {
 };
 
 const needsInternals = msg('upstream/needs-internals', "it needs the memory of detcd's own etcd");
-const needsRoot = msg('upstream/needs-root', 'auth is enabled, and the simulator has no password');
+const needsRoot = msg(
+  'upstream/needs-root',
+  'auth is enabled, and no request of the run has root’s password',
+);
 
 /**
  * Lets an etcd service run upstream etcd if its options or the run select that. Returns other services

@@ -57,6 +57,8 @@ import { type DiskObserver, VirtualMachine } from '../../../../run/machines/mach
 import { Kind, logLevelNames } from '../../../../trace/kinds.ts';
 import type { MachineView } from '../../../../trace/machine_view.ts';
 import type { CrashOutcome, SyncCompletion } from '../../../../world/disk/disk.ts';
+import type { Exchange, Route } from '../../checkers/api/exchanges.ts';
+import { WatchStream } from '../../checkers/api/watch_streams.ts';
 import type { RandomStream } from '../../../../world/random.ts';
 import {
   type ResponseContext,
@@ -78,6 +80,7 @@ import { adminEndpoint, Ev, type World, type WorldOptions } from '../../state/wo
 
 interface OpenRequest {
   readonly envelope: RequestEnvelope;
+  readonly exchange: Exchange;
   readonly arrivedNs: number;
   /** The cluster's highest commit index when the request arrived. */
   readonly committedIndex: number;
@@ -165,6 +168,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
    * detect a progress request that the member ignores.
    */
   private readonly respondedStreams = new Set<number>();
+  private readonly watchStreams = new Map<number, WatchStream>();
   private nextRequest = 1;
   /**
    * The id of the last request that succeeded. It tells whether a request that was answered immediately was
@@ -394,6 +398,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.onTerminate = null;
     this.startsAfterExit = false;
     this.respondedStreams.clear();
+    this.watchStreams.clear();
     this.openRequests.clear();
     this.openV2Calls.clear();
   }
@@ -547,6 +552,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
         this.transport.watches.clientOf(stream),
         frame.request.kind === 'create' ? frame.request.create : undefined,
       );
+    if (frame.kind === 'request') this.watchStreams.get(stream)?.onRequest(frame.request);
+    else if (frame.kind === 'closed') this.watchStreams.delete(stream);
     if (frame.kind === 'open') this.openStream(stream, frame);
     else this.handle(Input.stream, -1, stream, frame);
     if (frame.kind === 'closed') this.world.invariants.ordering.onStreamClosed(stream);
@@ -556,7 +563,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (at !== null) this.world.invariants.responses.onProgressRequest(at, this.respondedStreams.has(stream));
   }
 
-  private openStream(stream: number, frame: StreamFrame): void {
+  private routeOf(token: string | undefined, operation?: number): Route {
+    return { member: this.number, incarnation: this.incarnation, token, operation };
+  }
+
+  private openStream(stream: number, frame: StreamFrame & { readonly kind: 'open' }): void {
+    this.watchStreams.set(stream, new WatchStream(this.world.exchanges, this.routeOf(frame.token)));
     const at = this.serves ? this.responseContext() : null;
     const due = at === null ? null : requiredRejection(at, likeWatch, false);
     this.handle(Input.stream, -1, stream, frame);
@@ -573,6 +585,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { scheduler, invariants } = this.world;
     this.openRequests.set(id, {
       envelope,
+      exchange: this.world.exchanges.begin(
+        this.routeOf(envelope.token, envelope.operation),
+        envelope.request,
+      ),
       arrivedNs: scheduler.nowNs,
       committedIndex: invariants.committedIndex,
     });
@@ -703,6 +719,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   sendWatch(stream: number, response: WatchResponse): void {
     this.respondedStreams.add(stream);
+    this.watchStreams.get(stream)?.onResponse(response);
     this.journal?.onWatchResponse(this.transport.watches.clientOf(stream), response);
     this.world.invariants.ordering.onWatchResponse(this.number, stream, response);
     this.world.invariants.local.onWatchResponse(
@@ -857,6 +874,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (open === undefined) return;
     const { envelope } = open;
     this.openRequests.delete(request);
+    this.world.exchanges.complete(open.exchange, response);
     this.probe?.onResponse(envelope, response);
     this.journal?.onResponse(envelope.operation, envelope.request, response);
     if (response.kind !== 'error') {

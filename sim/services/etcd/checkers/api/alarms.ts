@@ -1,0 +1,168 @@
+/** The model of the quota and the alarms. An alarm needs a cause, and blocks requests until it is disarmed. */
+import { errors } from '../../../../../core/api/errors.ts';
+import type { RequestOp } from '../../../../../core/api/kv.ts';
+import type { AlarmRequest, AlarmType } from '../../../../../core/api/maintenance.ts';
+import { isRequestOp } from '../../../../../core/api/rpcs.ts';
+import {
+  type ApiRequest,
+  type ApiResponse,
+  changesStore,
+  type Exchange,
+  mayTakeEffect,
+} from './exchanges.ts';
+import {
+  allowedIf,
+  anyHolds,
+  type ApiModel,
+  type ApiSettings,
+  type Expect,
+  expectListed,
+  type Truth,
+  Variables,
+} from './model.ts';
+
+/**
+ * Estimates how many bytes a request adds to the database, as etcd does (quota.go, Cost). It does not reuse
+ * core's estimate, so that a bug there is caught.
+ */
+export function growthBytes(request: ApiRequest): number {
+  if (request.kind === 'put') return 256 + request.put.key.length + (request.put.value?.length ?? 0);
+  if (request.kind !== 'txn') return request.kind === 'lease_grant' ? 64 : 0;
+  const sum = (branch: readonly RequestOp[]): number =>
+    branch.reduce((bytes, op) => bytes + growthBytes(op), 0);
+  return Math.max(sum(request.txn.success), sum(request.txn.failure));
+}
+
+/**
+ * Generous bounds on the size of a database: when it is empty, for the pages that one request rewrites, and
+ * for the copies of a value in half-filled and freed pages.
+ */
+const sizeMax = { emptyBytes: 256 * 1024, requestBytes: 32 * 1024, copies: 8 };
+
+const nameOf = ({ alarm = 'NONE', memberID = 0n }: AlarmRequest): string => `${alarm}/${memberID}`;
+const isEffective = ({ alarm }: AlarmRequest): boolean => alarm === 'NOSPACE' || alarm === 'CORRUPT';
+
+/** The alarms of one run. */
+export class AlarmsModel implements ApiModel {
+  private readonly raised = new Variables<string, boolean>(() => false);
+  private readonly quotaBytes: number;
+  /** The first request with which a database may have reached the quota. */
+  private readonly filling: Exchange | undefined;
+  private readonly disarms: Exchange[] = [];
+  private readonly firstDefragment: number;
+  /** By member: its last rejection for lack of space, and its last report of its size. */
+  private readonly rejections: Exchange[] = [];
+  private readonly sizes: { readonly bytes: number; readonly end: number }[] = [];
+
+  constructor(
+    exchanges: readonly Exchange[],
+    { quotaBytes, isDamaged }: ApiSettings,
+    members: readonly bigint[],
+  ) {
+    this.quotaBytes = quotaBytes;
+    this.firstDefragment = exchanges.find(({ request }) => request.kind === 'defragment')?.start ?? Infinity;
+    let bytes = sizeMax.emptyBytes;
+    for (const exchange of exchanges) {
+      const { request } = exchange;
+      bytes += sizeMax.requestBytes + sizeMax.copies * growthBytes(request);
+      if (bytes >= quotaBytes) this.filling ??= exchange;
+      if (request.kind !== 'alarm' || !isEffective(request.alarm) || !mayTakeEffect(exchange)) continue;
+      const { action } = request.alarm;
+      if (action === 'DEACTIVATE') this.disarms.push(exchange);
+      if (action === 'ACTIVATE' || action === 'DEACTIVATE')
+        this.raised.set(nameOf(request.alarm), action === 'ACTIVATE', exchange);
+    }
+    const causes = [
+      ['NOSPACE', this.filling],
+      ['CORRUPT', isDamaged ? exchanges[0] : undefined],
+    ] as const;
+    for (const [alarm, cause] of causes)
+      if (cause !== undefined)
+        for (const memberID of [0n, ...members])
+          this.raised.set(nameOf({ alarm, memberID }), true, cause, false);
+  }
+
+  private namesOf(type: AlarmType): string[] {
+    return this.raised.names.filter((name) => type === 'NONE' || name.startsWith(`${type}/`));
+  }
+
+  private isRaised(type: AlarmType, at: Exchange): Truth {
+    return anyHolds(this.namesOf(type).map((name) => this.raised.holds(name, Boolean, at)));
+  }
+
+  readonly conditions = {
+    noSpace: (at) => {
+      const { request, route } = at;
+      const growth = growthBytes(request);
+      if (growth === 0) return false;
+      // Only a defragmentation, a snapshot or a power loss makes a database smaller.
+      const size = at.isCalm && at.end < this.firstDefragment ? this.sizes[route.member] : undefined;
+      const leastBytes = size !== undefined && size.end < at.start ? size.bytes : 0;
+      const isFull = leastBytes + growth > this.quotaBytes || this.isRaised('NOSPACE', at);
+      // etcd does not count the puts of nested txns.
+      const nests =
+        request.kind === 'txn' &&
+        [...request.txn.success, ...request.txn.failure].some(({ kind }) => kind === 'txn');
+      return nests ? allowedIf(isFull) : isFull;
+    },
+    // Only some releases also reject reads.
+    corrupt: (at) => {
+      const isRaised = this.isRaised('CORRUPT', at);
+      return isRaised !== false && (changesStore(at.request) ? isRaised : allowedIf(isRequestOp(at.request)));
+    },
+  } satisfies ApiModel['conditions'];
+
+  check(exchange: Exchange, response: ApiResponse, expect: Expect): void {
+    const { request, route } = exchange;
+    if (response.kind === 'error' && response.message === errors.noSpace.message)
+      this.rejections[route.member] = exchange;
+    else if (response.kind === 'status') {
+      this.sizes[route.member] = { bytes: response.status.dbSize, end: exchange.end };
+      for (const type of ['NOSPACE', 'CORRUPT'] as const) {
+        const isListed = response.status.errors.some((error) => error.includes(type));
+        expect('errors', isListed, [this.isRaised(type, exchange) ?? isListed], type);
+      }
+    } else if (request.kind === 'alarm' && response.kind === 'alarm')
+      this.checkAlarms(exchange, request.alarm, response.alarm.alarms.filter(isEffective), expect);
+  }
+
+  private checkAlarms(
+    exchange: Exchange,
+    request: AlarmRequest,
+    alarms: readonly AlarmRequest[],
+    expect: Expect,
+  ): void {
+    const { action = 'GET', alarm = 'NONE' } = request;
+    const [name, listed] = [nameOf(request), alarms.map(nameOf)];
+    if (action === 'GET') {
+      expectListed('alarms', listed, this.raised, { exchange, expect, among: this.namesOf(alarm) });
+      if (alarm !== 'NONE')
+        expect('alarms.alarm', alarms.find((each) => each.alarm !== alarm)?.alarm ?? alarm, [alarm]);
+      else if (this.mustHaveRaised(exchange))
+        expect(
+          'alarms',
+          alarms.some((each) => each.alarm === 'NOSPACE'),
+          [true],
+          'NOSPACE',
+        );
+    } else if (isEffective(request) && typeof action === 'string') {
+      const wasRaised = action === 'ACTIVATE' ? [true] : this.raised.possible(name, exchange);
+      expect(
+        'alarms',
+        `[${listed.join()}]`,
+        wasRaised.map((each) => (each ? `[${name}]` : '[]')),
+      );
+    }
+  }
+
+  /** Whether the member has rejected a write for lack of space, and its alarm can be neither lost nor disarmed. */
+  private mustHaveRaised({ route, start, end, isCalm }: Exchange): boolean {
+    const rejection = this.rejections[route.member];
+    if (!isCalm || rejection === undefined || rejection.end > start) return false;
+    return this.disarms.every(
+      (each) =>
+        each.start > end ||
+        (each.response?.kind === 'alarm' && (each.end < rejection.fresh || each.start === rejection.fresh)),
+    );
+  }
+}

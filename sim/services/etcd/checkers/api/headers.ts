@@ -1,0 +1,70 @@
+/** The model of response headers: one cluster id, the member's own id, and a term and revision that only grow. */
+import type { ResponseHeader } from '../../../../../core/api/kv.ts';
+import type { SuccessResponse } from '../../../../../core/api/rpcs.ts';
+import { headerOf, isCheckedRequest } from '../history/etcd_history.ts';
+import { type ApiResponse, type Exchange, hasSucceeded, isForwarded, isSameProcess } from './exchanges.ts';
+import { listedMembers } from './members.ts';
+import type { ApiModel, ApiSettings, Expect } from './model.ts';
+
+function headerIn(exchange: Exchange): ResponseHeader | undefined {
+  return hasSucceeded(exchange)
+    ? (headerOf(exchange.response as SuccessResponse) as ResponseHeader | undefined)
+    : undefined;
+}
+
+/** The headers of one run. */
+export class HeadersModel implements ApiModel {
+  readonly conditions = {};
+  private readonly settings: ApiSettings;
+  private clusterId: bigint | undefined;
+  /** By member: the first response with its highest term, and with its highest revision. */
+  private readonly highest: Record<'raft_term' | 'revision', Exchange[]> = { raft_term: [], revision: [] };
+  /** The responses that raised the highest revision of any member. */
+  private readonly revisions: { readonly end: number; readonly revision: number }[] = [];
+
+  constructor(settings: ApiSettings) {
+    this.settings = settings;
+  }
+
+  /** Returns the id of the member that received the request, if it is known. */
+  idOf(exchange: Exchange): bigint | undefined {
+    const { founders, isDamaged } = this.settings;
+    // Only with a new disk can a machine join again under another id.
+    const founder = isDamaged ? undefined : founders[exchange.route.member - 1];
+    return founder ?? headerIn(exchange)?.member_id;
+  }
+
+  check(exchange: Exchange, response: ApiResponse, expect: Expect): void {
+    const { request, since, end } = exchange;
+    const header = headerIn(exchange);
+    if (header === undefined) return;
+    expect('header.cluster_id', header.cluster_id, [(this.clusterId ??= header.cluster_id)]);
+    expect('header.member_id', header.member_id, [this.idOf(exchange)]);
+    if (isForwarded(request)) return;
+    this.expectGrowth(exchange, 'raft_term', 1, expect);
+    // The Cluster service has no revision, and HashKV may return the one that it has hashed.
+    if (listedMembers(response) !== undefined || request.kind === 'hash_kv') return;
+    // The store's checker verifies the revisions of its requests exactly.
+    const isChecked = request.kind !== 'watch' && isCheckedRequest(request);
+    const least = isChecked ? 1 : (this.revisions.findLast((each) => each.end < since)?.revision ?? 1);
+    this.expectGrowth(exchange, 'revision', least, isChecked ? null : expect);
+    if (header.revision > (this.revisions.at(-1)?.revision ?? 0))
+      this.revisions.push({ end, revision: header.revision });
+  }
+
+  private expectGrowth(
+    exchange: Exchange,
+    field: 'raft_term' | 'revision',
+    floor: number,
+    expect: Expect | null,
+  ): void {
+    const { route, start } = exchange;
+    const last = this.highest[field][route.member];
+    const before =
+      last !== undefined && isSameProcess(last.route, route) ? (headerIn(last)?.[field] ?? 0) : 0;
+    const value = headerIn(exchange)?.[field] ?? 0;
+    const least = Math.max(floor, last !== undefined && last.end < start ? before : 0);
+    if (value < least) expect?.(`header.${field}`, `${value}`, [`>= ${least}`]);
+    if (value > before) this.highest[field][route.member] = exchange;
+  }
+}

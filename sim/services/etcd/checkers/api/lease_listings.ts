@@ -1,0 +1,163 @@
+/** The model of the leases and their keys, for LeaseLeases and LeaseTimeToLive. ../leases.ts checks expiry. */
+import { noOperation, type RequestOp, type ResponseOp } from '../../../../../core/api/kv.ts';
+import type { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from '../../../../../core/api/lease.ts';
+import { isRequestOp } from '../../../../../core/api/rpcs.ts';
+import type { ByteString } from '../../../../../core/base/bytes.ts';
+import { nsPerSecond } from '../../../../../core/limits.ts';
+import { inRange, keepsSomething, noLease } from '../history/etcd_history.ts';
+import { type ApiResponse, type Exchange, hasSucceeded, mayTakeEffect, operationsOf } from './exchanges.ts';
+import {
+  allHold,
+  allowedIf,
+  type ApiModel,
+  type ApiSettings,
+  type Expect,
+  type Stage,
+  type Truth,
+  Variables,
+} from './model.ts';
+
+/** Returns the operations that ran. Without a response, any of them may have. */
+function executed(request: RequestOp, response: ResponseOp | Exchange['response']): RequestOp[] {
+  if (request.kind !== 'txn' || response?.kind !== 'txn') return operationsOf(request);
+  const { succeeded, responses } = response.txn;
+  return (succeeded ? request.txn.success : request.txn.failure).flatMap((op, at) =>
+    executed(op, responses[at]),
+  );
+}
+
+/** The leases of one run. */
+export class LeasesModel implements ApiModel {
+  /** Whether a lease was granted and not revoked. It may have expired. */
+  private readonly granted = new Variables<bigint, boolean>(() => false);
+  /** By lease. Those of `noLease` had no response, so their ids are unknown. */
+  private readonly grants = new Map<bigint, { readonly ttl: number; readonly by: Exchange }[]>();
+  private readonly exchanges: readonly Exchange[];
+  private readonly settings: ApiSettings;
+  private keyLeases: Variables<ByteString, bigint | null> | undefined;
+
+  constructor(exchanges: readonly Exchange[], settings: ApiSettings) {
+    this.exchanges = exchanges.filter(mayTakeEffect);
+    this.settings = settings;
+    for (const by of this.exchanges) {
+      const { request, response } = by;
+      if (request.kind === 'lease_revoke') this.granted.set(request.lease_revoke.ID, false, by);
+      if (request.kind !== 'lease_grant') continue;
+      const { ID = noLease, TTL: ttl } =
+        response?.kind === 'lease_grant' ? response.lease_grant : request.lease_grant;
+      this.granted.set(ID, true, by);
+      this.grants.set(ID, [...(this.grants.get(ID) ?? []), { ttl, by }]);
+    }
+  }
+
+  /** The lease of each key, or null for an absent key. Many runs never need it. */
+  private get leaseOf(): Variables<ByteString, bigint | null> {
+    if (this.keyLeases !== undefined) return this.keyLeases;
+    const leases = new Variables<ByteString, bigint | null>(() => null);
+    const writes = this.exchanges.flatMap((by) =>
+      isRequestOp(by.request) ? executed(by.request, by.response).map((op) => ({ op, by })) : [],
+    );
+    for (const { op, by } of writes)
+      if (op.kind === 'put' && op.put.ignore_lease !== true)
+        leases.set(op.put.key, op.put.lease ?? noLease, by);
+    const { names } = leases;
+    for (const { op, by } of writes)
+      if (op.kind === 'delete_range')
+        for (const key of names)
+          if (inRange(key, op.delete_range.key, op.delete_range.range_end)) leases.set(key, null, by);
+    return (this.keyLeases = leases);
+  }
+
+  /** Returns the seconds that a lease has left at least, unless it was revoked. */
+  private secondsLeft(id: bigint, { returnNs }: Exchange): number {
+    const speed = 1 + this.settings.fastPpm / 1e6;
+    const left = this.grants
+      .get(id)
+      ?.map(({ ttl, by }) => ttl - (speed * (returnNs - by.callNs)) / nsPerSecond);
+    return Math.min(...(left ?? [0]));
+  }
+
+  private exists(id: bigint, at: Exchange, stage?: Stage): Truth {
+    if (!this.grants.has(id)) return allowedIf(this.grants.has(noLease));
+    return allHold([this.granted.holds(id, Boolean, at, stage), this.secondsLeft(id, at) > 0 || null]);
+  }
+
+  /** Returns the keys that may be attached to a lease, or to any if `id` is null. The value is true if one is. */
+  keysOf(id: bigint | null, at: Exchange, stage?: Stage): Map<ByteString, Truth> {
+    const keys = new Map<ByteString, Truth>();
+    for (const key of id === noLease ? [] : this.leaseOf.names) {
+      const leases = this.leaseOf.possible(key, at, stage);
+      const lease = leases.find((each) => (id === null ? Boolean(each) : each === id)) ?? null;
+      if (lease === null) continue;
+      // After a second grant of the id, the key may have been deleted with the first lease.
+      const isSure =
+        leases.length === 1 && this.grants.get(lease)?.length === 1 && !this.settings.hasUnknownKeys;
+      keys.set(key, (isSure && this.exists(lease, at, stage)) || null);
+    }
+    return keys;
+  }
+
+  readonly conditions = {
+    // The store's checker verifies the puts that succeed.
+    keyNotFound: (at) => {
+      const mayBeAbsent = (key: ByteString): boolean =>
+        this.settings.hasUnknownKeys || this.leaseOf.possible(key, at).some((lease) => lease !== noLease);
+      const isCause = (op: RequestOp): boolean =>
+        op === noOperation || (op.kind === 'put' && keepsSomething(op.put) && mayBeAbsent(op.put.key));
+      return allowedIf(hasSucceeded(at) || operationsOf(at.request).some(isCause));
+    },
+  } satisfies ApiModel['conditions'];
+
+  check(exchange: Exchange, response: ApiResponse, expect: Expect): void {
+    const { request } = exchange;
+    if (response.kind === 'lease_leases') {
+      const listed = new Set(response.lease_leases.leases.map(({ ID }) => ID));
+      expect('leases.length', response.lease_leases.leases.length, [listed.size]);
+      for (const id of new Set([...this.grants.keys(), ...listed])) {
+        expect('leases', listed.has(id), [this.exists(id, exchange) ?? listed.has(id)], id);
+        this.granted.observe(id, listed.has(id), exchange);
+      }
+    } else if (request.kind === 'lease_grant' && response.kind === 'lease_grant') {
+      const { ID, TTL } = response.lease_grant;
+      expect('ID', ID, [request.lease_grant.ID || ID]);
+      expect('TTL', TTL, [this.grantedTtl(request.lease_grant.TTL)]);
+    } else if (request.kind === 'lease_keep_alive' && response.kind === 'lease_keep_alive') {
+      const { ID, TTL } = response.lease_keep_alive;
+      expect('ID', ID, [request.lease_keep_alive.ID]);
+      if (TTL > 0) expect('TTL', TTL, this.ttlsOf(ID) ?? [TTL], ID);
+    } else if (request.kind === 'lease_time_to_live' && response.kind === 'lease_time_to_live')
+      this.checkTimeToLive(exchange, request.lease_time_to_live, response.lease_time_to_live, expect);
+  }
+
+  /** A lease lasts at least one and a half election timeouts (etcd: minTTL). */
+  private grantedTtl(requested: number): number {
+    return Math.max(requested, Math.ceil((1.5 * this.settings.electionMs) / 1000));
+  }
+
+  private ttlsOf(id: bigint): number[] | undefined {
+    return this.grants.get(id)?.map(({ ttl }) => this.grantedTtl(ttl));
+  }
+
+  private checkTimeToLive(
+    at: Exchange,
+    request: LeaseTimeToLiveRequest,
+    { ID, TTL, grantedTTL, keys }: LeaseTimeToLiveResponse,
+    expect: Expect,
+  ): void {
+    const isFound = grantedTTL > 0;
+    expect('ID', ID, [request.ID]);
+    expect('found', isFound, [this.exists(ID, at) ?? isFound], ID);
+    if (!isFound) return expect('TTL', TTL, [-1], ID);
+    expect('grantedTTL', grantedTTL, this.ttlsOf(ID) ?? [grantedTTL], ID);
+    // A new leader adds an election timeout. Either bound may be rounded.
+    const most = grantedTTL + Math.ceil(this.settings.electionMs / 1000) + 1;
+    const least = this.grants.has(ID) ? Math.floor(this.secondsLeft(ID, at)) - 1 : -Infinity;
+    if (TTL < least || TTL > most) expect('TTL', `${TTL}`, [`${least}..${most}`], ID);
+    if (request.keys !== true) return expect('keys.length', keys.length, [0]);
+    if (this.settings.hasUnknownKeys) return;
+    const attached = this.keysOf(ID, at);
+    expect('keys.length', keys.length, [new Set(keys).size]);
+    for (const key of new Set([...keys, ...attached.keys()]))
+      if (attached.get(key) !== null) expect('keys', keys.includes(key), [attached.has(key)], key);
+  }
+}

@@ -1,0 +1,159 @@
+/** The model of the membership: each member's role and peer URLs, and what a learner may serve. */
+import type { ClusterMember } from '../../../../../core/api/cluster.ts';
+import { compareStrings } from '../../../../../core/base/bytes.ts';
+import { type ApiRequest, type ApiResponse, type Exchange, mayTakeEffect } from './exchanges.ts';
+import {
+  allHold,
+  allowedIf,
+  anyHolds,
+  type ApiModel,
+  type ApiSettings,
+  type Expect,
+  negate,
+  type Stage,
+  type Truth,
+  Variables,
+} from './model.ts';
+
+type Role = 'absent' | 'learner' | 'voter';
+
+/** Stands for the members that were added without a response, and that no exchange names. */
+const unnamed = -1n;
+
+const roleOf = (member: { readonly isLearner?: boolean } | undefined): Role =>
+  member === undefined ? 'absent' : member.isLearner === true ? 'learner' : 'voter';
+const urlsText = (urls: readonly string[]): string =>
+  urls
+    .map((url) => url.trim().toLowerCase())
+    .sort(compareStrings)
+    .join(' ');
+
+function targetOf(request: ApiRequest): bigint | undefined {
+  if (request.kind === 'member_remove') return request.member_remove.ID;
+  if (request.kind === 'member_update') return request.member_update.ID;
+  if (request.kind === 'member_promote') return request.member_promote.ID;
+  return request.kind === 'move_leader' ? request.move_leader.targetID : undefined;
+}
+
+/** Returns the members that a response lists, if it is from the Cluster service. */
+export function listedMembers(response: Exchange['response']): readonly ClusterMember[] | undefined {
+  if (response?.kind === 'member_list') return response.member_list.members;
+  if (response?.kind === 'member_add') return response.member_add.members;
+  if (response?.kind === 'member_remove') return response.member_remove.members;
+  if (response?.kind === 'member_update') return response.member_update.members;
+  return response?.kind === 'member_promote' ? response.member_promote.members : undefined;
+}
+
+/** The members of one run, past and present. */
+export class MembersModel implements ApiModel {
+  /** The ids that any exchange names. */
+  readonly ids: readonly bigint[];
+  private readonly roles: Variables<bigint, Role>;
+  private readonly urls: Variables<bigint, string>;
+  private readonly published = new Variables<bigint, boolean>(() => false);
+  private readonly idOf: (exchange: Exchange) => bigint | undefined;
+
+  /** `idOf` returns the id of the member that received a request, if it is known. */
+  constructor(exchanges: readonly Exchange[], { founders }: ApiSettings, idOf: MembersModel['idOf']) {
+    this.idOf = idOf;
+    this.roles = new Variables((id) => (founders.includes(id) ? 'voter' : 'absent'));
+    this.urls = new Variables((id) =>
+      founders.includes(id) ? `http://n${founders.indexOf(id) + 1}:2380` : '',
+    );
+    const known = new Set(founders);
+    const ids = new Set([...founders, unnamed]);
+    for (const exchange of exchanges) {
+      const { request, response } = exchange;
+      if (response?.kind === 'member_add') known.add(response.member_add.member.ID);
+      ids.add(targetOf(request) ?? idOf(exchange) ?? unnamed);
+      for (const { ID } of listedMembers(response) ?? []) ids.add(ID);
+    }
+    this.ids = [...new Set([...ids, ...known])];
+    const unexplained = this.ids.filter((id) => !known.has(id));
+    for (const exchange of exchanges) if (mayTakeEffect(exchange)) this.apply(exchange, unexplained);
+  }
+
+  private apply(exchange: Exchange, unexplained: readonly bigint[]): void {
+    const { request, response } = exchange;
+    if (request.kind === 'member_add')
+      for (const id of response?.kind === 'member_add' ? [response.member_add.member.ID] : unexplained) {
+        this.roles.set(id, roleOf(request.member_add), exchange);
+        this.urls.set(id, urlsText(request.member_add.peerURLs), exchange);
+      }
+    else if (request.kind === 'member_update')
+      this.urls.set(request.member_update.ID, urlsText(request.member_update.peerURLs), exchange);
+    else if (request.kind === 'member_remove') this.roles.set(request.member_remove.ID, 'absent', exchange);
+    else if (request.kind === 'member_promote') this.roles.set(request.member_promote.ID, 'voter', exchange);
+  }
+
+  private is(id: bigint | undefined, role: Role, at: Exchange, stage?: Stage): Truth {
+    return id !== undefined && this.roles.holds(id, (each) => each === role, at, stage);
+  }
+
+  private hasLearner(at: Exchange): Truth {
+    return anyHolds(this.ids.map((id) => this.is(id, 'learner', at)));
+  }
+
+  private isUrlTaken(at: Exchange, wanted: readonly string[]): Truth {
+    const overlaps = (urls: string): boolean =>
+      wanted.some((url) => urls.split(' ').includes(urlsText([url])));
+    const others = this.ids.filter((id) => id !== targetOf(at.request));
+    return anyHolds(
+      others.map((id) => allHold([negate(this.is(id, 'absent', at)), this.urls.holds(id, overlaps, at)])),
+    );
+  }
+
+  readonly conditions = {
+    // An id derives from the URLs and the time, so a new member can get that of a present or removed one.
+    memberExists: ({ request }) => allowedIf(request.kind === 'member_add'),
+    memberNotFound: (at) =>
+      at.request.kind === 'member_add' ? null : this.is(targetOf(at.request), 'absent', at),
+    memberNotLearner: (at) =>
+      at.request.kind === 'member_promote' && this.is(targetOf(at.request), 'voter', at),
+    learnerNotReady: ({ request }) => allowedIf(request.kind === 'member_promote'),
+    badLeaderTransferee: (at) =>
+      at.request.kind === 'move_leader' && negate(this.is(targetOf(at.request), 'voter', at)),
+    tooManyLearners: (at) =>
+      at.request.kind === 'member_add' && at.request.member_add.isLearner === true && this.hasLearner(at),
+    peerUrlExists: (at) =>
+      at.request.kind === 'member_add'
+        ? this.isUrlTaken(at, at.request.member_add.peerURLs)
+        : at.request.kind === 'member_update' && this.isUrlTaken(at, at.request.member_update.peerURLs),
+    notSupportedForLearner: (at) => {
+      const { request } = at;
+      if (request.kind === 'status' || (request.kind === 'range' && request.range.serializable === true))
+        return false;
+      const id = this.idOf(at);
+      return id === undefined ? allowedIf(this.hasLearner(at)) : this.is(id, 'learner', at, 'arrival');
+    },
+  } satisfies ApiModel['conditions'];
+
+  check(exchange: Exchange, response: ApiResponse, expect: Expect): void {
+    const { request } = exchange;
+    if (response.kind === 'status') {
+      const roles = this.roles.possible(response.status.header.member_id, exchange);
+      expect(
+        'isLearner',
+        response.status.isLearner,
+        roles.map((role) => role === 'learner'),
+      );
+    } else if (request.kind === 'member_add' && response.kind === 'member_add') {
+      const { member } = response.member_add;
+      expect('member', roleOf(member), [roleOf(request.member_add)]);
+      expect('member.peerURLs', urlsText(member.peerURLs), [urlsText(request.member_add.peerURLs)]);
+    }
+    const listed = listedMembers(response);
+    if (listed === undefined) return;
+    expect('members.length', listed.length, [new Set(listed.map(({ ID }) => ID)).size]);
+    for (const id of this.ids) {
+      const member = listed.find(({ ID }) => ID === id);
+      expect('members', roleOf(member), this.roles.observe(id, roleOf(member), exchange), id);
+      if (member === undefined) continue;
+      const urls = urlsText(member.peerURLs);
+      expect('peerURLs', urls, this.urls.observe(id, urls, exchange), id);
+      // A member publishes its name and its client URLs when it starts, and they are never taken back.
+      if (member.name !== '') this.published.observe(id, true, exchange);
+      else expect('hasName', false, this.published.possible(id, exchange), id);
+    }
+  }
+}

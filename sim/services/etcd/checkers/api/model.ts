@@ -1,0 +1,152 @@
+/**
+ * The parts that the models of etcd's API share. A model derives from the exchanges which values each variable,
+ * such as a member's role, can have had when a member responded:
+ *
+ *     n1   add learner 7 |---|              promote 7 |------ (no response)
+ *     n2       list |--|   put |--|   list |--|          list |--|
+ *              absent or learner      learner            learner or voter
+ *
+ * Most of these responses come from a member's own state, which may lag, so they are not linearizable. Each
+ * variable is checked as a regular register instead (Lamport 1986). That needs no search, so it is never
+ * undecided, and one wrong response does not hide the next.
+ */
+import type { ErrorName } from '../../../../../core/api/errors.ts';
+import { type ApiResponse, type Exchange, hasSucceeded, isForwarded, isSameProcess } from './exchanges.ts';
+
+/** The value of a condition: true, false, or null if the exchanges allow both. */
+export type Truth = boolean | null;
+
+/** The three-valued `or`. */
+export const anyHolds = (truths: readonly Truth[]): Truth =>
+  truths.includes(true) || (truths.includes(null) && null);
+/** The three-valued `and`. */
+export const allHold = (truths: readonly Truth[]): Truth =>
+  !truths.includes(false) && (!truths.includes(null) || null);
+/** The three-valued `not`. */
+export const negate = (truth: Truth): Truth => (truth === null ? null : !truth);
+/** Weakens a condition, so that it allows an error without requiring it. */
+export const allowedIf = (truth: Truth): Truth => truth !== false && null;
+
+/** The condition of an error. A member must not return the error if it is false, and must fail if it is true. */
+export type Condition = (exchange: Exchange) => Truth;
+
+/** Reports a violation unless `reported` is among `possible`. `item` selects an element of the list `field`. */
+export type Expect = <Value>(
+  field: string,
+  reported: Value,
+  possible: readonly Value[],
+  item?: string | bigint,
+) => void;
+
+/** The model of one part of the API. */
+export interface ApiModel {
+  readonly conditions: Partial<Record<ErrorName, Condition>>;
+  /** Checks the content of a response. It is called in the order of the responses. */
+  check(exchange: Exchange, response: ApiResponse, expect: Expect): void;
+}
+
+/** The configuration of a run, as far as the models need it. */
+export interface ApiSettings {
+  /** The ids of the initial members, in the order of their machines. */
+  readonly founders: readonly bigint[];
+  readonly quotaBytes: number;
+  readonly tokenTtlSeconds: number;
+  readonly electionMs: number;
+  /** The drift of the fastest clock. */
+  readonly fastPpm: number;
+  /** Whether a fault has damaged or swapped a disk. */
+  readonly isDamaged: boolean;
+  /** Whether keys were written by requests that are not among the exchanges. */
+  readonly hasUnknownKeys: boolean;
+}
+
+/** A variable had the value at some time from `start` to `end`. If `end` is Infinity, it may never have it. */
+interface Assignment<Value> {
+  readonly value: Value;
+  readonly start: number;
+  readonly end: number;
+  readonly by: Exchange;
+}
+
+/**
+ * The state that a question is about: that of the receiving member on the request's `arrival`, or the one
+ * `before` or `after` the request was served.
+ */
+export type Stage = 'arrival' | 'before' | 'after';
+
+/** Variables of one kind, by name. */
+export class Variables<Name, Value> {
+  private readonly assignments = new Map<Name, Assignment<Value>[]>();
+  private readonly initial: (name: Name) => Value;
+
+  constructor(initial: (name: Name) => Value) {
+    this.initial = initial;
+  }
+
+  get names(): Name[] {
+    return [...this.assignments.keys()];
+  }
+
+  /** Records the effect of a request. Unless it is certain, it may happen at any later time, or never. */
+  set(name: Name, value: Value, by: Exchange, isCertain = hasSucceeded(by)): void {
+    this.add(name, { value, start: by.start, end: isCertain ? by.end : Infinity, by });
+  }
+
+  /** Records a value that a response shows, which binds later ones. Returns the values that were possible. */
+  observe(name: Name, value: Value, by: Exchange): Value[] {
+    const possible = this.possible(name, by, 'after');
+    if (possible.some((each) => each !== value)) this.add(name, { value, start: by.since, end: by.end, by });
+    return possible;
+  }
+
+  /** Returns every value that was assigned early enough and was not certainly overwritten. */
+  possible(name: Name, reader: Exchange, stage: Stage = 'before'): Value[] {
+    const assignments = this.assignments.get(name) ?? [];
+    const since = stage === 'arrival' ? reader.fresh : reader.since;
+    const isLocal = stage === 'arrival' || !isForwarded(reader.request);
+    let latest = -1;
+    for (const { start, end, by } of assignments) {
+      const isApplied =
+        end < since ||
+        (by === reader && stage === 'after' && end < Infinity) ||
+        (end < reader.start && isLocal && isSameProcess(by.route, reader.route) && !isForwarded(by.request));
+      if (isApplied) latest = Math.max(latest, start);
+    }
+    const values = latest < 0 ? [this.initial(name)] : [];
+    for (const { value, start, end, by } of assignments)
+      if (
+        start < reader.end &&
+        end > latest &&
+        (by !== reader || stage === 'after') &&
+        !values.includes(value)
+      )
+        values.push(value);
+    return values;
+  }
+
+  holds(name: Name, test: (value: Value) => boolean, reader: Exchange, stage?: Stage): Truth {
+    const values = this.possible(name, reader, stage);
+    return values.every(test) || allowedIf(values.some(test));
+  }
+
+  private add(name: Name, assignment: Assignment<Value>): void {
+    const others = this.assignments.get(name);
+    if (others === undefined) this.assignments.set(name, [assignment]);
+    else others.push(assignment);
+  }
+}
+
+/** Checks a list of names against the variables that tell whether each exists. */
+export function expectListed<Name extends string>(
+  field: string,
+  listed: readonly Name[],
+  exists: Variables<Name, boolean>,
+  { exchange, expect, among = exists.names }: { exchange: Exchange; expect: Expect; among?: readonly Name[] },
+): void {
+  const presence = (isListed: boolean): string => (isListed ? 'present' : 'absent');
+  expect(`${field}.length`, listed.length, [new Set(listed).size]);
+  for (const name of new Set([...among, ...listed])) {
+    const isListed = listed.includes(name);
+    expect(field, presence(isListed), exists.observe(name, isListed, exchange).map(presence), name);
+  }
+}

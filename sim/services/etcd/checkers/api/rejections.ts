@@ -1,0 +1,178 @@
+/** The conditions of the errors that need no model: those of an invalid request, and those of availability. */
+import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
+import { type PutRequest, type RequestOp, txnsIn } from '../../../../../core/api/kv.ts';
+import { isAuthRequest, validPeerUrls } from '../../../../../core/api/rpcs.ts';
+import { encodeRequest } from '../../../../../core/api/wire.ts';
+import { storedNameBytesMax, txnOperationsMax } from '../../../../../core/limits.ts';
+import { inRange, toTheEnd } from '../history/etcd_history.ts';
+import { type ApiRequest, type Exchange, operationsOf } from './exchanges.ts';
+import { allowedIf, type ApiModel, type Condition } from './model.ts';
+
+/**
+ * Whether one execution of these txn operations can put a key twice, or both put and delete it. It compares
+ * all pairs of operations instead of reusing core's algorithm, so that a bug there is caught.
+ */
+export function writesTwice(operations: readonly RequestOp[]): boolean {
+  const writesOf = (op: RequestOp): RequestOp[] =>
+    op.kind === 'txn' ? [...op.txn.success, ...op.txn.failure].flatMap(writesOf) : [op];
+  const hits = (put: RequestOp, other: RequestOp): boolean =>
+    put.kind === 'put' &&
+    (other.kind === 'delete_range'
+      ? inRange(put.put.key, other.delete_range.key, other.delete_range.range_end)
+      : other.kind === 'put' && other.put.key === put.put.key);
+  const before: RequestOp[] = [];
+  return operations.some((op) => {
+    if (op.kind === 'txn' && (writesTwice(op.txn.success) || writesTwice(op.txn.failure))) return true;
+    const writes = operations.length === 1 ? [] : writesOf(op);
+    if (writes.some((one) => before.some((other) => hits(one, other) || hits(other, one)))) return true;
+    before.push(...writes);
+    return false;
+  });
+}
+
+const txnsOf = (request: ApiRequest) => (request.kind === 'txn' ? [...txnsIn(request.txn)] : []);
+const somePut =
+  (test: (put: PutRequest) => boolean): Condition =>
+  ({ request }) =>
+    operationsOf(request).some((op) => op.kind === 'put' && test(op.put));
+const keyOf = (op: RequestOp): string | null =>
+  op.kind === 'put'
+    ? op.put.key
+    : op.kind === 'range'
+      ? op.range.key
+      : op.kind === 'txn'
+        ? null
+        : op.delete_range.key;
+
+/** etcd's longest TTL in seconds. */
+const ttlMax = 9_000_000_000;
+
+/** The errors that an invalid request must get. */
+export const validation = {
+  emptyKey: ({ request }) =>
+    operationsOf(request).some((op) => keyOf(op) === '') ||
+    txnsOf(request).some(({ compare }) => compare.some(({ key }) => key === '')),
+  valueProvided: somePut(({ ignore_value, value }) => ignore_value === true && Boolean(value)),
+  leaseProvided: somePut(({ ignore_lease, lease }) => ignore_lease === true && Boolean(lease)),
+  tooManyOps: ({ request }) => {
+    const lengths = txnsOf(request).flatMap(({ compare, success, failure }) => [
+      compare.length,
+      success.length,
+      failure.length,
+    ]);
+    return (
+      lengths.some((length) => length > txnOperationsMax) ||
+      allowedIf(lengths.length > 3 && lengths.reduce((a, b) => a + b) > txnOperationsMax)
+    );
+  },
+  duplicateKey: ({ request }) => {
+    if (request.kind !== 'txn' || !writesTwice([request])) return false;
+    // Upstream overlooks some conflicts with nested txns and open-ended deletes (issues 16380 and 22445).
+    const isPlain = (op: RequestOp): boolean =>
+      op.kind === 'put' || (op.kind === 'delete_range' && op.delete_range.range_end !== toTheEnd);
+    return (
+      [request.txn.success, request.txn.failure].some((branch) => writesTwice(branch.filter(isPlain))) || null
+    );
+  },
+  leaseTtlTooLarge: ({ request }) => request.kind === 'lease_grant' && request.lease_grant.TTL > ttlMax,
+  memberBadUrls: ({ request }) =>
+    request.kind === 'member_add'
+      ? !validPeerUrls(request.member_add.peerURLs)
+      : allowedIf(request.kind === 'member_update' && !validPeerUrls(request.member_update.peerURLs)),
+} satisfies ApiModel['conditions'];
+
+const onlyFor =
+  (...kinds: readonly ApiRequest['kind'][]): Condition =>
+  ({ request }) =>
+    allowedIf(kinds.includes(request.kind));
+const aboutAuth: Condition = ({ request }) =>
+  allowedIf(isAuthRequest(request) || request.kind === 'authenticate');
+/** A member that has not applied a request yet may still be starting. */
+const disturbed: Condition = ({ isCalm, fresh }) => allowedIf(!isCalm || fresh === 0);
+/** The error depends on the load, or on the caller's own deadline. */
+const anyTime: Condition = () => null;
+/** The smallest of the limits on a request's size is that for a name. */
+const isLarge = (request: ApiRequest): boolean =>
+  request.kind !== 'watch' && encodeRequest(request).length > storedNameBytesMax;
+
+/** The errors that a member may return under a condition, but never has to. */
+export const optionalErrors = {
+  invalidSortOption: ({ request }) =>
+    allowedIf(
+      operationsOf(request).some(
+        (op) =>
+          op.kind === 'range' &&
+          (typeof op.range.sort_order === 'number' || typeof op.range.sort_target === 'number'),
+      ),
+    ),
+  requestTooLarge: ({ request }) => allowedIf(isLarge(request)),
+  responseTooLarge: onlyFor('range', 'txn', 'delete_range'),
+  alarmNotGiven: onlyFor('alarm'),
+
+  // The checkers of the store and of auth know the state that these depend on.
+  compacted: onlyFor('range', 'txn', 'compact', 'hash_kv', 'watch'),
+  futureRevision: onlyFor('range', 'txn', 'compact', 'hash_kv'),
+  leaseNotFound: onlyFor('put', 'txn', 'lease_revoke'),
+  leaseExists: onlyFor('lease_grant'),
+  rootUserNotExist: aboutAuth,
+  rootRoleNotExist: aboutAuth,
+  authNotEnabled: aboutAuth,
+  userAlreadyExist: aboutAuth,
+  roleAlreadyExist: aboutAuth,
+  roleNotFound: aboutAuth,
+  roleEmpty: aboutAuth,
+  roleNotGranted: aboutAuth,
+  permissionNotGranted: aboutAuth,
+  permissionNotGiven: aboutAuth,
+  invalidAuthManagement: aboutAuth,
+  authFailed: aboutAuth,
+  noPasswordUser: aboutAuth,
+  tokenVerifyOnly: onlyFor(),
+  // The caller's user may be deleted after its token was checked.
+  userNotFound: (at) => (at.route.token ? null : aboutAuth(at)),
+
+  // Availability.
+  memberNotEnoughStarted: onlyFor('member_add', 'member_remove', 'member_promote'),
+  unhealthy: onlyFor('member_add', 'member_remove'),
+  notLeader: onlyFor('move_leader', 'member_promote'),
+  timeoutLeaderTransfer: onlyFor('move_leader'),
+  watchCanceled: onlyFor('watch'),
+  noLeader: disturbed,
+  notCapable: disturbed,
+  proposalDropped: disturbed,
+  leaderChanged: disturbed,
+  stopped: disturbed,
+  tooManyRequests: anyTime,
+  timeout: anyTime,
+  timeoutLeaderFailure: anyTime,
+  timeoutConnectionLost: anyTime,
+  timeoutWaitAppliedIndex: anyTime,
+} satisfies ApiModel['conditions'];
+
+/** The errors with which etcd passes on the end of the caller's context. */
+const contextErrors: ReadonlySet<string> = new Set([
+  'context deadline exceeded',
+  'context canceled',
+  'etcdserver: request cancelled',
+]);
+/** bcrypt's limit. */
+const passwordBytesMax = 72;
+
+/** Whether an error that etcd's API does not define has a cause: a fault, the caller, or a library's limit. */
+export function hasOtherCause({ request, isCalm }: Exchange, { code, message }: ErrorResponse): boolean {
+  if (
+    !isCalm ||
+    contextErrors.has(message) ||
+    code === grpcCodes.CANCELLED ||
+    code === grpcCodes.DEADLINE_EXCEEDED
+  )
+    return true;
+  if (code === grpcCodes.RESOURCE_EXHAUSTED) return isLarge(request);
+  const { password = '' } =
+    request.kind === 'user_add'
+      ? request.user_add
+      : request.kind === 'user_change_password'
+        ? request.user_change_password
+        : {};
+  return password.length > passwordBytesMax;
+}
