@@ -170,6 +170,11 @@ export class ClientRequests {
       case 'authenticate':
         context.reads.add(invocation, context.ports.clock.nowNs());
         return;
+      case 'member_list':
+        if (request.member_list.linearizable === true)
+          context.reads.add(invocation, context.ports.clock.nowNs());
+        else this.serveLocally(invocation);
+        return;
       case 'lease_grant':
         if (!this.refusedForSpace(invocation)) this.leases.grant(invocation);
         return;
@@ -287,6 +292,7 @@ export class ClientRequests {
     const { context } = this;
     const { request } = invocation;
     if (request.kind === 'authenticate') checkPassword(context, invocation);
+    else if (request.kind === 'member_list') this.serveLocally(invocation);
     else if (needsCluster(request)) {
       const denied = this.denialOf(invocation);
       if (denied !== null) context.respond(invocation, denied);

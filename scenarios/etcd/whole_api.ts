@@ -30,8 +30,16 @@ export const wholeApi: EtcdScenario = {
   description:
     'Clients send a random subset of all requests, with any options and as any user, while members join, restart and install snapshots.',
   machines: {
-    // With the strict check, no member could be added within 5 s of a start.
-    etcd: etcd({ members: 3, spares: 1, snapshotCount: 20, catchUpEntries: 5, strictReconfiguration: false }),
+    etcd: etcd({
+      members: 3,
+      spares: 1,
+      snapshotCount: 20,
+      catchUpEntries: 5,
+      // With the strict check, no member could be added within 5 s of a start.
+      strictReconfiguration: false,
+      // They leave little time in which requests succeed.
+      triggeredFaults: false,
+    }),
   },
   clients: 4,
   durationMs: 12_000,

@@ -285,7 +285,8 @@ class AdminCalls extends AnyCalls {
       .filter(() => this.random.chance(1, 2))
       .flatMap((mix) => Object.entries(mix).filter(() => this.random.chance(3, 4))),
   ]);
-  private readonly hostilePercent = this.random.pick([0, 0, 10]);
+  /** Edge values crash old releases, which ends a run. So most runs have none. */
+  private readonly hostilePercent = this.random.chance(1, 8) ? 20 : 0;
   /** The members without a machine in the last listing. */
   private absent: readonly bigint[] = [];
   private member = 1;
@@ -393,8 +394,8 @@ class AdminCalls extends AnyCalls {
           ? { ...request, user_change_password: { name: root, password } }
           : request;
       case 'alarm':
-        // Few drawn requests have all three fields.
-        return random.chance(1, 2)
+        // Few drawn requests have all three fields, and an alarm without a type is an edge value.
+        return random.chance(1, 2) && (this.hostilePercent > 0 || request.alarm.action !== 'ACTIVATE')
           ? request
           : {
               ...request,

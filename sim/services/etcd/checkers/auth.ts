@@ -116,7 +116,10 @@ export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
       if (state.enabled && user !== null && !isSignedIn && typeof output !== 'string') return impossible;
       return mayDo(state, user, request, output) ? state : impossible;
     }
-    const found = malformed(request) ?? refusal(state, user, request) ?? applyRequest(state, request);
+    const denial = refusal(state, user, request);
+    // Either error is right for a malformed request that the caller may not make.
+    if (output === denial) return state;
+    const found = malformed(request) ?? denial ?? applyRequest(state, request);
     if (typeof found === 'string') return output === found ? state : impossible;
     if (output === undefined) return found.state;
     // Since etcd 3.5, changing a password to the empty string locks the user out.
@@ -164,11 +167,11 @@ function isRead({ kind }: AuthRequest | SignIn): boolean {
 
 /**
  * Returns the error for a request that grants a permission with an empty key or an empty key range, or null
- * for any other request. etcd rejects such a grant regardless of the caller.
+ * for any other request.
  */
 function malformed(request: AuthInput['request']): Refusal | null {
   const perm = request.kind === 'role_grant_permission' ? request.role_grant_permission.perm : undefined;
-  if (perm === undefined) return null;
+  if (perm === undefined) return request.kind === 'role_grant_permission' ? 'permissionNotGiven' : null;
   const { low, high } = spanOf(perm.key, perm.range_end);
   return low === '' || (high !== null && high <= low) ? 'invalidAuthManagement' : null;
 }

@@ -88,8 +88,8 @@ export interface RecordedCall<Request extends ClientRequest = EtcdRequest> {
   returnNs: number;
   returnSequence: number;
   readonly request: Request;
-  /** The credentials that the client was authenticated with, or null. */
-  readonly user: Credentials | null;
+  /** The credentials behind the token of the last attempt, or null. */
+  user: Credentials | null;
   /**
    * Whether the call was made through one of the client's single-key string methods: `get`, `put`, `delete`
    * or `compareAndSwap` (see `textRequests`).
@@ -218,7 +218,7 @@ interface PendingCall {
    * The call's history record, which is completed when the call returns. Null if no checker covers this kind
    * of request.
    */
-  readonly record: Pick<RecordedCall, 'returnNs' | 'returnSequence' | 'outcome'> | null;
+  readonly record: Pick<RecordedCall, 'returnNs' | 'returnSequence' | 'outcome' | 'user'> | null;
   readonly by: Caller;
   /**
    * For an authenticate request, the credentials that the client will have if the call succeeds. Null for
@@ -249,8 +249,7 @@ export class CallRecorder implements ClientObserver {
    * injection. Null if the call comes from the client's script or from a lease keep-alive loop.
    */
   injected: { readonly cause: number } | null = null;
-  /** The credentials that the script is authenticated with. */
-  user: Credentials | null = null;
+  private readonly usersByToken = new Map<ByteString | undefined, Credentials | null>();
   private readonly world: World;
   private readonly history: CallHistory;
   private readonly endpoint: number;
@@ -348,9 +347,11 @@ export class CallRecorder implements ClientObserver {
     });
   }
 
-  onSent(id: CallId, attempt: RequestId): void {
+  onSent(id: CallId, attempt: RequestId, token: ByteString | undefined): void {
     const open = this.open.get(id);
-    if (open !== undefined) this.reportProblem(open, open.attempts.onSent(attempt));
+    if (open === undefined) return;
+    if (open.record !== null) open.record.user = this.usersByToken.get(token) ?? null;
+    this.reportProblem(open, open.attempts.onSent(attempt));
   }
 
   /** Called before the client handles a response. Null means that the connection was refused. */
@@ -422,7 +423,7 @@ export class CallRecorder implements ClientObserver {
       returnNs: -1,
       returnSequence: -1,
       request,
-      user: this.user,
+      user: null,
       isText,
       outcome: null,
     };
@@ -475,8 +476,8 @@ export class CallRecorder implements ClientObserver {
       record.outcome = outcome;
     }
     this.world.facts.operations[outcome.status]++;
-    if (open.by.kind === 'script' && outcome.status === 'ok' && open.signsInAs !== null)
-      this.user = open.signsInAs;
+    if (outcome.status === 'ok' && outcome.response.kind === 'authenticate')
+      this.usersByToken.set(outcome.response.authenticate.token, open.signsInAs);
     this.traceReturn(open, outcome);
     if (outcome.status === 'unknown' && !open.isInjected) this.newProcessFor(open.by);
   }
@@ -760,7 +761,7 @@ function authHistoryOf({ calls, authCalls }: CallHistory): AuthOperation[] {
     .sort((a, b) => a.callSequence - b.callSequence);
 }
 
-function authOutcomeOf({ request, outcome }: RecordedCall<ClientRequest>): AuthOperation['outcome'] {
+function authOutcomeOf({ request, outcome, user }: RecordedCall<ClientRequest>): AuthOperation['outcome'] {
   if (outcome === null || outcome.status === 'unknown') return { status: 'unknown' };
   if (outcome.status === 'ok') return { status: 'ok', output: outcome.response };
   const error = outcome.error === null ? null : authRefusalOf(outcome.message);
@@ -768,7 +769,11 @@ function authOutcomeOf({ request, outcome }: RecordedCall<ClientRequest>): AuthO
   // request and says nothing about this call.
   const isOfSignIn =
     request.kind !== 'authenticate' && (error === 'authFailed' || error === 'noPasswordUser');
-  return error === null || isOfSignIn ? { status: 'fail' } : { status: 'ok', output: error };
+  // A lagging member ignores a token until it has enabled auth. ../checkers/api knows which member that is.
+  const isTokenIgnored = user !== null && error === 'userEmpty';
+  return error === null || isOfSignIn || isTokenIgnored
+    ? { status: 'fail' }
+    : { status: 'ok', output: error };
 }
 
 /** The errors that reveal something about the store's state. */

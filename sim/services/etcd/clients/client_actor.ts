@@ -281,7 +281,6 @@ export class ClientActor implements ClientPorts {
         this.world.scheduler.schedule(dueNs, Ev.clientWake, this.endpoint, this.wait, 0, null);
         return;
       }
-      if (wait.kind === 'signOut') this.process.recorder.user = null;
       this.waitsForText = wait.kind === 'call';
       this.lastWait = wait;
       this.requestedNs = this.nowNs();
@@ -434,7 +433,7 @@ export class ClientActor implements ClientPorts {
   ): void {
     const { operation, invokeEvent, deadlineNs } = this.process.recorder.invocationOf(call);
     const { endpoint: client } = this;
-    this.process.recorder.onSent(call, attempt);
+    this.process.recorder.onSent(call, attempt, token);
     if (request.kind === 'lease_keep_alive') {
       this.renewals.set(attempt, this.nowNs());
       this.nextRenewals.delete(request.lease_keep_alive.ID);

@@ -37,6 +37,8 @@ export class IssueFilter {
   readonly knownFailures: readonly KnownFailure[];
   readonly evidence = new Evidence();
   private readonly world: Pick<World, 'warn'>;
+  /** By role and key: the ends of the ranges that clients have tried to grant. */
+  private readonly grantedEnds = new Map<string, Set<ByteString | undefined>>();
   /** The issues that some member has, in the order in which they are matched. */
   private readonly present: readonly KnownIssue[];
   private readonly allowed: ReadonlySet<IssueTrigger | undefined>;
@@ -85,6 +87,13 @@ export class IssueFilter {
 
   /** Whether a client must not send this request. `isUser` tells whether it is a user other than root. */
   avoidsRequest(request: ClientRequest, isUser: boolean): boolean {
+    if (request.kind === 'role_grant_permission') {
+      const { name, perm } = request.role_grant_permission;
+      const start = JSON.stringify([name, perm?.key]);
+      const ends = this.grantedEnds.get(start) ?? new Set();
+      if (ends.size > 1 && ends.has(perm?.range_end) && this.avoids('repeatedGrant')) return true;
+      this.grantedEnds.set(start, ends.add(perm?.range_end));
+    }
     return triggersOf(request, isUser).some((trigger) => this.avoids(trigger));
   }
 
@@ -206,6 +215,7 @@ const uncheckedKinds: ReadonlySet<string> = new Set([
 function triggersOf(request: ClientRequest, isUser: boolean): IssueTrigger[] {
   if (request.kind === 'defragment') return ['defragmentation'];
   if (request.kind === 'compact' && request.compact.revision === 0) return ['compactionAtZero'];
+  if (request.kind === 'alarm' && typeof request.alarm.action === 'number') return ['unknownAlarmAction'];
   if (isUser && uncheckedKinds.has(request.kind)) return ['uncheckedRequest'];
   if (request.kind !== 'txn') return [];
   const outermost = [...request.txn.success, ...request.txn.failure];

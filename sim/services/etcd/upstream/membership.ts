@@ -21,6 +21,8 @@ interface KnownMember {
 export class Membership {
   private readonly world: World;
   private readonly members = new Map<bigint, KnownMember>();
+  /** An alarm must keep its id, or one that was raised before its member joined could not be disarmed. */
+  private readonly alarmIds = new Map<bigint, bigint>();
   private changes = 0;
 
   constructor(world: World) {
@@ -75,8 +77,12 @@ export class Membership {
         };
       case 'move_leader':
         return { ...request, move_leader: { targetID: idOf(request.move_leader.targetID) } };
-      case 'alarm':
-        return { ...request, alarm: { ...request.alarm, memberID: idOf(request.alarm.memberID ?? 0n) } };
+      case 'alarm': {
+        const { memberID: given = 0n } = request.alarm;
+        const memberID = this.alarmIds.get(given) ?? idOf(given);
+        this.alarmIds.set(given, memberID);
+        return { ...request, alarm: { ...request.alarm, memberID } };
+      }
       default:
         return request;
     }

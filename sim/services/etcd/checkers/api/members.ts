@@ -151,9 +151,9 @@ export class MembersModel implements ApiModel {
       if (member === undefined) continue;
       const urls = urlsText(member.peerURLs);
       expect('peerURLs', urls, this.urls.observe(id, urls, exchange), id);
-      // A member publishes its name and its client URLs when it starts, and they are never taken back.
-      if (member.name !== '') this.published.observe(id, true, exchange);
-      else expect('hasName', false, this.published.possible(id, exchange), id);
+      // A member publishes its client URLs when it starts, and they are never taken back.
+      if (member.clientURLs.length > 0) this.published.observe(id, true, exchange);
+      else expect('hasClientURLs', false, this.published.possible(id, exchange), id);
     }
   }
 }

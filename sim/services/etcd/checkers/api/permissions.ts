@@ -177,7 +177,7 @@ export class PermissionsModel implements ApiModel {
 
   readonly conditions = {
     userEmpty: (at) => {
-      if (isAuthRequest(at.request)) return null;
+      if (at.request.kind === 'user_add' && at.request.user_add.name === '') return true;
       // A member ignores the token while auth is off, and auth may be on by the time that it applies the request.
       const needsUser = this.needsUser(at);
       return at.route.token ? needsUser === null && null : needsUser;
