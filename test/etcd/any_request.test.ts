@@ -1,7 +1,12 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { rpcs, snapshotRpc, validateRequest, watchRpc } from '../../core/api/rpcs.ts';
 import type { AnySchema } from '../../core/api/schema.ts';
+import { encodeRequest, encodeWatchRequest } from '../../core/api/wire.ts';
 import { ProtobufReader } from '../../core/base/protobuf.ts';
+import { wholeApi } from '../../scenarios/etcd/whole_api.ts';
+import { run } from '../../sim/api/library.ts';
+import { ExchangeLog } from '../../sim/services/etcd/checkers/api/exchanges.ts';
+import { WatchStream } from '../../sim/services/etcd/checkers/api/watch_streams.ts';
 import {
   anyClientRequest,
   anyRequest,
@@ -64,4 +69,29 @@ test('a log entry holds the request in its field of the raft request', () => {
   const put = { kind: 'put', path: rpcs.put.grpcPath, bytes } as const;
   expect(entryOf(put, 7)).toEqual(Uint8Array.from([0x22, 3, ...bytes, 0xa2, 6, 2, 8, 7]));
   expect(entryOf({ ...put, kind: 'status' }, 7)).toBeNull();
+});
+
+test('whole-api gets every RPC but Snapshot served, and sends every field', { tags: 'long' }, () => {
+  const { snapshot: _, ...sendable } = requests;
+  // Only members set a password's hash.
+  const wanted = Object.entries(sendable)
+    .flatMap(([kind, { request }]) => [kind, ...fieldsOf(request as AnySchema)])
+    .filter((name) => !name.endsWith('.hashedPassword'));
+  const exchanges = vi.spyOn(ExchangeLog.prototype, 'complete');
+  const streams = vi.spyOn(WatchStream.prototype, 'onRequest');
+  const found = new Set<string>();
+  const missing = (): string[] => wanted.filter((name) => !found.has(name));
+  for (let seed = 1; seed <= 60 && missing().length > 0; seed++) {
+    expect(run(wholeApi, { seed }).violations).toEqual([]);
+    for (const [{ request, route }, response] of exchanges.mock.calls.splice(0)) {
+      if (route.operation === 0) continue;
+      found.add(response?.kind ?? '');
+      if (request.kind !== 'watch')
+        fieldsIn(rpcs[request.kind].request as AnySchema, new ProtobufReader(encodeRequest(request)), found);
+    }
+    for (const [request] of streams.mock.calls.splice(0))
+      fieldsIn(watchRpc.request as AnySchema, new ProtobufReader(encodeWatchRequest(request)), found);
+  }
+  vi.restoreAllMocks();
+  expect(missing()).toEqual([]);
 });

@@ -7,6 +7,7 @@ import { type WatchRequest, type WatchResponse, watchResponse } from '../../core
 import { encodeMessage, encodeRequest, encodeWatchRequest, rpcOf, zeroMessage } from '../../core/api/wire.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { FrameFlag, FrameType, http2Preface } from '../../sim/protocols/http2.ts';
+import { ExchangeLog } from '../../sim/services/etcd/checkers/api/exchanges.ts';
 import { CallHistory, registersOf } from '../../sim/services/etcd/clients/call_history.ts';
 import { ProgramRecorder } from '../../sim/services/etcd/clients/program_recorder.ts';
 import { GrpcTap } from '../../sim/services/etcd/upstream/grpc_tap.ts';
@@ -45,7 +46,8 @@ function connect(pieceBytes: number, preface = http2Preface) {
   const history = new CallHistory(0, () => ++lastId);
   const scheduler = { nowNs: 0 };
   const recorder = new ProgramRecorder({ history, world: { scheduler } });
-  const tap = new GrpcTap(new ProgramConnection(recorder, 'app', { cause: 7 }));
+  const exchanges = new ExchangeLog(scheduler, { voters: [1] });
+  const tap = new GrpcTap(new ProgramConnection(recorder, exchanges, 'app', { number: 1, cause: 7 }));
   const [client, server] = [new HPACK(), new HPACK()];
   const transfer =
     (method: 'onRead' | 'onWrite') =>
@@ -82,6 +84,7 @@ function connect(pieceBytes: number, preface = http2Preface) {
         data(stream, responseBytes(kind, body)),
         trailers(stream, 0),
       ]),
+    exchanges,
     statuses: () => history.calls.map(({ outcome }) => outcome?.status),
     gaps: () => [...history.gaps].map(([prefix, { messageId }]) => [prefix, messageId]),
   };
@@ -112,7 +115,7 @@ const eventOf = (key: string): WatchResponse['events'][number] => ({
 
 describe.each([1, 7, 65_536])("a program's connection, in pieces of %i bytes", (pieceBytes) => {
   it('pairs concurrent calls by stream, from the last byte of the request to that of the response', () => {
-    const { history, read, write, call, reply } = connect(pieceBytes);
+    const { exchanges, history, read, write, call, reply } = connect(pieceBytes);
     const requests = Buffer.concat([
       call(1, put('a')),
       call(3, { kind: 'status', status: {} }),
@@ -121,6 +124,7 @@ describe.each([1, 7, 65_536])("a program's connection, in pieces of %i bytes", (
     read(requests.subarray(0, -1));
     read(requests.subarray(-1));
     write(reply(3, 'status'), reply(5, 'put', at(2)));
+    expect(exchanges.all.map(({ response }) => response?.kind)).toContain('status');
     write(reply(1, 'put', at(3)));
     expect(history.calls).toMatchObject([
       { client: 'app', request: put('a'), callNs: 1, returnNs: 4, outcome: { response: { put: at(3) } } },

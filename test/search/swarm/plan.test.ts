@@ -19,6 +19,10 @@ describe('a plan', () => {
     expect(names({})).toEqual(['a/5', 'b/5', 'c/5', 'a/6', 'b/6', 'c/6', 'a/7']);
   });
 
+  it('gives a scenario one seed for each time that it is listed', () => {
+    expect(names({ scenarios: ['a', 'b', 'a'] })).toEqual(['a/5', 'b/5', 'a/6', 'a/7', 'b/6', 'a/8', 'a/9']);
+  });
+
   it.each([2, 3, 5, 8])('is divided among %i shards: nothing is lost, nothing is run twice', (count) => {
     const runs = 60;
     const canaryEvery = 20;

@@ -71,13 +71,16 @@ function whyNoModels({ world, history }: BaseCluster): StructuredMessage | undef
 
 function apiSettingsOf(cluster: BaseCluster): ApiSettings {
   const { world, injector, copies, history } = cluster;
+  const isDamaged = copies.damageReport() !== null;
   return {
     founders: Array.from({ length: world.options.members }, (_, i) => cluster.firstIdOf(i + 1)),
+    mayHaveJoined:
+      isDamaged || cluster.processes.slice(world.options.members).some(({ incarnation }) => incarnation > 0),
     quotaBytes: world.options.member?.quotaBytes ?? memberDefaults.quotaBytes,
     tokenTtlSeconds: world.knob('authTokenTtlSeconds'),
     electionMs: world.timing.electionMs,
     fastPpm: injector.clocks.fastestPpm,
-    isDamaged: copies.damageReport() !== null,
+    isDamaged,
     hasUnknownKeys: history.gaps.size > 0,
   };
 }

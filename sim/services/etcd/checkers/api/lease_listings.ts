@@ -138,6 +138,31 @@ export class LeasesModel implements ApiModel {
     return this.grants.get(id)?.map(({ ttl }) => this.grantedTtl(ttl));
   }
 
+  /** Returns the least and the most seconds that a lease can have left. Either may be rounded. */
+  private ttlBounds(id: bigint, granted: number, at: Exchange): readonly [number, number] {
+    const grants = this.grants.get(id)?.map(({ by }) => by);
+    // A new leader restarts the lease, and adds an election timeout.
+    if (!at.isCalm || grants === undefined)
+      return [
+        grants === undefined ? -Infinity : Math.floor(this.secondsLeft(id, at)) - 1,
+        granted + Math.ceil(this.settings.electionMs / 1000) + 1,
+      ];
+    const renewals = this.exchanges.filter(
+      ({ request }) => request.kind === 'lease_keep_alive' && request.lease_keep_alive.ID === id,
+    );
+    let [earliestNs, latestNs] = [-Infinity, 0];
+    for (const each of [...grants, ...renewals].filter(({ start }) => start < at.end)) {
+      const isDone = hasSucceeded(each) && each.end < at.start;
+      const isRefused = each.response?.kind === 'lease_keep_alive' && each.response.lease_keep_alive.TTL <= 0;
+      if (isDone && !isRefused) earliestNs = Math.max(earliestNs, each.callNs);
+      latestNs = Math.max(latestNs, isDone ? each.returnNs : at.callNs);
+    }
+    return [
+      Math.floor(granted - (at.returnNs - earliestNs) / nsPerSecond) - 1,
+      Math.max(0, Math.ceil(granted - (at.callNs - latestNs) / nsPerSecond)),
+    ];
+  }
+
   private checkTimeToLive(
     at: Exchange,
     request: LeaseTimeToLiveRequest,
@@ -149,9 +174,7 @@ export class LeasesModel implements ApiModel {
     expect('found', isFound, [this.exists(ID, at) ?? isFound], ID);
     if (!isFound) return expect('TTL', TTL, [-1], ID);
     expect('grantedTTL', grantedTTL, this.ttlsOf(ID) ?? [grantedTTL], ID);
-    // A new leader adds an election timeout. Either bound may be rounded.
-    const most = grantedTTL + Math.ceil(this.settings.electionMs / 1000) + 1;
-    const least = this.grants.has(ID) ? Math.floor(this.secondsLeft(ID, at)) - 1 : -Infinity;
+    const [least, most] = this.ttlBounds(ID, grantedTTL, at);
     if (TTL < least || TTL > most) expect('TTL', `${TTL}`, [`${least}..${most}`], ID);
     if (request.keys !== true) return expect('keys.length', keys.length, [0]);
     if (this.settings.hasUnknownKeys) return;

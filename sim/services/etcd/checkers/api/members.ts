@@ -10,7 +10,6 @@ import {
   type ApiSettings,
   type Expect,
   negate,
-  type Stage,
   type Truth,
   Variables,
 } from './model.ts';
@@ -51,11 +50,19 @@ export class MembersModel implements ApiModel {
   private readonly roles: Variables<bigint, Role>;
   private readonly urls: Variables<bigint, string>;
   private readonly published = new Variables<bigint, boolean>(() => false);
+  /** By id: the start of the first request that may have removed the member. */
+  private readonly removals = new Map<bigint, number>();
+  private readonly mayHaveJoined: boolean;
   private readonly idOf: (exchange: Exchange) => bigint | undefined;
 
   /** `idOf` returns the id of the member that received a request, if it is known. */
-  constructor(exchanges: readonly Exchange[], { founders }: ApiSettings, idOf: MembersModel['idOf']) {
+  constructor(
+    exchanges: readonly Exchange[],
+    { founders, mayHaveJoined }: ApiSettings,
+    idOf: MembersModel['idOf'],
+  ) {
     this.idOf = idOf;
+    this.mayHaveJoined = mayHaveJoined;
     this.roles = new Variables((id) => (founders.includes(id) ? 'voter' : 'absent'));
     this.urls = new Variables((id) =>
       founders.includes(id) ? `http://n${founders.indexOf(id) + 1}:2380` : '',
@@ -82,12 +89,23 @@ export class MembersModel implements ApiModel {
       }
     else if (request.kind === 'member_update')
       this.urls.set(request.member_update.ID, urlsText(request.member_update.peerURLs), exchange);
-    else if (request.kind === 'member_remove') this.roles.set(request.member_remove.ID, 'absent', exchange);
-    else if (request.kind === 'member_promote') this.roles.set(request.member_promote.ID, 'voter', exchange);
+    else if (request.kind === 'member_remove') {
+      const { ID } = request.member_remove;
+      this.roles.set(ID, 'absent', exchange);
+      if (!this.removals.has(ID)) this.removals.set(ID, exchange.start);
+    } else if (request.kind === 'member_promote')
+      this.roles.set(request.member_promote.ID, 'voter', exchange);
   }
 
-  private is(id: bigint | undefined, role: Role, at: Exchange, stage?: Stage): Truth {
-    return id !== undefined && this.roles.holds(id, (each) => each === role, at, stage);
+  private is(id: bigint | undefined, role: Role, at: Exchange): Truth {
+    return id !== undefined && this.roles.holds(id, (each) => each === role, at);
+  }
+
+  /** Whether the member that received the request is a learner. It would not run if it had not been added. */
+  private isLearner(id: bigint, at: Exchange): Truth {
+    const roles = this.roles.possible(id, at, 'arrival');
+    const mayBeRemoved = at.end > (this.removals.get(id) ?? Infinity);
+    return roles.includes('learner') && (roles.includes('voter') || mayBeRemoved ? null : true);
   }
 
   private hasLearner(at: Exchange): Truth {
@@ -110,7 +128,10 @@ export class MembersModel implements ApiModel {
       at.request.kind === 'member_add' ? null : this.is(targetOf(at.request), 'absent', at),
     memberNotLearner: (at) =>
       at.request.kind === 'member_promote' && this.is(targetOf(at.request), 'voter', at),
-    learnerNotReady: ({ request }) => allowedIf(request.kind === 'member_promote'),
+    // A learner that has never run has none of the log.
+    learnerNotReady: (at) =>
+      at.request.kind === 'member_promote' &&
+      (this.mayHaveJoined ? null : this.is(targetOf(at.request), 'learner', at)),
     badLeaderTransferee: (at) =>
       at.request.kind === 'move_leader' && negate(this.is(targetOf(at.request), 'voter', at)),
     tooManyLearners: (at) =>
@@ -124,19 +145,15 @@ export class MembersModel implements ApiModel {
       if (request.kind === 'status' || (request.kind === 'range' && request.range.serializable === true))
         return false;
       const id = this.idOf(at);
-      return id === undefined ? allowedIf(this.hasLearner(at)) : this.is(id, 'learner', at, 'arrival');
+      return id === undefined ? allowedIf(this.hasLearner(at)) : this.isLearner(id, at);
     },
   } satisfies ApiModel['conditions'];
 
   check(exchange: Exchange, response: ApiResponse, expect: Expect): void {
     const { request } = exchange;
     if (response.kind === 'status') {
-      const roles = this.roles.possible(response.status.header.member_id, exchange);
-      expect(
-        'isLearner',
-        response.status.isLearner,
-        roles.map((role) => role === 'learner'),
-      );
+      const { header, isLearner } = response.status;
+      expect('isLearner', isLearner, [this.isLearner(header.member_id, exchange) ?? isLearner]);
     } else if (request.kind === 'member_add' && response.kind === 'member_add') {
       const { member } = response.member_add;
       expect('member', roleOf(member), [roleOf(request.member_add)]);

@@ -49,6 +49,8 @@ export interface ApiModel {
 export interface ApiSettings {
   /** The ids of the initial members, in the order of their machines. */
   readonly founders: readonly bigint[];
+  /** Whether any member other than the founders may have run. */
+  readonly mayHaveJoined: boolean;
   readonly quotaBytes: number;
   readonly tokenTtlSeconds: number;
   readonly electionMs: number;
