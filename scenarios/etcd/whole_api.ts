@@ -42,7 +42,7 @@ export const wholeApi: EtcdScenario = {
     }),
   },
   clients: 4,
-  durationMs: 12_000,
+  durationMs: 10_000,
   windDownMs: 60_000,
   workload: anyCallsAsAdmin,
   *nemesis(nemesis) {
@@ -52,7 +52,7 @@ export const wholeApi: EtcdScenario = {
     } = nemesis;
     yield* nemesis.untilLeader();
     for (let rounds = random.below(6); rounds > 0; rounds--) {
-      yield* nemesis.sleepBetween(300, 2500);
+      yield* nemesis.sleepBetween(300, 2000);
       yield* spare !== undefined && random.chance(1, 3) ? changeMembers(nemesis, spare) : reload(nemesis);
     }
     yield* defaultNemesis()(nemesis);

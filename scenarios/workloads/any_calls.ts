@@ -276,7 +276,8 @@ const absentUrl = /^http:\/\/n\d{3}:/;
  * The workload that sends any request to any member, as any user. The first client also keeps the cluster
  * usable: it disarms alarms, and disables auth at the end. So the scenario needs `windDownMs`.
  */
-export const anyCallsAsAdmin: Workload = (client) => new AdminCalls(client, trafficDefaults).run();
+export const anyCallsAsAdmin: Workload = (client) =>
+  new AdminCalls(client, { ...trafficDefaults, pauseMeanMs: 60 }).run();
 
 class AdminCalls extends AnyCalls {
   protected override readonly mix: Mix = Object.fromEntries([
@@ -366,7 +367,7 @@ class AdminCalls extends AnyCalls {
   /** Replaces the values with which a request would cost the cluster its quorum, or root its password. */
   private recoverable(request: ClientRequest): ClientRequest {
     const { random, client, absent } = this;
-    const urlOf = (machine: number | bigint, port = 2380): ByteString => bytes(`http://n${machine}:${port}`);
+    const urlOf = (machine: number | bigint): ByteString => bytes(`http://n${machine}:2380`);
     const taken = (): ByteString => urlOf(random.between(1, client.members));
     const unused = (): ByteString => urlOf(random.between(100, 999));
     switch (request.kind) {
@@ -377,9 +378,8 @@ class AdminCalls extends AnyCalls {
           : request;
       case 'member_update': {
         const ID = random.pick(this.options().members ?? []);
-        const own = absent.includes(ID)
-          ? [unused()]
-          : [urlOf(ID), urlOf(ID, 2381)].slice(0, random.between(1, 2));
+        // The spare can join only if the other members are at the addresses in its flags.
+        const own = absent.includes(ID) ? [unused(), unused()].slice(random.below(2)) : [urlOf(ID)];
         return {
           ...request,
           member_update: { ID, peerURLs: [...new Set(random.chance(1, 6) ? [...own, taken()] : own)] },

@@ -294,6 +294,13 @@ function ofProperty(id: string): StructuredMessage | undefined {
       return msg('headline/client-isolation', 'A well-behaved client was not served in time.');
     case 'etcd/prompt-responses':
       return msg('headline/prompt-responses', 'A healthy cluster did not respond to a request in time.');
+    case 'api/membership':
+      return msg('headline/api-membership', 'A response contradicts the requested membership changes.');
+    case 'api/alarms':
+      return msg('headline/api-alarms', 'A response contradicts the quota or the alarms.');
+    case 'api/lease-listings':
+      return msg('headline/api-leases', 'A member reported a lease or its keys wrongly.');
+    case 'api/permissions':
     case 'auth/linearizability':
     case 'auth/permissions-enforced':
     case 'recipe/permissions':
@@ -343,7 +350,7 @@ function ofProperty(id: string): StructuredMessage | undefined {
     case 'watch/prev-kv':
       return msg('headline/watch-previous', 'A watch event has a wrong previous value.');
     case 'watch/cancellation':
-      return msg('headline/watch-cancellation', 'A member sent events for a canceled watch.');
+      return msg('headline/watch-cancellation', 'A watch stream did not do what its client requested.');
     case 'v2-watch/history-window':
       return msg('headline/watch-window', 'A watcher was misinformed about whether its events still exist.');
     case 'v2-watch/expiry':

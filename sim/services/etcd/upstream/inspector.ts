@@ -19,6 +19,7 @@ import { nsPerMs } from '../../../../core/limits.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
+import { isForwarded } from '../checkers/api/exchanges.ts';
 import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
 import type { ClusterInspector } from '../cluster/instance.ts';
 import { type CatchUpGoal, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
@@ -259,7 +260,8 @@ export class UpstreamInspector implements ClusterInspector {
   private *compareListings(machines: readonly UpstreamMachine[]): RecoveryScript<Difference | null> {
     const requests = [...listings];
     for (const request of requests) {
-      const replies = yield* this.requestAll(machines, request);
+      // Every member would forward this request to the leader.
+      const replies = yield* this.requestAll(isForwarded(request) ? machines.slice(0, 1) : machines, request);
       const [first, ...others] = replies.map((reply) => ({ member: reply.member, items: itemsOf(reply) }));
       if (first === undefined) break;
       const violates = request.kind === 'member_list' ? 'oneMembership' : 'audited';
