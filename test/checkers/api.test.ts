@@ -78,6 +78,7 @@ const configure =
     Object.assign(run.settings, changes);
 const put = (result?: ErrorName | object, route?: Partial<Route>): Step =>
   call('put', { key: 'a' }, result, route);
+const internal = { kind: 'error', code: 13, message: 'oops' };
 const n2 = { member: 2 };
 
 const member = (id: number, isLearner = false, port = 2380) => ({
@@ -214,7 +215,7 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
   'api/lease-listings': {
     'a lease is listed until it expires': [grant, [wait(10), wait(9)], leases()],
     'a revoked lease is not listed': [grant, [nothing, call('lease_revoke', { ID: 3n })], leases(3n)],
-    'an expired lease does not return': [grant, wait(10), [nothing, leases()], leases(3n)],
+    'an expired lease does not return': [grant, wait(10), put(), [nothing, leases()], leases(3n)],
     'an attached key is listed': [grant, attach('a'), [ttl({ keys: ['a'] }), ttl({})]],
     'a detached key is not listed': [grant, attach('a'), [nothing, put()], ttl({ keys: ['a'] })],
     'the time to live falls under one leader': [grant, wait(5), [fault, nothing], ttl({})],
@@ -242,6 +243,10 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       ...enableAuth,
       [call('user_grant_role', { user: 'u', role: 'root' }), nothing],
       call('defragment', {}, {}, user),
+    ],
+    'an untranslated error has the same condition': [
+      [call('auth_enable', {}), nothing],
+      call('hash', {}, { ...internal, message: 'auth: user name is empty' }),
     ],
     'a client needs a user': [...enableAuth, [status({}, { operation: 0 }), status({})]],
     'a watch needs its range': [
@@ -305,7 +310,10 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
     'an invalid request fails': [[call('put', { key: '' }, 'emptyKey'), call('put', { key: '' })]],
     'a valid request is not invalid': [fault, [put(), put('emptyKey')]],
     'an outage needs a fault': [put(), [fault, nothing], put('noLeader')],
-    'an unknown error needs a fault': [[fault, nothing], put({ kind: 'error', code: 13, message: 'oops' })],
+    'only invalid text cannot be decoded': [
+      [call('role_add', { name: '\xff' }, internal), call('role_add', { name: 'r' }, internal)],
+    ],
+    'an unknown error needs a fault': [[fault, nothing], put(internal)],
   },
 };
 

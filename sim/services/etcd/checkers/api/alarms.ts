@@ -76,10 +76,11 @@ export class AlarmsModel implements ApiModel {
       ['NOSPACE', this.filling],
       ['CORRUPT', isDamaged ? exchanges[0] : undefined],
     ] as const;
+    // The copy makes the alarm possible even before the request that causes it is served.
     for (const [alarm, cause] of causes)
       if (cause !== undefined)
         for (const memberID of [0n, ...members])
-          this.raised.set(nameOf({ alarm, memberID }), true, cause, false);
+          this.raised.set(nameOf({ alarm, memberID }), true, { ...cause }, false);
   }
 
   private namesOf(type: AlarmType): string[] {

@@ -143,7 +143,11 @@ class ApiChecker {
     if (kind === 'watch') this.count('streams');
     if (route.token && route.operation !== 0) this.count('permissions');
     if (response.kind === 'error') {
-      const { subject = 'rejections', condition } = this.rules.get(response.message) ?? {};
+      // Some RPCs of older releases return the same error with the prefix of its package.
+      const { subject = 'rejections', condition } =
+        this.rules.get(response.message) ??
+        this.rules.get(`etcdserver: ${response.message.replace(/^auth: /, '')}`) ??
+        {};
       if (condition === undefined ? !hasOtherCause(exchange, response) : condition(exchange) === false)
         report(subject, response.message, unjustifiedRejection(member, kind, response.message));
     } else

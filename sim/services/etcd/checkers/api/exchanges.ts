@@ -59,7 +59,8 @@ export class ExchangeLog {
   /** By member: the latest request that it has applied and acknowledged. */
   private readonly applied: Exchange[] = [];
   private events = 0;
-  private mayLoseLeader = false;
+  /** The requests that may have changed the leader or the voters. */
+  private readonly changes = new Set<Exchange>();
 
   constructor(clock: ExchangeLog['clock'], roster: ExchangeLog['roster']) {
     this.clock = clock;
@@ -91,11 +92,7 @@ export class ExchangeLog {
       isCalm: false,
     };
     this.all.push(exchange);
-    this.mayLoseLeader ||=
-      request.kind === 'move_leader' ||
-      request.kind === 'member_remove' ||
-      request.kind === 'member_promote' ||
-      (request.kind === 'member_add' && request.member_add.isLearner !== true);
+    if (mayChangeLeader(request)) this.changes.add(exchange);
     return exchange;
   }
 
@@ -104,7 +101,9 @@ export class ExchangeLog {
     exchange.response = response;
     exchange.returnNs = this.clock.nowNs;
     exchange.end = ++this.events;
-    exchange.isCalm = !this.mayLoseLeader && this.isCalm();
+    if (!mayTakeEffect(exchange)) this.changes.delete(exchange);
+    const own = Number(hasSucceeded(exchange) && mayChangeLeader(request));
+    exchange.isCalm = this.changes.size === own && this.isCalm();
     if (!hasSucceeded(exchange)) return;
     if (isForwarded(request)) {
       if (exchange.isCalm) exchange.since = start;
@@ -114,6 +113,13 @@ export class ExchangeLog {
     } else if (request.kind === 'member_list' && request.member_list.linearizable === true)
       exchange.since = start;
   }
+}
+
+function mayChangeLeader(request: ApiRequest): boolean {
+  if (request.kind === 'member_add') return request.member_add.isLearner !== true;
+  return (
+    request.kind === 'move_leader' || request.kind === 'member_remove' || request.kind === 'member_promote'
+  );
 }
 
 /** Whether one process received both requests. */

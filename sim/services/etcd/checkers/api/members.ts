@@ -131,7 +131,7 @@ export class MembersModel implements ApiModel {
     // A learner that has never run has none of the log.
     learnerNotReady: (at) =>
       at.request.kind === 'member_promote' &&
-      (this.mayHaveJoined ? null : this.is(targetOf(at.request), 'learner', at)),
+      ((!this.mayHaveJoined && this.is(targetOf(at.request), 'learner', at)) || null),
     badLeaderTransferee: (at) =>
       at.request.kind === 'move_leader' && negate(this.is(targetOf(at.request), 'voter', at)),
     tooManyLearners: (at) =>
@@ -164,8 +164,9 @@ export class MembersModel implements ApiModel {
     expect('members.length', listed.length, [new Set(listed.map(({ ID }) => ID)).size]);
     for (const id of this.ids) {
       const member = listed.find(({ ID }) => ID === id);
-      expect('members', roleOf(member), this.roles.observe(id, roleOf(member), exchange), id);
-      if (member === undefined) continue;
+      const roles = this.roles.observe(id, roleOf(member), exchange);
+      expect('members', roleOf(member), roles, id);
+      if (member === undefined || !roles.includes(roleOf(member))) continue;
       const urls = urlsText(member.peerURLs);
       expect('peerURLs', urls, this.urls.observe(id, urls, exchange), id);
       // A member publishes its client URLs when it starts, and they are never taken back.

@@ -1,8 +1,9 @@
 /** The conditions of the errors that need no model: those of an invalid request, and those of availability. */
 import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
 import { type PutRequest, type RequestOp, txnsIn } from '../../../../../core/api/kv.ts';
-import { isAuthRequest, validPeerUrls } from '../../../../../core/api/rpcs.ts';
+import { isAuthRequest, isRequestOp, validPeerUrls } from '../../../../../core/api/rpcs.ts';
 import { encodeRequest } from '../../../../../core/api/wire.ts';
+import { type ByteString, fromText, toText } from '../../../../../core/base/bytes.ts';
 import { storedNameBytesMax, txnOperationsMax } from '../../../../../core/limits.ts';
 import { inRange, toTheEnd } from '../history/etcd_history.ts';
 import { type ApiRequest, type Exchange, operationsOf } from './exchanges.ts';
@@ -158,6 +159,11 @@ const contextErrors: ReadonlySet<string> = new Set([
 /** bcrypt's limit. */
 const passwordBytesMax = 72;
 
+function hasInvalidText(value: unknown): boolean {
+  if (typeof value === 'string') return fromText(toText(value as ByteString)) !== value;
+  return typeof value === 'object' && value !== null && Object.values(value).some(hasInvalidText);
+}
+
 /** Whether an error that etcd's API does not define has a cause: a fault, the caller, or a library's limit. */
 export function hasOtherCause({ request, isCalm }: Exchange, { code, message }: ErrorResponse): boolean {
   if (
@@ -168,6 +174,9 @@ export function hasOtherCause({ request, isCalm }: Exchange, { code, message }: 
   )
     return true;
   if (code === grpcCodes.RESOURCE_EXHAUSTED) return isLarge(request);
+  // Since 3.7, the decoder rejects a name, password or URL that is not UTF-8.
+  if (code === grpcCodes.INTERNAL)
+    return !isRequestOp(request) && request.kind !== 'watch' && hasInvalidText(request);
   const { password = '' } =
     request.kind === 'user_add'
       ? request.user_add
