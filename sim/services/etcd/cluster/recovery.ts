@@ -6,6 +6,7 @@
  * 2. All faults are healed. A client must complete a write and read every key.
  * 3. All members must converge to the same state.
  */
+import { errors } from '../../../../core/api/errors.ts';
 import { nsPerMs, readIndexRetryMs } from '../../../../core/limits.ts';
 import { startRevisionOf } from '../checkers/history/etcd_history.ts';
 import type { ScheduledFault } from '../../../faults/schedule.ts';
@@ -190,7 +191,10 @@ export class Recovery {
   private *read(members: readonly number[], when: StructuredMessage): RecoveryScript<void> {
     const { cluster } = this;
     const calls: number[] = [];
-    const isServed = (): boolean => calls.some((call) => cluster.world.admin.resultOf(call) === 'ok');
+    // An alarm rejects a read only after a quorum has confirmed it. `api/alarms` checks that it has a cause.
+    const results: readonly unknown[] = ['ok', errors.corrupt.message];
+    const isServed = (): boolean =>
+      calls.some((call) => results.includes(cluster.world.admin.resultOf(call)));
     yield {
       ...this.progress(isServed, (fields) =>
         msg('progress/no-read', 'no member could serve a read {within} {when}; {leadership}', {

@@ -1,4 +1,5 @@
 /** Carries the requests and watch streams of the workload's clients to upstream members, over gRPC. */
+import { errors } from '../../../../core/api/errors.ts';
 import type { WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { tcpOf } from '../../../run/world/tcp_bridge.ts';
@@ -30,7 +31,7 @@ export class GrpcTransport implements ClientTransport {
   private readonly subject: Subject;
   private readonly channels = new Map<number, Channel>();
   private readonly streams = new Map<number, WatchCall>();
-  /** The tokens of the users other than root. */
+  /** The tokens of the users other than root. While auth is enabled, that includes the lack of a token. */
   private readonly userTokens = new Set<string | undefined>();
   private lastStream = 0;
 
@@ -59,6 +60,9 @@ export class GrpcTransport implements ClientTransport {
         request.authenticate.name !== 'root'
       )
         this.userTokens.add(response.authenticate.token);
+      if (response?.kind === 'auth_enable') this.userTokens.add(undefined);
+      else if (response?.kind === 'auth_disable' || response === errors.authNotEnabled)
+        this.userTokens.delete(undefined);
       if (response?.kind === 'lease_grant') this.world.onTrigger('lease', to);
       this.clientAt(client)?.response({ call, operation, response });
     });
