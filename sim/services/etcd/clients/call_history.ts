@@ -168,7 +168,7 @@ export class CallHistory {
    * `compareAndSwap` on strings.
    */
   get isMoreThanKeys(): boolean {
-    return this.watches.length > 0 || this.calls.some(({ isText }) => !isText);
+    return this.watches.length + this.authCalls.length > 0 || this.calls.some(({ isText }) => !isText);
   }
 
   /**
