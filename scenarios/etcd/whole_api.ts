@@ -28,7 +28,7 @@ export const wholeApi: EtcdScenario = {
   name: 'whole-api',
   subject: subjects.mixed,
   description:
-    'Clients send a random subset of all requests, with any options and as any user, while members join, restart and install snapshots.',
+    'Clients send a random subset of all requests, with any options and under changing users, while members join, restart and install snapshots.',
   machines: {
     etcd: etcd({
       members: 3,

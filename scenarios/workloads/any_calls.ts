@@ -6,8 +6,9 @@
  * - users, roles and permissions
  * - watches from past, current and future revisions
  *
- * In `registers` and `etcdTraffic`, each client runs it instead with a probability of `anyCallsPer100` percent.
- * `anyCallsAsAdmin` adds logins, alarms, membership changes and edge values, for the scenario `whole-api`.
+ * In `registers` and `etcdTraffic`, each client runs it instead with a probability of `anyCallsPer100`
+ * percent. `anyCallsAsAdmin` adds logins, alarms, membership changes and edge values, for the scenario
+ * `whole-api`.
  *
  * These clients write a few keys of their own, so that they conflict, and also read and watch other clients'
  * keys. The general history checkers (sim/checkers) verify the responses.
@@ -273,8 +274,8 @@ const users = [root, bytes('u1'), bytes('u2')];
 const absentUrl = /^http:\/\/n\d{3}:/;
 
 /**
- * The workload that sends any request to any member, as any user. The first client also keeps the cluster
- * usable: it disarms alarms, and disables auth at the end. So the scenario needs `windDownMs`.
+ * The workload that sends any request to any member, under changing users. The first client also keeps the
+ * cluster usable: it disarms alarms, and disables auth at the end. So the scenario needs `windDownMs`.
  */
 export const anyCallsAsAdmin: Workload = (client) =>
   new AdminCalls(client, { ...trafficDefaults, pauseMeanMs: 60 }).run();

@@ -213,8 +213,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   // --- Requests from the simulator itself
 
   /**
-   * Sends a member a request that belongs to no client, as root if that is needed. `respond` is never called if
-   * it times out.
+   * Sends a member a request that belongs to no client, as root if that is needed. `respond` is never called
+   * if it times out.
    */
   request(via: number, request: ClientRequest, cause: number, respond: Respond): void {
     this.send(via, request, cause, (response) => {

@@ -4,7 +4,7 @@
  * 1. `Status`: every member must have applied all entries, and be at the same revision.
  * 2. `HashKV`: members of one version must have the same hash at that revision.
  * 3. `Range`: every open watch must have received the last put of each key in its range.
- * 4. All voters must list the same members, alarms, leases, users and roles. The models of the API also check
+ * 4. All voters must list the same members, alarms, leases, users and roles. The API models also check
  *    these responses, which reveals state that every member has lost.
  *
  * A lease may expire between two of these requests, so a difference counts only if it lasts until the

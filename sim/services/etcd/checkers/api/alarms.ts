@@ -1,4 +1,6 @@
-/** The model of the quota and the alarms. An alarm needs a cause, and blocks requests until it is disarmed. */
+/**
+ * The model of the quota and the alarms. An alarm needs a cause, and blocks requests until it is disarmed.
+ */
 import { errors } from '../../../../../core/api/errors.ts';
 import type { RequestOp } from '../../../../../core/api/kv.ts';
 import type { AlarmRequest, AlarmType } from '../../../../../core/api/maintenance.ts';
@@ -156,7 +158,10 @@ export class AlarmsModel implements ApiModel {
     }
   }
 
-  /** Whether the member has rejected a write for lack of space, and its alarm can be neither lost nor disarmed. */
+  /**
+   * Whether the member has rejected a write for lack of space, and its alarm can be neither lost nor
+   * disarmed.
+   */
   private mustHaveRaised({ route, start, end, isCalm }: Exchange): boolean {
     const rejection = this.rejections[route.member];
     if (!isCalm || rejection === undefined || rejection.end > start) return false;

@@ -59,7 +59,9 @@ type Subject = keyof typeof apiGuarantees;
 export interface ApiReport {
   /** By property id: the number of comparisons. */
   readonly counts: ReadonlyMap<string, number>;
-  /** The first violation for each kind of request and each field or error, so that a frequent one hides none. */
+  /**
+   * The first violation for each kind of request and each field or error, so that a frequent one hides none.
+   */
   readonly violations: readonly Violation[];
 }
 

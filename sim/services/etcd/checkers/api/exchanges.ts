@@ -1,6 +1,7 @@
 /**
  * The log of every request that a member received, with its response. It has the requests of clients, of
- * programs and of the simulator itself. Unlike a call in the history, an exchange is one attempt on one member.
+ * programs and of the simulator itself. Unlike a call in the history, an exchange is one attempt on one
+ * member.
  */
 import { outcomeOf } from '../../../../../core/api/errors.ts';
 import type { RequestOp } from '../../../../../core/api/kv.ts';
@@ -42,7 +43,10 @@ export interface Exchange {
   readonly fresh: number;
   /** The same for the state that the response is from, which may be a later one or the leader's. */
   since: number;
-  /** Whether the run had no fault, change of the leader or the voters, or installed snapshot up to the response. */
+  /**
+   * Whether the run had no fault, change of the leader or the voters, or installed snapshot up to the
+   * response.
+   */
   isCalm: boolean;
 }
 

@@ -1,4 +1,6 @@
-/** The model of response headers: one cluster id, the member's own id, and a term and revision that only grow. */
+/**
+ * The model of response headers: one cluster id, the member's own id, and a term and revision that only grow.
+ */
 import type { ResponseHeader } from '../../../../../core/api/kv.ts';
 import type { SuccessResponse } from '../../../../../core/api/rpcs.ts';
 import { headerOf, isCheckedRequest } from '../history/etcd_history.ts';

@@ -1,4 +1,6 @@
-/** The model of the leases and their keys, for LeaseLeases and LeaseTimeToLive. ../leases.ts checks expiry. */
+/**
+ * The model of the leases and their keys, for LeaseLeases and LeaseTimeToLive. ../leases.ts checks expiry.
+ */
 import { noOperation, type RequestOp, type ResponseOp } from '../../../../../core/api/kv.ts';
 import type { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from '../../../../../core/api/lease.ts';
 import { isRequestOp } from '../../../../../core/api/rpcs.ts';
@@ -82,7 +84,9 @@ export class LeasesModel implements ApiModel {
     return allHold([this.granted.holds(id, Boolean, at, stage), this.secondsLeft(id, at) > 0 || null]);
   }
 
-  /** Returns the keys that may be attached to a lease, or to any if `id` is null. The value is true if one is. */
+  /**
+   * Returns the keys that may be attached to a lease, or to any if `id` is null. The value is true if one is.
+   */
   keysOf(id: bigint | null, at: Exchange, stage?: Stage): Map<ByteString, Truth> {
     const keys = new Map<ByteString, Truth>();
     for (const key of id === noLease ? [] : this.leaseOf.names) {

@@ -1,6 +1,6 @@
 /**
- * The parts that the models of etcd's API share. A model derives from the exchanges which values each variable,
- * such as a member's role, can have had when a member responded:
+ * The parts that the models of etcd's API share. A model derives from the exchanges which values each
+ * variable, such as a member's role, can have had when a member responded:
  *
  *     n1   add learner 7 |---|              promote 7 |------ (no response)
  *     n2       list |--|   put |--|   list |--|          list |--|
@@ -27,10 +27,14 @@ export const negate = (truth: Truth): Truth => (truth === null ? null : !truth);
 /** Weakens a condition, so that it allows an error without requiring it. */
 export const allowedIf = (truth: Truth): Truth => truth !== false && null;
 
-/** The condition of an error. A member must not return the error if it is false, and must fail if it is true. */
+/**
+ * The condition of an error. A member must not return the error if it is false, and must fail if it is true.
+ */
 export type Condition = (exchange: Exchange) => Truth;
 
-/** Reports a violation unless `reported` is among `possible`. `item` selects an element of the list `field`. */
+/**
+ * Reports a violation unless `reported` is among `possible`. `item` selects an element of the list `field`.
+ */
 export type Expect = <Value>(
   field: string,
   reported: Value,
@@ -62,7 +66,9 @@ export interface ApiSettings {
   readonly hasUnknownKeys: boolean;
 }
 
-/** A variable had the value at some time from `start` to `end`. If `end` is Infinity, it may never have it. */
+/**
+ * A variable had the value at some time from `start` to `end`. If `end` is Infinity, it may never have it.
+ */
 interface Assignment<Value> {
   readonly value: Value;
   readonly start: number;

@@ -1,6 +1,6 @@
 /**
- * The model of the permission that each RPC needs, and of tokens. A member checks most of them against its own
- * state. ../auth.ts checks in addition that the requests for keys, users and roles are linearizable.
+ * The model of the permission that each RPC needs, and of tokens. A member checks most of them against its
+ * own state. ../auth.ts checks in addition that the requests for keys, users and roles are linearizable.
  */
 import type { Permission } from '../../../../../core/api/auth.ts';
 import { isAuthRequest, isRequestOp, rpcs } from '../../../../../core/api/rpcs.ts';
@@ -112,7 +112,9 @@ export class PermissionsModel implements ApiModel {
     }
   }
 
-  /** Whether the request needs a user. The simulator's own must not fail a run on a release that needs none. */
+  /**
+   * Whether the request needs a user. The simulator's own must not fail a run on a release that needs none.
+   */
   private needsUser(at: Exchange): Truth {
     const { request, route } = at;
     if (!this.isUsed || request.kind === 'authenticate') return false;
@@ -178,7 +180,8 @@ export class PermissionsModel implements ApiModel {
   readonly conditions = {
     userEmpty: (at) => {
       if (at.request.kind === 'user_add' && at.request.user_add.name === '') return true;
-      // A member ignores the token while auth is off, and auth may be on by the time that it applies the request.
+      // A member ignores the token while auth is off, and auth may be on by the time that it applies the
+      // request.
       const needsUser = this.needsUser(at);
       return at.route.token ? needsUser === null && null : needsUser;
     },

@@ -1,4 +1,6 @@
-/** The conditions of the errors that need no model: those of an invalid request, and those of availability. */
+/**
+ * The conditions of the errors that need no model: those of an invalid request, and those of availability.
+ */
 import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
 import { type PutRequest, type RequestOp, txnsIn } from '../../../../../core/api/kv.ts';
 import { isAuthRequest, isRequestOp, validPeerUrls } from '../../../../../core/api/rpcs.ts';
@@ -164,7 +166,9 @@ function hasInvalidText(value: unknown): boolean {
   return typeof value === 'object' && value !== null && Object.values(value).some(hasInvalidText);
 }
 
-/** Whether an error that etcd's API does not define has a cause: a fault, the caller, or a library's limit. */
+/**
+ * Whether an error that etcd's API does not define has a cause: a fault, the caller, or a library's limit.
+ */
 export function hasOtherCause({ request, isCalm }: Exchange, { code, message }: ErrorResponse): boolean {
   if (
     !isCalm ||

@@ -16,7 +16,9 @@ const noWatch = -1;
 export class WatchStream {
   private readonly log: ExchangeLog;
   private readonly route: Route;
-  /** The unconfirmed creations, each with the watches that must have been canceled before its confirmation. */
+  /**
+   * The unconfirmed creations, each with the watches that must have been canceled before its confirmation.
+   */
   private readonly pending: {
     readonly create: WatchCreateRequest;
     readonly exchange: Exchange;
