@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { apiGuarantees } from '../../sim/services/etcd/checkers/api/check.ts';
 import type { WatchResponse } from '../../core/api/watch.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { inflightMessagesMax, nsPerSecond } from '../../core/limits.ts';
@@ -383,7 +384,11 @@ describe('properties that need a running cluster', () => {
     () => {
       const mutated = (Object.keys(mutants) as InvariantName[]).map((name) => invariantGuarantees[name].id);
       const { checks = [], violations } = report() ?? {};
-      expect(checks.map(({ id }) => id).toSorted()).toEqual([...mutated, ...Object.keys(defects)].toSorted());
+      // api.test.ts has an invalid history for each model.
+      const ofModels = Object.values(apiGuarantees).map(({ id }) => id);
+      expect(checks.map(({ id }) => id).toSorted()).toEqual(
+        [...new Set([...mutated, ...ofModels, ...Object.keys(defects)])].toSorted(),
+      );
       expect(violations).toEqual([]);
     },
   );

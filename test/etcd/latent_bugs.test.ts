@@ -383,8 +383,14 @@ describe('the invariants detect a latent bug', () => {
     vi.spyOn(Lessor.prototype, 'grant').mockImplementation(function (this: unknown, id, ttl, nowNs) {
       return grant.call(this, id, ttl + 1, nowNs);
     });
-    const expected = found(3, sending({ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 60 } }));
-    expect(expected).toBe('ownState: n1 reports its time to live as 61, but actually has 60');
+    const change = sending({ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 60 } });
+    const run = openRun({
+      scenario: { ...calm, machines: oneMember(), ...change, durationMs: 3000 },
+      seed: '1',
+    });
+    expect(run.close().info.verdict.violations).toMatchObject([
+      { id: 'api/lease-listings', fields: { field: 'TTL', reported: '61' } },
+    ]);
   });
 
   describe('in a client whose member restarts', { tags: 'long' }, () => {

@@ -36,7 +36,10 @@ describe('the verdict', () => {
         'client/watch-resumption',
         'watch/cancellation',
         'client/watch-delivery',
-        'etcd/accurate-status',
+        'api/membership',
+        'api/alarms',
+        'api/lease-listings',
+        'api/permissions',
       ].map((id) => [id, 'not exercised']),
     );
     for (const { guarantee } of verdict.checks) expect(guarantee.length).toBeGreaterThan(20);
