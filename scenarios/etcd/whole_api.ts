@@ -39,6 +39,8 @@ export const wholeApi: EtcdScenario = {
       strictReconfiguration: false,
       // They leave little time in which requests succeed.
       triggeredFaults: false,
+      // It is about no single request or fault.
+      needs: [],
     }),
   },
   clients: 4,

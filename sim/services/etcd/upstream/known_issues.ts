@@ -134,14 +134,12 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'An alarm request with an unknown action crashes the member',
     releases: everywhere,
     trigger: 'unknownAlarmAction',
-    matches: () => false,
   },
   {
     id: 'etcd-repeated-grant',
     title: 'A grant does not replace a permission if the role has another one with the same key',
     releases: everywhere,
     trigger: 'repeatedGrant',
-    matches: () => false,
   },
   {
     id: 'etcd-20709',
