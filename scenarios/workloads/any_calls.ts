@@ -302,8 +302,9 @@ class AdminCalls extends AnyCalls {
       yield* isKeeper && random.chance(1, 16) ? this.disarm() : this.next();
     }
     for (const watch of this.watches) yield* watch.cancel();
+    if (!isKeeper) return;
     // A request that timed out may still take effect.
-    for (let quiet = 0; isKeeper && quiet < 3; yield* client.sleep(500))
+    for (let quiet = 0; quiet < 3; yield* client.sleep(500))
       quiet =
         (yield* this.disarm()) &&
         (yield* this.etcd.call({ kind: 'auth_disable', auth_disable: {} })).status === 'ok'
