@@ -20,7 +20,7 @@ const settings = {
   fastPpm: 0,
   isDamaged: false,
   mayHaveJoined: false,
-  hasUnknownKeys: false,
+  hasHiddenWrites: false,
 };
 const header = { cluster_id: 9n, member_id: 1n, revision: 5, raft_term: 2 };
 
@@ -214,6 +214,7 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
   },
   'api/lease-listings': {
     'a lease is listed until it expires': [grant, [wait(10), wait(9)], leases()],
+    'a listed lease was granted': [[configure({ hasHiddenWrites: true }), fault], leases(3n)],
     'a revoked lease is not listed': [grant, [nothing, call('lease_revoke', { ID: 3n })], leases(3n)],
     'an expired lease does not return': [grant, wait(10), put(), [nothing, leases()], leases(3n)],
     'an attached key is listed': [grant, attach('a'), [ttl({ keys: ['a'] }), ttl({})]],

@@ -81,7 +81,7 @@ function apiSettingsOf(cluster: BaseCluster): ApiSettings {
     electionMs: world.timing.electionMs,
     fastPpm: injector.clocks.fastestPpm,
     isDamaged,
-    hasUnknownKeys: history.gaps.size > 0,
+    hasHiddenWrites: history.gaps.size > 0,
   };
 }
 

@@ -80,7 +80,7 @@ export class LeasesModel implements ApiModel {
   }
 
   private exists(id: bigint, at: Exchange, stage?: Stage): Truth {
-    if (!this.grants.has(id)) return allowedIf(this.grants.has(noLease));
+    if (!this.grants.has(id)) return allowedIf(this.grants.has(noLease) || this.settings.hasHiddenWrites);
     return allHold([this.granted.holds(id, Boolean, at, stage), this.secondsLeft(id, at) > 0 || null]);
   }
 
@@ -95,7 +95,7 @@ export class LeasesModel implements ApiModel {
       if (lease === null) continue;
       // After a second grant of the id, the key may have been deleted with the first lease.
       const isSure =
-        leases.length === 1 && this.grants.get(lease)?.length === 1 && !this.settings.hasUnknownKeys;
+        leases.length === 1 && this.grants.get(lease)?.length === 1 && !this.settings.hasHiddenWrites;
       keys.set(key, (isSure && this.exists(lease, at, stage)) || null);
     }
     return keys;
@@ -105,7 +105,7 @@ export class LeasesModel implements ApiModel {
     // The store's checker verifies the puts that succeed.
     keyNotFound: (at) => {
       const mayBeAbsent = (key: ByteString): boolean =>
-        this.settings.hasUnknownKeys || this.leaseOf.possible(key, at).some((lease) => lease !== noLease);
+        this.settings.hasHiddenWrites || this.leaseOf.possible(key, at).some((lease) => lease !== noLease);
       const isCause = (op: RequestOp): boolean =>
         op === noOperation || (op.kind === 'put' && keepsSomething(op.put) && mayBeAbsent(op.put.key));
       return allowedIf(hasSucceeded(at) || operationsOf(at.request).some(isCause));
@@ -146,7 +146,7 @@ export class LeasesModel implements ApiModel {
   private ttlBounds(id: bigint, granted: number, at: Exchange): readonly [number, number] {
     const grants = this.grants.get(id)?.map(({ by }) => by);
     // A new leader restarts the lease, and adds an election timeout.
-    if (!at.isCalm || grants === undefined)
+    if (!at.isCalm || this.settings.hasHiddenWrites || grants === undefined)
       return [
         grants === undefined ? -Infinity : Math.floor(this.secondsLeft(id, at)) - 1,
         granted + Math.ceil(this.settings.electionMs / 1000) + 1,
@@ -181,7 +181,7 @@ export class LeasesModel implements ApiModel {
     const [least, most] = this.ttlBounds(ID, grantedTTL, at);
     if (TTL < least || TTL > most) expect('TTL', `${TTL}`, [`${least}..${most}`], ID);
     if (request.keys !== true) return expect('keys.length', keys.length, [0]);
-    if (this.settings.hasUnknownKeys) return;
+    if (this.settings.hasHiddenWrites) return;
     const attached = this.keysOf(ID, at);
     expect('keys.length', keys.length, [new Set(keys).size]);
     for (const key of new Set([...keys, ...attached.keys()]))

@@ -62,8 +62,8 @@ export interface ApiSettings {
   readonly fastPpm: number;
   /** Whether a fault has damaged or swapped a disk. */
   readonly isDamaged: boolean;
-  /** Whether keys were written by requests that are not among the exchanges. */
-  readonly hasUnknownKeys: boolean;
+  /** Whether a member wrote keys and granted or renewed leases itself, as its lock service does. */
+  readonly hasHiddenWrites: boolean;
 }
 
 /**

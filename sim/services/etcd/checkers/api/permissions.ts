@@ -144,7 +144,7 @@ export class PermissionsModel implements ApiModel {
   private isPermitted(user: ByteString, at: Exchange): Truth {
     const { request } = at;
     const onLease = (access: 'READ' | 'WRITE', lease: bigint | null): Truth =>
-      this.settings.hasUnknownKeys
+      this.settings.hasHiddenWrites
         ? null
         : allHold(
             [...this.leases.keysOf(lease, at, 'arrival')].map(([key, isAttached]) =>
