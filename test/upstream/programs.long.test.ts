@@ -76,7 +76,10 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
 
   it('shows that v3.5.0 loses an acknowledged write (#14370), and that 3.6 does not', () => {
     const { violations } = runProgram(writeOnce, powerLoss, { etcd: 'v3.5.0', bugs: ['etcd-14370'] });
-    expect(violations).toMatchObject([{ id: 'store/linearizability' }]);
+    expect(violations).toMatchObject([
+      { id: 'store/linearizability' },
+      { id: 'etcd/accurate-status', fields: { field: 'header.revision' } },
+    ]);
     expect(violations[0]?.evidence).toHaveLength(2);
     const { info } = runProgram(writeOnce, powerLoss);
     expect([info.summary.crashes, statusesOf(info, ...storeChecks)]).toEqual([1, ['passed', 'passed']]);

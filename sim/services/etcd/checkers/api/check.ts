@@ -139,8 +139,15 @@ class ApiChecker {
       returnNs,
     } = exchange;
     const member = `n${route.member}`;
+    // A wrong header shows in every kind of response.
     const report = (subject: Subject, key: string, description: StructuredMessage): void =>
-      this.report(subject, `${kind} ${response.kind} ${key}`, description, returnNs, route.operation);
+      this.report(
+        subject,
+        subject === 'headers' ? key : `${kind} ${response.kind} ${key}`,
+        description,
+        returnNs,
+        route.operation,
+      );
     this.count('rejections');
     if (kind === 'watch') this.count('streams');
     if (route.token && route.operation !== 0) this.count('permissions');
