@@ -1,0 +1,335 @@
+import { describe, expect, it } from 'vitest';
+import { type ErrorName, errors } from '../../core/api/errors.ts';
+import { tagged } from '../../core/api/rpcs.ts';
+import type { WatchRequest, WatchResponse } from '../../core/api/watch.ts';
+import { nsPerSecond } from '../../core/limits.ts';
+import { checkApi } from '../../sim/services/etcd/checkers/api/check.ts';
+import {
+  type ApiRequest,
+  type ApiResponse,
+  ExchangeLog,
+  type Route,
+} from '../../sim/services/etcd/checkers/api/exchanges.ts';
+import { WatchStream } from '../../sim/services/etcd/checkers/api/watch_streams.ts';
+
+const settings = {
+  founders: [1n, 2n],
+  quotaBytes: 2 ** 31,
+  tokenTtlSeconds: 300,
+  electionMs: 1000,
+  fastPpm: 0,
+  isDamaged: false,
+  mayHaveJoined: false,
+  hasHiddenWrites: false,
+};
+const header = { cluster_id: 9n, member_id: 1n, revision: 5, raft_term: 2 };
+
+interface Run {
+  readonly log: ExchangeLog;
+  readonly clock: { nowNs: number };
+  readonly settings: typeof settings;
+  readonly stream: WatchStream;
+}
+type Step = (run: Run) => unknown;
+
+function violated(steps: readonly Step[]): string[] {
+  const clock = { nowNs: 0 };
+  const log = new ExchangeLog(clock, { voters: [1, 2] });
+  const run = {
+    log,
+    clock,
+    settings: { ...settings },
+    stream: new WatchStream(log, { member: 1, token: undefined }),
+  };
+  for (const step of steps) step(run);
+  return checkApi(log, run.settings).violations.map(({ id }) => id);
+}
+
+/** One exchange, by default with n1. `result` is an error or the body of the response. */
+function call(
+  kind: ApiRequest['kind'],
+  body: object,
+  result: ErrorName | object = {},
+  route: Partial<Route> = {},
+): Step {
+  const own = { ...header, member_id: BigInt(route.member ?? 1) };
+  const response =
+    typeof result === 'string'
+      ? errors[result]
+      : 'code' in result
+        ? result
+        : tagged(kind, { header: own, ...result });
+  return ({ log }) =>
+    log.complete(
+      log.begin({ member: 1, token: undefined, operation: 1, ...route }, tagged(kind, body) as ApiRequest),
+      response as ApiResponse,
+    );
+}
+
+const nothing: Step = () => undefined;
+const fault: Step = ({ log }) => (log.isCalm = () => false);
+const wait =
+  (seconds: number): Step =>
+  ({ clock }) =>
+    (clock.nowNs += seconds * nsPerSecond);
+const configure =
+  (changes: Partial<typeof settings>): Step =>
+  (run) =>
+    Object.assign(run.settings, changes);
+const put = (result?: ErrorName | object, route?: Partial<Route>): Step =>
+  call('put', { key: 'a' }, result, route);
+const internal = { kind: 'error', code: 13, message: 'oops' };
+const n2 = { member: 2 };
+
+const member = (id: number, isLearner = false, port = 2380) => ({
+  ID: BigInt(id),
+  isLearner,
+  peerURLs: [`http://n${id}:${port}`],
+  clientURLs: [],
+});
+const members = (...more: object[]) => ({ members: [member(1), member(2), ...more] });
+const learner = member(7, true);
+const addLearner = call('member_add', learner, { member: learner, ...members(learner) });
+const update = (after: object): Step => call('member_update', member(7, true, 1), members(after));
+const status = (fields: object, route?: Partial<Route>): Step =>
+  call('status', {}, { isLearner: false, errors: [], dbSize: 0, ...fields }, route);
+
+const noSpace = { alarm: 'NOSPACE', memberID: 1n };
+const corrupt = { alarm: 'CORRUPT', memberID: 1n };
+const alarm = (action: string, which: object): Step =>
+  call('alarm', { action, ...which }, { alarms: [which] });
+const alarms = (...listed: object[]): Step => call('alarm', {}, { alarms: listed });
+
+const grant = call('lease_grant', { ID: 3n, TTL: 10 }, { ID: 3n, TTL: 10 });
+const attach = (key: string): Step => call('put', { key, lease: 3n });
+const leases = (...ids: bigint[]): Step => call('lease_leases', {}, { leases: ids.map((ID) => ({ ID })) });
+const ttl = (fields: object): Step =>
+  call('lease_time_to_live', { ID: 3n, keys: true }, { ID: 3n, TTL: 9, grantedTTL: 10, keys: [], ...fields });
+
+const user = { token: 't' };
+const enableAuth = [
+  call('user_add', { name: 'u' }),
+  call('user_grant_role', { user: 'u', role: 'r' }),
+  call('role_grant_permission', { name: 'r', perm: { permType: 'READWRITE', key: 'a', range_end: '' } }),
+  call('auth_enable', {}),
+  call('authenticate', { name: 'u' }, user),
+];
+
+const send =
+  (kind: WatchRequest['kind'], body: object): Step =>
+  ({ stream }) =>
+    stream.onRequest(tagged(kind, body) as WatchRequest);
+const receive =
+  (fields: object): Step =>
+  ({ stream }) =>
+    stream.onResponse({
+      header,
+      watch_id: 4,
+      compact_revision: 0,
+      cancel_reason: '',
+      events: [],
+      ...fields,
+    } as unknown as WatchResponse);
+const create = (fields: object = {}): Step => send('create', { key: 'a', watch_id: 4, ...fields });
+const created = receive({ created: true });
+const rejected = receive({ created: true, canceled: true, watch_id: -1, cancel_reason: 'no' });
+
+/** A pair is a step of the valid history, and the step that replaces it in the invalid one. */
+const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step])[]>> = {
+  'api/membership': {
+    'an update keeps a learner': [addLearner, [update(member(7, true, 1)), update(member(7, false, 1))]],
+    'an update changes the URLs': [addLearner, [update(member(7, true, 1)), update(learner)]],
+    'a member lags only until it applies a later request': [
+      addLearner,
+      [nothing, put({}, n2)],
+      call('member_list', {}, members(), n2),
+    ],
+    'a linearizable list does not lag': [
+      addLearner,
+      [call('member_list', {}, members(), n2), call('member_list', { linearizable: true }, members(), n2)],
+    ],
+    'only a change of unknown outcome may happen': [
+      [call('member_add', learner, 'timeout'), call('member_add', learner, 'unhealthy')],
+      call('member_list', {}, members(learner)),
+    ],
+    'a change that was seen stays': [
+      call('member_add', learner, 'timeout'),
+      [nothing, call('member_list', {}, members(learner))],
+      call('member_list', {}, members()),
+    ],
+    'a learner serves no write': [
+      addLearner,
+      status({ isLearner: true }, { member: 7 }),
+      [put('notSupportedForLearner', { member: 7 }), put({}, { member: 7 })],
+    ],
+    'a new learner says that it is one': [
+      addLearner,
+      [status({ isLearner: true }, { member: 7 }), status({}, { member: 7 })],
+    ],
+    'only a learner that has run is promoted': [
+      addLearner,
+      [configure({ mayHaveJoined: true }), nothing],
+      call('member_promote', learner, members(member(7))),
+    ],
+    'a learner cannot lead': [
+      addLearner,
+      [call('move_leader', { targetID: 2n }), call('move_leader', { targetID: 7n })],
+    ],
+    'one learner is not too many': [
+      [addLearner, nothing],
+      call('member_add', member(8, true), 'tooManyLearners'),
+    ],
+    'a free URL is not taken': [
+      [call('member_add', member(2), 'peerUrlExists'), call('member_add', member(8), 'peerUrlExists')],
+    ],
+  },
+  'api/alarms': {
+    'an alarm stays': [alarm('ACTIVATE', noSpace), fault, [alarms(noSpace), alarms()]],
+    'the status has the alarms': [
+      alarm('ACTIVATE', noSpace),
+      [status({ errors: ['alarm:NOSPACE'] }), status({})],
+    ],
+    'NOSPACE blocks puts': [alarm('ACTIVATE', noSpace), [alarm('DEACTIVATE', noSpace), nothing], put({}, n2)],
+    'NOSPACE allows deletes': [
+      alarm('ACTIVATE', noSpace),
+      [put('noSpace'), call('delete_range', { key: 'a' }, 'noSpace')],
+    ],
+    'CORRUPT blocks deletes': [
+      [alarm('ACTIVATE', noSpace), alarm('ACTIVATE', corrupt)],
+      call('delete_range', { key: 'a' }),
+    ],
+    'NOSPACE needs a small quota': [[configure({ quotaBytes: 9000 }), fault], alarms(noSpace)],
+    'CORRUPT needs a damaged disk': [[configure({ isDamaged: true }), fault], alarms(corrupt)],
+    'a full database takes no put': [
+      configure({ quotaBytes: 9000 }),
+      [status({ dbSize: 100 }), status({ dbSize: 9000 })],
+      put(),
+    ],
+    'a rejection raises the alarm': [
+      configure({ quotaBytes: 9000 }),
+      put('noSpace'),
+      [fault, nothing],
+      alarms(),
+    ],
+  },
+  'api/lease-listings': {
+    'a lease is listed until it expires': [grant, [wait(10), wait(9)], leases()],
+    'a listed lease was granted': [[configure({ hasHiddenWrites: true }), fault], leases(3n)],
+    'a revoked lease is not listed': [grant, [nothing, call('lease_revoke', { ID: 3n })], leases(3n)],
+    'an expired lease does not return': [grant, wait(10), put(), [nothing, leases()], leases(3n)],
+    'an attached key is listed': [grant, attach('a'), [ttl({ keys: ['a'] }), ttl({})]],
+    'a detached key is not listed': [grant, attach('a'), [nothing, put()], ttl({ keys: ['a'] })],
+    'the time to live falls under one leader': [grant, wait(5), [fault, nothing], ttl({})],
+    'a renewal restores the time to live': [
+      grant,
+      wait(7),
+      [nothing, call('lease_keep_alive', { ID: 3n }, { ID: 3n, TTL: 10 })],
+      ttl({ TTL: 2 }),
+    ],
+    'the time to live is bounded': [grant, fault, [ttl({ TTL: 11 }), ttl({ TTL: 20 })]],
+    'the time to live falls no faster than time passes': [grant, [wait(7), nothing], ttl({ TTL: 2 })],
+    'a short TTL is raised': [
+      [
+        call('lease_grant', { TTL: 1 }, { ID: 3n, TTL: 2 }),
+        call('lease_grant', { TTL: 1 }, { ID: 3n, TTL: 1 }),
+      ],
+    ],
+    'a present key is found': [
+      [nothing, put()],
+      call('put', { key: 'a', ignore_value: true }, 'keyNotFound'),
+    ],
+  },
+  'api/permissions': {
+    'maintenance needs root': [
+      ...enableAuth,
+      [call('user_grant_role', { user: 'u', role: 'root' }), nothing],
+      call('defragment', {}, {}, user),
+    ],
+    'an untranslated error has the same condition': [
+      [call('auth_enable', {}), nothing],
+      call('hash', {}, { ...internal, message: 'auth: user name is empty' }),
+    ],
+    'a client needs a user': [...enableAuth, [status({}, { operation: 0 }), status({})]],
+    'a watch needs its range': [
+      ...enableAuth,
+      [call('watch', { key: 'a' }, {}, user), call('watch', { key: 'a', range_end: 'c' }, {}, user)],
+    ],
+    'a revocation needs the keys': [
+      grant,
+      [attach('a'), attach('b')],
+      ...enableAuth,
+      call('lease_revoke', { ID: 3n }, {}, user),
+    ],
+    'a denial needs a reason': [
+      ...enableAuth,
+      [call('role_delete', { role: 'r' }), nothing],
+      put('permissionDenied', user),
+    ],
+    'a new password ends a token': [
+      ...enableAuth,
+      [nothing, call('user_change_password', { name: 'u' })],
+      status({}, user),
+    ],
+    'a token lasts without a fault': [...enableAuth, [fault, nothing], put('invalidAuthToken', user)],
+    'the final listing has every user': [
+      [nothing, call('user_add', { name: 'u' })],
+      call('user_list', {}, { users: [] }, { operation: 0 }),
+    ],
+  },
+  'watch/cancellation': {
+    'a watch gets its id': [[create(), create({ watch_id: 5 })], created],
+    'an id is unique': [create(), created, create(), [rejected, created]],
+    'a rejection needs a reason': [[create({ range_end: 'a' }), create()], rejected],
+    'a cancellation needs a request': [
+      create(),
+      created,
+      [send('cancel', { watch_id: 4 }), nothing],
+      receive({ canceled: true }),
+    ],
+    'a cancellation is confirmed': [
+      create(),
+      created,
+      send('cancel', { watch_id: 4 }),
+      create({ watch_id: 5 }),
+      [receive({ canceled: true }), nothing],
+      receive({ created: true, watch_id: 5 }),
+    ],
+    'previous values are optional': [
+      [create({ prev_kv: true }), create()],
+      created,
+      receive({ events: [{ prev_kv: {} }] }),
+    ],
+    'progress is optional': [[create({ progress_notify: true }), create()], created, receive({})],
+  },
+  'etcd/accurate-status': Object.fromEntries(
+    Object.entries({ cluster_id: 8n, member_id: 2n, raft_term: 1, revision: 4 }).map(([field, value]) => [
+      `a header has the right ${field}`,
+      [put(), [status({}), status({ header: { ...header, [field]: value } })]],
+    ]),
+  ),
+  'etcd/justified-rejections': {
+    'an invalid request fails': [[call('put', { key: '' }, 'emptyKey'), call('put', { key: '' })]],
+    'a valid request is not invalid': [fault, [put(), put('emptyKey')]],
+    'an outage needs a fault': [put(), [fault, nothing], put('noLeader')],
+    'only invalid text cannot be decoded': [
+      [call('role_add', { name: '\xff' }, internal), call('role_add', { name: 'r' }, internal)],
+    ],
+    'an unknown error needs a fault': [[fault, nothing], put(internal)],
+  },
+};
+
+describe.each(Object.entries(cases))('%s', (id, rows) => {
+  it.each(Object.entries(rows))('%s', (_, steps) => {
+    const history = (choice: 0 | 1): Step[] =>
+      steps.map((step) => (typeof step === 'function' ? step : step[choice]));
+    expect(violated(history(0))).toEqual([]);
+    expect(violated(history(1))).toEqual([id]);
+  });
+});
+
+it('reports a frequent violation once, and the others too', () => {
+  expect(violated([...enableAuth, status({}), status({}), leases()])).toEqual([
+    'api/permissions',
+    'api/permissions',
+  ]);
+});
