@@ -17,6 +17,10 @@ const settings = {
   quotaBytes: 2 ** 31,
   tokenTtlSeconds: 300,
   electionMs: 1000,
+  commitMs: 600,
+  settleMs: 3000,
+  hasSnapshots: false,
+  compactsItself: false,
   fastPpm: 0,
   isDamaged: false,
   mayHaveJoined: false,
@@ -205,6 +209,18 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       [status({ dbSize: 100 }), status({ dbSize: 9000 })],
       put(),
     ],
+    'committed values fill the database': [
+      configure({ quotaBytes: 9000 }),
+      call('put', { key: 'a', value: 'x'.repeat(8000) }),
+      [wait(0.5), wait(1)],
+      call('put', { key: 'b', value: 'x'.repeat(2000) }),
+    ],
+    'a database that is still small was never full': [
+      configure({ quotaBytes: 200_000 }),
+      alarms(noSpace),
+      status({ dbSize: 20_000, errors: ['NOSPACE'] }),
+      [nothing, status({ dbSize: 20_000 }, n2)],
+    ],
     'a rejection raises the alarm': [
       configure({ quotaBytes: 9000 }),
       put('noSpace'),
@@ -214,6 +230,19 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
   },
   'api/lease-listings': {
     'a lease is listed until it expires': [grant, [wait(10), wait(9)], leases()],
+    'a lease without keys expires': [grant, [wait(12), wait(14)], leases(3n)],
+    'a new leader spreads the expiries of many leases': [
+      [
+        (run) =>
+          Array.from({ length: 1500 }, (_, at) => ({ ID: BigInt(at + 10), TTL: 10 })).map((lease) =>
+            call('lease_grant', lease, lease)(run),
+          ),
+        nothing,
+      ],
+      grant,
+      fault,
+      ttl({ TTL: 13 }),
+    ],
     'a listed lease was granted': [[configure({ hasHiddenWrites: true }), fault], leases(3n)],
     'a revoked lease is not listed': [grant, [nothing, call('lease_revoke', { ID: 3n })], leases(3n)],
     'an expired lease does not return': [grant, wait(10), put(), [nothing, leases()], leases(3n)],
@@ -271,6 +300,12 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       status({}, user),
     ],
     'a token lasts without a fault': [...enableAuth, [fault, nothing], put('invalidAuthToken', user)],
+    'an unused token expires': [...enableAuth, wait(200), [put({}, user), nothing], wait(200), put({}, user)],
+    'a member has a token once it has caught up': [
+      ...enableAuth,
+      [nothing, put({}, { ...user, ...n2 })],
+      put('invalidAuthToken', { ...user, ...n2 }),
+    ],
     'the final listing has every user': [
       [nothing, call('user_add', { name: 'u' })],
       call('user_list', {}, { users: [] }, { operation: 0 }),

@@ -384,7 +384,7 @@ describe('properties that need a running cluster', () => {
     () => {
       const mutated = (Object.keys(mutants) as InvariantName[]).map((name) => invariantGuarantees[name].id);
       const { checks = [], violations } = report() ?? {};
-      // api.test.ts has an invalid history for each model.
+      // api_models.test.ts has an invalid history for each model.
       const ofModels = Object.values(apiGuarantees).map(({ id }) => id);
       expect(checks.map(({ id }) => id).toSorted()).toEqual(
         [...new Set([...mutated, ...ofModels, ...Object.keys(defects)])].toSorted(),

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { bytes } from '../../core/client/keys.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { etcd, run } from '../../sim/api/library.ts';
 
@@ -53,4 +54,43 @@ it.each([
     { seed: 1 },
   );
   expect(violations.map(({ id }) => id)).toEqual(expected);
+});
+
+it.each([{ kind: 'memberList' }, { kind: 'member_list' }, 'MemberList'])(
+  'refuses the request %j',
+  (request) => {
+    const call = () =>
+      run(
+        {
+          machines: { etcd: etcd() },
+          *workload(client) {
+            yield* client.etcd.call(request as never);
+          },
+        },
+        { seed: 1 },
+      );
+    expect(call).toThrow("as in { kind: 'member_list', member_list: {} }");
+  },
+);
+
+it('recovers after a client has added a voter without a machine', slow, () => {
+  let status = '';
+  const { violations } = run(
+    {
+      machines: { etcd: etcd({ strictReconfiguration: false }) },
+      clients: 1,
+      durationMs: 4000,
+      *workload(client) {
+        yield* client.sleep(3000);
+        const peerURLs = [bytes('http://n100:2380')];
+        ({ status } = yield* client.etcd.call({ kind: 'member_add', member_add: { peerURLs } }));
+      },
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(3500);
+        nemesis.kill(3);
+      },
+    },
+    { seed: 1 },
+  );
+  expect([status, violations]).toEqual(['ok', []]);
 });

@@ -1,4 +1,6 @@
 /** Each matcher of a known issue, on its own cause and on other causes of the same violation. */
+import { type ErrorName, errors } from '../../core/api/errors.ts';
+import { missingRejection, unjustifiedRejection } from '../../sim/services/etcd/checkers/api/check.ts';
 import { describe, expect, it } from 'vitest';
 import { encodeRaftRequest, type RaftRequest } from '../../core/api/raft_request.ts';
 import { fromText } from '../../core/base/bytes.ts';
@@ -172,6 +174,9 @@ function slow(at: number, isSecondVoter = true, line = 'failed to get downgrade 
   return sample.report(at, 'etcd/prompt-responses', { ms: 2000 });
 }
 
+const unchecked = (message: typeof missingRejection, kind: string, error: ErrorName) =>
+  new Sample().report(1, 'api/permissions', message('n1', kind, errors[error].message).fields);
+
 const written = (options = {}) => new Sample().writes(options);
 const idle = (request = {}) => written().watch(1, { key: 'b', ...request }, 1, {}, cancel(4));
 const future = () => written().watch(1, { start_revision: 9 }, 1, cancel(5));
@@ -256,6 +261,14 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a join that is slow for another reason': () => slow(10, true, 'another'),
     },
   ],
+  'etcd-lease-permissions': [
+    () => unchecked(missingRejection, 'member_list', 'userEmpty'),
+    {
+      'another RPC': () => unchecked(missingRejection, 'member_add', 'userEmpty'),
+      'an invalid token': () => unchecked(missingRejection, 'lease_grant', 'invalidAuthToken'),
+      'a wrong rejection': () => unchecked(unjustifiedRejection, 'member_list', 'userEmpty'),
+    },
+  ],
   'etcd-late-confirmation': [
     () => written().watch(30, {}, 3, puts(3, 4)),
     {
@@ -263,6 +276,10 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
         written().entry(35, 35, grant(6n)).watch(35, {}, 3, puts(3)),
       'an old event on an idle member': () => written({ via: 2n }).watch(35, {}, 3, puts(3)),
       'a confirmation with a future revision': () => written().watch(25, {}, 3, puts(3)),
+      'such a confirmation before a delete': () =>
+        written({ deleteAt: 3 }).watch(25, {}, 3, {
+          events: [{ type: 'DELETE', kv: { key, value: '', mod_revision: 3 } }],
+        }),
       'an explicit start': () => written().watch(30, { start_revision: 4 }, 3, puts(3)),
     },
   ],

@@ -71,6 +71,15 @@ describe('a known issue', () => {
     expect(filterOf('3.7.0').filter.avoidsRequest(txnOf(put, pastRead), false)).toBe(false);
   });
 
+  it('lets a user read the key that a txn compares, which every member checks', () => {
+    const isAvoided = (compared: typeof key) => {
+      const compare = [{ key: compared, target: 'VERSION', result: 'EQUAL', version: 0 }] as const;
+      const txn = { compare, success: [put], failure: [{ kind: 'range', range: { key } }] } as const;
+      return filterOf('3.6.18').filter.avoidsRequest({ kind: 'txn', txn }, true);
+    };
+    expect([key, `${key}2` as typeof key].map(isAvoided)).toEqual([false, true]);
+  });
+
   it('replaces a watch from a negative revision only on a release that would accept it', () => {
     const request = { kind: 'create', create: { key, start_revision: -1 } } as const;
     const isSent = (version: string) => filterOf(version).filter.onWatchRequest(request, false) === request;

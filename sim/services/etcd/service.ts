@@ -114,7 +114,7 @@ const optionsSchema = z
     preVote: z.boolean(),
     electionTicks: wholeNumber(5),
     strictReconfiguration: z.boolean(),
-    quotaBytes: limit,
+    quotaBytes: wholeNumber(1),
     leaseCheckpoints: z.boolean(),
     leaseCheckpointMs: amount,
     persistLeaseCheckpoints: z.boolean(),

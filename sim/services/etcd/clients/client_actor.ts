@@ -3,8 +3,9 @@
  * by a workload script. The nemesis or the user can also inject calls. All requests and responses are
  * recorded (see call_history.ts).
  */
+import { UsageError } from '../../../base/usage_error.ts';
 import type { LeaseKeepAliveResponse } from '../../../../core/api/lease.ts';
-import type { ClientRequest } from '../../../../core/api/rpcs.ts';
+import { type ClientRequest, rpcs } from '../../../../core/api/rpcs.ts';
 import type { WatchRequest } from '../../../../core/api/watch.ts';
 import { assert } from '../../../../core/base/assert.ts';
 import { type ByteString, fromText } from '../../../../core/base/bytes.ts';
@@ -281,6 +282,7 @@ export class ClientActor implements ClientPorts {
         this.world.scheduler.schedule(dueNs, Ev.clientWake, this.endpoint, this.wait, 0, null);
         return;
       }
+      if (wait.kind === 'request') checkRequest(wait['request']);
       this.waitsForText = wait.kind === 'call';
       this.lastWait = wait;
       this.requestedNs = this.nowNs();
@@ -750,4 +752,14 @@ export function withPrefix(client: WorkloadClient, prefix: string): WorkloadClie
   };
   // Inherit the other properties instead of copying them, because they can change.
   return Object.assign(Object.create(client) as WorkloadClient, calls);
+}
+
+/** Throws UsageError unless a script has passed a request to `client.etcd.call`. */
+function checkRequest(given: unknown): void {
+  const request = Object(given) as Readonly<Record<string, unknown>>;
+  const kind = String(request['kind']);
+  if (Object.hasOwn(rpcs, kind) && typeof request[kind] === 'object') return;
+  throw new UsageError(
+    `client.etcd.call(): expected a kind and a field of that name, as in { kind: 'member_list', member_list: {} }, but got the kind ${kind}. The kinds are ${Object.keys(rpcs).join(', ')}.`,
+  );
 }

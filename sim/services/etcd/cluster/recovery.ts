@@ -369,6 +369,8 @@ export function drawQuorum(cluster: BaseCluster): readonly number[] | null {
   const { voters } = world.roster;
   const size = Math.floor(voters.length / 2) + 1;
   if (size === voters.length || isHealthy(cluster) || injector.record.some(changesMembers)) return null;
+  // A client can add a voter at an address that has no machine.
+  if (voters.some((voter) => voter > cluster.processes.length)) return null;
   const { atlas } = cluster.copies;
   const whole = voters.filter(
     (voter) => atlas.failureModeAt(voter) === null && !cluster.copies.isWiped(voter),

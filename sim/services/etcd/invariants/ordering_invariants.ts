@@ -16,6 +16,7 @@
  *
  * Deadlines are checked in liveness.ts.
  */
+import { spreadMsOf } from '../checkers/store/lease_lives.ts';
 import type { WatchResponse } from '../../../../core/api/watch.ts';
 import { type ByteString, emptyByteString } from '../../../../core/base/bytes.ts';
 import type { WatchUpdate } from '../../../../core/client/api.ts';
@@ -188,6 +189,8 @@ export interface RecoveredState {
 }
 
 export class OrderingInvariants {
+  /** The most leases that a leader has had. */
+  private leasesMax = 0;
   /** The log indexes of the membership changes that any member has applied. */
   readonly changes = new Set<number>();
   private readonly nameOf: (member: number) => string;
@@ -726,6 +729,7 @@ export class OrderingInvariants {
     leases: readonly Pick<Lease, 'id' | 'ttl' | 'remainingTtl' | 'expiryMs'>[],
     nowNs: number,
   ): void {
+    this.leasesMax = Math.max(this.leasesMax, leases.length);
     if (term < this.newestTerm) return;
     this.checkCounts.leaseTimes++;
     for (const { id, ttl, remainingTtl, expiryMs } of leases) {
@@ -747,7 +751,7 @@ export class OrderingInvariants {
           ),
           [leader],
         );
-      else if (lateMs > leaseSlackMs(this.timing))
+      else if (lateMs > leaseSlackMs(this.timing) + spreadMsOf(this.leasesMax))
         this.report(
           'leaseTimes',
           msg(

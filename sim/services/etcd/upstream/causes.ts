@@ -2,6 +2,8 @@
  * Recognizes the known issues that a run cannot avoid. Each matcher ties the lease, watch or member of one
  * violation to a recorded fact of the issue's cause. docs/reference/upstream-findings.md explains the causes.
  */
+import { errors } from '../../../../core/api/errors.ts';
+import { hasWritten } from '../checkers/store/columns.ts';
 import { basename } from 'node:path/posix';
 import { type RaftRequest, readRaftEntry } from '../../../../core/api/raft_request.ts';
 import { bodyOf } from '../../../../core/api/wire.ts';
@@ -9,7 +11,11 @@ import { nsPerMs, nsPerSecond, requestTimeoutMs } from '../../../../core/limits.
 import { entriesBytes, EntryType } from '../../../../core/raft/entry.ts';
 import type { Violation } from '../../../trace/violation.ts';
 import type { EtcdViolation } from '../checkers/etcd_checks.ts';
-import { type ReceivedResponse, startRevisionOf } from '../checkers/history/etcd_history.ts';
+import {
+  type EtcdResponse,
+  type ReceivedResponse,
+  startRevisionOf,
+} from '../checkers/history/etcd_history.ts';
 import type { WatchViolation } from '../checkers/watches.ts';
 import type { CallHistory, RecordedCall, RecordedWatch } from '../clients/call_history.ts';
 import type { Timing } from '../invariants/timing.ts';
@@ -243,6 +249,21 @@ export const blockedJoin: Matcher = ({ id, atNs, fields: { ms } }, { evidence })
       atNs - Number(ms) * nsPerMs <= (each.logged('serves')[0]?.ns ?? each.endNs),
   );
 
+// --- Permissions
+
+/** The member served one of the RPCs that these releases leave open to clients without a user. */
+export const openRpc: Matcher = ({ id, fields: { accepted, error } }) =>
+  id === 'api/permissions' && error === errors.userEmpty.message && openRpcs.includes(accepted);
+
+const openRpcs: readonly unknown[] = [
+  'member_list',
+  'lease_grant',
+  'lease_keep_alive',
+  'lease_leases',
+  'alarm',
+  'compact',
+];
+
 // --- Watches
 
 /** Makes a matcher for the violations that the watch checker finds. */
@@ -294,11 +315,16 @@ export const writeDuringCreation = ofWatch((watch, { guarantee, revision }, run)
     ({ header, returnNs }) =>
       header.member_id === headerOf(created.response)?.member_id && returnNs <= watch.callNs,
   );
-  const write = later.find(({ header, request }) => header.revision === revision && request.kind === 'put');
+  const write = later.find(
+    ({ header, request, outcome }) =>
+      header.revision === revision &&
+      outcome?.status === 'ok' &&
+      hasWritten(request, outcome.response as EtcdResponse),
+  );
   const member = senderOf(created, run.evidence);
   // The end of an apply is not visible. One that began earlier counts until a client sees its revision.
   const wasApplying =
-    later.every(({ returnNs }) => returnNs > watch.callNs) ||
+    (write !== undefined && later.every(({ returnNs }) => returnNs > watch.callNs)) ||
     [...(member?.appliedNs.values() ?? [])].some((ns) => watch.callNs <= ns && ns <= created.ns) ||
     (member?.restoredRevisions(watch.callNs, created.ns).length ?? 0) > 0;
   return (

@@ -44,10 +44,10 @@ const adminTimeoutNs = 8 * nsPerSecond;
 
 /** Whether the member rejected a request only because the simulator has no credentials. */
 export function needsCredentials(response: ClientResponse | null): boolean {
-  return (
-    response === errors.userEmpty ||
-    response === errors.permissionDenied ||
-    response === errors.invalidAuthToken
+  // Some RPCs of older releases return the same error with the prefix of its package.
+  const message = response?.kind === 'error' ? response.message.replace(/^auth: /, 'etcdserver: ') : null;
+  return [errors.userEmpty, errors.permissionDenied, errors.invalidAuthToken].some(
+    (each) => each.message === message,
   );
 }
 

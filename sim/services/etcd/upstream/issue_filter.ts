@@ -9,7 +9,13 @@
  * likes, and a failure after such a trigger fails the run, with a hint.
  */
 import { errors } from '../../../../core/api/errors.ts';
-import type { RangeResponse, RequestOp, ResponseOp, TxnRequest } from '../../../../core/api/kv.ts';
+import type {
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  ResponseOp,
+  TxnRequest,
+} from '../../../../core/api/kv.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import type { WatchRequest } from '../../../../core/api/watch.ts';
 import type { ByteString } from '../../../../core/base/bytes.ts';
@@ -77,7 +83,7 @@ export class IssueFilter {
       this.world.warn(
         msg(
           'upstream/avoided',
-          'to avoid the known issue {issue} ({title}), this run leaves out {trigger}. To find it, add --bug {issue}',
+          'to avoid the known issue {issue} ({title}), this run leaves out {trigger}. To allow that, add --bug {issue}',
           { trigger: triggers[trigger], issue: issue.id, title: issue.title },
         ),
         { kind: 'leftOut' },
@@ -220,9 +226,12 @@ function triggersOf(request: ClientRequest, isUser: boolean): IssueTrigger[] {
   if (request.kind !== 'txn') return [];
   const outermost = [...request.txn.success, ...request.txn.failure];
   const writes = operationsOf(request.txn).some(({ kind }) => kind === 'put' || kind === 'delete_range');
+  // Every member checks the permission to read a compared key.
+  const mayBeDenied = ({ key, range_end: end }: RangeRequest): boolean =>
+    isUser && !request.txn.compare.some((each) => each.key === key && (!end || each.range_end === end));
   // The other members drop only the ranges of the outermost txn.
   const mayFail = outermost.some(
-    (each) => each.kind === 'range' && (isUser || (each.range.revision ?? 0) > 0),
+    (each) => each.kind === 'range' && (mayBeDenied(each.range) || (each.range.revision ?? 0) > 0),
   );
   const isUnchecked = outermost.some(
     (each) => each.kind === 'txn' || (each.kind === 'put' && (each.put.prev_kv === true || !!each.put.lease)),

@@ -113,9 +113,10 @@ export const knownIssues: readonly KnownIssue[] = [
   },
   {
     id: 'etcd-lease-permissions',
-    title: 'Requests for leases, alarms and compactions are not checked for permissions',
+    title: 'Requests for leases, alarms, compactions and the member list need no permission',
     releases: { 5: [0, 28], 6: [0, 9] },
     trigger: 'uncheckedRequest',
+    matches: causes.openRpc,
   },
   {
     id: 'etcd-txn-permissions',

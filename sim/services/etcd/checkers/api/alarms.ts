@@ -1,6 +1,8 @@
 /**
  * The model of the quota and the alarms. An alarm needs a cause, and blocks requests until it is disarmed.
  */
+import { lowerBound } from '../store/slot_lists.ts';
+import { nsPerMs } from '../../../../../core/limits.ts';
 import { errors } from '../../../../../core/api/errors.ts';
 import type { RequestOp } from '../../../../../core/api/kv.ts';
 import type { AlarmRequest, AlarmType } from '../../../../../core/api/maintenance.ts';
@@ -10,6 +12,8 @@ import {
   type ApiResponse,
   changesStore,
   type Exchange,
+  hasSucceeded,
+  isLogged,
   mayTakeEffect,
 } from './exchanges.ts';
 import {
@@ -44,6 +48,23 @@ const sizeMax = { emptyBytes: 256 * 1024, requestBytes: 32 * 1024, copies: 8 };
 const nameOf = ({ alarm = 'NONE', memberID = 0n }: AlarmRequest): string => `${alarm}/${memberID}`;
 const isEffective = ({ alarm }: AlarmRequest): boolean => alarm === 'NOSPACE' || alarm === 'CORRUPT';
 
+/**
+ * Returns the event up to which no database can have been full, because each was later reported to be far
+ * below the quota. It assumes that none was defragmented.
+ */
+function reportedSmallUntil(exchanges: readonly Exchange[], settings: ApiSettings): number {
+  if (settings.mayHaveJoined || settings.hasSnapshots) return 0;
+  const growthMax = exchanges.reduce((most, { request }) => Math.max(most, growthBytes(request)), 0);
+  const lastOf = (member: number) =>
+    exchanges.findLast(
+      ({ route, response }) =>
+        route.member === member &&
+        response?.kind === 'status' &&
+        2 * response.status.dbSize + growthMax < settings.quotaBytes,
+    );
+  return Math.min(...settings.founders.map((_, at) => lastOf(at + 1)?.start ?? 0));
+}
+
 /** The alarms of one run. */
 export class AlarmsModel implements ApiModel {
   private readonly raised = new Variables<string, boolean>(() => false);
@@ -56,18 +77,28 @@ export class AlarmsModel implements ApiModel {
   private readonly rejections: Exchange[] = [];
   private readonly sizes: { readonly bytes: number; readonly end: number }[] = [];
 
-  constructor(
-    exchanges: readonly Exchange[],
-    { quotaBytes, isDamaged }: ApiSettings,
-    members: readonly bigint[],
-  ) {
+  /** For the puts that no compaction can have removed: when each was committed, and the bytes up to it. */
+  private readonly stored = { committedNs: [0], bytes: [0] };
+
+  constructor(exchanges: readonly Exchange[], settings: ApiSettings, members: readonly bigint[]) {
+    const { quotaBytes, isDamaged, commitMs } = settings;
     this.quotaBytes = quotaBytes;
     this.firstDefragment = exchanges.find(({ request }) => request.kind === 'defragment')?.start ?? Infinity;
+    const smallUntil = this.firstDefragment === Infinity ? reportedSmallUntil(exchanges, settings) : 0;
+    const compactedNs =
+      exchanges.find(({ request }) => settings.compactsItself || request.kind === 'compact')?.callNs ??
+      Infinity;
     let bytes = sizeMax.emptyBytes;
     for (const exchange of exchanges) {
       const { request } = exchange;
-      bytes += sizeMax.requestBytes + sizeMax.copies * growthBytes(request);
-      if (bytes >= quotaBytes) this.filling ??= exchange;
+      if (isLogged(request)) bytes += sizeMax.requestBytes + sizeMax.copies * growthBytes(request);
+      if (bytes >= quotaBytes && exchange.start > smallUntil) this.filling ??= exchange;
+      const { stored } = this;
+      const committedNs = Math.max(stored.committedNs.at(-1) ?? 0, exchange.returnNs + commitMs * nsPerMs);
+      if (request.kind === 'put' && exchange.isCalm && hasSucceeded(exchange) && committedNs < compactedNs) {
+        stored.committedNs.push(committedNs);
+        stored.bytes.push((stored.bytes.at(-1) ?? 0) + (request.put.value?.length ?? 0));
+      }
       if (request.kind !== 'alarm' || !isEffective(request.alarm) || !mayTakeEffect(exchange)) continue;
       const { action } = request.alarm;
       if (action === 'DEACTIVATE') this.disarms.push(exchange);
@@ -99,8 +130,15 @@ export class AlarmsModel implements ApiModel {
       const growth = growthBytes(request);
       if (growth === 0) return false;
       // Only a defragmentation, a snapshot or a power loss makes a database smaller.
-      const size = at.isCalm && at.end < this.firstDefragment ? this.sizes[route.member] : undefined;
-      const leastBytes = size !== undefined && size.end < at.start ? size.bytes : 0;
+      const size = this.sizes[route.member];
+      const { committedNs, bytes } = this.stored;
+      const leastBytes =
+        at.isCalm && at.end < this.firstDefragment
+          ? Math.max(
+              size !== undefined && size.end < at.start ? size.bytes : 0,
+              bytes[lowerBound(committedNs, at.callNs, 0, bytes.length) - 1] ?? 0,
+            )
+          : 0;
       const isFull = leastBytes + growth > this.quotaBytes || this.isRaised('NOSPACE', at);
       // etcd does not count the puts of nested txns.
       const nests =

@@ -76,11 +76,12 @@ export function unjustifiedRejection(member: string, kind: string, error: string
 
 /** Describes the success of a request although the condition of an error holds. */
 export function missingRejection(member: string, kind: string, error: string): StructuredMessage {
-  return msg(
+  const message = msg(
     'etcd/invalid-request-accepted',
     '{member} accepts a {request} that it must reject with "{error}"',
     { member, request: kind.replaceAll('_', ' '), error },
   );
+  return { ...message, fields: { ...message.fields, accepted: kind } };
 }
 
 /** Checks all exchanges of a cluster that started empty. */
@@ -168,7 +169,7 @@ class ApiChecker {
         if (possible.includes(reported)) return;
         const description = msg(
           'api/wrong-value',
-          '{member} responds to a {request} with {field} = {reported}, but the other requests and responses allow only {possible}',
+          'the {request} response of {member} has {field} = {reported}, but the other requests and responses allow only {possible}',
           {
             member,
             request: kind.replaceAll('_', ' '),

@@ -167,7 +167,7 @@ export function changesStore(request: ApiRequest): boolean {
 }
 
 /** Whether the member responds only after it has applied the request's entry. */
-function isLogged(request: ApiRequest): boolean {
+export function isLogged(request: ApiRequest): boolean {
   return changesStore(request) || otherEntries.has(request.kind) || isAuthRequest(request);
 }
 

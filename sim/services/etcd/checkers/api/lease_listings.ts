@@ -1,11 +1,13 @@
 /**
  * The model of the leases and their keys, for LeaseLeases and LeaseTimeToLive. ../leases.ts checks expiry.
  */
+import { spreadMsOf } from '../store/lease_lives.ts';
+import { addTo } from '../store/candidates.ts';
 import { noOperation, type RequestOp, type ResponseOp } from '../../../../../core/api/kv.ts';
 import type { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from '../../../../../core/api/lease.ts';
 import { isRequestOp } from '../../../../../core/api/rpcs.ts';
 import type { ByteString } from '../../../../../core/base/bytes.ts';
-import { nsPerSecond } from '../../../../../core/limits.ts';
+import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
 import { inRange, keepsSomething, noLease } from '../history/etcd_history.ts';
 import { type ApiResponse, type Exchange, hasSucceeded, mayTakeEffect, operationsOf } from './exchanges.ts';
 import {
@@ -36,6 +38,10 @@ export class LeasesModel implements ApiModel {
   private readonly grants = new Map<bigint, { readonly ttl: number; readonly by: Exchange }[]>();
   private readonly exchanges: readonly Exchange[];
   private readonly settings: ApiSettings;
+  /** By lease: its grants and renewals. */
+  private readonly holds = new Map<bigint, Exchange[]>();
+  /** A CORRUPT alarm blocks the revocation of an expired lease. */
+  private mayBeBlocked = false;
   private keyLeases: Variables<ByteString, bigint | null> | undefined;
 
   constructor(exchanges: readonly Exchange[], settings: ApiSettings) {
@@ -44,11 +50,14 @@ export class LeasesModel implements ApiModel {
     for (const by of this.exchanges) {
       const { request, response } = by;
       if (request.kind === 'lease_revoke') this.granted.set(request.lease_revoke.ID, false, by);
+      if (request.kind === 'lease_keep_alive') addTo(this.holds, request.lease_keep_alive.ID, by);
+      this.mayBeBlocked ||= request.kind === 'alarm' && request.alarm.alarm === 'CORRUPT';
       if (request.kind !== 'lease_grant') continue;
       const { ID = noLease, TTL: ttl } =
         response?.kind === 'lease_grant' ? response.lease_grant : request.lease_grant;
       this.granted.set(ID, true, by);
-      this.grants.set(ID, [...(this.grants.get(ID) ?? []), { ttl, by }]);
+      addTo(this.grants, ID, { ttl, by });
+      addTo(this.holds, ID, by);
     }
   }
 
@@ -77,6 +86,19 @@ export class LeasesModel implements ApiModel {
       .get(id)
       ?.map(({ ttl, by }) => ttl - (speed * (returnNs - by.callNs)) / nsPerSecond);
     return Math.min(...(left ?? [0]));
+  }
+
+  /**
+   * Whether a lease must have been revoked. Under faults, ../leases.ts checks that for the leases with keys.
+   */
+  private isOverdue(id: bigint, at: Exchange): boolean {
+    const { hasHiddenWrites, settleMs } = this.settings;
+    if (!at.isCalm || hasHiddenWrites || this.mayBeBlocked) return false;
+    const lifeMs =
+      1000 * Math.max(...(this.ttlsOf(id) ?? [Infinity])) + settleMs + spreadMsOf(this.grants.size);
+    const isOver = (hold: Exchange): boolean =>
+      hold.start > at.end || (hasSucceeded(hold) && hold.returnNs + lifeMs * nsPerMs < at.callNs);
+    return this.holds.get(id)?.every(isOver) === true && lifeMs < Infinity;
   }
 
   private exists(id: bigint, at: Exchange, stage?: Stage): Truth {
@@ -118,7 +140,13 @@ export class LeasesModel implements ApiModel {
       const listed = new Set(response.lease_leases.leases.map(({ ID }) => ID));
       expect('leases.length', response.lease_leases.leases.length, [listed.size]);
       for (const id of new Set([...this.grants.keys(), ...listed])) {
-        expect('leases', listed.has(id), [this.exists(id, exchange) ?? listed.has(id)], id);
+        const isListed = listed.has(id);
+        expect(
+          'leases',
+          isListed,
+          [this.exists(id, exchange) ?? (isListed && !this.isOverdue(id, exchange))],
+          id,
+        );
         this.granted.observe(id, listed.has(id), exchange);
       }
     } else if (request.kind === 'lease_grant' && response.kind === 'lease_grant') {
@@ -149,13 +177,10 @@ export class LeasesModel implements ApiModel {
     if (!at.isCalm || this.settings.hasHiddenWrites || grants === undefined)
       return [
         grants === undefined ? -Infinity : Math.floor(this.secondsLeft(id, at)) - 1,
-        granted + Math.ceil(this.settings.electionMs / 1000) + 1,
+        granted + Math.ceil((this.settings.electionMs + spreadMsOf(this.grants.size)) / 1000) + 1,
       ];
-    const renewals = this.exchanges.filter(
-      ({ request }) => request.kind === 'lease_keep_alive' && request.lease_keep_alive.ID === id,
-    );
     let [earliestNs, latestNs] = [-Infinity, 0];
-    for (const each of [...grants, ...renewals].filter(({ start }) => start < at.end)) {
+    for (const each of (this.holds.get(id) ?? []).filter(({ start }) => start < at.end)) {
       const isDone = hasSucceeded(each) && each.end < at.start;
       const isRefused = each.response?.kind === 'lease_keep_alive' && each.response.lease_keep_alive.TTL <= 0;
       if (isDone && !isRefused) earliestNs = Math.max(earliestNs, each.callNs);
@@ -175,7 +200,7 @@ export class LeasesModel implements ApiModel {
   ): void {
     const isFound = grantedTTL > 0;
     expect('ID', ID, [request.ID]);
-    expect('found', isFound, [this.exists(ID, at) ?? isFound], ID);
+    expect('found', isFound, [this.exists(ID, at) ?? (isFound && !this.isOverdue(ID, at))], ID);
     if (!isFound) return expect('TTL', TTL, [-1], ID);
     expect('grantedTTL', grantedTTL, this.ttlsOf(ID) ?? [grantedTTL], ID);
     const [least, most] = this.ttlBounds(ID, grantedTTL, at);

@@ -23,7 +23,7 @@ const roleOf = (member: { readonly isLearner?: boolean } | undefined): Role =>
   member === undefined ? 'absent' : member.isLearner === true ? 'learner' : 'voter';
 const urlsText = (urls: readonly string[]): string =>
   urls
-    .map((url) => url.trim().toLowerCase())
+    .map((url) => url.trim().replace(/^[^:]*/, (scheme) => scheme.toLowerCase()))
     .sort(compareStrings)
     .join(' ');
 

@@ -58,6 +58,14 @@ export interface ApiSettings {
   readonly quotaBytes: number;
   readonly tokenTtlSeconds: number;
   readonly electionMs: number;
+  /** The time in which a calm cluster commits an acknowledged write to its backends. */
+  readonly commitMs: number;
+  /** The time in which a calm cluster ends a lease or a token that has expired. */
+  readonly settleMs: number;
+  /** Whether a member has replaced its database with a snapshot. */
+  readonly hasSnapshots: boolean;
+  /** Whether automatic compaction is on. */
+  readonly compactsItself: boolean;
   /** The drift of the fastest clock. */
   readonly fastPpm: number;
   /** Whether a fault has damaged or swapped a disk. */

@@ -2,10 +2,11 @@
  * The model of the permission that each RPC needs, and of tokens. A member checks most of them against its
  * own state. ../auth.ts checks in addition that the requests for keys, users and roles are linearizable.
  */
+import { addTo } from '../store/candidates.ts';
 import type { Permission } from '../../../../../core/api/auth.ts';
 import { isAuthRequest, isRequestOp, rpcs } from '../../../../../core/api/rpcs.ts';
 import { type ByteString, emptyByteString, fromText } from '../../../../../core/base/bytes.ts';
-import { nsPerSecond } from '../../../../../core/limits.ts';
+import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
 import { addNeeds, isCovered, type Span, spanOf } from '../auth.ts';
 import { firstKeyOf, noLease } from '../history/etcd_history.ts';
 import { type ApiResponse, type Exchange, mayTakeEffect, operationsOf } from './exchanges.ts';
@@ -50,6 +51,8 @@ export class PermissionsModel implements ApiModel {
   >();
   /** By user: the last request that invalidated the user's tokens. */
   private readonly invalidations = new Variables<ByteString, Exchange | null>(() => null);
+  /** By token: the requests that carry it. */
+  private readonly uses = new Map<string | undefined, Exchange[]>();
   private readonly settings: ApiSettings;
   private readonly leases: LeasesModel;
   /** Whether auth may ever be enabled. */
@@ -58,6 +61,7 @@ export class PermissionsModel implements ApiModel {
   constructor(exchanges: readonly Exchange[], settings: ApiSettings, leases: LeasesModel) {
     this.settings = settings;
     this.leases = leases;
+    for (const each of exchanges) if (each.route.token) addTo(this.uses, each.route.token, each);
     const changes = exchanges.filter(mayTakeEffect);
     // A removal also affects what a concurrent request adds, so all names must be known first.
     for (const each of changes) this.applyAddition(each);
@@ -140,6 +144,15 @@ export class PermissionsModel implements ApiModel {
     return isCovered(span, certain, access) || allowedIf(isCovered(span, possible, access));
   }
 
+  /** Whether the token of a sign-in has been unused for longer than its TTL. */
+  private hasExpired(signIn: Exchange, at: Exchange): boolean {
+    const { tokenTtlSeconds, settleMs, hasHiddenWrites } = this.settings;
+    const sinceNs = at.callNs - tokenTtlSeconds * nsPerSecond - settleMs * nsPerMs;
+    if (!at.isCalm || hasHiddenWrites || signIn.returnNs >= sinceNs) return false;
+    const uses = this.uses.get(at.route.token) ?? [];
+    return uses.every((use) => use === at || use.start > at.end || use.returnNs < sinceNs);
+  }
+
   /** Whether a user without the root role may make the request. */
   private isPermitted(user: ByteString, at: Exchange): Truth {
     const { request } = at;
@@ -197,11 +210,16 @@ export class PermissionsModel implements ApiModel {
       if (signIn === undefined) return allowedIf(Boolean(at.route.token));
       const { user, by } = signIn;
       const last = this.invalidations.possible(user, at, 'arrival');
-      if (last.every((each) => each !== null && each.start > by.end)) return this.needsUser(at) || null;
+      if (last.every((each) => each !== null && each.start > by.end) || this.hasExpired(by, at))
+        return this.needsUser(at) || null;
       // Tokens are only in memory, so a restart or a snapshot loses them.
       const mayBeLost = !at.isCalm || at.returnNs - by.callNs >= this.settings.tokenTtlSeconds * nsPerSecond;
+      // Upstream's token names the entry before its own, so another member does not wait until it has the
+      // token.
+      const mayBeEarly = at.route.member !== by.route.member && at.fresh < by.end;
       return allowedIf(
         mayBeLost ||
+          mayBeEarly ||
           last.some((each) => each !== null && (each.end > by.start || each.response?.kind === 'error')),
       );
     },

@@ -80,7 +80,9 @@ export const validation = {
   leaseTtlTooLarge: ({ request }) => request.kind === 'lease_grant' && request.lease_grant.TTL > ttlMax,
   memberBadUrls: ({ request }) =>
     request.kind === 'member_add'
-      ? !validPeerUrls(request.member_add.peerURLs)
+      ? // Only some releases accept the path of a Unix socket.
+        !validPeerUrls(request.member_add.peerURLs) &&
+        (!request.member_add.peerURLs.some((url) => url.startsWith('unix')) || null)
       : allowedIf(request.kind === 'member_update' && !validPeerUrls(request.member_update.peerURLs)),
 } satisfies ApiModel['conditions'];
 

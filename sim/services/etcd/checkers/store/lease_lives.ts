@@ -259,6 +259,11 @@ const revokesNs = 500 * nsPerMs;
  */
 const revokesPerSecond = 1000;
 const spreadPerSecond = 750;
+
+/** Returns the time over which a new leader may spread the expiries of this many leases. */
+export const spreadMsOf = (leases: number): number =>
+  leases < revokesPerSecond ? 0 : 1000 * Math.ceil(leases / spreadPerSecond);
+
 const million = 1_000_000;
 /** If a member's clock may be slower than this (half speed), late lease expiry is not checked. */
 const slowestPpm = million / 2;
@@ -346,8 +351,7 @@ export class LeaseDeadlines {
 
   private dueNs({ ttlNs }: LeaseLife, heldNs: number): number {
     const { clockErrorNs } = this.options;
-    const spreadNs =
-      this.leases < revokesPerSecond ? 0 : Math.ceil(this.leases / spreadPerSecond) * nsPerSecond;
+    const spreadNs = spreadMsOf(this.leases) * nsPerMs;
     const { electionNs } = this.options;
     // etcd's minimum TTL is one and a half election timeouts.
     const lastsNs = Math.max(ttlNs, 1.5 * electionNs) + electionNs + spreadNs;
