@@ -5,7 +5,6 @@
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { printError } from '../../core/host/printing.ts';
-import { nsPerMs } from '../../core/limits.ts';
 import { version } from '../../core/version.ts';
 import { type Run, openRun } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
@@ -121,7 +120,7 @@ function matchesRecording({ trace }: Run, recorded: RunFile, path: string): bool
   return false;
 }
 
-/** The virtual time that a member has to flush everything, after its drain and its leadership transfer. */
+/** The virtual time that a member has to flush everything after SIGTERM. */
 const terminationNs = 10_000_000_000;
 
 /**
@@ -133,9 +132,9 @@ export function terminateMember(run: Run, number: number): boolean {
   if (process?.isUp !== true) return false;
   const member = process.requireMember();
   deterministic(() => {
-    process.terminate();
-    const waitsNs = 2 * process.config.requestTimeoutMs * nsPerMs;
-    run.world.run(run.nowNs + waitsNs + terminationNs, () => !process.isUp);
+    // Each export replays the run. After a drain or a transfer, the members' logs would not fit together.
+    process.terminate(-1, { skipsRaft: true });
+    run.world.run(run.nowNs + terminationNs, () => !process.isUp);
   });
   return member.stopped;
 }

@@ -47,6 +47,7 @@ import {
 import { RunningMember } from './running.ts';
 import type { SnapshotReport } from './snapshots.ts';
 import { MemberState } from './state.ts';
+import type { StopOptions } from './stop.ts';
 
 /** Password hashing and token generation. The defaults are insecure and meant for simulations. */
 export type MemberSecurity = Partial<AuthOptions>;
@@ -300,11 +301,11 @@ export class Member implements PortHandler<EtcdTraffic> {
    * Begins a graceful stop (stop.ts). Keep passing all inputs until `stopped` is true. Everything applied is
    * then durable, and the consistent index equals the applied index.
    */
-  stop(): void {
+  stop(options?: StopOptions): void {
     if (this.stopping) return;
     this.stopping = true;
     if (this.running === null) return;
-    this.running.stop();
+    this.running.stop(options);
     this.advance(this.running);
   }
 

@@ -44,7 +44,7 @@ import { RaftLoop, type RaftLoopHost } from './raft_loop.ts';
 import { ClientRequests, toPeerResponse, PeerRequests, type PeerRequestsHost } from './requests.ts';
 import { SnapshotInbox, SnapshotMaker, SnapshotOutbox, type SnapshotReport } from './snapshots.ts';
 import type { MembershipError, MemberState } from './state.ts';
-import { GracefulStop } from './stop.ts';
+import { GracefulStop, type StopOptions } from './stop.ts';
 import { Watches } from './watches.ts';
 
 interface RunningParts {
@@ -253,9 +253,9 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   }
 
   /** Begins a graceful stop. */
-  stop(): void {
+  stop(options?: StopOptions): void {
     const { maker, wal, tokens } = this;
-    this.ending ??= new GracefulStop(this, { maker, wal, tokens });
+    this.ending ??= new GracefulStop(this, { maker, wal, tokens }, options);
   }
 
   /** True once a graceful stop waits only for the disk. */

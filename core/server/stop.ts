@@ -17,6 +17,11 @@ import { isLeader, type RequestContext } from './pending.ts';
 import { Owner, Timer, type Tokens } from './ports.ts';
 import type { SnapshotMaker } from './snapshots.ts';
 
+export interface StopOptions {
+  /** Whether to skip the drain and the transfer, so that the log stays as it is (default false). */
+  readonly skipsRaft?: boolean;
+}
+
 interface StopHost extends RequestContext {
   readonly openRequests: number;
   failAllPending(): void;
@@ -37,10 +42,11 @@ export class GracefulStop {
   private stageStartNs: number;
   private token: Token = -1;
 
-  constructor(host: StopHost, parts: StopParts) {
+  constructor(host: StopHost, parts: StopParts, { skipsRaft = false }: StopOptions = {}) {
     this.host = host;
     this.parts = parts;
     this.stageStartNs = host.ports.clock.nowNs();
+    if (skipsRaft) this.leaveRaft();
   }
 
   /**

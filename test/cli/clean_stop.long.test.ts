@@ -54,13 +54,12 @@ describe('a clean stop', () => {
       run.runUntil(ms * nsPerMs);
       const process = processOf(run, 2);
       const member = process.requireMember();
-      const store = storeOf(clusterOf(run), 2);
+      const { appliedIndex } = member;
+      const contents = contentsOfStore(storeOf(clusterOf(run), 2), 3);
       const lost = examined(imageOf(run, 2));
-      if ((lost.appliedIndex ?? 0) < member.appliedIndex) behind++;
+      if ((lost.appliedIndex ?? 0) < appliedIndex) behind++;
       expect(terminateMember(run, 2)).toBe(true);
       expect(member.stopped).toBe(true);
-      const { appliedIndex } = member;
-      const contents = contentsOfStore(store, 3);
       expect(process.isUp).toBe(false);
       expect(process.disk.hasUnsynced()).toBe(false);
       const image = imageOf(run, 2);

@@ -50,6 +50,7 @@ import type {
   PeerCall,
   V2Result,
 } from '../../../../../core/server/ports.ts';
+import type { StopOptions } from '../../../../../core/server/stop.ts';
 import { rootName } from '../../../../../core/store/auth/records.ts';
 import type { AuthInfo } from '../../../../../core/store/auth/tokens.ts';
 import { type V2ReadResult, readV2, type V2Request } from '../../../../../core/store/v2/request.ts';
@@ -343,12 +344,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
    * Sends SIGTERM. A paused process is resumed first. No SIGKILL follows, because it would hide a stop that
    * never ends.
    */
-  terminate(cause = -1): void {
+  terminate(cause = -1, options?: StopOptions): void {
     this.startsAfterExit = false;
     if (this.paused) this.resume(cause);
     if (this.isTerminating) return;
     this.onTerminate?.();
-    this.handle(Input.terminate, cause, 0, null);
+    this.handle(Input.terminate, cause, 0, options);
   }
 
   override get isTerminating(): boolean {
@@ -973,7 +974,7 @@ function giveRare(member: Member, input: number, token: number, payload: unknown
     const { from, call } = payload as ArrivedCall;
     member.onPeerCall(requestId(token), from, call);
   } else if (input === Input.peerResponse) member.onPeerResponse(token, payload as PeerResponse | null);
-  else if (input === Input.terminate) member.stop();
+  else if (input === Input.terminate) member.stop(payload as StopOptions | undefined);
   else if (input === Input.v2Request) member.onV2Request(requestId(token), payload as V2Request);
   else giveFrame(member, token, payload as StreamFrame);
 }
