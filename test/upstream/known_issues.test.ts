@@ -80,6 +80,17 @@ describe('a known issue', () => {
     expect([key, `${key}2` as typeof key].map(isAvoided)).toEqual([false, true]);
   });
 
+  it.each([
+    ['3.5.37', true],
+    ['3.6.18', false],
+  ])('avoids a second type of alarm on %s: %s', (version, isAvoided) => {
+    const { filter } = filterOf(version);
+    const avoided = (['CORRUPT', 'CORRUPT', 'NOSPACE'] as const).map((alarm) =>
+      filter.avoidsRequest({ kind: 'alarm', alarm: { action: 'ACTIVATE', alarm } }, false),
+    );
+    expect(avoided).toEqual([false, false, isAvoided]);
+  });
+
   it('replaces a watch from a negative revision only on a release that would accept it', () => {
     const request = { kind: 'create', create: { key, start_revision: -1 } } as const;
     const isSent = (version: string) => filterOf(version).filter.onWatchRequest(request, false) === request;

@@ -43,6 +43,7 @@ export class IssueFilter {
   readonly knownFailures: readonly KnownFailure[];
   readonly evidence = new Evidence();
   private readonly world: Pick<World, 'warn'>;
+  private firstAlarmType: string | undefined;
   /** By role and key: the ends of the ranges that clients have tried to grant. */
   private readonly grantedEnds = new Map<string, Set<ByteString | undefined>>();
   /** The issues that some member has, in the order in which they are matched. */
@@ -99,6 +100,11 @@ export class IssueFilter {
       const ends = this.grantedEnds.get(start) ?? new Set();
       if (ends.size > 1 && ends.has(perm?.range_end) && this.avoids('repeatedGrant')) return true;
       this.grantedEnds.set(start, ends.add(perm?.range_end));
+    }
+    const type = request.kind === 'alarm' && request.alarm.action === 'ACTIVATE' ? request.alarm.alarm : null;
+    if (type === 'NOSPACE' || type === 'CORRUPT') {
+      this.firstAlarmType ??= type;
+      if (type !== this.firstAlarmType && this.avoids('secondAlarmType')) return true;
     }
     return triggersOf(request, isUser).some((trigger) => this.avoids(trigger));
   }

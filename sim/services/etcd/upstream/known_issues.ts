@@ -27,6 +27,7 @@ export const triggers = {
   uncheckedTxn: 'txns of users that nest txns, or put with a lease or prev_kv',
   openWatch: 'the open ends of the ranges that users watch',
   unknownAlarmAction: 'alarm requests with an unknown action',
+  secondAlarmType: 'the activation of a second type of alarm',
   repeatedGrant: 'repeated grants of one of several ranges that start at the same key',
   compactionAtZero: 'compactions to revision 0',
   indexAfterSnapshot: 'the check of the applied index right after a snapshot',
@@ -135,6 +136,12 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'An alarm request with an unknown action crashes the member',
     releases: everywhere,
     trigger: 'unknownAlarmAction',
+  },
+  {
+    id: 'etcd-second-alarm',
+    title: 'Raising or disarming one type of alarm stops the enforcement of the other',
+    releases: { 5: unfixed },
+    trigger: 'secondAlarmType',
   },
   {
     id: 'etcd-repeated-grant',
