@@ -47,7 +47,7 @@ it.each([
 });
 
 it.each([
-  [{ quotaBytes: 'nonsense' }, 'expected `quotaBytes` to be a whole number from 0, found "nonsense".'],
+  [{ quotaBytes: 'nonsense' }, 'expected `quotaBytes` to be a whole number from 1, found "nonsense".'],
   [
     { autoCompaction: { mode: 'daily' } },
     'expected `autoCompaction.mode` to be "off", "periodic" or "revision", found "daily".',

@@ -62,7 +62,7 @@ it.each([
   ['machines: { etcd: etcd({ prevote: false }) }', 'unknown field `prevote`. Did you mean preVote?'],
   [
     "machines: { etcd: etcd({ quotaBytes: '1 MB' }) }",
-    '`quotaBytes` to be a whole number from 0, found "1 MB"',
+    '`quotaBytes` to be a whole number from 1, found "1 MB"',
   ],
   [
     "machines: { etcd: etcd({ autoCompaction: { mode: 'periodic' } }) }",
