@@ -11,7 +11,7 @@ import { hasGo, run } from 'detcd';
 import { expect, onTestFinished, test } from 'vitest';
 
 const examples = import.meta.dirname;
-const bin = join(examples, 'node_modules/detcd/bin/detcd.mjs');
+const bin = join(examples, 'node_modules/detcd/cli/detcd.mjs');
 const testFileOf = (name: string): string => join(examples, name, `${name}.test.ts`);
 
 /** Returns the seed that the example's test with `finds` has recorded for runs/index.html. */

@@ -215,7 +215,7 @@ export class UnpackedBuild {
   ): Promise<Awaited<Result>> {
     const { folder: cwd, signal } = this;
     const out = await mkdtemp(`${cwd}-out-`);
-    const bin = existsSync(join(cwd, 'bin/detcd.mjs')) ? 'bin/detcd.mjs' : 'node_modules/detcd/bin/detcd.mjs';
+    const bin = existsSync(join(cwd, 'cli/detcd.mjs')) ? 'cli/detcd.mjs' : 'node_modules/detcd/cli/detcd.mjs';
     const listPath = join(out, 'known-failures.json');
     const listFlag = knownFailures ? [`--known-failures=${listPath}`] : [];
     try {

@@ -1,5 +1,5 @@
 /**
- * `detcd/scenario`: the etcd scenario catalogue, workloads, byte-string helpers and the recipes described in
+ * `detcd/etcd`: the etcd scenario catalogue, workloads, byte-string helpers and the recipes described in
  * docs/reference/recipes.md.
  */
 export type {

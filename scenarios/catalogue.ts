@@ -59,7 +59,7 @@ export const builtInScenarios: readonly CompleteScenario[] = [
  * Returns the built-in scenario with this name (see `detcd list`), or undefined if there is none.
  *
  * @example
- * import { findScenario } from 'detcd/scenario';
+ * import { findScenario } from 'detcd/etcd';
  *
  * console.log(findScenario('hung-leader')?.description);
  */

@@ -23,7 +23,7 @@ const program = {
   chunk_loader: at('sim/api/chunk_loader.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),
   hash_thread: at('core/serve/security/hash_thread.ts'),
-  scenario: at('scenarios/api.ts'),
+  etcd: at('scenarios/api.ts'),
   lab: at('scenarios/lab/api.ts'),
   browser: at('sim/api/browser.ts'),
   extend: at('sim/api/extend.ts'),

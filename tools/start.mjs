@@ -7,7 +7,7 @@ await build('quick-program');
 const given = process.argv.slice(2);
 const namesScenario = given.length > 0 && !given[0]?.startsWith('-');
 const args = namesScenario ? given : ['leader-failover', ...given];
-run(process.execPath, [`${root}/bin/detcd.mjs`, 'run', ...args], { cwd: process.cwd() });
+run(process.execPath, [`${root}/cli/detcd.mjs`, 'run', ...args], { cwd: process.cwd() });
 if (given.length === 0)
   process.stdout.write(`
 Open the report in a browser to follow the elections. Then try:

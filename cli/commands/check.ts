@@ -427,7 +427,7 @@ function checkDeterminism([name = '', ...more]: readonly string[], flags: CheckF
   return same ? exitCodes.passed : exitCodes.failed;
 }
 
-const program = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
+const program = fileURLToPath(new URL('cli/detcd.mjs', packageRoot));
 
 function digestInNewProcess(args: readonly string[]): string {
   const child = spawnSync(process.execPath, [program, 'run', ...args, '--no-out', '--json'], {

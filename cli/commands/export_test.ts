@@ -227,7 +227,7 @@ function sourceOf(failure: FailureSource, path: string, script: readonly string[
       .replace(/^(?!\.\.\/)/, './');
   return [
     ...(fromDetcd.length === 0 ? [] : [`import { ${fromDetcd.join(', ')} } from 'detcd';`]),
-    ...(imported === undefined ? [`import { findScenario } from 'detcd/scenario';`] : []),
+    ...(imported === undefined ? [`import { findScenario } from 'detcd/etcd';`] : []),
     ...(usesVitest(path) ? [`import { simTest } from 'detcd/vitest';`] : []),
     ...(imported === undefined ? [] : [`import original from ${literal(imported)};`]),
     '',

@@ -1,6 +1,6 @@
 /** Leaves out the steps of a start script that only prepare the databases, because the test has its own. */
-import type { ScriptProblem } from '../../sim/runtimes/node/script.ts';
-import { formatWords, splitLine } from '../../sim/runtimes/node/script_shell.ts';
+import type { ScriptProblem } from '../../sim/runtimes/node/launch/script.ts';
+import { formatWords, splitLine } from '../../sim/runtimes/node/launch/shell.ts';
 import type { Application, Launch } from './application.ts';
 import { lineOf, wordsOf } from './command_line.ts';
 import { commandWithoutSecrets } from './secrets.ts';

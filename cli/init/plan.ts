@@ -7,7 +7,7 @@ import { realpathSync } from 'node:fs';
 import * as z from 'zod';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
-import { planScript, type ScriptPlan } from '../../sim/runtimes/node/script.ts';
+import { planScript, type ScriptPlan } from '../../sim/runtimes/node/launch/script.ts';
 import { routesOfDocument } from '../../sim/services/http_workload/routes.ts';
 import type { Application, Launch } from './application.ts';
 import { lineOf, wordsOf } from './command_line.ts';

@@ -1,4 +1,4 @@
-/** Writes the folder of a lab. The skeleton and the guides are the files in the package's directory `lab`. */
+/** Writes the folder of a lab. The skeleton and the guides are in `scenarios/lab/template`. */
 import {
   cpSync,
   existsSync,
@@ -22,7 +22,7 @@ export const solutionFile = 'raft.ts';
 const viewerPort = 7379;
 
 const ownRoot = realpathSync(fileURLToPath(packageRoot));
-const template = join(ownRoot, 'lab');
+const template = join(ownRoot, 'scenarios/lab/template');
 
 const json = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
 
@@ -79,7 +79,7 @@ function linkPackage(folder: string): void {
   symlinkSync(ownRoot, join(folder, 'node_modules', 'detcd'), 'junction');
   if (process.platform === 'win32')
     writeFileSync(join(bin, 'detcd.cmd'), '@node "%~dp0\\..\\detcd\\bin\\detcd.mjs" %*\r\n');
-  else symlinkSync('../detcd/bin/detcd.mjs', join(bin, 'detcd'));
+  else symlinkSync('../detcd/cli/detcd.mjs', join(bin, 'detcd'));
 }
 
 /** Writes everything but the solution and the guides into an existing folder. */

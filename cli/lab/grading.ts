@@ -111,7 +111,7 @@ function copySolution(submission: string, folder: string): StageProblem | null {
 
 async function runChild(folder: string, stage: StageName, options: GradingOptions): Promise<ChildResult> {
   const { from, seeds, timeMs } = options;
-  const bin = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
+  const bin = fileURLToPath(new URL('cli/detcd.mjs', packageRoot));
   const child = spawn(
     process.execPath,
     [...nodeArgs, bin, 'lab', childCommand, stage, `--from=${from}`, `--seeds=${seeds}`],

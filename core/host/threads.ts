@@ -4,7 +4,7 @@ import { packageRoot } from './package_root.ts';
 
 /**
  * Starts one of this package's worker threads from its built bundle, because Node cannot run the sources in a
- * worker. Workers don't inherit the compile cache (see bin/detcd.mjs), so its path is passed in the
+ * worker. Workers don't inherit the compile cache (see cli/detcd.mjs), so its path is passed in the
  * environment. `options.env` adds to the process's environment.
  */
 export function startThread(

@@ -22,7 +22,7 @@ simTest('keeping the keys in use does not', {
 test('the CLI finds the bug, shrinks it to two rotations and writes a timeline', { timeout: 600_000 }, () => {
   const cwd = mkdtempSync(join(tmpdir(), 'detcd-service-'));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
-  const bin = join(createRequire(import.meta.url).resolve('detcd/package.json'), '../bin/detcd.mjs');
+  const bin = join(createRequire(import.meta.url).resolve('detcd/package.json'), '../cli/detcd.mjs');
   const detcd = (...args: string[]) => spawnSync(process.execPath, [bin, ...args], { cwd, encoding: 'utf8' });
   const file = join(import.meta.dirname, 'logins.ts');
 

@@ -9,5 +9,5 @@ WORKDIR /fleet
 COPY --from=build /source/detcd-*.tgz ./
 RUN npm install --ignore-scripts ./detcd-*.tgz
 USER 1000
-ENTRYPOINT ["node", "node_modules/detcd/bin/detcd.mjs", "fleet"]
+ENTRYPOINT ["node", "node_modules/detcd/cli/detcd.mjs", "fleet"]
 CMD ["work"]

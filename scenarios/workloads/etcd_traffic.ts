@@ -83,7 +83,7 @@ export const etcdTrafficRange = prefixRange(bytes(keyPrefix));
  *
  * @example
  * import { scenario } from 'detcd';
- * import { etcdMixes, etcdTraffic } from 'detcd/scenario';
+ * import { etcdMixes, etcdTraffic } from 'detcd/etcd';
  *
  * export default scenario({ workload: etcdTraffic({ mix: etcdMixes.EtcdPut, keys: 3 }) });
  */

@@ -70,7 +70,7 @@ export const kubernetesRange = prefixRange(bytes(prefix));
  *
  * @example
  * import { scenario } from 'detcd';
- * import { kubernetesMixes, kubernetesTraffic } from 'detcd/scenario';
+ * import { kubernetesMixes, kubernetesTraffic } from 'detcd/etcd';
  *
  * export default scenario({ workload: kubernetesTraffic({ mix: kubernetesMixes.Kubernetes }) });
  */

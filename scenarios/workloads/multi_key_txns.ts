@@ -53,7 +53,7 @@ interface MixedGroup {
  *
  * @example
  * import { scenario } from 'detcd';
- * import { checkMultiKeyTxns, multiKeyTxns } from 'detcd/scenario';
+ * import { checkMultiKeyTxns, multiKeyTxns } from 'detcd/etcd';
  *
  * export default scenario({ workload: multiKeyTxns({ groups: 2 }), check: checkMultiKeyTxns });
  */

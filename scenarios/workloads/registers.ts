@@ -43,7 +43,7 @@ export const mixedRegisters: RegistersOptions = {
  *
  * @example
  * import { scenario } from 'detcd';
- * import { mixedRegisters, registers } from 'detcd/scenario';
+ * import { mixedRegisters, registers } from 'detcd/etcd';
  *
  * export default scenario({ clients: 4, workload: registers({ ...mixedRegisters, keys: 2 }) });
  */

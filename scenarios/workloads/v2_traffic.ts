@@ -58,7 +58,7 @@ const stepsMax = 1_000_000;
  *
  * @example
  * import { scenario } from 'detcd';
- * import { checkV2Traffic, v2Traffic } from 'detcd/scenario';
+ * import { checkV2Traffic, v2Traffic } from 'detcd/etcd';
  *
  * export default scenario({
  *   workload: v2Traffic({ members: 3, pauseMeanMs: 50, ttlPer100: 10 }),

@@ -2,7 +2,7 @@
  * Takes the fingerprint of the tested code (sim/trace/fingerprint.ts). It has two parts:
  *
  *     known at load    detcd's build, the scenario's file with its imports, and the scenario's options
- *     known per run    the modules, files, Go builds and engines that the run used (host_inputs.ts)
+ *     known per run    the modules, files, Go builds and engines that the run used (host/inputs.ts)
  *
  * Every run carries its own fingerprint. Whatever combines runs, such as a test, a resumed swarm or a report
  * on shards, joins those and looks for a conflict. So nothing has to watch the files.
@@ -20,7 +20,7 @@ import {
   inputsOf,
   recordIn,
   isBuildKind,
-} from '../runtimes/node/host_inputs.ts';
+} from '../runtimes/node/host/inputs.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { areInConflict, type Fingerprint, joinValues, ownBuildName } from '../trace/fingerprint.ts';
 

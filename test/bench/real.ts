@@ -159,7 +159,7 @@ async function main(): Promise<void> {
   const etcd = await BenchServer.start('etcd', ['etcd']);
   const detcd = await BenchServer.start('detcd', [
     process.execPath,
-    join(process.cwd(), 'bin/detcd.mjs'),
+    join(process.cwd(), 'cli/detcd.mjs'),
     'serve',
   ]);
   process.stdout.write(`${cpus().length} cores, ${values.seconds} s a run, ${values.rounds} rounds\n`);

@@ -78,7 +78,7 @@ function reportOf({ files, commands, report }: ProjectSource, folder: string): s
     mkdirSync(join(folder, 'node_modules'), { recursive: true });
     rmSync(join(folder, 'node_modules/detcd'), { force: true });
     if (!command.startsWith('npm ')) symlinkSync(root, join(folder, 'node_modules/detcd'));
-    const { stdout, stderr } = spawnSync(command.replace(/^detcd/, `node "${join(root, 'bin/detcd.mjs')}"`), {
+    const { stdout, stderr } = spawnSync(command.replace(/^detcd/, `node "${join(root, 'cli/detcd.mjs')}"`), {
       cwd: folder,
       shell: true,
       encoding: 'utf8',

@@ -15,7 +15,7 @@ describePage('a stage of the lab', (stage) => {
     const cwd = mkdtempSync(join(tmpdir(), 'detcd-lab-view-'));
     createLab(cwd);
     writeFileSync(join(cwd, solutionFile), referenceSource);
-    const args = [join(root, 'bin/detcd.mjs'), 'view', scenarioFileOf('snapshots')];
+    const args = [join(root, 'cli/detcd.mjs'), 'view', scenarioFileOf('snapshots')];
     const server = spawn(process.execPath, args, { cwd });
     onTestFinished(() => {
       server.kill();

@@ -57,7 +57,7 @@ export default {
 `;
 
 const etcdOnly = `import { etcd, scenario } from 'detcd';
-import { mixedRegisters, registers } from 'detcd/scenario';
+import { mixedRegisters, registers } from 'detcd/etcd';
 const members: number = 5;
 export default scenario({ machines: { etcd: etcd({ members }) }, durationMs: 3000, workload: registers(mixedRegisters) });
 `;
@@ -85,7 +85,7 @@ describePage('a run of several services', (stage) => {
 
   /** Starts `detcd view` and returns its address. */
   async function view(path: string): Promise<string> {
-    const server = spawn(process.execPath, ['bin/detcd.mjs', 'view', join(stage.files.folder, path)], {
+    const server = spawn(process.execPath, ['cli/detcd.mjs', 'view', join(stage.files.folder, path)], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     onTestFinished(() => void server.kill());

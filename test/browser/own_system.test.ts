@@ -24,7 +24,7 @@ describePage('other systems in the viewer', (stage) => {
   });
 
   it('a user’s own system runs live, without etcd-only actions', async () => {
-    const server = spawn(process.execPath, ['bin/detcd.mjs', 'view', exampleStore().file]);
+    const server = spawn(process.execPath, ['cli/detcd.mjs', 'view', exampleStore().file]);
     onTestFinished(() => void server.kill());
     const output = String(await once(server.stdout, 'data'));
     const { page, errors } = await stage.browser.open(/http\S+/.exec(output)?.[0] ?? output);

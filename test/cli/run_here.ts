@@ -15,7 +15,7 @@ export interface CliResult {
 }
 
 /** The `detcd` executable. It runs the bundled build. */
-export const bin = join(packageUnderTest, 'bin', 'detcd.mjs');
+export const bin = join(packageUnderTest, 'cli', 'detcd.mjs');
 
 /** Runs the bundled CLI in a child process. */
 export function detcdIn(folder: string, ...args: string[]): CliResult {

@@ -43,7 +43,7 @@ export async function viewProject(): Promise<ViewedProject> {
   installIn(folder);
   save('stage.ts', stage);
   save('program.ts', programWith('first'));
-  const server = spawn(process.execPath, [join(root, 'bin/detcd.mjs'), 'view', './stage.ts'], {
+  const server = spawn(process.execPath, [join(root, 'cli/detcd.mjs'), 'view', './stage.ts'], {
     cwd: folder,
   });
   onTestFinished(() => {

@@ -52,7 +52,7 @@ it('a missing or outdated engine is a usage error that gives the command', { tag
   const folder = project({
     's.mjs': "import { redis } from 'detcd'; export default { machines: { cache: redis() } };",
   });
-  const run = () => node(folder, join(root, 'bin/detcd.mjs'), 'run', './s.mjs');
+  const run = () => node(folder, join(root, 'cli/detcd.mjs'), 'run', './s.mjs');
   expect(run()).toMatchObject({ status: 2, stderr: expect.stringContaining('npm run engines -- valkey') });
   mkdirSync(join(folder, 'node_modules/@detcd/valkey'), { recursive: true });
   writeFileSync(join(folder, 'node_modules/@detcd/valkey/engine.json'), '{ "detcd": "0.0.1" }');

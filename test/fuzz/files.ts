@@ -23,7 +23,7 @@ import { ServeProcess } from '../serve/server/serve_process.ts';
 import { mutateBytes, mutatedJson } from './mutate.ts';
 import type { ReadResult } from './reader.ts';
 
-const program = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
+const program = fileURLToPath(new URL('cli/detcd.mjs', packageRoot));
 
 /** The limit on the CPU time (not wall time) that a command may spend on one file. */
 const cpuMsMax = 10_000;

@@ -12,7 +12,7 @@ const read = (path: string): string => readFileSync(join(fileURLToPath(packageRo
 export const referenceSource = read('test/lab/testdata/raft.ts');
 
 /** Returns the source of the skeleton that students start from. */
-export const readSkeleton = (): string => read('lab/raft.ts');
+export const readSkeleton = (): string => read('scenarios/lab/template/raft.ts');
 
 /** Returns the reference solution with these edits. Throws unless each one applies in exactly one place. */
 export function edited(edits: readonly Edit[]): string {

@@ -142,7 +142,7 @@ it(
   },
 );
 
-it('every generator that detcd/scenario exports, including methods, detects a missing yield*', () => {
+it('every generator that detcd/etcd exports, including methods, detects a missing yield*', () => {
   const functions = Object.values<unknown>(api).filter((each) => typeof each === 'function');
   expect(functions.filter((each) => types.isGeneratorFunction(each))).toEqual([]);
   const methods = functions.flatMap((recipe) =>

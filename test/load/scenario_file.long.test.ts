@@ -51,7 +51,7 @@ describe("a user's scenario", () => {
     writeFileSync(
       join(folder, 'shared.ts'),
       `import { node } from 'detcd';
-      import { findScenario } from 'detcd/scenario';
+      import { findScenario } from 'detcd/etcd';
       export default { machines: { ...findScenario('calm-days').machines, a: node('./hello.ts') }, durationMs: 3000,
         *nemesis() {}, check: ({ logs }) => logs('hello').length === 1 };`,
     );

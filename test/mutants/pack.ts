@@ -22,8 +22,8 @@ await buildProgram(join(folder, 'dist/program'), (file, source) => withSwitches(
   entry: 'swarm.ts',
   name: 'pool_thread.js',
 });
-mkdirSync(join(folder, 'bin'), { recursive: true });
-writeFileSync(join(folder, 'bin/detcd.mjs'), "import '../dist/program/pool_thread.js';\n");
+mkdirSync(join(folder, 'cli'), { recursive: true });
+writeFileSync(join(folder, 'cli/detcd.mjs'), "import '../dist/program/pool_thread.js';\n");
 const manifest = {
   name: 'detcd-mutants',
   version: '0.0.0',

@@ -11,7 +11,7 @@ const entryPoints = {
   'detcd/lab': 'labStage',
   'detcd/vitest': 'simTest',
   'detcd/checkers': 'checkRecording checkStream checkAgainstModel checkIsolation calls streamedCalls',
-  'detcd/scenario': 'findScenario registers etcdTraffic kubernetesTraffic multiKeyTxns v2Traffic',
+  'detcd/etcd': 'findScenario registers etcdTraffic kubernetesTraffic multiKeyTxns v2Traffic',
 };
 
 interface Example {

@@ -32,7 +32,7 @@ export async function swarm(
   timeMs: number,
 ): Promise<SearchOutcome> {
   // One session has too few runs to check the goals, so the ledger adds them up.
-  const command = `node bin/detcd.mjs swarm ${args.map(shellQuote).join(' ')} --from ${firstSeed} --goal-runs 0`;
+  const command = `node cli/detcd.mjs swarm ${args.map(shellQuote).join(' ')} --from ${firstSeed} --goal-runs 0`;
   // A session that was killed has left results under the same seed.
   const out = shellQuote(join(directory, `${firstSeed}-${Date.now()}`));
   const { code, stdout } = await shell(`${command} ${timeFlag(timeMs)} --out ${out} --json`);

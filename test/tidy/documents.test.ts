@@ -52,7 +52,7 @@ it('inline commands name existing scripts, files and flags', { tags: 'long' }, a
     const command = /^(?:npx )?detcd ((?:ctl(?: [a-z-]+){1,2}|fleet [a-z]+|[a-z][a-z-]*))/.exec(mention)?.[1];
     if (command === undefined || command === 'ctl help') continue;
     if (!helps.has(command)) {
-      const { code, output } = await sh(`node bin/detcd.mjs ${command} --help`, root);
+      const { code, output } = await sh(`node cli/detcd.mjs ${command} --help`, root);
       expect(code, `${mention}\n${output}`).toBe(0);
       helps.set(command, `${output} --help`);
     }

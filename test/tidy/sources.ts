@@ -18,14 +18,15 @@ export interface Source {
   readonly code: string;
 }
 
-const directories = ['core', 'sim', 'scenarios', 'cli', 'fleet', 'viz', 'test', 'tools', 'bin'];
+const directories = ['core', 'sim', 'scenarios', 'cli', 'fleet', 'viz', 'test', 'tools'];
 
 function walk(directory: string): string[] {
   return readdirSync(directory)
     .toSorted((a, b) => (a < b ? -1 : 1))
     .flatMap((name) => {
       const path = join(directory, name);
-      if (name === 'node_modules' || name === 'dist') return [];
+      // The lab's template is a student's project, which follows none of our rules.
+      if (name === 'node_modules' || name === 'dist' || path.endsWith(join('lab', 'template'))) return [];
       return statSync(path).isDirectory() ? walk(path) : [path];
     });
 }

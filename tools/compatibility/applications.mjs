@@ -126,7 +126,7 @@ export function testApplication(application) {
     fs.rmSync(join(cwd, name), { recursive: true, force: true });
   fs.mkdirSync(join(cwd, 'runs'));
   link('detcd', root);
-  if (runNode([join(root, 'bin/detcd.mjs'), 'init']) !== 0) return { boots: false };
+  if (runNode([join(root, 'cli/detcd.mjs'), 'init']) !== 0) return { boots: false };
   const [testFile = ''] = testFiles.filter((name) => fs.existsSync(join(cwd, name)));
   const source = fs.readFileSync(join(cwd, testFile), 'utf8');
   const usesVitest = source.includes('detcd/vitest');

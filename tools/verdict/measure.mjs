@@ -77,6 +77,6 @@ function runsIn(out) {
  */
 export async function measureSwarm(checkout, args, cwd = checkout) {
   const out = newPath();
-  const command = [join(checkout, 'bin/detcd.mjs'), 'swarm', '--no-canary', '--out', out, ...args];
+  const command = [join(checkout, 'cli/detcd.mjs'), 'swarm', '--no-canary', '--out', out, ...args];
   return { ...(await measure(cwd, command)), runs: runsIn(out) };
 }

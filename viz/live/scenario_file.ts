@@ -59,7 +59,7 @@ export function testFile(info: RunInfo, entry: CatalogueEntry, branch: string): 
 }
 
 function importLines(info: RunInfo): string[] {
-  const workload = isIdle(info) ? [] : [`import { mixedRegisters, registers } from 'detcd/scenario';`];
+  const workload = isIdle(info) ? [] : [`import { mixedRegisters, registers } from 'detcd/etcd';`];
   return [`import { etcd, scenario } from 'detcd';`, ...workload];
 }
 
@@ -151,7 +151,7 @@ function runLine({ seed, options: { bugs } }: RunInfo, file: string): string {
 }
 
 /**
- * The scenarios whose workload is `registers` from detcd/scenario, with their overrides of `mixedRegisters`.
+ * The scenarios whose workload is `registers` from detcd/etcd, with their overrides of `mixedRegisters`.
  * Only these can be exported. A test checks this table against the catalogue.
  */
 export const registerLoads: Readonly<Record<string, Readonly<Record<string, number>>>> = {

@@ -23,7 +23,7 @@ interface OwnModule {
 const entryPoints: Readonly<Record<string, unknown>> = {
   detcd: library,
   'detcd/extend': extend,
-  'detcd/scenario': workloads,
+  'detcd/etcd': workloads,
   'detcd/checkers': checkers,
   'detcd/lab': lab,
 };

@@ -34,7 +34,7 @@ import {
   type HostInput,
   lookAgain,
   recording,
-} from '../node/host_inputs.ts';
+} from '../node/host/inputs.ts';
 import {
   type GoPackage,
   hasCgoFile,

@@ -1,6 +1,6 @@
 /** The `go` runtime: starts the processes of one build, and reports their panics. */
 import { basename } from 'node:path';
-import { addInputs, inputsOf } from '../node/host_inputs.ts';
+import { addInputs, inputsOf } from '../node/host/inputs.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import {
   fullySimulated,

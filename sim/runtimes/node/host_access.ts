@@ -7,7 +7,7 @@
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { defineBuiltin, overrideBuiltin } from './builtins.ts';
-import { hasFlag, nodeFlagsOf } from './flags.ts';
+import { hasFlag, nodeFlagsOf } from './launch/flags.ts';
 import { defineGlobal } from './globals.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import {

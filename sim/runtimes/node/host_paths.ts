@@ -4,9 +4,9 @@ import { dirname, isAbsolute, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { UsageError } from '../../base/usage_error.ts';
 import { userFrames } from '../../run/world/location.ts';
-import { recordIn } from './host_inputs.ts';
-import { envFileFlags, moduleFlags, nodeValueFlags, splitFlags } from './flags.ts';
-import { findModule } from './script_project.ts';
+import { recordIn } from './host/inputs.ts';
+import { envFileFlags, moduleFlags, nodeValueFlags, splitFlags } from './launch/flags.ts';
+import { findModule } from './launch/project.ts';
 
 /** The paths in one call, such as that of `node()`. */
 export class HostPaths {

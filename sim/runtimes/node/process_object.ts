@@ -15,7 +15,7 @@ import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
 import type { TaskCalls } from './tasks.ts';
 import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';
-import { evalFlags, hasFlag, nodeFlagsOf, valuesOf } from './flags.ts';
+import { evalFlags, hasFlag, nodeFlagsOf, valuesOf } from './launch/flags.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import { errnos, signals } from './linux_constants.ts';
 import {
@@ -26,7 +26,7 @@ import {
   type NodeProcess,
   notSimulatedStub,
 } from './process.ts';
-import type { ProgramOptions } from './protocol.ts';
+import type { ProgramOptions } from './launch/executable.ts';
 
 const { codes } = requireInternal('internal/errors') as {
   readonly codes: Record<

@@ -4,11 +4,11 @@ import { msg } from '../../base/message.ts';
 import { UsageError } from '../../base/usage_error.ts';
 import type { World } from '../../run/world/world.ts';
 import { withoutGuard } from '../../world/guard.ts';
-import { type InputLog, inputsOf, recordIn } from './host_inputs.ts';
-import type { ProgramOptions } from './protocol.ts';
-import { planScript, type ScriptOptions, type ScriptPlan, type ScriptProblem } from './script.ts';
-import type { ChainStep } from './script_chain.ts';
-import type { Variables } from './script_shell.ts';
+import { type InputLog, inputsOf, recordIn } from './host/inputs.ts';
+import type { ProgramOptions } from './launch/executable.ts';
+import { planScript, type ScriptOptions, type ScriptPlan, type ScriptProblem } from './launch/script.ts';
+import type { ChainStep } from './launch/chain.ts';
+import type { Variables } from './launch/shell.ts';
 import { warnIfStale } from './stale_build.ts';
 
 /** The way in which one `node()` service starts. */

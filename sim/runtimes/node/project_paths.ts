@@ -4,8 +4,8 @@ import { isAbsolute, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { setSourceFiles } from '../../run/world/location.ts';
 import type { SourceFile } from '../../trace/violation.ts';
-import { packageOf } from './files.ts';
-import { recordIn } from './host_inputs.ts';
+import { packageOf } from './host/mounts.ts';
+import { recordIn } from './host/inputs.ts';
 
 const named = new Map<string, SourceFile>();
 

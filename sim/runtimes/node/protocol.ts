@@ -12,7 +12,8 @@
 
 import type { Coverage } from './code_coverage/counts.ts';
 import type { RuntimeWaits } from '../../run/world/snapshot.ts';
-import type { HostInput } from './host_inputs.ts';
+import type { HostInput } from './host/inputs.ts';
+import type { Executable, ProgramFiles } from './launch/executable.ts';
 import type { PortMessage } from './task_ports.ts';
 
 declare const argumentTypes: unique symbol;
@@ -25,48 +26,6 @@ export type CallbackId<Args extends readonly unknown[] = []> = number & { readon
  * captured. For a `connect` by a connection pool, that pool's frame precedes it.
  */
 export type NamedCall = readonly [name: string, args: readonly unknown[], site?: string | undefined];
-
-/** The way in which a script or Node's flags start a supervised process. Its paths are simulated ones. */
-export interface Launch {
-  readonly entry: string;
-  /** The code of `--eval`, which runs instead of the file. */
-  readonly source?: string;
-  readonly cwd: string;
-  readonly execArgv: readonly string[];
-  readonly mounts: readonly (readonly [path: string, folder: string])[];
-}
-
-/** The value of `$HOSTNAME` in the arguments and variables of a `Launch`, which all machines share. */
-export const hostNameMark = '\u0001hostname';
-
-/** The entry module, arguments and environment of a process. */
-export interface ProgramOptions {
-  readonly program: string;
-  readonly args: readonly string[];
-  readonly env: Readonly<Record<string, string>>;
-  /** See `NodeOptions.replace`. */
-  readonly replace?: Readonly<Record<string, string>>;
-  /** Absent if `program` runs in its own project, without flags. */
-  readonly launch?: Launch;
-  /** The code that a child process or thread runs instead of `program`. See `childProgram`. */
-  readonly child?: Pick<Launch, 'entry' | 'source' | 'mounts'>;
-}
-
-/** The options of `node` that affect which modules a program can import. */
-export interface ProgramFiles extends Partial<Pick<ProgramOptions, 'replace' | 'launch' | 'env'>> {
-  readonly files?: Readonly<Record<string, string>>;
-}
-
-/**
- * The code that a process executes: a user's program, or a built-in one that the worker's entry point
- * registers.
- */
-export type Executable =
-  | (ProgramOptions & {
-      /** Whether the module exports the functions of a workload. */
-      readonly isWorkload?: boolean;
-    })
-  | { readonly builtIn: string };
 
 /** The settings that a child process or a worker thread inherits, besides its program and environment. */
 export interface ChildSetup {

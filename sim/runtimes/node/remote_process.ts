@@ -5,11 +5,11 @@
 import { nsPerMs } from '../../../core/limits.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { Moment, RuntimeWaits } from '../../run/world/snapshot.ts';
+import type { Executable } from './launch/executable.ts';
 import {
   type CallbackId,
   type ChildSetup,
   dispatch,
-  type Executable,
   type NamedCall,
   type TurnEvent,
   type WorldCalls,

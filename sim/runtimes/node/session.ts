@@ -16,8 +16,9 @@ import { withoutWatchdog } from '../../run/machines/process.ts';
 import type { World } from '../../run/world/world.ts';
 import { Channel } from './channel.ts';
 import { type Coverage, currentCoverage } from './code_coverage/counts.ts';
-import { addInputs, type HostInput, type InputLog, inputsOf } from './host_inputs.ts';
-import type { ProgramFiles, WorkerCalls, WorldCalls } from './protocol.ts';
+import { addInputs, type HostInput, type InputLog, inputsOf } from './host/inputs.ts';
+import type { ProgramFiles } from './launch/executable.ts';
+import type { WorkerCalls, WorldCalls } from './protocol.ts';
 
 /**
  * The maximum wall time for which a program may run in response to one event. Beyond it, the program is

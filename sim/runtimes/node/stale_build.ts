@@ -16,7 +16,7 @@ import { msg } from '../../base/message.ts';
 import type { World } from '../../run/world/world.ts';
 import { withoutGuard } from '../../world/guard.ts';
 import { cachedOnDisk } from './disk_cache.ts';
-import { packageOf } from './files.ts';
+import { packageOf } from './host/mounts.ts';
 
 const outputFlag = /\s(?:--out-?(?:dir|file)|--output-path|--dir|--file|-[do])[= ]["']?([^\s"']+)/i;
 const javaScript = /\.[cm]?js$/;

@@ -8,7 +8,7 @@ import { Supervision } from '../supervision.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { signals } from './linux_constants.ts';
 import { Task } from './tasks.ts';
-import { type ChainStep, startChain } from './script_chain.ts';
+import { type ChainStep, startChain } from './launch/chain.ts';
 import type { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type ThrownError, type Supervisor } from './system_calls.ts';
 

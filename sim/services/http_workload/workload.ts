@@ -4,7 +4,7 @@ import { checkInput, UsageError } from '../../base/input.ts';
 import { hintFor } from '../../base/near_name.ts';
 import { type HttpTarget, parseHttpUrl } from '../../run/machines/http_exchange.ts';
 import type { WorkloadProgram } from '../../run/workload/workload_program.ts';
-import { hostFiles, inputsOf, recordIn } from '../../runtimes/node/host_inputs.ts';
+import { hostFiles, inputsOf, recordIn } from '../../runtimes/node/host/inputs.ts';
 import { findProgram } from '../../runtimes/node/node.ts';
 import { HttpClients } from './http_clients.ts';
 import { type Route, routeOfPath, routesOfDocument } from './routes.ts';

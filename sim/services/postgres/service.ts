@@ -11,7 +11,7 @@ import { membersMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Service } from '../../run/scenario/service.ts';
 import { reportObstacle } from '../../run/machines/obstacles.ts';
-import { inputsOf, recordIn } from '../../runtimes/node/host_inputs.ts';
+import { inputsOf, recordIn } from '../../runtimes/node/host/inputs.ts';
 import { findProgram } from '../../runtimes/node/node.ts';
 import { Cluster } from './cluster.ts';
 import {

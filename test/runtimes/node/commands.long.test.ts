@@ -18,7 +18,7 @@ const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), '
   /```ts\n\/\/ (\S+)\n([^]*?)```/g,
 );
 const documented = Object.fromEntries([...blocks].map(([, name, text]) => [name, text]));
-const bin = join(root, 'bin/detcd.mjs');
+const bin = join(root, 'cli/detcd.mjs');
 const limits = { encoding: 'utf8', timeout: testMsMax, env: {} } as const;
 const nodes = engines.filter(({ name }) => /node/i.test(name));
 const alone = (program: string) => ({

@@ -2,7 +2,11 @@
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { type NodeCommand, planScript, type ScriptOptions } from '../../../sim/runtimes/node/script.ts';
+import {
+  type NodeCommand,
+  planScript,
+  type ScriptOptions,
+} from '../../../sim/runtimes/node/launch/script.ts';
 import { project } from './project.ts';
 
 type Strings = Readonly<Record<string, string>>;

@@ -97,7 +97,7 @@ it('reports the location of a syntax error in an imported module', () => {
 });
 
 it('keeps detcd external for Node and bundles it for a browser', () => {
-  const source = `export * from 'detcd/scenario'; export * as system from 'detcd/system';`;
+  const source = `export * from 'detcd/etcd'; export * as system from 'detcd/system';`;
   const file = join(project({ 'a.ts': source }), 'a.ts');
   expect(bundle({ file, target: 'node' })).toMatchObject({
     code: expect.stringContaining('from "detcd/system"'),

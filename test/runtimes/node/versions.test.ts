@@ -140,7 +140,7 @@ describe('an untested major version', () => {
   });
 
   it('gets one warning from a command with threads', { tags: 'long' }, () => {
-    expect(warningsOf(21, join(root, 'bin/detcd.mjs'), 'swarm', 'scenario.mjs', '--seeds', '4')).toHaveLength(
+    expect(warningsOf(21, join(root, 'cli/detcd.mjs'), 'swarm', 'scenario.mjs', '--seeds', '4')).toHaveLength(
       1,
     );
   });

@@ -34,7 +34,7 @@ export const label = (nemesis: Nemesis): string => \`\${nemesis.members.length s
   writeFileSync(
     path,
     `import { scenario } from 'detcd';
-import { mixedRegisters, registers } from 'detcd/scenario';
+import { mixedRegisters, registers } from 'detcd/etcd';
 import { label } from './label.ts';
 
 export default scenario({
@@ -47,7 +47,7 @@ export function writeJavaScript(folder: string, name = 'plain', nemesis = usual)
   const path = join(folder, `${name}.mjs`);
   writeFileSync(
     path,
-    `import { mixedRegisters, registers } from 'detcd/scenario';
+    `import { mixedRegisters, registers } from 'detcd/etcd';
 const label = () => 'label';
 export default {
   name: '${name}',${body(nemesis)}};\n`,

@@ -7,7 +7,7 @@ import { packageRoot } from '../../../core/host/package_root.ts';
 import { type Cluster, type ClusterMember, eventually, pause, type Program, withCluster } from './cluster.ts';
 import { RecordedLoad } from './recorded_load.ts';
 
-const detcdProgram = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
+const detcdProgram = fileURLToPath(new URL('cli/detcd.mjs', packageRoot));
 const clients = 6;
 /** How long the leader is paused. It is longer than an election takes. */
 const pausedMs = 2500;

@@ -8,7 +8,7 @@ import { etcdctl, guardOf, scratchDirectory } from '../../etcd_process.ts';
 import { freePort } from '../../free_port.ts';
 import { waitMsMax, waitUntil } from '../../timeouts.ts';
 
-const detcdProgram = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
+const detcdProgram = fileURLToPath(new URL('cli/detcd.mjs', packageRoot));
 /** The timeout of a call that is retried, or that goes to a member that may be paused. */
 const probeMs = 2000;
 

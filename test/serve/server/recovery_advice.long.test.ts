@@ -49,7 +49,7 @@ async function followAdvice(refusal: string, directory: string): Promise<void> {
     .split('\n')
     .filter((line) => line.startsWith('  ') && !line.includes('detcd serve'));
   expect(commands).toHaveLength(1);
-  const program = `${process.execPath} ${join(home, 'bin', 'detcd.mjs')}`;
+  const program = `${process.execPath} ${join(home, 'cli', 'detcd.mjs')}`;
   execFileSync('sh', ['-c', (commands[0] as string).replace(/^ *detcd /, `${program} `)]);
   await withDetcd({ directory, args: quick }, async ({ url }) => {
     const found = await fetch(`${url}/v3/kv/range`, {

@@ -4,7 +4,7 @@ import { packageRoot } from '../../../core/host/package_root.ts';
 import { guardOf } from '../../etcd_process.ts';
 import { waitMsMax } from '../../timeouts.ts';
 
-const program = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
+const program = fileURLToPath(new URL('cli/detcd.mjs', packageRoot));
 
 export interface Ended {
   readonly code: number | null;

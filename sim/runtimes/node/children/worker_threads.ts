@@ -20,7 +20,7 @@ import {
   unavailableError,
 } from '../process.ts';
 import { onProcessStart } from '../process_object.ts';
-import { evalName } from '../flags.ts';
+import { evalName } from '../launch/flags.ts';
 import {
   BroadcastChannel,
   MessageChannel,

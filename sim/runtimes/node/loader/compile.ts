@@ -11,7 +11,7 @@ import { compileFunction } from 'node:vm';
 import type * as Swc from '@swc/wasm';
 import type { TsConfigJson, TsConfigResult } from 'get-tsconfig';
 import { cachedOnDisk } from '../disk_cache.ts';
-import { HostCache } from '../host_inputs.ts';
+import { HostCache } from '../host/inputs.ts';
 import { findTsconfig } from '../tsconfig.ts';
 import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
 import { type Callback, sendHeartbeat } from '../process.ts';

@@ -6,7 +6,7 @@ import { posix } from 'node:path';
 import { builtinOf, isBuiltin } from '../builtins.ts';
 import { AddOnLoader } from './add_on_loader.ts';
 import { coverageCollector } from './coverage_collector.ts';
-import type { Mounts } from '../files.ts';
+import type { Mounts } from '../host/mounts.ts';
 import { reachGlobals } from '../isolation.ts';
 import { simulatedPathOfUrl, urlOfSimulatedPath } from '../linux.ts';
 import type { NodeProcess } from '../process.ts';

@@ -9,10 +9,10 @@ import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import { withAbortTracing } from '../calls.ts';
 import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from '../builtins.ts';
-import { Mounts, packageOf } from '../files.ts';
+import { Mounts, packageOf } from '../host/mounts.ts';
 import { defineGlobal } from '../globals.ts';
 import { closeProcessRoutes } from '../host_access.ts';
-import { HostCache } from '../host_inputs.ts';
+import { HostCache } from '../host/inputs.ts';
 import { internalBinding } from '../internals.ts';
 import { installIsolation, reachLanguageCore } from '../isolation.ts';
 import {
@@ -24,14 +24,14 @@ import {
   nodeFlagsOf,
   requireFlags,
   valuesOf,
-} from '../flags.ts';
+} from '../launch/flags.ts';
 import { compileModule } from './compile.ts';
 import { importExtensions, Loader, parseSpecifier } from './loader.ts';
 import { type PeekResult, Resolver } from './resolve.ts';
 import { installStackTraces } from './stacks.ts';
 import { type Callback, current, currentOrNone, type NodeProcess, notSimulatedStub } from '../process.ts';
 import { populateProcessApi } from '../process_object.ts';
-import { hostNameMark, type ProgramFiles, type ProgramOptions } from '../protocol.ts';
+import { hostNameMark, type ProgramFiles, type ProgramOptions } from '../launch/executable.ts';
 
 /** A program's entry module. */
 export interface StartedProgram {

@@ -6,14 +6,14 @@
  * own resolvers do that for packages. One system call then checks that the machine has not replaced or
  * removed the file, except in `node_modules`. Only if that fails is the machine's filesystem searched.
  *
- * Each run checks the cached results that it uses against the real disk once (host_inputs.ts).
+ * Each run checks the cached results that it uses against the real disk once (host/inputs.ts).
  */
 import { createRequire } from 'node:module';
 import { dirname, isAbsolute, join, posix, resolve as absolute } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { createPathsMatcher } from 'get-tsconfig';
 import { isBuiltin } from '../builtins.ts';
-import type { Mounts } from '../files.ts';
+import type { Mounts } from '../host/mounts.ts';
 import {
   addInputs,
   currentInput,
@@ -22,7 +22,7 @@ import {
   type InputLog,
   isUnchanged,
   recordIn,
-} from '../host_inputs.ts';
+} from '../host/inputs.ts';
 import { requireInternal } from '../internals.ts';
 import { outsideProcesses } from '../isolation.ts';
 import { needsSwc, type Source, tsconfigOf } from './compile.ts';

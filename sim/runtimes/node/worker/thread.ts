@@ -18,7 +18,7 @@ import { coverageCollector, startCoverage } from '../loader/coverage_collector.t
 import { checkProgram, installModules, startProgram } from '../loader/program.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from '../isolation.ts';
 import { installHostAccess } from '../host_access.ts';
-import { type HostInput, type InputLog, lookAgain, recording } from '../host_inputs.ts';
+import { type HostInput, type InputLog, lookAgain, recording } from '../host/inputs.ts';
 import { hasStalePackages } from '../loader/resolve.ts';
 import { installInstrumentation } from '../instrumentation.ts';
 import { handleSignal, installProcessObject } from '../process_object.ts';

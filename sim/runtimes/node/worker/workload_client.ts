@@ -9,7 +9,7 @@ import type { RandomStream } from '../../../world/random.ts';
 import type { AsyncClient } from '../async_client.ts';
 import { startProgram } from '../loader/program.ts';
 import { asError, captureStack, Exit, locationOf, type NodeProcess } from '../process.ts';
-import type { ProgramOptions } from '../protocol.ts';
+import type { ProgramOptions } from '../launch/executable.ts';
 import type { WorkloadCalls, WorkloadCommand } from '../workload.ts';
 import { OperationCalls } from './operation_calls.ts';
 

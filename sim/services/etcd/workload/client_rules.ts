@@ -116,7 +116,7 @@ export const clientRules: CallRules = {
     for (const parts = takesBytes ? [...args] : []; parts.length > 0;) {
       const part = parts.pop();
       if (typeof part === 'string' && /[\u0100-\uffff]/.test(part))
-        return `expected a byte string, found text: write bytes(${describeValue(part)}), with bytes of detcd/scenario`;
+        return `expected a byte string, found text: write bytes(${describeValue(part)}), with bytes of detcd/etcd`;
       if (typeof part === 'object' && part !== null) parts.push(...Object.values(part));
     }
     for (const [at, schema] of argumentSchemas[call]?.entries() ?? []) {

@@ -119,7 +119,7 @@ function casesOf(name: string): BugCase[] {
     // Each variant gets a test of its own, because a test stores its failure.
     const exportTo = async (test: string): Promise<Project> => {
       const { project } = await store(context);
-      const detcd = join(context.checkout, 'bin/detcd.mjs');
+      const detcd = join(context.checkout, 'cli/detcd.mjs');
       const { output } = await project.node([detcd, 'export-test', 'bug.test.mjs', '--out', test]);
       if (!existsSync(join(project.folder, test))) throw new Error(output);
       return project;

@@ -13,10 +13,10 @@
 import { isBuiltin } from 'node:module';
 import { join, posix, relative, resolve, sep } from 'node:path';
 import { parseEnv } from 'node:util';
-import { hintFor } from '../../base/near_name.ts';
-import { Mounts, packageOf } from './files.ts';
-import { hostFiles } from './host_inputs.ts';
-import { hostNameMark, type Launch } from './protocol.ts';
+import { hintFor } from '../../../base/near_name.ts';
+import { Mounts, packageOf } from '../host/mounts.ts';
+import { hostFiles } from '../host/inputs.ts';
+import { hostNameMark, type Launch } from './executable.ts';
 import {
   envFileFlags,
   evalName,
@@ -42,7 +42,7 @@ import {
   isFile,
   readJson,
   stringsOf,
-} from './script_project.ts';
+} from './project.ts';
 import {
   assign,
   nameTheProgram,
@@ -54,10 +54,10 @@ import {
   setOptions,
   type Shell,
   useProcesses,
-} from './script_scope.ts';
-import { expandText, expandWords, formatWords, splitLine, type Variables } from './script_shell.ts';
-import * as tools from './script_tools.ts';
-import { runWrapper, type Translator } from './script_wrappers.ts';
+} from './scope.ts';
+import { expandText, expandWords, formatWords, splitLine, type Variables } from './shell.ts';
+import * as tools from './tools.ts';
+import { runWrapper, type Translator } from './wrappers.ts';
 
 export type { ScriptPart, ScriptProblem };
 

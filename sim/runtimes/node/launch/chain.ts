@@ -2,9 +2,9 @@
  * Runs the commands of a script one after another, at every start of the supervised process. That process
  * stands for the shell. The earlier commands are its children, and the last one replaces it, as with `exec`.
  */
-import { ChildProcess } from '../../run/machines/child_process.ts';
-import { type Process, type ProcessHost, sigtermCode } from '../../run/machines/process.ts';
-import type { Executable } from './protocol.ts';
+import { ChildProcess } from '../../../run/machines/child_process.ts';
+import { type Process, type ProcessHost, sigtermCode } from '../../../run/machines/process.ts';
+import type { Executable } from './executable.ts';
 
 /** One of the commands that a start runs in turn. */
 export interface ChainStep {

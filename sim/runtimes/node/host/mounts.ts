@@ -2,8 +2,8 @@
  * The user's real directories, which a program sees as the read-only lower layer of its machine's filesystem.
  */
 import { join, sep } from 'node:path';
-import type { FileEntry, LowerLayer } from '../../world/disk/inodes.ts';
-import { hostFiles, type InputLog, recordIn } from './host_inputs.ts';
+import type { FileEntry, LowerLayer } from '../../../world/disk/inodes.ts';
+import { hostFiles, type InputLog, recordIn } from './inputs.ts';
 
 /** Whether `path` is `ancestor` or lies beneath it. */
 export const isWithin = (path: string, ancestor: string): boolean =>

@@ -3,12 +3,12 @@
  * runners and watchers. Each is replaced by its effect on that command, so none has to be installed.
  */
 import { join, posix, relative, resolve } from 'node:path';
-import { packageOf } from './files.ts';
+import { packageOf } from '../host/mounts.ts';
 import { type Flag, hasFlag, nodeValueFlags, splitFlags, valuesOf } from './flags.ts';
-import { findInstalled, isDirectory, type Manifest, readJson, stringsOf } from './script_project.ts';
-import { assign, nameTheProgram, Rejection, type Scope, useProcesses } from './script_scope.ts';
-import { expandText, type Variables } from './script_shell.ts';
-import * as tools from './script_tools.ts';
+import { findInstalled, isDirectory, type Manifest, readJson, stringsOf } from './project.ts';
+import { assign, nameTheProgram, Rejection, type Scope, useProcesses } from './scope.ts';
+import { expandText, type Variables } from './shell.ts';
+import * as tools from './tools.ts';
 
 /** The steps of script.ts that a wrapper continues with. */
 export interface Translator {
