@@ -299,7 +299,7 @@ function copyTypes() {
   const { exports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   const paths = new Set(
     Object.values(exports).flatMap(({ types }) => types?.replace('./dist/types/', '') ?? []),
-  );
+  ).add('sim/api/nested_types.d.ts');
   for (const path of paths) {
     // Declaration maps cannot embed sources, so in the package they would point at missing files.
     const text = readFileSync(at(`dist/declarations/${path}`), 'utf8').replace(

@@ -32,7 +32,7 @@ export interface PaceOptions {
 }
 
 /** The default pace: a closed loop with a mean pause of 40 ms. */
-export const paceDefaults: PaceOptions = { loop: 'closed', pauseMeanMs: 40, waitingMax: 16 };
+const paceDefaults: PaceOptions = { loop: 'closed', pauseMeanMs: 40, waitingMax: 16 };
 
 /**
  * In an open loop, the log topic under which a client records how many operations it dropped because its

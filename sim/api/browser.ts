@@ -7,12 +7,7 @@ export { UsageError } from '../base/usage_error.ts';
 export { anyOf, impossible, type Model } from '../checkers/linearizability/model.ts';
 export { defaultNemesis, type FaultFamily, type NemesisOptions } from '../faults/default_nemesis.ts';
 export type { ScheduledFault } from '../faults/schedule.ts';
-export {
-  type BoundaryFilter,
-  type Nemesis,
-  usualDisk,
-  type RollingUpgradeOptions,
-} from '../faults/nemesis.ts';
+export { type Nemesis, usualDisk } from '../faults/nemesis.ts';
 export type { RequestResult, RequestOptions, Client, FetchOptions } from '../run/workload/clients.ts';
 export { refused } from '../run/machines/process.ts';
 export type { NodeStatus } from '../run/machines/status.ts';
@@ -22,7 +17,6 @@ export type { Explanation } from '../trace/explanation.ts';
 export type { HttpRequest, HttpResponse } from '../run/workload/http_client.ts';
 export { none, unique } from '../run/verdict/findings.ts';
 export type { LogRecord } from '../run/world/logs.ts';
-export type { RestartPolicy } from '../run/machines/process_machine.ts';
 export type { ReadyCondition } from '../run/machines/readiness.ts';
 export {
   processes,
@@ -30,8 +24,7 @@ export {
   versions,
   type VersionsOptions,
 } from '../run/scenario/deployment.ts';
-export type { Liveness, Machines, RunState, Scenario } from '../run/scenario/scenario.ts';
-export type { ProcessExit, Shutdown } from '../run/world/world.ts';
+export type { Machines, RunState, Scenario } from '../run/scenario/scenario.ts';
 export {
   callback,
   type CallbackOptions,
@@ -42,32 +35,21 @@ export {
 } from '../runtimes/callback/callback.ts';
 export type { Files } from '../runtimes/callback/files.ts';
 export { openRecordLog, type RecordLog } from '../runtimes/callback/record_log.ts';
-export type { WorkloadClient } from '../services/etcd/workload/scenario.ts';
-export {
-  etcd,
-  type EtcdNemesis,
-  type EtcdOptions,
-  type EtcdService,
-  type EtcdState,
-} from '../services/etcd/service.ts';
+export { etcd, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
 export {
   httpStub,
   type HttpStubOptions,
   type HttpStubState,
   type ReceivedRequest,
-  type StubFaultOptions,
   type StubRequest,
   type StubResponse,
 } from '../services/http_stub/service.ts';
-export type { Obstacle } from '../trace/obstacle.ts';
-export type { RunSummary, RunWarning, ServiceSummary } from '../trace/run_info.ts';
-export type { FailurePattern, KnownFailure, KnownFailureCount } from '../trace/known_failure.ts';
+export type { RunSummary, RunWarning } from '../trace/run_info.ts';
+export type { FailurePattern, KnownFailure } from '../trace/known_failure.ts';
 export type { CheckResult, PropertyReport, Violation } from '../trace/violation.ts';
-export type { CrashMode } from '../world/disk/faults.ts';
 export { FileError } from '../world/disk/inodes.ts';
-export type { LinkParameters } from '../world/network.ts';
 export type { RandomStream } from '../world/random.ts';
-export { type Script, script, sleep, until } from '../world/script.ts';
+export { type Script, script } from '../world/script.ts';
 
 /**
  * Returns its argument. It infers the types of the client, the nemesis and `services` from `machines`.

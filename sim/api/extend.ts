@@ -1,19 +1,14 @@
 /**
  * `detcd/extend`: the interfaces for new services, runtimes, faults and views (docs/how-to/extend.md), and
- * the types that the signatures of `detcd` mention but that a test rarely names.
+ * the types that the functions of `detcd` return but that a test rarely names.
  *
  * This entry point is unstable: it exposes the simulator's world, and can change in a minor release. It needs
  * no Node, so browsers can load it.
  */
-export type { BugId } from '../../core/bugs.ts';
-export type { AutoCompaction } from '../../core/limits.ts';
 export type { DiskErrorCode, LogLevel, Random, Token } from '../../core/ports.ts';
-export type { MessageTypeName } from '../../core/raft/message_names.ts';
 export { type MessageField, type StructuredMessage, verbatim } from '../base/message.ts';
-export type { FieldPath } from '../base/usage_error.ts';
 export type { AnyOf } from '../checkers/linearizability/model.ts';
 export { type CustomFault, defineFault, type FaultDefinition } from '../faults/define.ts';
-export type { BitRotOptions } from '../faults/disk.ts';
 export type {
   AnyFaultType,
   DiskPolicy,
@@ -33,8 +28,6 @@ export {
   type InputsOf,
 } from '../faults/fields.ts';
 export type { GroupView, RandomFault } from '../faults/nemesis.ts';
-export type { LetThroughChoice, LinkChange, LinksChange, ReleaseOrder } from '../faults/network.ts';
-export type { PreemptOptions } from '../faults/preemption.ts';
 export type { FaultAction } from '../faults/schedule.ts';
 export type { FaultTrigger } from '../faults/trigger.ts';
 export type { DefaultMachines } from '../load/scenario_schema.ts';
@@ -65,35 +58,16 @@ export type {
   ServiceInstance,
 } from '../run/scenario/service.ts';
 export type { ClientPool, WorkloadPhase } from '../run/workload/clients.ts';
-export type { ArbitraryValue, InputArbitrary } from '../run/workload/input.ts';
+export type { InputArbitrary } from '../run/workload/input.ts';
 export type { WorkloadProgram } from '../run/workload/workload_program.ts';
 export type { MachineGroup, World } from '../run/world/world.ts';
 export type { CallbackService } from '../runtimes/callback/callback.ts';
-export type { GoService, PerMachine } from '../runtimes/go/go.ts';
+export type { GoService } from '../runtimes/go/go.ts';
 export type { NodeService } from '../runtimes/node/node.ts';
 export type { EtcdNemesisMethods } from '../services/etcd/cluster/nemesis.ts';
-export type { ClientCall } from '../services/etcd/faults/client.ts';
-export type { ClusterRequest } from '../services/etcd/faults/context.ts';
 export type { StubFault } from '../services/http_stub/faults.ts';
 export type { HttpStubNemesisMethods } from '../services/http_stub/service.ts';
 export type { PostgresNemesisMethods } from '../services/postgres/faults.ts';
-export type {
-  AlignedRow,
-  Diagnosis,
-  ExplainedFault,
-  ExplanationColumn,
-  FaultStep,
-  FaultWindow,
-  LocalStep,
-  MessageFate,
-  MessageStep,
-  PassingRun,
-  Payload,
-  SourceExcerpt,
-  Step,
-  StepBase,
-  ViolationStep,
-} from '../trace/explanation.ts';
 export type { BarsFigure, Figure, FigureCell, TableFigure } from '../trace/figure.ts';
 export type {
   CopyView,
@@ -109,7 +83,6 @@ export type {
   VoteCount,
   WatchView,
 } from '../trace/machine_view.ts';
-export type { Knobs } from '../trace/run_info.ts';
 export type {
   Property,
   SourceFile,
@@ -124,7 +97,7 @@ export type { FileErrorCode, FileType, FileWatcher, FileAttributes } from '../wo
 export type { RecordLock } from '../world/disk/record_locks.ts';
 export type { Dns, DnsMode, Lookup, Resolver } from '../world/dns.ts';
 export type { BindOptions, SocketAddress } from '../world/ports.ts';
-export type { CallRules, ScriptWait } from '../world/script.ts';
+export { type CallRules, type ScriptWait, sleep, until } from '../world/script.ts';
 export type { TcpListener, TcpSockets } from '../world/tcp.ts';
 export type { KeepAlive, Segmentation } from '../world/tcp_segment.ts';
 export type { TcpErrorCode, TcpSocket } from '../world/tcp_socket.ts';

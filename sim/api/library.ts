@@ -24,7 +24,7 @@ import { withGateway } from '../services/etcd/gateway/gateway.ts';
 import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { KnownFailureCount } from '../trace/known_failure.ts';
-import type { Listener, LoggedError, RecoveryTime, RunSummary, RunWarning } from '../trace/run_info.ts';
+import type { Listener, LoggedError, RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { Obstacle } from '../trace/obstacle.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { explainModuleState } from '../pool/confirm.ts';
@@ -42,24 +42,26 @@ import { formatMarkdown, formatText } from '../report/explanation_text.ts';
 import type { Explanation } from '../trace/explanation.ts';
 import { warnOfUntestedNode } from '../runtimes/node/versions.ts';
 
-export { go, type GoMachine, type GoOptions } from '../runtimes/go/go.ts';
+export { go, type GoOptions } from '../runtimes/go/go.ts';
 export { hasGo } from '../runtimes/go/toolchain.ts';
-export type { AsyncClient, OperationSignal } from '../runtimes/node/async_client.ts';
+export type { AsyncClient } from '../runtimes/node/async_client.ts';
 export { node, type NodeOptions } from '../runtimes/node/node.ts';
 export { nodeWorkload, type NodeWorkloadOptions } from '../runtimes/node/workload.ts';
 export { httpWorkload, type HttpWorkloadOptions } from '../services/http_workload/workload.ts';
-export type { SqlParameter, SqlRow } from '../services/postgres/client.ts';
-export type { PostgresState, QueryOptions } from '../services/postgres/queries.ts';
-export type { PostgresSettings } from '../services/postgres/server.ts';
+export type { SqlRow } from '../services/postgres/client.ts';
+export type { PostgresState } from '../services/postgres/queries.ts';
 export { postgres, type PostgresOptions } from '../services/postgres/service.ts';
-export type { InlineSql, SetupStep } from '../services/postgres/setup.ts';
-export type { RedisDirectives, RedisOptions } from '../services/redis/config.ts';
-export type { RedisCommandOptions, RedisReply, RedisState } from '../services/redis/queries.ts';
+export type { SetupStep } from '../services/postgres/setup.ts';
+export type { RedisOptions } from '../services/redis/config.ts';
+export type { RedisReply, RedisState } from '../services/redis/queries.ts';
 export { redis } from '../services/redis/service.ts';
-export type { CrashPointFault, CrashPointOptions } from '../search/crash_points.ts';
+export type { CrashPointOptions } from '../search/crash_points.ts';
 export * from './browser.ts';
 export type { SimTest } from '../testing/sim_test.ts';
-export type { Listener, LoggedError, RecoveryTime, RunOverrides, WrittenFiles };
+// With `declaration` set, TypeScript must name the type of an exported scenario. It finds the names only in
+// entry points that it has loaded.
+export type {} from '../../scenarios/api.ts'; // oxlint-disable-line unicorn/require-module-specifiers
+export type {} from './extend.ts'; // oxlint-disable-line unicorn/require-module-specifiers
 
 /**
  * An etcd cluster. Programs reach its gRPC and HTTP endpoints on port 2379 of its name in `machines`. Throws

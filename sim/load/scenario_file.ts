@@ -138,6 +138,16 @@ export function evaluateBundle(bundle: string): Exports {
   return (require(bundle) as { readonly default: () => Exports }).default();
 }
 
+/** Returns the fix for Node's error about an import from detcd, or '' for any other error. */
+function importHelp(error: unknown): string {
+  if (/'detcd(?:\/\w+)?' does not provide|"exports" in .*detcd[\\/]package\.json/.test(String(error)))
+    return (
+      " etcd's workloads and recipes are in 'detcd/etcd'." +
+      " The interfaces for new services, runtimes and faults are in 'detcd/extend'."
+    );
+  return /'detcd'/.test(String(error)) ? ' Install detcd in that project (see docs/how-to/install.md).' : '';
+}
+
 /** Calls `evaluate`, and turns what it throws into a UsageError that names `path`. */
 export function withLoadErrors<Result>(path: string, evaluate: () => Result): Result {
   try {
@@ -147,11 +157,7 @@ export function withLoadErrors<Result>(path: string, evaluate: () => Result): Re
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ERR_REQUIRE_ASYNC_MODULE')
       throw new UsageError(`${path}: a scenario file cannot use top-level await: remove it.`);
-    const help = /'detcd' does not provide/.test(String(error))
-      ? " The interfaces for new services, runtimes and faults are in 'detcd/extend'."
-      : /'detcd'/.test(String(error))
-        ? ' Install detcd in that project (see docs/how-to/install.md).'
-        : '';
+    const help = importHelp(error);
     throw Object.assign(new UsageError(`${path}: can't load it: ${failureReason(error)}.${help}`), {
       cause: error,
     });

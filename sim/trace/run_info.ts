@@ -42,6 +42,7 @@ export interface LoggedError {
   readonly stack: readonly string[];
   /** The value that equal errors share, in all runs. */
   readonly key: string;
+  /** The number of times that it occurred. */
   readonly count: number;
 }
 

@@ -27,7 +27,7 @@ export interface Simulated {
 
 const load = (name: string): Promise<unknown> => import(new URL(`dist/program/${name}.js`, packageRoot).href);
 const { etcd, run } = (await load('library')) as typeof Library;
-const { catalogue, mixedRegisters, registers } = (await load('scenario')) as typeof Scenarios;
+const { catalogue, mixedRegisters, registers } = (await load('etcd')) as typeof Scenarios;
 
 const [durationMs = 0, seedCount = 0] = process.argv.slice(2).map(Number);
 const [members, clients] = [5, 5];

@@ -1,12 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import {
-  callback,
-  etcd,
-  type EtcdNemesis,
-  type NemesisOptions,
-  type Scenario,
-  UsageError,
-} from '../../sim/api/browser.ts';
+import type { EtcdNemesis } from '../../scenarios/api.ts';
+import { callback, etcd, type NemesisOptions, type Scenario, UsageError } from '../../sim/api/browser.ts';
 import { defineFault, field, type Service } from '../../sim/api/extend.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';

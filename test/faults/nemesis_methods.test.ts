@@ -1,12 +1,6 @@
 import { expect, it } from 'vitest';
-import {
-  callback,
-  etcd,
-  type EtcdNemesis,
-  type Scenario,
-  scenario,
-  UsageError,
-} from '../../sim/api/browser.ts';
+import type { EtcdNemesis } from '../../scenarios/api.ts';
+import { callback, etcd, type Scenario, scenario, UsageError } from '../../sim/api/browser.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';

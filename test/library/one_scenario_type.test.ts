@@ -1,18 +1,14 @@
 /** Every scenario has the same fields, whatever its machines run. */
 import { join } from 'node:path';
 import { describe, expect, expectTypeOf, it } from 'vitest';
-import { mixedRegisters, registers } from '../../scenarios/api.ts';
 import {
-  callback,
-  type Client,
-  etcd,
   type EtcdNemesis,
   type EtcdState,
-  node,
-  run,
-  scenario,
+  mixedRegisters,
+  registers,
   type WorkloadClient,
-} from '../../sim/api/library.ts';
+} from '../../scenarios/api.ts';
+import { callback, type Client, etcd, node, run, scenario } from '../../sim/api/library.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import { project } from '../runtimes/node/project.ts';
 import { loader } from '../../cli/shared/run_selection.ts';

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { types } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import * as api from '../../scenarios/api.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import {
   callback,
   type Client,
@@ -14,7 +15,6 @@ import {
   type Script,
   script,
   unique,
-  type WorkloadClient,
 } from '../../sim/api/library.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import { runUserScript } from '../../sim/world/script.ts';

@@ -135,10 +135,13 @@ it('finds the calling file in a directory with a parenthesis in its name', () =>
   expect(framesOf(`    at ${filename}:1:2`)).toMatchObject([{ functionName: '' }]);
 });
 
-it('an import that belongs to detcd/extend says so', { tags: 'slow' }, () => {
-  const folder = project({ 'a.mjs': `import { defineFault } from 'detcd'; export default defineFault;` });
+it.for([
+  ['defineFault', 'detcd', 'detcd/extend'],
+  ['registers', 'detcd/workloads', 'detcd/etcd'],
+])('an import of %s from %s points to %s', { tags: 'slow' }, ([name, wrong, right]) => {
+  const folder = project({ 'a.mjs': `import { ${name} } from '${wrong}'; export default ${name};` });
   expect(detcdIn(folder, 'run', 'a.mjs')).toMatchObject({
     code: 2,
-    err: expect.stringContaining("are in 'detcd/extend'"),
+    err: expect.stringContaining(`are in '${right}'`),
   });
 });

@@ -65,7 +65,10 @@ const entryPoints = Object.entries(exports).flatMap(([path, { types }]) =>
   types === undefined ? [] : [{ name: `detcd${path.slice(1)}`, types }],
 );
 
-it.for(entryPoints)('the API report of $name is current', ({ name, types }) => {
+// Users cannot import these, but depend on their shapes.
+const nestedTypes = { name: 'nested-types', types: 'dist/types/sim/api/nested_types.d.ts' };
+
+it.for([...entryPoints, nestedTypes])('the API report of $name is current', ({ name, types }) => {
   const declarations = [...exportsOf(join(alone(), 'node_modules/detcd', types))].sort(([a], [b]) =>
     a < b ? -1 : 1,
   );

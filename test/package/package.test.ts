@@ -61,6 +61,25 @@ describe('installed alone', () => {
     expect(bytesBelow(join(alone(), 'node_modules'))).toBeLessThan(70e6);
   });
 
+  it('lets a project that emits declarations export a scenario of each service', async () => {
+    const services = [
+      'etcd()',
+      "node('.')",
+      "go('.')",
+      'postgres()',
+      'redis()',
+      'httpStub()',
+      'callback(() => ({}))',
+    ];
+    const exported = services.map(
+      (call, at) => `export const s${at} = d.scenario({ machines: { a: d.${call} } });`,
+    );
+    write(alone(), { 'declared.ts': ["import * as d from 'detcd';", ...exported].join('\n') });
+    const tsc = join(equipped(), 'node_modules/.bin/tsc');
+    const flags = '--noEmit --declaration --strict --module nodenext --target es2023';
+    expect(await sh(`${tsc} ${flags} declared.ts`, alone())).toEqual({ code: 0, output: '' });
+  });
+
   it('has types for each public entry point that compile under strict and nodenext without @types/node', async () => {
     const paths = Object.keys(JSON.parse(installed('package.json')).exports).filter(
       (path) => !path.endsWith('.json') && path !== './internal',

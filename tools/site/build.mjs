@@ -23,15 +23,22 @@ async function apiReference() {
   const { writeReference } = await import('./reference.mjs');
   const entries = Object.entries(manifest.exports).flatMap(([path, { types }]) => {
     const name = `detcd${path.slice(1)}`;
-    return types === undefined ? [] : [{ name, page: name.replace('/', '-'), file: join(root, types) }];
+    const about = `the exports of \`${name}\``;
+    return types === undefined
+      ? []
+      : [{ name, about, page: name.replace('/', '-'), file: join(root, types) }];
+  });
+  entries.push({
+    name: 'Nested types',
+    about: 'the types inside the exported ones, which cannot be imported',
+    page: 'nested-types',
+    file: join(root, 'dist/types/sim/api/nested_types.d.ts'),
   });
   const pages = join(here, 'dist');
   rmSync(pages, { recursive: true, force: true });
   if (!(await writeReference(pages, Object.fromEntries(entries.map(({ page, file }) => [page, file])))))
     fail('the API reference is incomplete: fix the warnings above');
-  const items = entries.map(
-    ({ name, page }) => `- [${name}](../api/${page}.md): the exports of \`${name}\`\n`,
-  );
+  const items = entries.map(({ name, page, about }) => `- [${name}](../api/${page}.md): ${about}\n`);
   return new Map(entries.map(({ page }) => [`api/${page}.md`, read(pages, 'reference', `${page}.md`)])).set(
     'docs/README.md',
     `${read(root, 'docs/README.md')}\n## API\n\n${items.join('')}`,
