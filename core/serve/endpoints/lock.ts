@@ -15,7 +15,6 @@ import { bytes, int64, int64Id, message, type MessageSchema, optional, schemaOf 
 import type { WatchResponse } from '../../api/watch.ts';
 import { requestOf } from '../../api/wire.ts';
 import { type ByteString, emptyByteString } from '../../base/bytes.ts';
-import { noNode } from '../../base/ids.ts';
 import { prefixRange } from '../../client/keys.ts';
 import type { KeyValue, LeaseId } from '../../store/mvcc/revision.ts';
 import { errorOfReason, RequestFailure } from '../config/errors.ts';
@@ -492,10 +491,6 @@ class SessionClient {
     const result = await this.host.request(requestOf(kind, body), this.token);
     if (result.kind === 'error') throw new RequestFailure(result);
     return (result as unknown as Readonly<Record<Kind, ResponseBodies[Kind]>>)[kind];
-  }
-
-  get knowsLeader(): boolean {
-    return this.host.member.leader !== noNode;
   }
 
   /**

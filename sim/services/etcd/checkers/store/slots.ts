@@ -176,14 +176,6 @@ export class Slots {
   }
 
   /**
-   * Returns the number of open slots at or below `slot`. This is also the index in `open` of the first open
-   * slot above it.
-   */
-  openBelowOrAt(slot: number): number {
-    return this.openBelow[Math.max(0, Math.min(this.count, slot)) + 1] as number;
-  }
-
-  /**
    * Whether the operation's call time allows it to have produced this slot (revision). It does unless an
    * operation ordered after the slot had already returned.
    */
