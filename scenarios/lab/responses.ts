@@ -18,7 +18,7 @@ export function idOf(command: unknown): string | undefined {
 
 /** Returns a violation that an attempt shows. */
 export function violationOf(property: LabProperty, message: StructuredMessage, attempt: Attempt): Violation {
-  return createViolation(property.id, message, attempt.returnNs ?? attempt.callNs, {
+  return createViolation(property, message, attempt.returnNs ?? attempt.callNs, {
     details: helpFor(property.rule, property.stage),
     operations: [attempt.id],
   });

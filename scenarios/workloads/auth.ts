@@ -19,9 +19,8 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { authKinds } from './any_calls.ts';
-import { msg } from '../../sim/base/message.ts';
+import { messageOf, msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
-import { summaryOf } from '../../sim/checkers/history/messages.ts';
 import { clientLogs } from './client_logs.ts';
 
 /**
@@ -298,7 +297,7 @@ export function checkAuthAttempts(observed: WorkloadRecord): readonly PropertyRe
         changes: changes.length / 2,
       }),
       violations: [
-        ...found.map((each) => ({ ...summaryOf(each), atNs: made[each.involved[0] ?? 0]?.ns ?? 0 })),
+        ...found.map((each) => ({ ...messageOf(each), atNs: made[each.involved[0] ?? 0]?.ns ?? 0 })),
         ...overreaches,
       ],
     },

@@ -10,9 +10,8 @@ import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { msg, type StructuredMessage } from '../../sim/base/message.ts';
+import { messageOf, msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Property, PropertyReport } from '../../sim/trace/violation.ts';
-import { summaryOf } from '../../sim/checkers/history/messages.ts';
 import { typedLogs } from './client_logs.ts';
 
 /**
@@ -26,7 +25,7 @@ export function checkOf(
   nsOf: (position: number) => number,
 ): PropertyReport {
   const violations = found.map((each) => ({
-    ...summaryOf(each),
+    ...messageOf(each),
     atNs: Math.max(0, ...each.involved.map(nsOf)),
   }));
   return { ...property, detail, violations };

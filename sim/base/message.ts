@@ -1,6 +1,6 @@
 /**
  * Messages as data. A message has a stable id and typed fields, and its English text is rendered from them
- * once. Code compares ids and fields, and translations are keyed by id. Nothing parses or rewrites the text.
+ * once. The id is only a translation key: no logic reads it, and nothing parses or rewrites the text.
  *
  *     msg('raft/two-leaders', '{first} and {second} lead term {term}', { first, second, term })
  *
@@ -64,6 +64,22 @@ export function verbatim(text: string): StructuredMessage {
   return { messageId: 'verbatim', fields: { text }, message: text };
 }
 
+/** Whether a value is a message, or an object that extends one. */
+export function isMessage(value: unknown): value is StructuredMessage {
+  if (typeof value !== 'object' || value === null) return false;
+  return 'messageId' in value && 'fields' in value && 'message' in value;
+}
+
+/** Extracts the message from a violation or a similar object, without its other properties. */
+export function messageOf({ messageId, fields, message }: StructuredMessage): StructuredMessage {
+  return { messageId, fields, message };
+}
+
+/** Returns an opaque key that messages of one template share. Compare it only with another such key. */
+export function templateKey({ messageId }: StructuredMessage): string {
+  return messageId;
+}
+
 /** Formats one field. `renderNested` renders nested messages, by default in English. */
 export function renderField(
   name: string,
@@ -72,7 +88,7 @@ export function renderField(
 ): string {
   if (typeof value === 'number' && name.endsWith('Ns')) return formatVirtualTime(value);
   if (typeof value !== 'object' || value === null) return String(value);
-  if ('messageId' in value) return renderNested(value);
+  if (isMessage(value)) return renderNested(value);
   return Object.values(value)
     .map((item) => renderField(name, item, renderNested))
     .join(', ');

@@ -20,7 +20,7 @@ import { formatShortDuration } from '../faults/fault.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import { noFailure } from '../run/machines/process.ts';
 import { readSourceLines } from '../run/world/location.ts';
-import { type ArmedTimer, type BlockedTask, isLiveness, type Snapshot } from '../run/world/snapshot.ts';
+import type { ArmedTimer, BlockedTask, Snapshot } from '../run/world/snapshot.ts';
 import type { Violation } from '../trace/violation.ts';
 import { timeoutMsMax } from '../world/timeouts.ts';
 import {
@@ -55,7 +55,7 @@ const repeatsMin = 3;
 export function diagnoseHang(run: RunActions, violation: Violation): DraftDiagnosis | undefined {
   const { snapshots } = run.capture.recorder;
   // Go crashes when all its goroutines are blocked.
-  const isHang = isLiveness(violation.id) || snapshots.get(violation.id)?.atNs === violation.atNs;
+  const isHang = violation.kind === 'liveness' || snapshots.get(violation.id)?.atNs === violation.atNs;
   // A final check that cites nothing may also be about progress, but only a definite wait suggests so.
   const isFinal = violation.id === 'scenario/check' && violation.evidence.length <= 1;
   const snapshot = snapshots.get(isHang ? violation.id : '');

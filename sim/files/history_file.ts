@@ -59,9 +59,9 @@ import { checkLevel, levelNames, type CycleDiagram } from '../checkers/transacti
 import type { KeyOrder } from '../checkers/transactions/versions.ts';
 import { v2Recipes } from '../services/etcd/checkers/v2/form.ts';
 import { storeGuarantee } from '../services/etcd/checkers/store/check.ts';
-import { msg, type StructuredMessage } from '../base/message.ts';
+import { messageOf, msg, type StructuredMessage } from '../base/message.ts';
 import type { Violation } from '../trace/violation.ts';
-import { countText, counted, summaryOf, withRemark } from '../checkers/history/messages.ts';
+import { countText, counted, withRemark } from '../checkers/history/messages.ts';
 import { toKvOperation } from '../services/etcd/checkers/history/register_conversion.ts';
 
 /**
@@ -429,7 +429,7 @@ function checkSessionHistory(form: ParsedHistory['form'], { operations }: EtcdHi
   const { checks, violations } = checkSessions(operations);
   const reported = violations.map((each) => ({
     id: sessionGuarantees[each.guarantee].id,
-    ...summaryOf(each),
+    ...messageOf(each),
     details: [],
     data: each,
   }));
@@ -458,7 +458,7 @@ function byKeys(
   const { verdict, checks, violations, explanations, linearizations } = report;
   const reported = violations.map((violation: Violation, at): HistoryViolation => ({
     id: violation.id,
-    ...summaryOf(violation),
+    ...messageOf(violation),
     details: violation.details,
     data: explanations[at] ?? { operations: violation.operations },
     operations: violation.operations,
@@ -490,7 +490,7 @@ function checkEtcdHistory(
   const verdict = violations.length > 0 ? 'violation' : decided ? 'linearizable' : 'unknown';
   const reported = violations.map((each) => ({
     id: each.id,
-    ...summaryOf(each),
+    ...messageOf(each),
     details: each.details,
     data: each.data,
   }));

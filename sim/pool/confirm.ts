@@ -17,7 +17,7 @@ import { redactedDifference } from '../report/redaction.ts';
 /** The violation that replaces the verdict of a seed whose runs differ. */
 export function notReproducible(seed: string): Violation {
   return createViolation(
-    'run/deterministic',
+    { id: 'run/deterministic' },
     msg('run/diverged', 'Nondeterminism detected: two runs of seed {seed} diverge.', { seed }),
     0,
     {

@@ -77,7 +77,7 @@ export class LocalRunner {
     if (run.problem !== null) {
       const broken = { scenario: scenario.name, seed, canary: false };
       const id = run.file === null ? 'run/no-exception' : 'run/deterministic';
-      const violation = createViolation(id, verbatim(run.problem[0] ?? ''), 0);
+      const violation = createViolation({ id }, verbatim(run.problem[0] ?? ''), 0);
       return {
         result: brokenResult(broken, optionsFor(broken, scenario, settings), violation, timing),
         failure,

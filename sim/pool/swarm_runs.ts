@@ -114,7 +114,7 @@ export function runOne(
     const lines = error instanceof Error ? stackFrames(error) : [];
     // Only the user's code has lines that stay the same from one build of detcd to the next.
     const place = error instanceof UsageError ? locate(error.stack) : {};
-    const broken = createViolation('run/no-exception', verbatim(describeError(error)), 0, {
+    const broken = createViolation({ id: 'run/no-exception' }, verbatim(describeError(error)), 0, {
       ...place,
       details: lines.map(verbatim),
     });

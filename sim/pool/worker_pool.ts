@@ -201,7 +201,7 @@ export class PoolThread implements Runner {
 
   private lose(connection: Connection, id: string, reason: StructuredMessage): Promise<number> {
     if (this.connection === connection) this.connection = null;
-    for (const end of connection.waiting.splice(0)) end(createViolation(id, reason, 0));
+    for (const end of connection.waiting.splice(0)) end(createViolation({ id }, reason, 0));
     connection.port.close();
     return connection.worker.terminate();
   }

@@ -117,6 +117,7 @@ const settleTimeoutNs = 60_000 * nsPerMs;
 
 const notIdle: Property = {
   id: 'workload/not-idle',
+  scope: 'workload',
   guarantee: 'The workload sends at least one request. An idle run tests nothing.',
 };
 
@@ -125,6 +126,7 @@ const noFaultPhase: CheckReport = {
   checks: [
     {
       id: 'scenario/fault-phase',
+      scope: 'scenario',
       guarantee: 'The nemesis gets time to inject faults.',
       status: 'unknown',
       detail: msg('scenario/boot-too-long', 'the services were still booting at `durationMs`: increase it'),
@@ -368,6 +370,7 @@ export class Run {
     for (const [name, holds] of Object.entries(this.request.scenario.always ?? {}))
       watchInvariant(world, {
         id: `always/${name}`,
+        scope: 'scenario',
         guarantee: 'It holds after every event.',
         check: () => holds(this.state),
       });

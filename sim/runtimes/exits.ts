@@ -74,6 +74,7 @@ interface Supervised {
 
 const keepsRunning: Property = {
   id: 'process/keeps-running',
+  scope: 'process',
   guarantee: 'A process that has not completed its work does not end for good.',
 };
 const linesShown = 5;

@@ -241,7 +241,7 @@ function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
     .map(({ id, status, detail = '' }) =>
       failure(
         scenario,
-        createViolation(id, msg('check/undecided', '{status}: {detail}', { status, detail }), 0),
+        createViolation({ id }, msg('check/undecided', '{status}: {detail}', { status, detail }), 0),
       ),
     );
 }

@@ -147,5 +147,5 @@ type Failure = SwarmResult['failures'][number];
 /** A violation's values may be credentials, which only the report's redaction recognizes. */
 function withoutValues({ id, atNs, location }: Failure): Failure {
   const message = msg('test/seed-failed', "the test's output has the details");
-  return { ...createViolation(id, message, atNs, location && { location }), signature: id };
+  return { ...createViolation({ id }, message, atNs, location && { location }), signature: id };
 }

@@ -52,10 +52,13 @@ export const healthShape = {
 export const violationSchema = z.object({
   ...messageFields,
   id: name,
+  kind: name.optional(),
+  scope: name.optional(),
+  subject: z.object({ kind: name }).optional(),
   atNs: integer,
   location: z.optional(sourceLine.extend({ callers: z.optional(arrayOf(sourceLine)) })),
   cause: z.record(text, z.union([text, z.number()])).optional(),
-  details: arrayOf(message),
+  details: arrayOf(message.extend({ role: name.optional() })),
   operations: arrayOf(integer),
   evidence: arrayOf(integer),
 });

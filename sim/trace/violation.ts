@@ -10,6 +10,20 @@ export interface Property {
   readonly id: string;
   /** A statement of the guarantee, with its source. Its translation is keyed by `id`. */
   readonly guarantee: string;
+  /**
+   * `safety` (the default) forbids something. `liveness` requires something to happen before a deadline, so
+   * the explanation of its violation says what the processes were waiting for.
+   */
+  readonly kind?: 'safety' | 'liveness';
+  /**
+   * The part of the run that the property is about:
+   *
+   * - `system` (the default): the state or the responses of the system under test.
+   * - `process`: how a process runs and ends, whatever its program.
+   * - `workload`: the progress and the assertions of the workload's clients.
+   * - `scenario`: a condition in the scenario's own code, such as `always` or `check`.
+   */
+  readonly scope?: 'system' | 'process' | 'workload' | 'scenario';
 }
 
 /**
@@ -40,8 +54,29 @@ export interface SourceLocation extends SourceLine {
   readonly callers?: readonly SourceLine[];
 }
 
-/** A property that did not hold. It is plain JSON. */
-export interface Violation extends StructuredMessage {
+/** The way in which a property was violated, as stated by the code that found the violation. */
+export type ViolationSubject =
+  | { readonly kind: 'uncaughtError' | 'duplicate' | 'unexpectedItem' }
+  /** A phase of the workload or an `eventually` failed. `inner` is the subject of the failure behind that. */
+  | { readonly kind: 'failedPhase' | 'missedDeadline'; readonly inner?: ViolationSubject | undefined };
+
+/** The message of a violation, with the subject that logic reads instead. */
+export interface ViolationMessage extends StructuredMessage {
+  /** The way in which the property was violated, where the property alone does not tell. */
+  readonly subject?: ViolationSubject;
+}
+
+/** One line of a violation's details. */
+export interface ViolationDetail extends StructuredMessage {
+  /**
+   * Set if reports treat the line specially. `rule` is the protocol's rule that prevents the violation,
+   * `crashKind` says how an error escaped from a program, and `logLine` quotes the log at `fields.atNs`.
+   */
+  readonly role?: 'rule' | 'crashKind' | 'logLine';
+}
+
+/** A property that did not hold, with that property's `kind` and `scope`. It is plain JSON. */
+export interface Violation extends ViolationMessage, Pick<Property, 'kind' | 'scope'> {
   /** The id of the property. */
   readonly id: string;
   /** The virtual time of the violation, in nanoseconds. */
@@ -55,7 +90,7 @@ export interface Violation extends StructuredMessage {
    */
   readonly cause?: Readonly<Record<string, string | number>>;
   /** The explanation, one message per line. */
-  readonly details: readonly StructuredMessage[];
+  readonly details: readonly ViolationDetail[];
   /**
    * The ids of the client operations involved. The first is the operation whose result violates the property.
    */
@@ -66,7 +101,7 @@ export interface Violation extends StructuredMessage {
 
 /** The optional parts of a violation. */
 export type ViolationContext = Partial<
-  Pick<Violation, 'location' | 'cause' | 'details' | 'operations' | 'evidence'>
+  Pick<Violation, 'subject' | 'location' | 'cause' | 'details' | 'operations' | 'evidence'>
 >;
 
 /** The outcome of checking one property. */
@@ -107,14 +142,15 @@ export interface PropertyReport extends Property {
   readonly undecided?: StructuredMessage;
 }
 
-/** Creates a violation of the property with this id. */
+/** Creates a violation of a property. */
 export function createViolation(
-  id: string,
-  message: StructuredMessage,
+  { id, kind, scope }: Omit<Property, 'guarantee'>,
+  message: ViolationMessage,
   atNs: number,
   context: ViolationContext = {},
 ): Violation {
-  return { details: [], operations: [], evidence: [], ...message, ...context, id, atNs };
+  const property = { id, ...(kind && { kind }), ...(scope && { scope }) };
+  return { details: [], operations: [], evidence: [], ...message, ...context, ...property, atNs };
 }
 
 /** Returns the line of a location followed by its callers. */

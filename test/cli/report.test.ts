@@ -42,7 +42,9 @@ describe('the report of a run', () => {
       seed: '1',
       durationMs: 1000,
     });
-    const violations = ['a/x', 'a/x', 'a/x', 'b/y'].map((id) => createViolation(id, verbatim('wrong'), 0));
+    const violations = ['a/x', 'a/x', 'a/x', 'b/y'].map((id) =>
+      createViolation({ id }, verbatim('wrong'), 0),
+    );
     const lines = reportLines({ ...info, verdict: { ...info.verdict, passed: false, violations } });
     expect(lines.filter((line) => /wrong|more violation/.test(line))).toEqual([
       '  a/x: wrong',

@@ -95,7 +95,7 @@ describe('a campaign', () => {
   it('records a lost run as a failure', async () => {
     const lost = new FakeRunner(() => ({
       kind: 'lost',
-      violation: createViolation('run/thread-survives', verbatim('out of memory'), 0),
+      violation: createViolation({ id: 'run/thread-survives' }, verbatim('out of memory'), 0),
       wallMs: 7,
     }));
     const [first] = await runCampaign(

@@ -11,7 +11,7 @@ import { operationLabel } from '../../sim/trace/operation_label.ts';
 import { createViolation, type Violation } from '../../sim/trace/violation.ts';
 
 const violationOf = (id: string, text = 'wrong', atNs = 0): Violation =>
-  createViolation(id, verbatim(text), atNs);
+  createViolation({ id }, verbatim(text), atNs);
 
 describe('a headline', () => {
   it("exists for each of etcd's invariants", () => {

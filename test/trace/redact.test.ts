@@ -93,12 +93,12 @@ describe('a known secret', () => {
 
   it('does not change the id of a violation, or the copies of a user name', () => {
     const redactor = new Redactor([{ TOKEN: 'no-loss', auth: { user: 'worker-1' } }]);
-    expect(redactor.redact(createViolation('always/no-loss', verbatim('worker-1 no-loss'), 0))).toMatchObject(
-      {
-        id: 'always/no-loss',
-        message: 'worker-1 [redacted]',
-      },
-    );
+    expect(
+      redactor.redact(createViolation({ id: 'always/no-loss' }, verbatim('worker-1 no-loss'), 0)),
+    ).toMatchObject({
+      id: 'always/no-loss',
+      message: 'worker-1 [redacted]',
+    });
   });
 });
 

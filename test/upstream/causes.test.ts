@@ -110,7 +110,7 @@ class Sample {
   }
 
   report(at: number, id: string, fields: Violation['fields'] = {}): this {
-    this.reported.push({ ...createViolation(id, verbatim('sample'), at * second), fields });
+    this.reported.push({ ...createViolation({ id }, verbatim('sample'), at * second), fields });
     return this;
   }
 

@@ -59,7 +59,7 @@ const put: RequestOp = { kind: 'put', put: { key } };
 const pastRead: RequestOp = { kind: 'range', range: { key, revision: 2 } };
 const failedTxn = (error: unknown) =>
   ({ id: 1, request: txnOf(put, pastRead), user: null, outcome: { status: 'fail', error } }) as RecordedCall;
-const divergence = createViolation('etcd/hash-kv', msg('sample', 'the hashes differ'), 0);
+const divergence = createViolation({ id: 'etcd/hash-kv' }, msg('sample', 'the hashes differ'), 0);
 
 describe('a known issue', () => {
   it('has its trigger avoided, with a warning, on the releases that have it', () => {

@@ -41,7 +41,7 @@ it.each([
   const { id, name, needs, atNs = 9, isFull = false, isSetAside = false } = row;
   const outcome = outcomeOf(needs, (subject) => {
     for (const isAvoided of [true, false]) subject.onRequest(name, isAvoided, 5);
-    const violation = createViolation(id, verbatim('sample'), atNs);
+    const violation = createViolation({ id }, verbatim('sample'), atNs);
     const { cause } = subject.setAside(violation, { isOfEtcd: id !== 'scenario/check', isFull });
     expect(cause).toEqual(isSetAside ? { leftOut: name } : undefined);
   });

@@ -66,11 +66,6 @@ export function joined(items: readonly MessageField[], separator: keyof typeof s
   return separators[separator](joined(items.slice(0, half), separator), joined(items.slice(half), separator));
 }
 
-/** Extracts the message from a violation or similar object, without its other properties. */
-export function summaryOf({ messageId, fields, message }: StructuredMessage): StructuredMessage {
-  return { messageId, fields, message };
-}
-
 /** Formats a count with thousands separators: `12,345`. */
 export function countText(count: number): string {
   return String(count).replace(/\B(?=(\d{3})+$)/g, ',');

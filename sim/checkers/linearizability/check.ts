@@ -21,9 +21,9 @@ import {
 import { type HistoryCheck, type TimeText, virtualTime } from './report.ts';
 import { checkSequential, sequentialGuarantee } from './sequential.ts';
 import { searchByModel } from './wing_gong_lowe.ts';
-import { msg, type StructuredMessage } from '../../base/message.ts';
+import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
 import { createViolation, type Property, type Violation } from '../../trace/violation.ts';
-import { counted, summaryOf, withRemark, withSuffix } from '../history/messages.ts';
+import { counted, withRemark, withSuffix } from '../history/messages.ts';
 
 export const linearizabilityGuarantee = {
   id: 'history/linearizability',
@@ -247,7 +247,7 @@ function checkParts<Input, Output>(
 function violationOf(property: Property, explanation: Explanation): Violation {
   const { culprit, atNs, details, contradiction, possible } = explanation;
   const others = [...contradiction, ...possible].filter((id) => id !== culprit);
-  return createViolation(property.id, summaryOf(explanation), atNs, {
+  return createViolation(property, messageOf(explanation), atNs, {
     details,
     operations: [culprit, ...others],
   });

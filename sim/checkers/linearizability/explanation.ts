@@ -21,8 +21,8 @@ import { minimize } from './minimize.ts';
 import { type FullModel, holdingOnly, impossible, isOpen, type Partition } from './model.ts';
 import { spanText, type TimeText } from './report.ts';
 import { windowAfter } from './window.ts';
-import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
-import { counted, indented, summaryOf } from '../history/messages.ts';
+import { type MessageField, messageOf, msg, type StructuredMessage } from '../../base/message.ts';
+import { counted, indented } from '../history/messages.ts';
 
 /**
  * The evidence that a partition is not linearizable: messages for people, and operation ids for the viewer.
@@ -263,7 +263,7 @@ function positionLines(positions: readonly ExcludedPosition[], orders: number | 
     orders === 1
       ? msg('history/positions', 'Where could it go?')
       : msg('history/positions-with-note', 'Where could it go? {note}', { note: several }),
-    ...positions.map((position) => indented(summaryOf(position))),
+    ...positions.map((position) => indented(messageOf(position))),
   ];
 }
 

@@ -10,9 +10,8 @@ import type { Operation } from '../history/operation.ts';
 import type { LinearizabilityReport } from '../linearizability/check.ts';
 import type { Budget } from '../linearizability/model.ts';
 import type { HistoryCheck } from '../linearizability/report.ts';
-import { type StructuredMessage, verbatim } from '../../base/message.ts';
+import { messageOf, type StructuredMessage, verbatim } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
-import { summaryOf } from '../history/messages.ts';
 
 export interface FormReport {
   readonly verdict: 'linearizable' | 'violation' | 'unknown';
@@ -74,7 +73,7 @@ export function withSourceLines(
   return violations.map((violation) => {
     const involved = violation.involved.flatMap((at) => lines[at] ?? []);
     return {
-      ...summaryOf(violation),
+      ...messageOf(violation),
       details: involved.map((fields) => verbatim(fields.quote())),
       data: { rule: violation.rule, lines: involved.map(({ line }) => line) },
     };
@@ -95,7 +94,7 @@ export function reportFromSearch(report: LinearizabilityReport): FormReport {
   return {
     verdict,
     violations: violations.map((each, at) => ({
-      ...summaryOf(each),
+      ...messageOf(each),
       details: each.details,
       data: explanations[at],
     })),

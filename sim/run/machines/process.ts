@@ -93,6 +93,7 @@ export const sigtermCode = 128 + 15;
 /** Violated by a process that fails. */
 export const noFailure: Property = {
   id: 'process/no-failure',
+  scope: 'process',
   guarantee: 'No process throws an uncaught error, or exits with an error without a fault.',
 };
 
@@ -102,6 +103,7 @@ export const noFailure: Property = {
  */
 export const fullySimulated: Property = {
   id: 'process/fully-simulated',
+  scope: 'process',
   guarantee:
     'Processes use only simulated APIs, and call only addresses that a machine of the run listens on.',
 };

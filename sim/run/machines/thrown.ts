@@ -10,6 +10,7 @@ import type { World } from '../world/world.ts';
 /** Violated by a workload whose `assert` or `expect` fails. */
 export const assertionsHold: Property = {
   id: 'workload/assertion',
+  scope: 'workload',
   guarantee: "The workload's assertions hold.",
 };
 

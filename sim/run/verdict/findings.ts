@@ -185,9 +185,10 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
   return {
     ...(messageId === undefined || fields === undefined ? verbatim(message) : { messageId, fields, message }),
     evidence: lines.map(({ event }) => event),
-    details: lines.map(({ atNs, machine, text }) =>
-      msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
-    ),
+    details: lines.map(({ atNs, machine, text }) => ({
+      ...msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
+      role: 'logLine',
+    })),
   };
 }
 

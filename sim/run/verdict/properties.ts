@@ -9,6 +9,7 @@ import { eventsOfKind } from '../../trace/trace.ts';
 import {
   type CheckResult,
   createViolation,
+  type Property,
   type PropertyReport,
   type Violation,
 } from '../../trace/violation.ts';
@@ -52,7 +53,7 @@ export function watchInvariant(world: World, invariant: Invariant): void {
     isWatched = false;
     for (const failure of failures) {
       world.report(invariant, failure);
-      if (world.knownFailuresOf(createViolation(invariant.id, failure, 0)).length === 0)
+      if (world.knownFailuresOf(createViolation(invariant, failure, 0)).length === 0)
         return world.endFaultsEarly();
     }
     world.after(recheckMs * nsPerMs, () => (isWatched = true));
@@ -89,7 +90,12 @@ export function watchLiveness(
   const properties = Object.entries(eventually).map(([name, given]) => {
     const { holds, withinMs } = typeof given === 'function' ? { holds: given } : given;
     const id = `eventually/${name}`;
-    const property = { id, guarantee: 'It holds before its deadline, once the faults are healed.' };
+    const property: Property = {
+      id,
+      kind: 'liveness',
+      scope: 'scenario',
+      guarantee: 'It holds before its deadline, once the faults are healed.',
+    };
     let failure: Failure | undefined;
     const isMet = (): boolean =>
       (failure = failuresOf(world, id, () => asFinding(holds(state)))[0]) === undefined;
@@ -183,6 +189,7 @@ export function checkFinalState(
     const topics = logs.topicsRead.map(({ topic, count }) => `${count} ${topic || '*'}`);
     reports.push({
       id: 'scenario/check',
+      scope: 'scenario',
       guarantee: "The scenario's final assertion holds.",
       ...(topics.length > 0 && { detail: msg('scenario/logs-read', 'log lines read: {topics}', { topics }) }),
       violations: failures.map((failure) => ({
@@ -192,8 +199,8 @@ export function checkFinalState(
     });
   }
   const checks = reports.map((report) => resultOf(report, isGuaranteed));
-  const found = reports.flatMap(({ id, violations }) =>
-    violations.map((each) => createViolation(id, each, each.atNs)),
+  const found = reports.flatMap((report) =>
+    report.violations.map((each) => createViolation(report, each, each.atNs)),
   );
   return isGuaranteed ? { checks, violations: found } : { checks, violations: [], expected: found };
 }

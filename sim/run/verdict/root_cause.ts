@@ -21,6 +21,7 @@ import type { World } from '../world/world.ts';
 /** Violated by a service that does not finish booting. */
 export const readiness: Property = {
   id: 'service/ready',
+  kind: 'liveness',
   guarantee: 'Every service becomes ready and finishes its setup.',
 };
 

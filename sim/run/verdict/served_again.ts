@@ -31,12 +31,16 @@ import type { RecoveryGoal, RecoveryGoals } from '../recovery/goals.ts';
 
 const progress: Property = {
   id: 'workload/progress',
+  kind: 'liveness',
+  scope: 'workload',
   guarantee:
     'When all faults have ended, every client gets a response within a bounded virtual time (liveness).',
 };
 
 const servesAgain: Property = {
   id: 'workload/serves-again',
+  kind: 'liveness',
+  scope: 'workload',
   guarantee:
     'When all faults have ended, each kind of operation that was served before is served again (liveness).',
 };

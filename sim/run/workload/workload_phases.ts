@@ -22,10 +22,14 @@ import type { World } from '../world/world.ts';
 /** Violated by a setup that fails. The workload and the nemesis then never start. */
 export const setupCompletes: Property = {
   id: 'workload/setup',
+  kind: 'liveness',
+  scope: 'workload',
   guarantee: "The workload's setup completes before any fault is injected.",
 };
 const finalReadsComplete: Property = {
   id: 'workload/final-reads',
+  kind: 'liveness',
+  scope: 'workload',
   guarantee: "The workload's final reads complete once the system has recovered (liveness).",
 };
 const setupMs = 30_000;

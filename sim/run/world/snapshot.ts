@@ -56,10 +56,3 @@ export interface ProcessSnapshot extends RuntimeWaits {
 export interface Snapshot extends Moment {
   readonly processes: readonly ProcessSnapshot[];
 }
-
-/** Whether the property with this id requires something to happen before a deadline. */
-export function isLiveness(id: string): boolean {
-  return /^(?:eventually\/|http\/no-hang$|workload\/(?:progress|serves-again|setup|final-reads)$|service\/ready$)/.test(
-    id,
-  );
-}

@@ -22,6 +22,7 @@ import {
   type Violation,
   type ViolationContext,
   violationKey,
+  type ViolationMessage,
 } from '../../trace/violation.ts';
 import { Boundaries, type Boundary, type PassedBoundary } from '../../world/boundaries.ts';
 import { type Dns, Resolver } from '../../world/dns.ts';
@@ -40,7 +41,6 @@ import { Timeouts } from '../../world/timeouts.ts';
 import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
 import type { Recorder } from './recorder.ts';
-import { isLiveness } from './snapshot.ts';
 import { toExactJson } from '../../trace/literals.ts';
 
 /** The scheduler's event kinds. A service with its own fast path numbers its kinds from `ownEvents`. */
@@ -528,10 +528,10 @@ export class World implements Topology {
    * Records a violation now, unless the run already has one with the same `violationKey` and the same known
    * failures.
    */
-  report(property: Property, message: StructuredMessage, context: ViolationContext = {}): void {
+  report(property: Property, message: ViolationMessage, context: ViolationContext = {}): void {
     this.declare(property);
-    if (this.recorder !== null && isLiveness(property.id)) this.recorder.takeSnapshot(property.id);
-    const violation = createViolation(property.id, message, this.scheduler.nowNs, context);
+    if (property.kind === 'liveness') this.recorder?.takeSnapshot(property.id);
+    const violation = createViolation(property, message, this.scheduler.nowNs, context);
     const placeOf = (each: Violation): string => violationKey({ ...each, cause: {} });
     const similar = this.violations.filter((each) => placeOf(each) === placeOf(violation));
     const identityOf = (each: Violation): string =>

@@ -13,6 +13,7 @@ import type { Property } from '../../trace/violation.ts';
 
 const noStorm: Property = {
   id: 'process/no-storm',
+  scope: 'process',
   guarantee: 'No program keeps sending messages or starting timers at more than its `eventsPerSecondMax`.',
 };
 

@@ -11,6 +11,7 @@ import { Task } from './tasks.ts';
 import { type ChainStep, startChain } from './launch/chain.ts';
 import type { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type ThrownError, type Supervisor } from './system_calls.ts';
+import type { ViolationDetail } from '../../trace/violation.ts';
 
 const linesShown = 5;
 
@@ -101,13 +102,15 @@ function describeError(task: Task, thrown: ThrownError): ProgramFailure {
   const { name, origin, escape, emitted } = thrown;
   const text = thrown.message.split('\n')[0] ?? '';
   const stack = formatUserFrames(thrown.stack).slice(0, linesShown);
-  const details = [...describeEscape(thrown), ...stack.map(verbatim)];
+  const crashKinds = describeEscape(thrown);
   if (host.root !== host)
-    details.unshift(
+    crashKinds.unshift(
       msg('node/in-child', 'It was thrown in {process}, which the program had started.', {
         process: host.processName ?? '',
       }),
     );
+  const details = crashKinds.map((each): ViolationDetail => ({ ...each, role: 'crashKind' }));
+  details.push(...stack.map(verbatim));
   // An operation catches only the errors of the promise that it awaits.
   if (escape === 'workload' && emitted === undefined && origin !== 'bug')
     details.push(

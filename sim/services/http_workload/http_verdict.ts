@@ -25,6 +25,7 @@ export interface SentRequest {
 
 const noHang: Property = {
   id: 'http/no-hang',
+  kind: 'liveness',
   guarantee:
     'Once all faults have ended, the server responds to every request that reached it, or closes its connection (liveness).',
 };

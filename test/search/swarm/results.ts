@@ -28,7 +28,7 @@ export function result(scenario: string, seed: number, changed: Partial<SwarmRes
 }
 
 export function failing(scenario: string, seed: number, check: string, message: string): SwarmResult {
-  const violation = createViolation(check, verbatim(message), 1, { details: [verbatim('because')] });
+  const violation = createViolation({ id: check }, verbatim(message), 1, { details: [verbatim('because')] });
   const failure = { ...violation, signature: failureSignature(scenario, violation) };
   return result(scenario, seed, { passed: false, failures: [failure] });
 }

@@ -13,7 +13,11 @@ import { verdictOf } from '../../../sim/run/verdict/verdict.ts';
 
 describe('violationKey', () => {
   const lost = (index: number): Violation =>
-    createViolation('test/durability', msg('test/entry-lost', 'lost entry {index}', { index }), index);
+    createViolation(
+      { id: 'test/durability' },
+      msg('test/entry-lost', 'lost entry {index}', { index }),
+      index,
+    );
 
   it('ignores field values and times', () => {
     expect(violationKey(lost(17))).toBe(violationKey(lost(9)));
@@ -34,9 +38,14 @@ describe('violationKey', () => {
 });
 
 describe('failureSignature', () => {
-  const staleRead = createViolation('history/linearizability', msg('test/stale', '{key}', { key: 'a' }), 1, {
-    operations: [4],
-  });
+  const staleRead = createViolation(
+    { id: 'history/linearizability' },
+    msg('test/stale', '{key}', { key: 'a' }),
+    1,
+    {
+      operations: [4],
+    },
+  );
 
   it('separates scenarios', () => {
     expect(failureSignature('a', staleRead)).not.toBe(failureSignature('b', staleRead));
@@ -44,7 +53,7 @@ describe('failureSignature', () => {
 
   it('ignores how a history checker describes the violation, but not that it was undecided', () => {
     const lostWrite = { ...staleRead, ...msg('test/lost', '{key}', { key: 'b' }), operations: [9] };
-    const undecided = createViolation(staleRead.id, msg('test/undecided', 'undecided'), 0);
+    const undecided = createViolation(staleRead, msg('test/undecided', 'undecided'), 0);
     expect(failureSignature('a', lostWrite)).toBe(failureSignature('a', staleRead));
     expect(failureSignature('a', undecided)).not.toBe(failureSignature('a', staleRead));
   });

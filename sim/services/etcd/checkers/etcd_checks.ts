@@ -19,9 +19,8 @@ import {
 } from './store/check.ts';
 import type { PackedHistory } from './store/packed_history.ts';
 import { checkWatches, watchGuarantees } from './watches.ts';
-import type { StructuredMessage } from '../../../base/message.ts';
+import { messageOf, type StructuredMessage } from '../../../base/message.ts';
 import { createViolation, type Property, type Violation } from '../../../trace/violation.ts';
-import { summaryOf } from '../../../checkers/history/messages.ts';
 
 interface HistoryChecker {
   /**
@@ -109,7 +108,10 @@ export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: 
     for (const each of found.violations) {
       const { guarantee, atNs, details, operations = [] } = each;
       const { id } = guarantees[guarantee] as Property;
-      violations.push({ ...createViolation(id, summaryOf(each), atNs, { details, operations }), data: each });
+      violations.push({
+        ...createViolation({ id }, messageOf(each), atNs, { details, operations }),
+        data: each,
+      });
     }
   }
   return { store: store.verdict, checks, violations };
@@ -135,7 +137,7 @@ function storeViolations({ violation }: StoreReport): EtcdViolation[] {
   const operations = culprit === null ? others : [culprit, ...others];
   return [
     {
-      ...createViolation(storeGuarantee.id, summaryOf(violation), atNs, { details, operations }),
+      ...createViolation(storeGuarantee, messageOf(violation), atNs, { details, operations }),
       data: violation,
     },
   ];

@@ -97,7 +97,7 @@ function invariantViolations(seen: readonly TracedViolation[]): Violation[] {
   const isCause = ({ invariant }: TracedViolation): boolean => causeInvariants.has(invariant);
   const inOrder = [...seen.filter((each) => !isCause(each)), ...seen.filter(isCause)];
   return inOrder.map(({ invariant, description, location, atNs, event }) =>
-    createViolation(invariantGuarantees[invariant].id, description, atNs, {
+    createViolation(invariantGuarantees[invariant], description, atNs, {
       evidence: [event],
       ...(location && { location }),
     }),
@@ -141,7 +141,7 @@ function endViolations(end: RecoveryResult, atNs: number): Violation[] {
   const found: Violation[] = [];
   if (!end.checked) return found;
   const add = (id: string, description: StructuredMessage, details: readonly StructuredMessage[]): void => {
-    found.push(createViolation(id, description, atNs, { details }));
+    found.push(createViolation({ id }, description, atNs, { details }));
   };
   if (end.stalled !== null) add(endGuarantees.progress.id, end.stalled, end.waiting);
   if (end.diverged !== null)

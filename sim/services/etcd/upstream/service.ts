@@ -166,7 +166,7 @@ function createUpstreamInstance(
   const { history, processes } = cluster;
   const run = { history, evidence: issues.evidence, timing: cluster.world.timing };
   cluster.isKnownPanic = ({ invariant, description, atNs, members: [member = 0] }) => {
-    const panic = createViolation(invariantGuarantees[invariant].id, description, atNs);
+    const panic = createViolation(invariantGuarantees[invariant], description, atNs);
     const machine = invariant === 'noPanic' ? processes[member - 1] : undefined;
     if (machine === undefined || world.knownFailuresOf(issues.identify(panic, run)).length === 0)
       return false;

@@ -187,7 +187,7 @@ class ApiChecker {
   report(subject: Subject, key: string, description: StructuredMessage, atNs: number, operation = 0): void {
     if (this.violations.has(key)) return;
     const operations = operation === 0 ? [] : [operation];
-    this.violations.set(key, createViolation(apiGuarantees[subject].id, description, atNs, { operations }));
+    this.violations.set(key, createViolation(apiGuarantees[subject], description, atNs, { operations }));
   }
 
   private count(subject: Subject): void {
