@@ -22,7 +22,7 @@ export function outcomeOf(name, scenario) {
     first.save(join(root, 'runs/compatibility', name));
     for (const { message } of violations.flatMap((violation) => [violation, ...violation.details]))
       print(`  ${message}`);
-    const cause = violations.find(({ id }) => !id.startsWith('workload/')) ?? violations[0];
+    const cause = violations.find(({ scope }) => scope !== 'workload') ?? violations[0];
     return {
       outcome: 'fails',
       reason: (cause ?? checks.find(({ status }) => status === 'unknown')?.detail)?.message,

@@ -89,7 +89,7 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
           ? cause['route'].replace(/^\w+ /, '')
           : [],
       ),
-      hasIdleDatabases: warnings.some(({ messageId }) => messageId === 'http/idle-databases'),
+      hasIdleDatabases: warnings.some(({ topic }) => topic === 'idleDatabases'),
       calledDatabases: [...tcpOf(world).everCalled].map((machine) => world.lanes[machine]?.group ?? ''),
       cpuMs,
       ...redactorOf(

@@ -14,7 +14,7 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import { Trace } from '../../sim/trace/trace.ts';
 import { createViolation } from '../../sim/trace/violation.ts';
-import { messageOf } from '../../sim/base/message.ts';
+import { violationMessageOf } from '../../sim/trace/subject.ts';
 
 interface DescribedOperation {
   readonly operation: Operation<unknown, unknown>;
@@ -126,7 +126,10 @@ function infoOf(
         const { details, operations = [] } = violation;
         const first = described.find(({ operation }) => operation.id === operations[0])?.operation;
         const atNs = first === undefined ? 0 : timeOf(trace, first.id);
-        return createViolation({ id: violation.id }, messageOf(violation), atNs, { details, operations });
+        return createViolation({ id: violation.id }, violationMessageOf(violation), atNs, {
+          details,
+          operations,
+        });
       }),
     },
     summary: {

@@ -8,5 +8,5 @@ simTest('an invoice is charged once', {
   },
   seeds: 50,
   check: ({ logs }) => unique(logs('charged'), 'invoice'),
-  finds: ({ messageId }) => messageId === 'scenario/duplicate', // A known bug: remove this line to see it.
+  finds: { id: 'scenario/check', subject: 'duplicate' }, // A known bug: remove this line to see it.
 });

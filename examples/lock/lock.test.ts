@@ -23,6 +23,6 @@ const counting = (env: Record<string, string>) =>
 simTest('a lock alone loses updates', {
   ...counting({}),
   seeds: 4,
-  finds: ({ messageId }) => messageId === 'scenario/duplicate',
+  finds: { id: 'scenario/check', subject: 'duplicate' },
 });
 simTest('with a fencing token no update is lost', { ...counting({ FENCING: 'on' }), seeds: 4 });

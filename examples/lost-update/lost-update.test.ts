@@ -15,6 +15,6 @@ const tickets = (LOCK: string) =>
 simTest('two transactions issue the same ticket', {
   ...tickets(''),
   seeds: 10,
-  finds: ({ messageId }) => messageId === 'scenario/duplicate',
+  finds: { id: 'scenario/check', subject: 'duplicate' },
 });
 simTest('with a row lock they do not', { ...tickets('for update'), seeds: 10 });

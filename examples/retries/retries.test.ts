@@ -10,6 +10,6 @@ const paying = (env: Record<string, string>) =>
 simTest('a retry pays twice', {
   ...paying({}),
   seeds: 10,
-  finds: ({ messageId }) => messageId === 'scenario/duplicate',
+  finds: { id: 'scenario/check', subject: 'duplicate' },
 });
 simTest('with an idempotency key it does not', { ...paying({ KEYS: 'on' }), seeds: 10 });

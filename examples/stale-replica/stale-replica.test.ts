@@ -10,6 +10,6 @@ const blog = (env: Record<string, string>) =>
 simTest('an author does not see a new post', {
   ...blog({}),
   seeds: 10,
-  finds: ({ messageId }) => messageId === 'scenario/unexpected',
+  finds: { id: 'scenario/check', subject: 'unexpectedItem' },
 });
 simTest("comparing the replica's WAL position fixes that", { ...blog({ CHECK_LAG: 'on' }), seeds: 10 });

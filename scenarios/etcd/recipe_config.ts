@@ -140,6 +140,7 @@ function checkConfigRecipe(observed: WorkloadRecord): PropertyReport[] {
     checkOf(
       {
         id: 'config/convergence',
+        kind: 'liveness',
         guarantee:
           'followers never go back in time, agree at each revision, and end with the latest configuration (etcd API: watch, resumable)',
       },

@@ -153,6 +153,7 @@ function checkDiscoveryRecipe(observed: WorkloadRecord): PropertyReport[] {
     checkOf(
       {
         id: 'discovery/timely-removal',
+        kind: 'liveness',
         guarantee:
           'a crashed instance stays listed until its lease expires, and in a healthy cluster is removed within its TTL plus a bounded delay',
       },

@@ -175,6 +175,7 @@ function checkMirrorRecipe(observed: WorkloadRecord): PropertyReport[] {
     ),
     {
       id: 'mirror/convergence',
+      kind: 'liveness',
       guarantee: 'once writes stop, the copy converges to the source',
       detail:
         ends.length === 0 ? msg('mirror/not-checked', 'not checked') : verbatim(ends[0]?.data.copy ?? ''),

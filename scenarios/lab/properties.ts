@@ -3,7 +3,7 @@
  * does nothing has too. These cover the rest.
  */
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
-import type { Property } from '../../sim/trace/violation.ts';
+import type { Property, ViolationDetail } from '../../sim/trace/violation.ts';
 import { guideOf, type StageName } from './stages.ts';
 
 /** The most committed entries that a member may keep in its log, once it takes snapshots. */
@@ -32,6 +32,7 @@ export const labProperties = {
   },
   election: {
     id: 'lab/election',
+    kind: 'liveness',
     guarantee: 'A connected majority elects a leader, and all of its members follow it (Raft paper 5.2).',
     stage: 'elections',
     rule: msg(
@@ -50,6 +51,7 @@ export const labProperties = {
   },
   progress: {
     id: 'lab/progress',
+    kind: 'liveness',
     guarantee: 'A leader with a connected majority commits requests and responds to them (Raft paper 5.3).',
     stage: 'replication',
     rule: msg(
@@ -59,6 +61,7 @@ export const labProperties = {
   },
   catchUp: {
     id: 'lab/catch-up',
+    kind: 'liveness',
     guarantee: 'Every connected member receives and commits all committed entries (Raft paper 5.3 and 7).',
     stage: 'replication',
     rule: msg(
@@ -103,6 +106,6 @@ export const linearizabilityRule = msg(
 );
 
 /** Returns the last lines of a violation. */
-export function helpFor(rule: StructuredMessage, stage: StageName): StructuredMessage[] {
-  return [rule, msg('lab/read-on', 'Read on in {guide}.', { guide: guideOf(stage) })];
+export function helpFor(rule: StructuredMessage, stage: StageName): ViolationDetail[] {
+  return [{ ...rule, role: 'rule' }, msg('lab/read-on', 'Read on in {guide}.', { guide: guideOf(stage) })];
 }

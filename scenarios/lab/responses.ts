@@ -6,6 +6,7 @@ import { dataText } from '../../sim/checkers/linearizability/model.ts';
 import { createViolation, type Violation } from '../../sim/trace/violation.ts';
 import { type Command, describeCommand } from './clients.ts';
 import { helpFor, labProperties, type LabProperty } from './properties.ts';
+import { about } from '../../sim/trace/subject.ts';
 
 /** One attempt of a client. */
 export type Attempt = Operation<Command, unknown>;
@@ -74,7 +75,7 @@ export class CommittedRequests {
               { ...fields, index },
             )
           : this.indexes.size === 0
-            ? msg(
+            ? about('lab:noCommands').msg(
                 'lab/no-commands',
                 '{request} of {client} got a response, but no committed entry of the published log has a request as its `command`',
                 fields,

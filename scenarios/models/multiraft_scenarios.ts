@@ -23,6 +23,7 @@ import { type Batch, type PlacementCommand, type Replica, type RangeReport, Stor
 import { type Isolation, Router, Transaction } from './percolator.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { clientLogs, hasLogged } from '../workloads/client_logs.ts';
+import { violationMessageOf } from '../../sim/trace/subject.ts';
 
 // --- the placement driver
 
@@ -126,6 +127,7 @@ function checkRanges(machines: readonly NodeState[]): StructuredMessage | null {
 function checkTransactionsFinish({ woundDown, healedNs, clients }: WorkloadRecord): PropertyReport {
   return {
     id: 'multiraft/transactions-finish',
+    kind: 'liveness',
     guarantee: 'Once faults stop, every transaction commits or rolls back, whatever locks were left behind.',
     detail: msg('check/clients', '{count} clients', { count: clients - 1 }),
     violations: woundDown
@@ -294,8 +296,8 @@ function checkLists(level: string) {
   return (observed: WorkloadRecord): readonly PropertyReport[] => {
     const all = transactionsIn(observed);
     const anomalies = checkIsolation(all, virtualTime).anomalies.map(
-      ({ name, messageId, fields, message, breaks, transactions }) => ({
-        description: { messageId, fields, message, details: [verbatim(name)] },
+      ({ name, breaks, transactions, ...anomaly }) => ({
+        description: { ...violationMessageOf(anomaly), details: [verbatim(name)] },
         atNs: Math.max(...transactions.map((at) => all[at]?.callNs ?? 0)),
         name,
         isForbidden: isBroken(level, breaks),

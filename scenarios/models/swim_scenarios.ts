@@ -16,6 +16,7 @@ import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import { Gossiper, suspicionMs, type MembershipView } from './swim.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { clientLogs, type RunLogs } from '../workloads/client_logs.ts';
+import { about } from '../../sim/trace/subject.ts';
 
 /**
  * A machine's membership view, valid until the next record for that machine. `view` is null if the machine is
@@ -163,9 +164,13 @@ function checkAccuracy(observed: WorkloadRecord): PropertyReport {
       ? []
       : [
           [
-            msg('swim/false-positive', 'a running machine was declared dead {times} times', {
-              times: falsePositives,
-            }),
+            about('swim:falsePositive').msg(
+              'swim/false-positive',
+              'a running machine was declared dead {times} times',
+              {
+                times: falsePositives,
+              },
+            ),
             0,
           ] as const,
         ];

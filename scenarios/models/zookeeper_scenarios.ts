@@ -436,6 +436,7 @@ function locks(observed: WorkloadRecord): readonly PropertyReport[] {
     },
     {
       id: 'zookeeper/lock-progress',
+      kind: 'liveness',
       guarantee: 'When the holder crashes, its session expires and the lock is released.',
       violations: idleNs > 3 * sessionMs * 1e6 ? [stuck] : [],
     },

@@ -19,9 +19,10 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { authKinds } from './any_calls.ts';
-import { messageOf, msg } from '../../sim/base/message.ts';
+import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { clientLogs } from './client_logs.ts';
+import { violationMessageOf } from '../../sim/trace/subject.ts';
 
 /**
  * The keys whose permissions root grants and revokes, and whose accesses are checked. They sort before all
@@ -290,6 +291,7 @@ export function checkAuthAttempts(observed: WorkloadRecord): readonly PropertyRe
   return [
     {
       id: 'auth/permissions-enforced',
+      scope: 'etcd:auth',
       guarantee:
         'A request succeeds only if the user had permission at some point during it, and is denied only if the user lacked permission at some point (etcd, role-based access control).',
       detail: msg('workload/auth-attempts', '{attempts} attempts, {changes} changes', {
@@ -297,7 +299,7 @@ export function checkAuthAttempts(observed: WorkloadRecord): readonly PropertyRe
         changes: changes.length / 2,
       }),
       violations: [
-        ...found.map((each) => ({ ...messageOf(each), atNs: made[each.involved[0] ?? 0]?.ns ?? 0 })),
+        ...found.map((each) => ({ ...violationMessageOf(each), atNs: made[each.involved[0] ?? 0]?.ns ?? 0 })),
         ...overreaches,
       ],
     },

@@ -165,6 +165,8 @@ export function checkLeaseLifetimes(observed: WorkloadRecord): readonly Property
   return [
     {
       id: 'lease/holder-sees-expiry',
+      kind: 'liveness',
+      scope: 'etcd:leases',
       guarantee:
         'With checkpoints, a lease that is not renewed expires despite leader changes. Each change adds at most one checkpoint interval and one election (etcd, lease checkpoints).',
       detail: msg('workload/leases-ended', '{count} leases expired', {

@@ -142,12 +142,15 @@ export function checkLeaseHolders(observed: WorkloadRecord): readonly PropertyRe
   return [
     {
       id: 'lease/holder-keeps-lease',
+      scope: 'etcd:leases',
       guarantee: 'A lease’s keys exist as long as it is renewed within its TTL (etcd API, Lease).',
       detail: msg('workload/leases-held', '{count} leases were held', { count: gone }),
       violations: about('vanished'),
     },
     {
       id: 'lease/holder-sees-expiry',
+      kind: 'liveness',
+      scope: 'etcd:leases',
       guarantee: 'A lease expires once renewals and elections stop (etcd API, Lease).',
       detail: msg('workload/leases-ended', '{count} leases expired', { count: gone }),
       violations: about('immortal'),

@@ -10,9 +10,10 @@ import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { messageOf, msg, type StructuredMessage } from '../../sim/base/message.ts';
+import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Property, PropertyReport } from '../../sim/trace/violation.ts';
 import { typedLogs } from './client_logs.ts';
+import { violationMessageOf } from '../../sim/trace/subject.ts';
 
 /**
  * Builds a property report from a checker's violations. `nsOf` maps a position in the checker's input to its
@@ -25,7 +26,7 @@ export function checkOf(
   nsOf: (position: number) => number,
 ): PropertyReport {
   const violations = found.map((each) => ({
-    ...messageOf(each),
+    ...violationMessageOf(each),
     atNs: Math.max(0, ...each.involved.map(nsOf)),
   }));
   return { ...property, detail, violations };

@@ -9,12 +9,13 @@ import { checkV2, v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, type Weights } from './traffic.ts';
-import { messageOf, msg } from '../../sim/base/message.ts';
+import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { counted } from '../../sim/checkers/history/messages.ts';
 import { checkInput } from '../../sim/base/input.ts';
 import { v2TrafficSchema } from './options.ts';
 import { clientLogs, type RunLogs } from './client_logs.ts';
+import { violationMessageOf } from '../../sim/trace/subject.ts';
 
 /** Options of `v2Traffic`. */
 export interface V2TrafficOptions {
@@ -146,7 +147,7 @@ export function checkV2Store(
   return {
     ...v2Guarantee,
     detail: counted(history.length, 'operation'),
-    violations: violations.map((each) => ({ ...messageOf(each), atNs: each.atNs })),
+    violations: violations.map((each) => ({ ...violationMessageOf(each), atNs: each.atNs })),
     ...(verdict === 'unknown' && {
       undecided: msg('store/too-many-unknown', 'too many operations without a response'),
     }),

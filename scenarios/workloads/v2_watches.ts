@@ -13,11 +13,12 @@ import {
 } from '../../sim/services/etcd/workload/v2.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkV2Store, historyOf } from './v2_traffic.ts';
-import { messageOf, msg } from '../../sim/base/message.ts';
+import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { checkInput } from '../../sim/base/input.ts';
 import { v2WatcherSchema } from './options.ts';
 import { clientLogs, type RunLogs } from './client_logs.ts';
+import { violationMessageOf } from '../../sim/trace/subject.ts';
 
 /** Options of `v2Watcher`. */
 export interface V2WatcherOptions {
@@ -150,7 +151,7 @@ export function checkV2Watchers(observed: RunLogs): readonly PropertyReport[] {
           events,
           watches: watches.length,
         }),
-        violations: violations.map((each) => ({ ...messageOf(each), atNs: each.atNs })),
+        violations: violations.map((each) => ({ ...violationMessageOf(each), atNs: each.atNs })),
       };
     },
   );

@@ -59,9 +59,16 @@ function partsOf(template: string): readonly string[] {
   return parts;
 }
 
+const verbatimId = 'verbatim';
+
 /** Wraps text that detcd did not write, such as a user's error message. It is never translated or changed. */
 export function verbatim(text: string): StructuredMessage {
-  return { messageId: 'verbatim', fields: { text }, message: text };
+  return { messageId: verbatimId, fields: { text }, message: text };
+}
+
+/** Returns the text that `verbatim` has wrapped, or undefined for any other value. */
+export function verbatimText(value: unknown): string | undefined {
+  return isMessage(value) && value.messageId === verbatimId ? value.message : undefined;
 }
 
 /** Whether a value is a message, or an object that extends one. */

@@ -59,10 +59,11 @@ import { checkLevel, levelNames, type CycleDiagram } from '../checkers/transacti
 import type { KeyOrder } from '../checkers/transactions/versions.ts';
 import { v2Recipes } from '../services/etcd/checkers/v2/form.ts';
 import { storeGuarantee } from '../services/etcd/checkers/store/check.ts';
-import { messageOf, msg, type StructuredMessage } from '../base/message.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
 import type { Violation } from '../trace/violation.ts';
 import { countText, counted, withRemark } from '../checkers/history/messages.ts';
 import { toKvOperation } from '../services/etcd/checkers/history/register_conversion.ts';
+import { violationMessageOf } from '../trace/subject.ts';
 
 /**
  * All recipe formats, in the order in which the CLI lists them. Each is defined next to its checker. To add a
@@ -429,7 +430,7 @@ function checkSessionHistory(form: ParsedHistory['form'], { operations }: EtcdHi
   const { checks, violations } = checkSessions(operations);
   const reported = violations.map((each) => ({
     id: sessionGuarantees[each.guarantee].id,
-    ...messageOf(each),
+    ...violationMessageOf(each),
     details: [],
     data: each,
   }));
@@ -458,7 +459,7 @@ function byKeys(
   const { verdict, checks, violations, explanations, linearizations } = report;
   const reported = violations.map((violation: Violation, at): HistoryViolation => ({
     id: violation.id,
-    ...messageOf(violation),
+    ...violationMessageOf(violation),
     details: violation.details,
     data: explanations[at] ?? { operations: violation.operations },
     operations: violation.operations,
@@ -490,7 +491,7 @@ function checkEtcdHistory(
   const verdict = violations.length > 0 ? 'violation' : decided ? 'linearizable' : 'unknown';
   const reported = violations.map((each) => ({
     id: each.id,
-    ...messageOf(each),
+    ...violationMessageOf(each),
     details: each.details,
     data: each.data,
   }));

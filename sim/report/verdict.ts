@@ -11,6 +11,7 @@ import { exitCodes } from './exit_codes.ts';
 import { plural, type Style } from './format.ts';
 import { formatService } from './service_text.ts';
 import { describeWarning, warningsBesidesObstacles } from './warnings.ts';
+import { templateKey } from '../base/message.ts';
 
 export { verdictNameOf };
 
@@ -81,7 +82,9 @@ export function noteLines(
   return [
     ...Object.entries(labels).flatMap(([kind, label]) =>
       [
-        ...groupBy(notes, (note) => (note.kind === kind ? (note.status ?? note.messageId) : null)).values(),
+        ...groupBy(notes, (note) =>
+          note.kind === kind ? (note.status ?? templateKey(note)) : null,
+        ).values(),
       ].flatMap((alike) => linesOf(label, alike)),
     ),
     ...knownFailures.map(({ entry: { id, reason }, runs: count }) => {

@@ -6,12 +6,12 @@
  *     Injected bug: respond-before-fsync
  *     2 more violations: raft/durable-state                          the others, folded
  */
-import { headlineOf, type ViolationKind } from '../trace/headline.ts';
+import { headlineOf, type HeadlineSource } from '../trace/headline.ts';
 import type { Violation } from '../trace/violation.ts';
 import { plural } from './format.ts';
 
 /** Returns the headline as a line, or no line. `all` are the violations of the run. */
-export function headlineLines(violation: ViolationKind, all: readonly Violation[] = []): string[] {
+export function headlineLines(violation: HeadlineSource, all: readonly Violation[] = []): string[] {
   const headline = headlineOf(violation, all);
   return headline === undefined ? [] : [headline.message];
 }

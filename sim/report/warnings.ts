@@ -1,6 +1,7 @@
 /** A run's warnings as text. */
 import { obstacleLines } from '../trace/obstacle.ts';
 import type { RunInfo, RunWarning } from '../trace/run_info.ts';
+import { type StructuredMessage, templateKey } from '../base/message.ts';
 
 /** Returns a warning's message, after its source line if that is known. */
 export function describeWarning({ location, message }: Omit<RunWarning, 'kind'>): string {
@@ -17,7 +18,8 @@ export function failureObstacleLines({
   verdict,
   obstacles = [],
 }: Pick<RunInfo, 'verdict' | 'obstacles'>): string[] {
-  const isStated = obstacles.length === 1 && obstacles[0]?.messageId === verdict.violations[0]?.messageId;
+  const [first] = verdict.violations;
+  const isStated = obstacles.length === 1 && first !== undefined && isAmong(first, obstacles);
   return verdict.passed || isStated ? [] : obstacleLines(obstacles);
 }
 
@@ -28,5 +30,9 @@ export function warningsBesidesObstacles({
   obstacles = [],
 }: RunInfo): readonly RunWarning[] {
   if (verdict.passed) return warnings;
-  return warnings.filter(({ messageId }) => !obstacles.some((each) => each.messageId === messageId));
+  return warnings.filter((warning) => !isAmong(warning, obstacles));
+}
+
+function isAmong(message: StructuredMessage, others: readonly StructuredMessage[]): boolean {
+  return others.some((other) => templateKey(other) === templateKey(message));
 }

@@ -33,7 +33,7 @@ import { deterministic } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
 import { type ClientPool, ScriptClients } from './workload/clients.ts';
-import { explainedBy, propertiesOf } from './verdict/vacuity.ts';
+import { propertiesOf, withFailedKinds } from './verdict/vacuity.ts';
 import { findDownPrograms } from './verdict/down_programs.ts';
 import { countFaultFamilies, findQuietPeriods } from './verdict/fault_counts.ts';
 import { FaultInjector } from './machines/fault_injector.ts';
@@ -370,6 +370,7 @@ export class Run {
     for (const [name, holds] of Object.entries(this.request.scenario.always ?? {}))
       watchInvariant(world, {
         id: `always/${name}`,
+        name,
         scope: 'scenario',
         guarantee: 'It holds after every event.',
         check: () => holds(this.state),
@@ -606,7 +607,7 @@ export class Run {
       );
     const historyReports = services.flatMap(({ instance }) => instance.checkHistory?.() ?? []);
     const modelReport = checkModel(scenario, () => this.clients.history());
-    const finalReport = checkFinalState(world, scenario, state, isGuaranteed);
+    const finalReport = checkFinalState(world, scenario, state, { isGuaranteed });
     const reports: CheckReport[] = [...historyReports, modelReport, finalReport];
     this.evaluateGoals();
     if (reports.every(({ violations }) => violations.length === 0)) this.servedAgain?.conclude(resume);
@@ -630,7 +631,10 @@ export class Run {
     };
     const linearizations = reports.flatMap((report) => report.linearizations ?? []);
     return {
-      ...this.describe(explainedBy(activity, this.knownFailures.applyTo(verdict)), linearizations),
+      ...this.describe(
+        withFailedKinds(this.knownFailures.applyTo(verdict), activity, modelReport.uncheckedIds),
+        linearizations,
+      ),
       activity,
     };
   }

@@ -18,7 +18,8 @@ import { restartDelayNs, type RestartPolicy } from '../run/machines/process_mach
 import { StartIo } from '../run/machines/start_io.ts';
 import type { ServiceContext } from '../run/scenario/service.ts';
 import type { World } from '../run/world/world.ts';
-import type { Property, ViolationContext } from '../trace/violation.ts';
+import { logLineDetail, type Property, type ViolationContext } from '../trace/violation.ts';
+import { about } from '../trace/subject.ts';
 
 /** The parts of a run that the checks of a program use. */
 export type SupervisionContext = Pick<ServiceContext, 'world' | 'injector' | 'recovery'>;
@@ -228,7 +229,7 @@ export class Exits {
       const onMissed = (): void => {
         const { host, excused = first } = latest();
         if (excused === first || excused.startNs < world.healedNs) return;
-        const message = msg(
+        const message = about('process:crashLoop').msg(
           'process/crash-loop',
           '{machine} keeps exiting after the faults have ended: {reason}',
           {
@@ -355,12 +356,10 @@ function describeExit(host: ProcessHost, code: number): Pick<ProgramFailure, 'me
   const last = lines.findLast((line) => line.atNs === world.scheduler.nowNs && /^[^\s}]/.test(line.text));
   const fields = { machine, code, ...(last && { text: last.text }) };
   return {
-    message: msg('process/exit', '{machine} exited with code {code}', fields),
+    message: about('process:exit').msg('process/exit', '{machine} exited with code {code}', fields),
     context: {
       ...host.root.causeOfFailure({}, { exitCode: code }),
-      details: lines.map(({ atNs, text }) =>
-        msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
-      ),
+      details: lines.map(({ atNs, text }) => logLineDetail(atNs, machine, text)),
       evidence: lines.map(({ event }) => event),
     },
   };

@@ -165,8 +165,9 @@ export class Supervision {
     const groups = servers.map((server) => world.lanes[server]?.group);
     const names = world.lanes.filter(({ group }) => groups.includes(group)).map(({ name }) => name);
     const failure = world.violations.find(
-      ({ id, messageId, fields: { machine } }) =>
-        (id === noFailure.id || messageId === 'go/unsupported') && names.some((name) => name === machine),
+      ({ id, subject, fields: { machine } }) =>
+        (id === noFailure.id || subject?.kind === 'unsupportedCall') &&
+        names.some((name) => name === machine),
     );
     const hasListened = [...tcpOf(world).everBound.values()].some(({ machine }) => servers.includes(machine));
     if (failure !== undefined) {

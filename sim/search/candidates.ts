@@ -11,6 +11,7 @@ import type { RunFile } from '../trace/codec.ts';
 import type { ClientLoad, RunInfo } from '../trace/run_info.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { caseOf, eventsOf, keyOf, type Outcome, type Replay, type Replays, type RunCase } from './replays.ts';
+import { verbatimText } from '../base/message.ts';
 
 /** Returns the client's kept operation ranges, or null if it runs its whole script. */
 export function loadOf({ load }: RunCase, client: number): ClientLoad['operations'] | null {
@@ -72,9 +73,10 @@ export function findViolation({ verdict }: Pick<Outcome, 'verdict'>, target: str
  * they are values, which change as the run shrinks.
  */
 function isSameViolation(a: Violation, b: Violation): boolean {
-  const wordsOf = ({ location, messageId, fields: { text } }: Violation): string => {
-    const isUserText = messageId === 'verbatim' || messageId === 'process/uncaught-error';
-    if (location !== undefined || !isUserText || typeof text !== 'string') return '';
+  const wordsOf = (violation: Violation): string => {
+    const { location, subject, fields } = violation;
+    const text = subject?.kind === 'uncaughtError' ? fields['text'] : verbatimText(violation);
+    if (location !== undefined || typeof text !== 'string') return '';
     return [...new Set(text.match(/[\p{L}\p{N}_-]+/gu))].filter((word) => !/\d/.test(word)).join(' ');
   };
   return violationKey(a) === violationKey(b) && wordsOf(a) === wordsOf(b);

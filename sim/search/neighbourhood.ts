@@ -62,6 +62,8 @@ export interface FailureReplay {
   readonly runs: number;
   /** The reason why no run tested what the failure needs. Absent if one did. */
   readonly unexercised?: StructuredMessage;
+  /** Set if the reason is that the seed now draws another input. */
+  readonly isOtherInput?: true;
 }
 
 /** Options of `replayFailure`. */
@@ -133,8 +135,7 @@ export function replayFailure(
     }
     isComplete ||= player.isComplete;
   }
-  const unexercised = findGap(stored, [...unseen], isComplete, input);
-  return { runs, ...(unexercised && { unexercised }) };
+  return { runs, ...findGap(stored, [...unseen], isComplete, input) };
 }
 
 /** Returns the reason for a stored fault that a run has rejected with this error. */
@@ -148,20 +149,31 @@ function findGap(
   [anchor]: readonly Anchor[],
   isComplete: boolean,
   input = 'no input',
-): StructuredMessage | undefined {
+): Pick<FailureReplay, 'unexercised' | 'isOtherInput'> | undefined {
   if (anchor !== undefined)
-    return msg(
-      'stored/no-trigger',
-      'its trigger ({trigger}) no longer occurs, so its faults landed elsewhere. No run failed. Change its `until` to what the program does now',
-      {
-        trigger: describeTrigger({ ...anchor, machine: 0 }, () => anchor.machine),
-      },
-    );
+    return {
+      unexercised: msg(
+        'stored/no-trigger',
+        'its trigger ({trigger}) no longer occurs, so its faults landed elsewhere. No run failed. Change its `until` to what the program does now',
+        {
+          trigger: describeTrigger({ ...anchor, machine: 0 }, () => anchor.machine),
+        },
+      ),
+    };
   if (!isComplete)
-    return msg('stored/too-short', 'the fault phase ended before all of its faults had landed');
+    return {
+      unexercised: msg('stored/too-short', 'the fault phase ended before all of its faults had landed'),
+    };
   if (stored.input === undefined || stored.input === input) return undefined;
   const fields = { stored: stored.input, input };
-  return msg('stored/other-input', 'it had the input {stored}, but its seed now draws {input}', fields);
+  return {
+    unexercised: msg(
+      'stored/other-input',
+      'it had the input {stored}, but its seed now draws {input}',
+      fields,
+    ),
+    isOtherInput: true,
+  };
 }
 
 /** Returns the reason why the scenario no longer allows one of the stored faults, if there is one. */

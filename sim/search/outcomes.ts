@@ -17,22 +17,22 @@ import type { Violation } from '../trace/violation.ts';
 
 /** Whether the violation may depend on the outcomes that the workload saw. */
 export function mayDependOnOutcomes(
-  { id, messageId, fields, evidence, operations }: Violation,
+  { id, scope, subject, fields, evidence, operations }: Violation,
   { info: { lanes, activity }, trace }: RunFile,
   { rejectsVacuousPass, model }: CompleteScenario,
 ): boolean {
+  // A crash depends on them only if the process that crashed is a client.
   if (id === noFailure.id)
     return lanes.some(({ kind, name }) => kind === 'client' && name === fields['machine']);
-  // The workloads of built-in scenarios expect any operation to fail.
+  // Only built-in scenarios lack this flag, and their workloads expect any operation to fail.
   if (rejectsVacuousPass !== true) return false;
-  const readsClientLogs = (reader: string): boolean =>
-    activity?.reads.some((each) => each.property === reader && each.hasClientLines === true) === true;
+  const readsClientLogs = (property: string): boolean =>
+    activity?.reads.some((each) => each.property === property && each.hasClientLines === true) === true;
+  const citesClient = evidence.some((event) => lanes[trace.lanes[event] as number]?.kind === 'client');
   // A duplicate in a service's own records is real, whatever the workload believed.
-  if (messageId === 'scenario/duplicate')
-    return (
-      readsClientLogs(id) || evidence.some((event) => lanes[trace.lanes[event] as number]?.kind === 'client')
-    );
-  if (id === checkId || /^(?:always|eventually|workload)\//.test(id)) return true;
+  if (subject?.kind === 'duplicate') return readsClientLogs(id) || citesClient;
+  if (scope === 'scenario' || scope === 'workload') return true;
+  // The model checks only the history, which does not contain a removed operation.
   if (model !== undefined && operations.length > 0) return false;
   // `check` can return reports with any id.
   return readsClientLogs(checkId);

@@ -16,18 +16,20 @@ import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Violation } from '../trace/violation.ts';
+import { checkId } from '../run/verdict/reads.ts';
 
 /**
  * Whether the violation might be prevented by more time or more work. A failed `check` usually counts,
  * because it can assert anything. A duplicate that `unique` found does not.
  */
 export function mayBeLackOfProgress(
-  { id, messageId, atNs, operations }: Violation,
+  { id, kind, scope, subject, atNs, operations }: Violation,
   { check }: CompleteScenario,
   durationMs: number,
 ): boolean {
-  if (id === 'scenario/check') return messageId !== 'scenario/duplicate';
-  if (/^(?:eventually|workload)\//.test(id)) return true;
+  if (id === checkId) return subject?.kind !== 'duplicate';
+  // A service's liveness does not count: its deadline allows for recovery, however short the run is.
+  if (scope === 'workload' || (scope === 'scenario' && kind === 'liveness')) return true;
   // A violation after the fault phase that cites no operations may come from a report that `check` returned.
   return check !== undefined && atNs >= durationMs * nsPerMs && operations.length === 0;
 }

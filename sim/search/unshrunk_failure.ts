@@ -63,7 +63,6 @@ export function replayUnshrunk(
   if (steps.length === 0 && unshrunk.faults.length > 0)
     return { runs: 1, unexercised: msg('stored/no-fault', 'none of its faults could be injected') };
   const stored = { ...unshrunk, violation: '', steps, knobs: info.options.knobs ?? {} };
-  const { failing, runs, unexercised } = replayFailure(seeded, stored, { isFailure, first: 2 });
-  const isOtherInput = unexercised?.messageId === 'stored/other-input';
-  return { runs: runs + 1, ...(failing && { failing }), ...(isOtherInput && { unexercised }) };
+  const { failing, runs, unexercised, isOtherInput } = replayFailure(seeded, stored, { isFailure, first: 2 });
+  return { runs: runs + 1, ...(failing && { failing }), ...(isOtherInput && unexercised && { unexercised }) };
 }

@@ -9,30 +9,25 @@ import { msg, type StructuredMessage } from '../base/message.ts';
 import type { Violation } from './violation.ts';
 
 /** The parts of a violation that select its headline. A violation of a history file has no virtual time. */
-export type ViolationKind = Pick<Violation, 'id' | 'messageId' | 'fields'> & { readonly atNs?: number };
+export type HeadlineSource = Pick<Violation, 'id' | 'subject' | 'fields'> & { readonly atNs?: number };
 
 /**
  * Returns the headline of a violation. `all` are the violations of its run. Returns undefined if the message
  * should lead instead, as that of the user's own check or of an uncaught error does.
  */
 export function headlineOf(
-  violation: ViolationKind,
+  violation: HeadlineSource,
   all: readonly Violation[] = [],
 ): StructuredMessage | undefined {
-  return ofStaleRead(violation, all) ?? ofMessage(violation.messageId) ?? ofProperty(violation.id);
-}
-
-/** Whether a detail of a violation is the rule of the Raft paper that prevents it. */
-export function isRule({ messageId }: StructuredMessage): boolean {
-  return /^(?:raft|lab)-rule\//.test(messageId);
+  return ofStaleRead(violation, all) ?? ofSubject(violation) ?? ofProperty(violation.id);
 }
 
 /** A history cannot tell a lost write from a lagging replica, but the service's own invariant can. */
 function ofStaleRead(
-  { messageId, fields: { key }, atNs = 0 }: ViolationKind,
+  { subject, fields: { key }, atNs = 0 }: HeadlineSource,
   all: readonly Violation[],
 ): StructuredMessage | undefined {
-  if (messageId !== 'history/stale-read' || key === undefined) return undefined;
+  if (subject?.kind !== 'staleRead' || key === undefined) return undefined;
   return all.some((other) => other.id === 'etcd/acknowledged-writes' && other.atNs <= atNs)
     ? msg(
         'headline/lost-and-stale',
@@ -42,88 +37,81 @@ function ofStaleRead(
     : msg('headline/stale-read', 'A client saw a stale value of {key}.', { key });
 }
 
-/** The messages that allow a more specific headline than their property. */
-function ofMessage(messageId: string): StructuredMessage | undefined {
-  switch (messageId) {
-    case 'history/future-read':
+/** The subjects that allow a more specific headline than their property. */
+function ofSubject({ subject }: HeadlineSource): StructuredMessage | undefined {
+  switch (subject?.kind) {
+    case 'futureRead':
       return msg('headline/future-read', 'A client saw a value before it was written.');
-    case 'history/read-of-failed-write':
+    case 'readOfFailedWrite':
       return msg('headline/failed-write', 'A write took effect although it had been refused.');
-    case 'history/unwritten-value':
+    case 'unwrittenValue':
       return msg('headline/unwritten-value', 'A client saw a value that was never written.');
-    case 'history/missed-value':
+    case 'missedWrite':
       return msg('headline/missed-value', 'An operation did not see an acknowledged write.');
-    case 'history/duplicate-revision':
-    case 'store/duplicate-revision':
+    case 'duplicateRevision':
       return msg('headline/duplicate-revision', 'Two writes got the same revision.');
-    case 'history/revision-regressed':
-    case 'store/revision-regressed':
+    case 'regressedRevision':
       return msg('headline/revision-regressed', 'The store’s revision went backwards.');
-    case 'isolation/lost-update':
+    case 'lostUpdate':
       return msg('headline/lost-update', 'An update was lost: two transactions overwrote the same value.');
-    case 'isolation/aborted-read':
+    case 'abortedRead':
       return msg('headline/aborted-read', 'A transaction read a write of a failed transaction.');
-    case 'object/element-lost':
+    case 'lostElement':
       return msg('headline/element-lost', 'An element that was in a set was lost.');
-    case 'object/item-lost':
-    case 'queue/item-lost':
-    case 'log/lost-value':
+    case 'lostItem':
       return msg('headline/item-lost', 'An item was accepted but never delivered.');
-    case 'queue/taken-twice':
+    case 'itemTakenTwice':
       return msg('headline/taken-twice', 'A queue delivered an item twice.');
-    case 'raft/two-votes':
+    case 'doubleVote':
       return msg('headline/two-votes', 'A member voted twice in the same term.');
-    case 'raft/vote-lost':
-    case 'raft/term-lost':
+    case 'lostVote':
       return msg('headline/vote-lost', 'A member forgot its vote or its term in a restart.');
-    case 'raft/entry-lost':
+    case 'lostEntry':
       return msg('headline/entry-lost', 'A member lost an entry that it had acknowledged.');
-    case 'raft/votes-lost':
+    case 'lostElectingVote':
       return msg('headline/votes-lost', 'A vote that had elected a leader was lost in a restart.');
-    case 'raft/committed-entry-lost':
+    case 'lostCommittedEntry':
       return msg('headline/committed-entry-lost', 'A committed entry was lost in a restart.');
-    case 'raft/committed-entry-removed':
-    case 'raft/own-commit-removed':
+    case 'removedCommittedEntry':
       return msg('headline/committed-entry-removed', 'A member removed a committed entry from its log.');
-    case 'raft/term-decreased':
+    case 'regressedTerm':
       return msg('headline/term-decreased', 'A member went back to an earlier term.');
-    case 'raft/leader-overwrote':
+    case 'overwrittenLeaderEntry':
       return msg('headline/leader-overwrote', 'A leader changed an entry of its own log.');
-    case 'raft/rival-can-win':
+    case 'overwritableCommit':
       return msg(
         'headline/rival-can-win',
         'An entry was committed although a later leader could overwrite it.',
       );
-    case 'raft/uncommitted-snapshot':
+    case 'uncommittedSnapshot':
       return msg('headline/uncommitted-snapshot', 'A snapshot includes entries that are not committed.');
-    case 'raft/committed-entry-differs':
+    case 'differentCommits':
       return msg(
         'headline/committed-entry-differs',
         'Different entries were committed at the same log index.',
       );
-    case 'raft/applied-entry-differs':
+    case 'differentAppliedEntries':
       return msg('headline/applied-entry-differs', 'Different entries were applied at the same log index.');
-    case 'raft/removed-member-returned':
+    case 'returnedMember':
       return msg('headline/removed-member-returned', 'A removed member returned to the cluster.');
-    case 'convergence/state-differs':
+    case 'differentFinalStates':
       return msg('headline/state-differs', 'Two members ended up with different data.');
-    case 'raft/state-differs':
+    case 'differentStates':
       return msg(
         'headline/applied-state-differs',
         'Two members applied the same entries but reached different states.',
       );
-    case 'raft/restart-state-differs':
+    case 'wrongStateAfterRestart':
       return msg('headline/restart-state-differs', 'A member came back from a restart with a wrong state.');
-    case 'storage/hashes-differ':
+    case 'differentHashes':
       return msg('headline/hashes-differ', 'Two members have different hashes of the same revision.');
-    case 'liveness/no-leader':
+    case 'noLeader':
       return msg('headline/no-leader', 'A healthy quorum elected no leader.');
-    case 'liveness/commit-stuck':
+    case 'stuckFollower':
       return msg('headline/commit-stuck', 'A member stopped catching up with its leader.');
-    case 'watch/skipped-change':
+    case 'skippedEvent':
       return msg('headline/skipped-change', 'A watcher missed an event.');
-    case 'watch/phantom-event':
-    case 'watch/wrong-event':
+    case 'phantomEvent':
       return msg('headline/phantom-event', 'A watcher received an event that never happened.');
     default:
       return undefined;

@@ -12,8 +12,12 @@ import { arrayOf, wholeNumber } from '../base/input.ts';
 export interface FailurePattern {
   /** The id of the property, such as `process/no-failure`. With a `cause`, `*` stands for any. */
   readonly id: string;
-  /** The kind of failure, such as `scenario/duplicate`. */
-  readonly messageId?: string;
+  /** The kind of the violation's subject, such as `duplicate`. Null selects a violation without one. */
+  readonly subject?: string | null;
+  /** The names of all of the violation's `fields`, in any order. */
+  readonly fieldNames?: readonly string[];
+  /** The text of a `msg` that your own property returned. `*` stands for any text. */
+  readonly message?: string;
   /** The file of the violation's location, relative to its package. */
   readonly file?: string;
   /** The function that failed. A list continues with its callers, and '' is an anonymous function. */
@@ -56,7 +60,9 @@ const chain = z.union([z.string(), z.array(z.string()).min(1)], 'a string or a l
 /** Validates a `FailurePattern`. */
 export const failurePatternSchema = z.strictObject({
   id: z.string().min(1),
-  messageId: z.string().optional(),
+  subject: z.string().nullable().optional(),
+  fieldNames: z.array(z.string()).optional(),
+  message: z.string().optional(),
   file: z.string().optional(),
   function: chain.optional(),
   code: chain.optional(),

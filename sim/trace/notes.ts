@@ -3,7 +3,7 @@
  * recovery and outage. Notes are plain JSON, and those of runs, batches and shards add up in any grouping.
  */
 import { groupBy } from '../base/group_by.ts';
-import { type StructuredMessage, verbatim } from '../base/message.ts';
+import { type StructuredMessage, templateKey, verbatim } from '../base/message.ts';
 import { type KnownFailureCount, sumKnownFailures, type WithKnownFailures } from './known_failure.ts';
 import type { RecoveryTime, RunInfo, RunSummary, RunWarning } from './run_info.ts';
 import type { CheckResult } from './violation.ts';
@@ -90,7 +90,7 @@ export function notesOf(run: RunFacts): VerdictNotes {
     ...warnings.map(({ kind, evidence: _evidence, ...warning }): Note => {
       // Times and counts vary from seed to seed.
       const key = JSON.stringify(
-        [warning.messageId, warning.location?.line.toString(), warning.location?.file, warning.fields],
+        [templateKey(warning), warning.location?.line.toString(), warning.location?.file, warning.fields],
         (name, value: unknown) => (typeof value === 'number' || name === 'message' ? undefined : value),
       );
       return { ...once, ...warning, kind: kind ?? 'warning', key };

@@ -23,6 +23,7 @@ import type { RunInfo } from './run_info.ts';
 import { replaceLiterals } from './sql_literals.ts';
 import { Trace } from './trace.ts';
 import { parseExactJson } from './literals.ts';
+import { isMessage } from '../base/message.ts';
 
 const placeholder = '[redacted]';
 const keyNames =
@@ -249,11 +250,11 @@ export class Redactor {
       );
       return items.every((each, at) => Object.is(each, value[at])) ? value : items;
     }
-    const isMessage = 'messageId' in value && 'fields' in value && 'message' in value;
+    const isOwnMessage = isMessage(value);
     let isChanged = false;
     const entries = Object.entries(value).map(([key, each]: [string, unknown]) => {
       // The fields of a message may have a user's names. But `token` is a fencing token or an id there.
-      const isOwnKey = isMessage || (isOwn && (name !== 'fields' || key === 'token'));
+      const isOwnKey = isOwnMessage || (isOwn && (name !== 'fields' || key === 'token'));
       if (isOwnKey && identifiers.has(key)) return [key, each];
       const shownKey = isOwnKey || this.isLearning ? key : this.known.replaceIn(key, placeholder);
       const redacted = this.value(each, { name: key, under, isOwn: isOwnKey, depth: depth + 1 });

@@ -28,6 +28,8 @@ export interface RunWarning extends StructuredMessage {
    * inconclusive.
    */
   readonly kind?: 'excused' | 'leftOut' | 'unchecked' | 'stale' | 'lostSubject';
+  /** Set if a tool acts on it. `idleDatabases`: the server sent nothing to its databases. */
+  readonly topic?: 'idleDatabases';
   /** The trace events that show the cause of an excused failure. */
   readonly evidence?: readonly number[];
 }

@@ -26,6 +26,7 @@ const sourceLine = z.object({
 export const warningSchema = message.extend({
   location: z.optional(sourceLine),
   kind: z.enum(['excused', 'leftOut', 'unchecked', 'stale', 'lostSubject']).optional(),
+  topic: z.literal('idleDatabases').optional(),
   evidence: z.optional(arrayOf(integer)),
 });
 
@@ -54,7 +55,8 @@ export const violationSchema = z.object({
   id: name,
   kind: name.optional(),
   scope: name.optional(),
-  subject: z.object({ kind: name }).optional(),
+  name: text.optional(),
+  subject: z.looseObject({ kind: name }).optional(),
   atNs: integer,
   location: z.optional(sourceLine.extend({ callers: z.optional(arrayOf(sourceLine)) })),
   cause: z.record(text, z.union([text, z.number()])).optional(),

@@ -2,7 +2,8 @@
  * The types of properties and their violations. Failure grouping, shrinking, the fleet, the viewer and tests
  * all identify a violation by its property's id.
  */
-import type { StructuredMessage } from '../base/message.ts';
+import { msg, type StructuredMessage, templateKey } from '../base/message.ts';
+import type { ViolationMessage } from './subject.ts';
 
 /** A condition that must hold in a run. */
 export interface Property {
@@ -22,8 +23,12 @@ export interface Property {
    * - `process`: how a process runs and ends, whatever its program.
    * - `workload`: the progress and the assertions of the workload's clients.
    * - `scenario`: a condition in the scenario's own code, such as `always` or `check`.
+   * - `consensus`: the rules of a consensus protocol.
+   * - A part of a service, such as `etcd:leases`.
    */
-  readonly scope?: 'system' | 'process' | 'workload' | 'scenario';
+  readonly scope?: 'system' | 'process' | 'workload' | 'scenario' | 'consensus' | `${string}:${string}`;
+  /** The name that the scenario has given to an invariant in `always`. */
+  readonly name?: string;
 }
 
 /**
@@ -54,18 +59,6 @@ export interface SourceLocation extends SourceLine {
   readonly callers?: readonly SourceLine[];
 }
 
-/** The way in which a property was violated, as stated by the code that found the violation. */
-export type ViolationSubject =
-  | { readonly kind: 'uncaughtError' | 'duplicate' | 'unexpectedItem' }
-  /** A phase of the workload or an `eventually` failed. `inner` is the subject of the failure behind that. */
-  | { readonly kind: 'failedPhase' | 'missedDeadline'; readonly inner?: ViolationSubject | undefined };
-
-/** The message of a violation, with the subject that logic reads instead. */
-export interface ViolationMessage extends StructuredMessage {
-  /** The way in which the property was violated, where the property alone does not tell. */
-  readonly subject?: ViolationSubject;
-}
-
 /** One line of a violation's details. */
 export interface ViolationDetail extends StructuredMessage {
   /**
@@ -76,7 +69,7 @@ export interface ViolationDetail extends StructuredMessage {
 }
 
 /** A property that did not hold, with that property's `kind` and `scope`. It is plain JSON. */
-export interface Violation extends ViolationMessage, Pick<Property, 'kind' | 'scope'> {
+export interface Violation extends ViolationMessage, Omit<Property, 'guarantee'> {
   /** The id of the property. */
   readonly id: string;
   /** The virtual time of the violation, in nanoseconds. */
@@ -144,13 +137,19 @@ export interface PropertyReport extends Property {
 
 /** Creates a violation of a property. */
 export function createViolation(
-  { id, kind, scope }: Omit<Property, 'guarantee'>,
+  { id, kind, scope, name }: Omit<Property, 'guarantee'>,
   message: ViolationMessage,
   atNs: number,
   context: ViolationContext = {},
 ): Violation {
-  const property = { id, ...(kind && { kind }), ...(scope && { scope }) };
+  const property = { id, ...(kind && { kind }), ...(scope && { scope }), ...(name && { name }) };
   return { details: [], operations: [], evidence: [], ...message, ...context, ...property, atNs };
+}
+
+/** Quotes a line of a machine's log as a detail. */
+export function logLineDetail(atNs: number, machine: string, text: string): ViolationDetail {
+  const quote = msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text });
+  return { ...quote, role: 'logLine' };
 }
 
 /** Returns the line of a location followed by its callers. */
@@ -160,21 +159,21 @@ export function sourceLinesOf(location: SourceLocation | undefined): SourceLine[
 
 /**
  * Returns a key that is equal for violations that count as the same bug. It consists of the property id and
- * the source line with its callers. If there is no source line, the message id and the cause are used
- * instead. Message field values are left out, because they differ from seed to seed. The key has line
+ * the source line with its callers. If there is no source line, the message's template and the cause are
+ * used instead. Message field values are left out, because they differ from seed to seed. The key has line
  * numbers, so across edits use a `FailurePattern`.
  */
-export function violationKey({
-  id,
-  location,
-  cause = {},
-  messageId,
-}: Pick<Violation, 'id' | 'location' | 'cause' | 'messageId'>): string {
+export function violationKey(violation: Violation): string {
+  return keyOf(violation, templateKey(violation));
+}
+
+/** `otherPlace` stands for the location if there is none. */
+function keyOf({ id, location, cause = {} }: Violation, otherPlace: string): string {
   const lines = sourceLinesOf(location).map(
     (each) => `${each.package === undefined ? '' : `${each.package}/`}${each.file}:${each.line}`,
   );
   const values = Object.entries(cause).map(([name, value]) => `${name}=${value}`);
-  return [id, lines.join(' ') || messageId, ...values].join(' ');
+  return [id, lines.join(' ') || otherPlace, ...values].join(' ');
 }
 
 /**
@@ -185,5 +184,5 @@ export function violationKey({
  */
 export function failureSignature(scenario: string, violation: Violation): string {
   const isOfHistory = violation.operations.length > 0;
-  return `${scenario} ${violationKey(isOfHistory ? { ...violation, messageId: 'history' } : violation)}`;
+  return `${scenario} ${isOfHistory ? keyOf(violation, 'history') : violationKey(violation)}`;
 }

@@ -213,7 +213,7 @@ describe('checks of workloads', () => {
         world,
         scenario,
         { ...state, healedNs: nsPerSecond, woundDown: true, ...observed },
-        true,
+        { isGuaranteed: true },
       );
     // Skip `scenario/check`. In the protocol models it checks that the nodes agree, and a separate test below
     // covers that.

@@ -1,7 +1,7 @@
 /** Explanations of etcd's own failures, which follow the object of the violation. */
 import { expect, it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
-import { causeSteps } from '../../scenarios/bugs/cause_steps.ts';
+import { causeSteps } from './cause_steps.ts';
 import { injectedBugs } from '../../scenarios/bugs/registry.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { renderField } from '../../sim/base/message.ts';

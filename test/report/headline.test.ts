@@ -26,7 +26,7 @@ describe('a headline', () => {
   it('calls a write lost only if an invariant has shown that before the stale read', () => {
     const read = {
       ...violationOf('history/linearizability', '', 5),
-      messageId: 'history/stale-read',
+      subject: { kind: 'staleRead' } as const,
       fields: { key: 'k' },
     };
     const idWith = (atNs: number) =>

@@ -74,7 +74,7 @@ export const failsCheck = ({ id }) => id === 'scenario/check';
  * @type {(name: string) => (violation: Violation) => boolean}
  */
 export const throws = (name) => (violation) =>
-  violation.messageId === 'process/uncaught-error' && violation.fields.name === name;
+  violation.subject?.kind === 'uncaughtError' && violation.fields.name === name;
 
 /**
  * An `eventually` property: a program logs `topic` 5 s or more after the faults were healed. The deadline is long enough for
@@ -110,6 +110,6 @@ export const worksAfterHealing = (topics, withinMs = 90_000) => ({
  * @type {(topic: string) => (violation: Violation) => boolean}
  */
 export const isStuckAt = (topic) => (violation) =>
-  violation.id.startsWith('eventually/') &&
+  violation.subject?.kind === 'missedDeadline' &&
   /** @type {{ message?: string } | undefined} */ (violation.fields.reason)?.message ===
     describeLastLog(topic);

@@ -9,7 +9,7 @@
  * @property {string} scenario A scenario of the catalogue. Its seeds choose the faults.
  * @property {boolean} isTargeted Whether the scenario was written or tuned with this bug in mind.
  * @property {string[]} properties The ids of the properties that the bug violates.
- * @property {string} [messageId] The kind of violation, if the property is not enough.
+ * @property {string} [subject] The kind of the violation's subject, if the property is not enough.
  * @property {Revert} [revert] For a bug that no release has: the edits that restore it in `affected`.
  */
 
@@ -83,7 +83,7 @@ export const rows = [
     scenario: 'defrag-storm',
     isTargeted: false,
     properties: ['watch/unique'],
-    messageId: 'watch/duplicate-event',
+    subject: 'duplicateEvent',
     revert: {
       file: 'server/storage/backend/tx_buffer.go',
       edits: [
@@ -154,7 +154,7 @@ export const rows = [
     scenario: 'snapshot-storm',
     isTargeted: true,
     properties: ['watch/start-revision'],
-    messageId: 'watch/progress-before-start',
+    subject: 'earlyProgress',
   },
   {
     name: '20221-events',
@@ -164,7 +164,7 @@ export const rows = [
     scenario: 'snapshot-storm',
     isTargeted: true,
     properties: ['watch/start-revision'],
-    messageId: 'watch/before-start',
+    subject: 'earlyEvent',
   },
   {
     name: '20271',

@@ -5,7 +5,6 @@
  * In a live run (one that is still being simulated in the browser), an action takes effect immediately. In a
  * recorded run, it creates a fork. page/run_page.ts loads this module lazily.
  */
-import { isRule } from '../../sim/trace/headline.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { download, h } from '../drawing/dom.ts';
@@ -569,7 +568,7 @@ function describeLiveState({ errorMessage, over, model }: LiveRun): string {
   if (broken !== undefined) {
     const { id, location, details } = broken;
     const place = location === undefined ? '' : ` (${location.file}:${location.line})`;
-    const rules = details.filter(isRule);
+    const rules = details.filter(({ role }) => role === 'rule');
     return [t`${id} violated: ${translatedMessage(broken)}` + place, ...rules.map(translatedMessage)].join(
       '\n',
     );

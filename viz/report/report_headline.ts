@@ -2,9 +2,9 @@
  * The top of a report: what went wrong, any injected bug, how to reproduce it, and the folded other
  * violations.
  */
-import type { StructuredMessage } from '../../sim/base/message.ts';
+import { type StructuredMessage, verbatimText } from '../../sim/base/message.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
-import { headlineOf, isRule } from '../../sim/trace/headline.ts';
+import { headlineOf } from '../../sim/trace/headline.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { h } from '../drawing/dom.ts';
@@ -18,16 +18,16 @@ export function reportHeadline(
   headline: StructuredMessage | undefined,
 ): HTMLElement {
   const { violation, reproduce } = explanation;
-  const { id, location } = violation;
+  const { id, name = '', location } = violation;
   // The message of a property that the user named may say no more than that it returned false.
-  const [, name] = /^(?:always|eventually)\/(.+)/.exec(id) ?? [];
+  const needsName = !(verbatimText(violation) ?? '').includes(name);
   return h(
     'section',
     { class: 'report-headline', 'aria-label': t`Violation` },
     h(
       'p',
       { class: 'report-message' },
-      name === undefined || (headline ?? violation).message.includes(name) ? '' : `${name}: `,
+      needsName ? `${name}: ` : '',
       translatedMessage(headline ?? violation),
     ),
     h(
@@ -44,7 +44,7 @@ export function reportHeadline(
       furtherViolations(verdict.violations),
     ),
     ...violation.details
-      .filter(isRule)
+      .filter(({ role }) => role === 'rule')
       .map((rule) => h('p', { class: 'report-rule' }, translatedMessage(rule))),
     diagnosisSection(explanation),
   );

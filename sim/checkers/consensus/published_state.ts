@@ -24,6 +24,7 @@ import {
   type SafetyViolation,
   type SettledEntry,
 } from './raft_safety.ts';
+import { about } from '../../trace/subject.ts';
 
 /** A member's state. An absent field is unchanged, or unknown. Members are machine numbers. */
 export interface PublishedState {
@@ -239,11 +240,15 @@ export class ConsensusChecker {
     if (!hasTerm || term > before) return;
     this.host.report(
       'oneVote',
-      msg('raft/term-decreased', '{member} went back from term {before} to term {term}', {
-        member: this.host.nameOf(member),
-        before,
-        term,
-      }),
+      about('regressedTerm').msg(
+        'raft/term-decreased',
+        '{member} went back from term {before} to term {term}',
+        {
+          member: this.host.nameOf(member),
+          before,
+          term,
+        },
+      ),
       rules.terms,
     );
   }
@@ -319,7 +324,7 @@ export class ConsensusChecker {
     if (lost.length > 0)
       this.host.report(
         'durableState',
-        msg(
+        about('lostElectingVote').msg(
           'raft/votes-lost',
           '{leader} was elected in term {term}, but a majority no longer has that vote: {lost} lost it in a restart',
           { leader: fields.leader, term, lost: this.namesOf(lost) },
@@ -413,7 +418,7 @@ export class ConsensusChecker {
     if (removed > 0 && isSameLeader)
       this.host.report(
         'logMatching',
-        msg(
+        about('overwrittenLeaderEntry').msg(
           'raft/leader-overwrote',
           '{member} removed or changed its entry {index} as the leader of term {leaderTerm}',
           {
@@ -427,10 +432,14 @@ export class ConsensusChecker {
     if (removed > 0 && index <= replica.commitIndex && !log.has(replica.commitIndex, committedTerm))
       this.host.report(
         'stateMachineSafety',
-        msg('raft/own-commit-removed', '{member} removed entry {index}, which it had committed', {
-          member: this.host.nameOf(member),
-          index: replica.commitIndex,
-        }),
+        about('removedCommittedEntry').msg(
+          'raft/own-commit-removed',
+          '{member} removed entry {index}, which it had committed',
+          {
+            member: this.host.nameOf(member),
+            index: replica.commitIndex,
+          },
+        ),
         snapshotIndex < before ? rules.oldSnapshot : rules.truncation,
       );
     if (!hasLog || removed > 0) this.checkCopies(replica, hasLog ? 'truncation' : 'restart');
@@ -447,7 +456,7 @@ export class ConsensusChecker {
     if (this.isMajority(keepers.length)) return;
     this.host.report(
       'durableState',
-      msg(
+      about('lostVote').msg(
         'raft/term-lost',
         '{member} restarted in term {recoveredTerm}, although the majority of the committed entry {index} of term {term} depends on it',
         { member: this.host.nameOf(replica.member), recoveredTerm: replica.term, index, term },
@@ -496,7 +505,7 @@ export class ConsensusChecker {
     const { nameOf } = this.host;
     this.host.report(
       'stateMachineSafety',
-      msg(
+      about('differentCommits').msg(
         'raft/committed-entry-differs',
         '{member} committed entry {index} of term {term}, but {other} had committed a different entry {index}, of term {otherTerm}',
         { member: nameOf(member), index, term, other: nameOf(first.member), otherTerm: first.term },
@@ -526,7 +535,7 @@ export class ConsensusChecker {
     else if (cause === 'restart')
       this.host.report(
         'durableState',
-        msg(
+        about('lostCommittedEntry').msg(
           'raft/committed-entry-lost',
           'entry {index} of term {term} was committed, but since the restart of {member} no majority has it: it is not in the logs of {missing}',
           fields,
@@ -536,7 +545,7 @@ export class ConsensusChecker {
     else
       this.host.report(
         'quorumDurable',
-        msg(
+        about('removedCommittedEntry').msg(
           'raft/committed-entry-removed',
           '{member} removed entry {index} of term {term}, which was committed, so no majority has it: it is not in the logs of {missing}',
           fields,
@@ -566,7 +575,7 @@ export class ConsensusChecker {
       const { nameOf } = this.host;
       this.host.report(
         'leaderCompleteness',
-        msg(
+        about('overwritableCommit').msg(
           'raft/rival-can-win',
           '{member} committed entry {index} of term {term}, but {other} lacks it and can still be elected, because its log ends in term {otherTerm}',
           { member: nameOf(committer.member), index, term, other: nameOf(rival.member), otherTerm: end.term },
@@ -580,7 +589,7 @@ export class ConsensusChecker {
     if (this.commitIndexMax < 0 || index <= this.commitIndexMax) return;
     this.host.report(
       'stateMachineSafety',
-      msg(
+      about('uncommittedSnapshot').msg(
         'raft/uncommitted-snapshot',
         '{member} has a snapshot up to entry {index}, which is not committed',
         {

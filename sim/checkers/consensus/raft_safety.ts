@@ -7,6 +7,7 @@
  *     n2        1  2  2         violates log matching: entry 3 is equal, but entry 2 differs
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
+import { about } from '../../trace/subject.ts';
 
 /** The value that a `LogReader` returns for an entry that was compacted into the member's snapshot. */
 export const inSnapshot = -2;
@@ -45,7 +46,11 @@ export function describeTwoVotes(
   term: number,
 ): StructuredMessage {
   const fields = { member, first, second, term };
-  return msg('raft/two-votes', '{member} voted for both {first} and {second} in term {term}', fields);
+  return about('doubleVote').msg(
+    'raft/two-votes',
+    '{member} voted for both {first} and {second} in term {term}',
+    fields,
+  );
 }
 
 /** The leaders and entries that one cluster has had. Each method returns null unless it finds a violation. */
@@ -64,11 +69,15 @@ export class RaftSafety {
     const other = this.leaders.get(term) ?? member;
     this.leaders.set(term, member);
     if (other === member) return null;
-    const description = msg('raft/two-leaders', '{first} and {second} were both leader in term {term}', {
-      first: this.nameOf(other),
-      second: this.nameOf(member),
-      term,
-    });
+    const description = about('twoLeaders').msg(
+      'raft/two-leaders',
+      '{first} and {second} were both leader in term {term}',
+      {
+        first: this.nameOf(other),
+        second: this.nameOf(member),
+        term,
+      },
+    );
     return { description, members: [other, member] };
   }
 
@@ -95,7 +104,7 @@ export class RaftSafety {
       known.hash !== hash
         ? msg('raft/different-data', 'different data')
         : msg('raft/different-prefix', 'different entries before them');
-    const description = msg(
+    const description = about('differentLogs').msg(
       'raft/logs-differ',
       '{first} and {second} hold entry {index} of term {term} with {difference}',
       { first: this.nameOf(known.firstSeenOn), second: this.nameOf(member), index, term, difference },
@@ -120,7 +129,7 @@ export class RaftSafety {
       held < 0
         ? msg('raft/entry-absent', 'does not have it')
         : msg('raft/entry-of-other-term', 'has an entry of term {term} there', { term: held });
-    const description = msg(
+    const description = about('leaderWithoutEntry').msg(
       'raft/leader-lacks-entry',
       '{member} is the leader of term {leaderTerm}, but its log {found}: entry {index} of term {term} was {status} in term {duringTerm}',
       {

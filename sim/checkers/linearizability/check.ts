@@ -21,9 +21,10 @@ import {
 import { type HistoryCheck, type TimeText, virtualTime } from './report.ts';
 import { checkSequential, sequentialGuarantee } from './sequential.ts';
 import { searchByModel } from './wing_gong_lowe.ts';
-import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 import { createViolation, type Property, type Violation } from '../../trace/violation.ts';
 import { counted, withRemark, withSuffix } from '../history/messages.ts';
+import { violationMessageOf } from '../../trace/subject.ts';
 
 export const linearizabilityGuarantee = {
   id: 'history/linearizability',
@@ -247,7 +248,7 @@ function checkParts<Input, Output>(
 function violationOf(property: Property, explanation: Explanation): Violation {
   const { culprit, atNs, details, contradiction, possible } = explanation;
   const others = [...contradiction, ...possible].filter((id) => id !== culprit);
-  return createViolation(property, messageOf(explanation), atNs, {
+  return createViolation(property, violationMessageOf(explanation), atNs, {
     details,
     operations: [culprit, ...others],
   });

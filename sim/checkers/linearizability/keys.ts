@@ -30,6 +30,7 @@ import { type HistoryCheck, type TimeText, virtualTime } from './report.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
 import type { Violation } from '../../trace/violation.ts';
 import { counted, indented, withSuffix } from '../history/messages.ts';
+import { about } from '../../trace/subject.ts';
 
 export interface KeyOptions extends CheckOptions {
   /** True if revisions count per key instead of across the whole store. */
@@ -317,7 +318,7 @@ function describeWrongValue(context: Context, value: string | null): StructuredM
     possible.length > 0
       ? msg('history/no-write', 'nothing {write} {when}', { write: wrote(value, key), when })
       : msg('history/never-deleted', 'nothing had ever deleted {key}', { key });
-  const stale = msg(
+  const stale = about('staleRead').msg(
     'history/stale-read',
     '{operation} began at {callTime}, after {overwritten} had returned at {returnTime}; {reason}',
     {
@@ -348,7 +349,7 @@ function neverWritten(
   const name = formatter.name(culprit);
   const [first] = later;
   if (first !== undefined) {
-    return msg(
+    return about('futureRead').msg(
       'history/future-read',
       '{operation} had returned at {returnTime}, before {writer} began at {callTime}; nothing else wrote {value}',
       {
@@ -362,16 +363,20 @@ function neverWritten(
   }
   const failed = refused.find((operation) => valueSet(operation) === value);
   if (failed !== undefined) {
-    return msg(
+    return about('readOfFailedWrite').msg(
       'history/read-of-failed-write',
       '{operation}, but the only operation to write {value}, {writer}, had been refused without effect',
       { operation: name, value: quote(value), writer: formatter.name(failed) },
     );
   }
-  return msg('history/unwritten-value', '{operation}, {interval}, found a value that nothing ever wrote', {
-    operation: name,
-    interval: formatter.span(culprit),
-  });
+  return about('unwrittenValue').msg(
+    'history/unwritten-value',
+    '{operation}, {interval}, found a value that nothing ever wrote',
+    {
+      operation: name,
+      interval: formatter.span(culprit),
+    },
+  );
 }
 
 /**
@@ -423,7 +428,7 @@ function describeMissedValue(
     value === null
       ? msg('history/key-was-absent', '{key} was absent', { key })
       : msg('history/key-had-value', '{key} was {value}', { key, value: quote(value) });
-  return msg(
+  return about('missedWrite').msg(
     'history/missed-value',
     '{operation}: but {state} since {writer} had returned at {returnTime}, and nothing changed it until {otherReturnTime}',
     {
@@ -540,10 +545,14 @@ class RevisionCheck {
         second: this.formatter.name(operation),
       });
       this.violate(
-        msg('history/duplicate-revision', '{operations} both got revision {revision}', {
-          operations: both,
-          revision,
-        }),
+        about('duplicateRevision').msg(
+          'history/duplicate-revision',
+          '{operations} both got revision {revision}',
+          {
+            operations: both,
+            revision,
+          },
+        ),
         operation,
         [other],
       );
@@ -570,7 +579,7 @@ class RevisionCheck {
         (revision < before.revision || (revision === before.revision && isWrite(response)))
       ) {
         this.violate(
-          msg(
+          about('regressedRevision').msg(
             'history/revision-regressed',
             '{operation} returned revision {revision} although it began at {callTime}, after {earlier} had returned revision {earlierRevision} at {returnTime}',
             {

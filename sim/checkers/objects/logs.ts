@@ -12,6 +12,7 @@ import { dataText } from '../linearizability/model.ts';
 import { responseOf, listOf } from './collections.ts';
 import { type TallyViolation, checkWithTally, type Tally } from './tallies.ts';
 import { msg } from '../../base/message.ts';
+import { about } from '../../trace/subject.ts';
 
 type Step = readonly [fn: string, ...rest: readonly unknown[]];
 
@@ -172,7 +173,7 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Ta
   return [
     ...lost.map(({ operation, key, value }): TallyViolation => ({
       text: (context) =>
-        msg(
+        about('lostItem').msg(
           'log/lost-value',
           '{operation}: no consumer ever got {value} of {key}, though later messages were seen',
           {

@@ -27,6 +27,7 @@ import {
   span,
 } from './recipe_form.ts';
 import { msg } from '../../base/message.ts';
+import { about } from '../../trace/subject.ts';
 
 const queueForm: RecipeForm = {
   recipe: 'queue',
@@ -153,7 +154,7 @@ function pairUp(operations: readonly QueueOperation[]): {
     else
       violations.push({
         rule: 'once',
-        ...msg('queue/taken-twice', '{value} was taken twice', { value }),
+        ...about('itemTakenTwice').msg('queue/taken-twice', '{value} was taken twice', { value }),
         involved: [before, at],
       });
   });
@@ -297,9 +298,13 @@ function foundEmpty(
     const there = sure.filter(({ from, until }) => from < callNs && callNs < until);
     const longest = there.reduce((a, b) => (b.until > a.until ? b : a), there[0] ?? { put: -1, until: 0 });
     const held = longest.put >= 0 ? longest.put : (gone.left(callNs, callNs) as number);
-    const summary = msg('queue/falsely-empty', 'a client found the queue empty while {value} was in it', {
-      value: operations[held]?.value ?? null,
-    });
+    const summary = about('queue:falselyEmpty').msg(
+      'queue/falsely-empty',
+      'a client found the queue empty while {value} was in it',
+      {
+        value: operations[held]?.value ?? null,
+      },
+    );
     return [{ rule: 'not empty' as const, ...summary, involved: [held, at] }];
   });
 }
@@ -326,7 +331,7 @@ function nothingLost(
 ): RecipeViolation<'nothing lost'>[] {
   const left = gone.left(Infinity, Infinity);
   if (left === null) return [];
-  const summary = msg('queue/item-lost', '{value} was put and never taken', {
+  const summary = about('lostItem').msg('queue/item-lost', '{value} was put and never taken', {
     value: operations[left]?.value ?? null,
   });
   return [{ rule: 'nothing lost', ...summary, involved: [left] }];

@@ -10,8 +10,9 @@ import type { Operation } from '../history/operation.ts';
 import type { LinearizabilityReport } from '../linearizability/check.ts';
 import type { Budget } from '../linearizability/model.ts';
 import type { HistoryCheck } from '../linearizability/report.ts';
-import { messageOf, type StructuredMessage, verbatim } from '../../base/message.ts';
+import { type StructuredMessage, verbatim } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
+import { violationMessageOf } from '../../trace/subject.ts';
 
 export interface FormReport {
   readonly verdict: 'linearizable' | 'violation' | 'unknown';
@@ -73,7 +74,7 @@ export function withSourceLines(
   return violations.map((violation) => {
     const involved = violation.involved.flatMap((at) => lines[at] ?? []);
     return {
-      ...messageOf(violation),
+      ...violationMessageOf(violation),
       details: involved.map((fields) => verbatim(fields.quote())),
       data: { rule: violation.rule, lines: involved.map(({ line }) => line) },
     };
@@ -94,7 +95,7 @@ export function reportFromSearch(report: LinearizabilityReport): FormReport {
   return {
     verdict,
     violations: violations.map((each, at) => ({
-      ...messageOf(each),
+      ...violationMessageOf(each),
       details: each.details,
       data: explanations[at],
     })),

@@ -13,9 +13,16 @@ import { dataText, fullModel } from '../linearizability/model.ts';
 import { type HistoryCheck, virtualTime } from '../linearizability/report.ts';
 import { responseOf, describeCall, listOf, outOfBounds } from './collections.ts';
 import { decimalSum } from './decimal.ts';
-import { type MessageField, msg, type StructuredMessage, type PendingMessage } from '../../base/message.ts';
+import {
+  isMessage,
+  type MessageField,
+  msg,
+  type PendingMessage,
+  type StructuredMessage,
+} from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 import { counted, indented, withRemark } from '../history/messages.ts';
+import { about } from '../../trace/subject.ts';
 
 export interface TallyViolation {
   /** The message. Its `operation` field is filled with the first of `operations`. */
@@ -64,7 +71,12 @@ const setTally: Tally = {
     const foreign = [...left].filter((value) => !requested.has(value));
     return [
       ...lost.map((add): TallyViolation => ({
-        text: (context) => msg('object/element-lost', '{operation}, is missing from the last read', context),
+        text: (context) =>
+          about('lostElement').msg(
+            'object/element-lost',
+            '{operation}, is missing from the last read',
+            context,
+          ),
         operations: [add, last],
       })),
       ...foreign.map((value): TallyViolation => ({
@@ -117,7 +129,8 @@ const totalQueueTally: Tally = {
       return msg('object/drain-unknown', 'a drain got no response');
     return [
       ...lost.map((put): TallyViolation => ({
-        text: (context) => msg('object/item-lost', '{operation}, was never dequeued', context),
+        text: (context) =>
+          about('lostItem').msg('object/item-lost', '{operation}, was never dequeued', context),
         operations: [put],
       })),
       ...foreign.map((take): TallyViolation => ({
@@ -322,8 +335,8 @@ function checkEachObject(
     else part.push(operation);
   }
   const all = [...parts.values()].map(findViolations);
-  const found = all.flatMap((each) => ('messageId' in each ? [] : each));
-  return found.length > 0 ? found : (all.find((each) => 'messageId' in each) ?? found);
+  const found = all.flatMap((each) => (isMessage(each) ? [] : each));
+  return found.length > 0 ? found : (all.find(isMessage) ?? found);
 }
 
 export function checkWithTally(
@@ -332,7 +345,7 @@ export function checkWithTally(
   const { id, guarantee, findViolations, needsRealTime = false } = tally;
   return (history, { time = virtualTime, describe = describeCall, isTimeless = false }) => {
     const all = checkEachObject(history, findViolations);
-    const isOpen = needsRealTime && isTimeless && ('messageId' in all || all.length > 0);
+    const isOpen = needsRealTime && isTimeless && (isMessage(all) || all.length > 0);
     const found = isOpen
       ? msg('history/no-common-clock', 'the history has no real-time order across processes')
       : all;
@@ -340,8 +353,8 @@ export function checkWithTally(
       fullModel<null, ObjectCall, unknown>({ initial: null, step: () => null, describe }),
       time,
     );
-    const why = 'messageId' in found ? found : found.length === 0 ? null : counted(found.length, 'violation');
-    const verdict = 'messageId' in found ? 'unknown' : found.length > 0 ? 'violation' : 'linearizable';
+    const why = isMessage(found) ? found : found.length === 0 ? null : counted(found.length, 'violation');
+    const verdict = isMessage(found) ? 'unknown' : found.length > 0 ? 'violation' : 'linearizable';
     const status = ({ unknown: 'unknown', violation: 'violated', linearizable: 'passed' } as const)[verdict];
     const check: HistoryCheck = {
       id,
@@ -349,7 +362,7 @@ export function checkWithTally(
       status,
       detail: withRemark(counted(history.length, 'operation'), why),
     };
-    const violations = 'messageId' in found ? [] : found.slice(0, violationsMax);
+    const violations = isMessage(found) ? [] : found.slice(0, violationsMax);
     return {
       verdict,
       checks: [check],

@@ -19,6 +19,7 @@ import { findCycle } from './cycles.ts';
 import { concluded, type Dependencies, process, realtime, rw, wr, type Written, ww } from './dependencies.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { joined } from '../history/messages.ts';
+import { about } from '../../trace/subject.ts';
 
 /**
  * The order assumed within each register, independently of the isolation level. These match Elle's
@@ -270,7 +271,7 @@ export class Versions {
         const { reader } = blame();
         return [
           [reader, writer],
-          msg(
+          about('abortedRead').msg(
             'isolation/aborted-read',
             '{reader} read {value} in {key}, which was written by the failed transaction {writer}',
             {
@@ -339,7 +340,7 @@ export class Versions {
           );
           return [
             [other.reader, read.reader],
-            msg(
+            about('lostUpdate').msg(
               'isolation/lost-update',
               "{operations} both read {key} as {value} and then wrote {wrote}: neither saw the other's write",
               { operations: both, key: keyText(key.name), value: textOf(read.value), wrote },

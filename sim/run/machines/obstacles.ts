@@ -4,28 +4,24 @@ import type { RunWarning } from '../../trace/run_info.ts';
 import type { ViolationContext } from '../../trace/violation.ts';
 import type { World } from '../world/world.ts';
 import { fullySimulated } from './process.ts';
+import { messageOf } from '../../base/message.ts';
 
 /** Adds an obstacle to the run. A blocking one replaces an earlier one with the same name that was not. */
 export function reportObstacle(world: World, obstacle: Obstacle, context: ViolationContext = {}): void {
-  const { kind, name, isBlocking, messageId, fields, message } = obstacle;
+  const { kind, name, isBlocking } = obstacle;
   const { location = obstacle.location } = context;
   const key = `${kind} ${name}`;
   const known = world.obstacles.get(key);
   if (known === undefined || (isBlocking && !known.isBlocking))
     world.obstacles.set(key, { ...obstacle, ...(location && { location }) });
-  if (isBlocking) world.report(fullySimulated, { messageId, fields, message }, context);
+  if (isBlocking) world.report(fullySimulated, messageOf(obstacle), context);
 }
 
 /** Returns the warnings of a run, with those of its obstacles. */
 export function warningsOf({ warnings, obstacles }: World): RunWarning[] {
   const survived = [...obstacles.values()].filter(({ isBlocking }) => !isBlocking);
   return [
-    ...survived.map(({ messageId, fields, message, location }) => ({
-      messageId,
-      fields,
-      message,
-      ...(location && { location }),
-    })),
+    ...survived.map(({ location, ...each }) => ({ ...messageOf(each), ...(location && { location }) })),
     ...warnings.values(),
   ];
 }

@@ -36,6 +36,7 @@ import { assertionOf, isBug, reportAssertion } from './thrown.ts';
 import { checkStatus, type NodeStatus, onStatus, statusInLog } from './status.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import { type World, WorldEvent } from '../world/world.ts';
+import { about } from '../../trace/subject.ts';
 
 /**
  * Executes one kind of code as a process.
@@ -625,7 +626,7 @@ export class ProcessHost {
     const { cause } = this.machine;
     this.world.report(
       noFailure,
-      msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {
+      about('uncaughtError').msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {
         machine: this.name,
         name,
         text: message,

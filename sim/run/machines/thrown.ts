@@ -6,6 +6,7 @@ import { withoutColours } from '../../trace/log_formats.ts';
 import type { Property } from '../../trace/violation.ts';
 import { locate } from '../world/location.ts';
 import type { World } from '../world/world.ts';
+import { about } from '../../trace/subject.ts';
 
 /** Violated by a workload whose `assert` or `expect` fails. */
 export const assertionsHold: Property = {
@@ -46,7 +47,11 @@ export function reportAssertion(
   const fields = { machine: world.nameOf(lane), text: first.replace(/:$/, '') };
   world.report(
     assertionsHold,
-    msg('workload/assertion-failed', 'an assertion of {machine} failed: {text}', fields),
+    about('workload:assertion').msg(
+      'workload/assertion-failed',
+      'an assertion of {machine} failed: {text}',
+      fields,
+    ),
     {
       ...locate(stack),
       details: (diff.length > diffLinesMax ? [...diff.slice(0, diffLinesMax), '...'] : diff).map(verbatim),

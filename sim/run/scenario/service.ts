@@ -25,6 +25,7 @@ import type { StructuredMessage } from '../../base/message.ts';
 import { type KnownFailure, knownFailuresSchema } from '../../trace/known_failure.ts';
 import type { RecoveryScript } from '../recovery/goals.ts';
 import type { RecoveryStep } from '../recovery/steps.ts';
+import type { ViolationMessage } from '../../trace/subject.ts';
 
 /**
  * A value of a scenario's `machines`. `State` is what properties read as `services.NAME`, `Client` is the
@@ -120,7 +121,7 @@ export type Finding =
   | null
   | boolean
   | string
-  | StructuredMessage
+  | ViolationMessage
   | { readonly message: string; readonly logs?: readonly LogRecord[] }
   | readonly Finding[];
 

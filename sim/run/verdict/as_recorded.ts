@@ -3,9 +3,10 @@ import { verdictNameOf } from '../../trace/run_info.ts';
 import { withVacuityCheck } from './verdict.ts';
 
 /**
- * Returns `replayed`, with its verdict in the form of the recorded one. If that was inconclusive, it applies
- * `withVacuityCheck`, so that the replay does not pass instead. If that leads with the violation that a
- * shrink has kept, so does the result, because the recorded explanation is about that violation.
+ * Gives a replay's verdict the two adjustments that the recorded verdict may have had after its run:
+ *
+ * - If the recorded run was inconclusive, the vacuity check is applied, so that the replay does not pass.
+ * - The recorded run's first violation is moved to the front, because the recorded explanation is about it.
  */
 export function asRecorded(recorded: RunFile, replayed: RunFile): RunFile {
   if (verdictNameOf(recorded.info.verdict) === 'inconclusive') return withVacuityCheck(replayed);
@@ -13,6 +14,6 @@ export function asRecorded(recorded: RunFile, replayed: RunFile): RunFile {
   const { verdict } = replayed.info;
   const same = verdict.violations.find(({ id, atNs }) => id === first?.id && atNs === first.atNs);
   if (same === undefined) return replayed;
-  const violations = [...new Set([same, ...verdict.violations])];
+  const violations = [same, ...verdict.violations.filter((each) => each !== same)];
   return { ...replayed, info: { ...replayed.info, verdict: { ...verdict, violations } } };
 }

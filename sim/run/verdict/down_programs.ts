@@ -6,7 +6,7 @@ import type { FailedStart } from '../machines/start_record.ts';
 import type { World } from '../world/world.ts';
 import type { QuietPeriod } from './fault_counts.ts';
 
-/** Returns the programs of these machines that failed, and never stayed up. */
+/** Returns the programs that never stayed up. One is suspect if it also failed while no fault was active. */
 export function findDownPrograms(
   world: World,
   machines: readonly ProcessMachine[],
@@ -14,23 +14,32 @@ export function findDownPrograms(
 ): DownProgram[] {
   return machines.flatMap((machine) =>
     machine.downPrograms.flatMap(({ program, failures }) => {
-      const unexplained = failures.findLast(({ startedNs, endedNs }) =>
+      const withoutFault = failures.findLast(({ startedNs, endedNs }) =>
         quiet.some(({ fromNs, toNs }) => startedNs >= fromNs && endedNs < toNs),
       );
-      const failure = unexplained ?? (failures.at(-1) as FailedStart);
+      const failure = withoutFault ?? (failures.at(-1) as FailedStart);
       // A job's last line may only look like an error. A property that reads its logs has checked it.
-      if (failure.code === 0 && hasReadLines(world, world.nameOf(machine.number))) return [];
-      return { program, hint: describe(failure, failures.length), isSuspect: unexplained !== undefined };
+      if (failure.code === 0 && wereLogsRead(world, world.nameOf(machine.number))) return [];
+      return {
+        program,
+        hint: describeFailedStart(failure, failures.length),
+        isSuspect: withoutFault !== undefined,
+      };
     }),
   );
 }
 
-function hasReadLines({ logs }: World, name: string): boolean {
+/** Whether a property has read a log topic in which the machine with this name has a line. */
+function wereLogsRead({ logs }: World, name: string): boolean {
   const read = new Set(logs.topicsRead.flatMap(({ topic }) => (topic === '' ? [] : logs.eventsOf(topic))));
   return logs.lines.some(({ event, machine }) => machine === name && read.has(event));
 }
 
-function describe({ startedNs, endedNs, code, text }: FailedStart, exits: number): StructuredMessage {
+/** Says how a program's start failed, and how to fix that. */
+function describeFailedStart(
+  { startedNs, endedNs, code, text }: FailedStart,
+  exits: number,
+): StructuredMessage {
   const afterNs = endedNs - startedNs;
   if (code !== 0)
     return msg(

@@ -3,16 +3,24 @@
  */
 import { UsageError } from '../../base/input.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
-import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
-import type { PropertyReport, ViolationContext } from '../../trace/violation.ts';
+import { isMessage, messageOf, msg, type StructuredMessage, verbatim } from '../../base/message.ts';
+import { logLineDetail, type PropertyReport, type ViolationContext } from '../../trace/violation.ts';
 import { locate } from '../world/location.ts';
 import type { LogRecord, Logs } from '../world/logs.ts';
 import { discardPromise } from '../machines/process.ts';
 import { type Finding } from '../scenario/service.ts';
 import { toExactJson } from '../../trace/literals.ts';
+import { about, type ViolationMessage } from '../../trace/subject.ts';
 
 /** A violation without its property and time. */
 export interface Failure extends StructuredMessage, ViolationContext {}
+
+/** A message that a property returned or threw, with the data from which its evidence is found. */
+interface ReturnedFinding extends Partial<ViolationMessage> {
+  readonly logs?: readonly LogRecord[];
+  /** The values that `unique` compared, if they were not log records. */
+  readonly comparedValues?: readonly unknown[];
+}
 
 const evidenceMax = 6;
 
@@ -33,7 +41,7 @@ export function unique(records: readonly LogRecord[], field: string): void;
 /** Throws if a value occurs twice in `values`. */
 export function unique(values: readonly unknown[]): void;
 export function unique(items: readonly unknown[], field?: string): void {
-  shared[assertions]?.uniqueLengths.push(items.length);
+  globals[assertionsKey]?.uniqueLengths.push(items.length);
   const seen = new Map<string, unknown>();
   for (const item of items) {
     const value: unknown = field === undefined ? item : (item as LogRecord)[field];
@@ -43,22 +51,19 @@ export function unique(items: readonly unknown[], field?: string): void {
           ? 'unique() was given undefined'
           : `unique(): ${dataText(item)} has no field "${field}"`,
       );
-    if (typeof value === 'object' && value !== null && 'atMs' in value && 'machine' in value)
+    const isLogRecord = typeof value === 'object' && value !== null && 'atMs' in value && 'machine' in value;
+    if (isLogRecord)
       throw new Error(
         "unique() was given whole log records, which all differ: name a field, as in unique(records, 'id')",
       );
     const key = toExactJson(value);
     if (seen.has(key)) {
-      const finding = msg('scenario/duplicate', '{field} {value} occurred twice', {
+      const finding = about('duplicate').msg('scenario/duplicate', '{field} {value} occurred twice', {
         field: field ?? 'value',
         value: key,
       });
-      throw Object.assign(new Error(finding.message), {
-        finding:
-          field === undefined
-            ? { ...finding, comparedValues: items }
-            : { ...finding, logs: [seen.get(key), item] },
-      });
+      const evidence = field === undefined ? { comparedValues: items } : { logs: [seen.get(key), item] };
+      throw Object.assign(new Error(finding.message), { finding: { ...finding, ...evidence } });
     }
     seen.set(key, item);
   }
@@ -80,20 +85,31 @@ export function unique(items: readonly unknown[], field?: string): void {
  */
 export function none(items: object | string | null): void {
   const value = items ?? '';
-  if (isEmptyData(value)) return void shared[assertions]?.expectedEmpty.push(value);
-  const isList = typeof value === 'object' && Symbol.iterator in value;
-  const list: unknown[] =
-    typeof value === 'string' ? [value] : isList ? [...(value as Iterable<unknown>)] : Object.entries(value);
+  if (isEmptyData(value)) {
+    globals[assertionsKey]?.expectedEmpty.push(value);
+    return;
+  }
+  const list = itemsOf(value);
   const { text } = Object(list[0]) as Partial<LogRecord>;
-  const finding = msg('scenario/unexpected', 'expected none, found {count}: {first}', {
-    count: list.length,
-    first: text ?? dataText(list[0]),
-  });
+  const finding = about('unexpectedItem').msg(
+    'scenario/unexpected',
+    'expected none, found {count}: {first}',
+    {
+      count: list.length,
+      first: text ?? dataText(list[0]),
+    },
+  );
   throw Object.assign(new Error(finding.message), { finding: { ...finding, logs: list } });
 }
 
+/** Lists the items of a collection, or the entries of an object. A string is one item. */
+function itemsOf(value: object | string): unknown[] {
+  if (typeof value === 'string') return [value];
+  return Symbol.iterator in value ? [...(value as Iterable<unknown>)] : Object.entries(value);
+}
+
 /** A record of the calls of `none` and `unique`. */
-interface Assertions {
+export interface Assertions {
   /** The empty values that `none` accepted. */
   readonly expectedEmpty: unknown[];
   /** The length of each list that `unique` was given. */
@@ -101,12 +117,12 @@ interface Assertions {
 }
 
 // Global, because the scenario may have loaded another copy of this module than the runner.
-const assertions = Symbol.for('detcd: assertions');
-const shared = globalThis as { [assertions]?: Assertions };
+const assertionsKey = Symbol.for('detcd: assertions');
+const globals = globalThis as { [assertionsKey]?: Assertions };
 
 /** Returns a new record, which `none` and `unique` add to until this function is called again. */
 export function watchAssertions(): Assertions {
-  return (shared[assertions] = { expectedEmpty: [], uniqueLengths: [] });
+  return (globals[assertionsKey] = { expectedEmpty: [], uniqueLengths: [] });
 }
 
 /** Whether the value is a string or a collection without items. */
@@ -121,7 +137,10 @@ export function isEmptyData(value: unknown): boolean {
   );
 }
 
-/** Calls a user's function. It may also return the reports of checkers that have properties of their own. */
+/**
+ * Calls a property's function, and converts what it returns or throws into failures. The function may also
+ * return the `reports` of checkers that have properties of their own.
+ */
 export function evaluate(
   call: () => unknown,
   logs: Logs,
@@ -148,22 +167,18 @@ export function evaluate(
 export function isReport(result: unknown): result is PropertyReport {
   if (!isPlainObject(result)) return false;
   const { id, violations } = result as Partial<PropertyReport>;
-  return (
-    typeof id === 'string' &&
-    Array.isArray(violations) &&
-    violations.every((each) => typeof each?.messageId === 'string')
-  );
+  return typeof id === 'string' && Array.isArray(violations) && violations.every(isMessage);
 }
 
 /** Whether the value is an object literal, from any realm. */
 export function isPlainObject(value: unknown): value is object {
-  return (
-    typeof value === 'object' &&
-    value !== null &&
-    Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null
-  );
+  if (typeof value !== 'object' || value === null) return false;
+  // Each realm has its own `Object.prototype`, which is recognized by having no prototype itself.
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
+/** Converts one result of a property's function into a failure. Returns null if the result is a pass. */
 function failureOf(result: unknown, logs: Logs): Failure | null {
   if (result === undefined || result === null || result === true) return null;
   if (typeof result === 'string') return verbatim(result);
@@ -172,23 +187,25 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
     return msg('scenario/returned-promise', 'it returned a Promise: it must be synchronous');
   // A passing `expect` returns an instance of its own class.
   if (typeof result === 'object' && !isPlainObject(result) && !(Symbol.iterator in result)) return null;
-  const {
-    message,
-    messageId,
-    fields,
-    comparedValues,
-    logs: records = comparedValues === undefined ? [] : duplicatesAmong(comparedValues, logs),
-  } = result as Partial<StructuredMessage & { logs: LogRecord[]; comparedValues: unknown[] }>;
-  if (typeof message !== 'string')
-    return msg('scenario/returned', 'it returned {value}', { value: dataText(result) });
+  const finding: ReturnedFinding = result;
+  if (typeof finding.message !== 'string') return describeReturned(result);
+  const subject = finding.subject ?? { kind: 'userMessage' };
+  const message = isMessage(finding) ? { ...messageOf(finding), subject } : verbatim(finding.message);
+  return { ...message, ...logEvidenceOf(finding, logs) };
+}
+
+/** Describes a result of a property's function that is neither a pass nor a message. */
+export function describeReturned(result: unknown): ViolationMessage {
+  return about('returnedValue').msg('scenario/returned', 'it returned {value}', { value: dataText(result) });
+}
+
+/** Returns the first log lines that a finding cites, both as trace events and as quotes. */
+function logEvidenceOf({ logs: cited, comparedValues }: ReturnedFinding, logs: Logs): ViolationContext {
+  const records = cited ?? (comparedValues === undefined ? [] : findDuplicateRecords(comparedValues, logs));
   const lines = records.slice(0, evidenceMax).flatMap((record) => logs.lineOf(record) ?? []);
   return {
-    ...(messageId === undefined || fields === undefined ? verbatim(message) : { messageId, fields, message }),
     evidence: lines.map(({ event }) => event),
-    details: lines.map(({ atNs, machine, text }) => ({
-      ...msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
-      role: 'logLine',
-    })),
+    details: lines.map(({ atNs, machine, text }) => logLineDetail(atNs, machine, text)),
   };
 }
 
@@ -197,19 +214,21 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
  * topic that has exactly these values in one field. If several match, it returns no records, because wrong
  * evidence would mislead.
  */
-function duplicatesAmong(values: readonly unknown[], logs: Logs): LogRecord[] {
+function findDuplicateRecords(values: readonly unknown[], logs: Logs): LogRecord[] {
   const keys = values.map((value) => toExactJson(value));
   const seen = new Set<string>();
-  const second = keys.findIndex((key) => seen.size === seen.add(key).size);
-  const first = keys.indexOf(keys[second] ?? '');
-  const [pair = [], ...others] = logs.topicsRead
+  // A key is a repetition if adding it does not grow the set.
+  const secondAt = keys.findIndex((key) => seen.size === seen.add(key).size);
+  const firstAt = keys.indexOf(keys[secondAt] ?? '');
+  const hasValuesInOneField = (records: readonly LogRecord[]): boolean =>
+    Object.keys(records[0] ?? {}).some((field) =>
+      records.every((record, at) => toExactJson(record[field]) === keys[at]),
+    );
+  const [pair = [], ...otherPairs] = logs.topicsRead
     .filter(({ count }) => count === keys.length)
     .map(({ topic }) => logs.find(topic))
-    .filter((records) =>
-      Object.keys(records[0] ?? {}).some((field) =>
-        records.every((record, at) => toExactJson(record[field]) === keys[at]),
-      ),
-    )
-    .map((records) => [records[first], records[second]] as LogRecord[]);
-  return others.every(([a, b]) => a === pair[0] && b === pair[1]) ? pair : [];
+    .filter(hasValuesInOneField)
+    .map((records) => [records[firstAt], records[secondAt]] as LogRecord[]);
+  const isUnambiguous = otherPairs.every(([first, second]) => first === pair[0] && second === pair[1]);
+  return isUnambiguous ? pair : [];
 }

@@ -11,7 +11,7 @@
  * Any other violation is new, even if a known failure has caused it. To report a symptom costs the user one
  * more word in an entry, whereas to hide a second bug defeats the test.
  */
-import { type MessageField, msg } from '../../base/message.ts';
+import { type MessageField, msg, renderField, verbatimText } from '../../base/message.ts';
 import { entriesBesides, type FailurePattern, type KnownFailure } from '../../trace/known_failure.ts';
 import { redactText } from '../../trace/redact.ts';
 import type { Verdict } from '../../trace/run_info.ts';
@@ -21,39 +21,68 @@ import { readSourceLines } from '../world/location.ts';
 
 /** Whether the violation agrees with every field of the pattern. */
 export function matchesFailure(pattern: FailurePattern, violation: Violation): boolean {
-  const { id, messageId, location, cause = {}, fields } = violation;
+  const { id, location, cause = {}, fields } = violation;
   const lines = sourceLinesOf(location);
-  const chainMatches = (given: FailurePattern['code'], of: (line: SourceLine) => unknown): boolean =>
-    [given ?? []].flat().every((wanted, at) => lines[at] !== undefined && of(lines[at]) === wanted.trim());
-  const valuesMatch = (wanted: FailurePattern['fields'], values: Violation['fields']): boolean =>
-    Object.entries(wanted ?? {}).every(([name, value]) => matchesValue(value, values[name]));
   return (
     (pattern.id === id || pattern.id === '*') &&
-    (pattern.messageId ?? messageId) === messageId &&
-    (pattern.file ?? location?.file) === location?.file &&
-    valuesMatch(pattern.cause, cause) &&
-    valuesMatch(pattern.fields, fields) &&
-    chainMatches(pattern.function, (line) => line.function ?? '') &&
-    chainMatches(pattern.code, codeAt)
+    matchesFailureKind(pattern, violation) &&
+    (pattern.file === undefined || pattern.file === location?.file) &&
+    matchesValues(pattern.cause, cause) &&
+    matchesValues(pattern.fields, fields) &&
+    matchesCallChain(pattern.function, lines, (line) => line.function ?? '') &&
+    matchesCallChain(pattern.code, lines, codeAt)
   );
 }
 
-function matchesValue(wanted: MessageField, value: MessageField | undefined): boolean {
-  if (typeof wanted !== 'string') return wanted === value;
-  const text = textOf(value);
-  const parts = wanted.split('*').map((part) => part.replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&'));
-  return text !== undefined && new RegExp(`^${parts.join('.*')}$`, 's').test(text);
+/** Whether the violation has the pattern's `subject`, `message` and `fieldNames`, where those are given. */
+function matchesFailureKind({ subject, message, fieldNames }: FailurePattern, violation: Violation): boolean {
+  const kind = violation.subject?.kind ?? null;
+  if (subject !== undefined && subject !== kind) return false;
+  const userText = kind === 'userMessage' ? violation.message : undefined;
+  if (message !== undefined && !matchesWildcards(message, userText)) return false;
+  if (fieldNames === undefined) return true;
+  const names = Object.keys(violation.fields);
+  return names.length === fieldNames.length && names.every((name) => fieldNames.includes(name));
 }
 
-/** A nested message counts only if it is the user's own text, because detcd's wording may change. */
+/** Whether the innermost `lines` have the wanted texts, such as their functions' names, in that order. */
+function matchesCallChain(
+  wanted: FailurePattern['code'],
+  lines: readonly SourceLine[],
+  textAt: (line: SourceLine) => string | undefined,
+): boolean {
+  return [wanted ?? []]
+    .flat()
+    .every((text, at) => lines[at] !== undefined && textAt(lines[at]) === text.trim());
+}
+
+/** Whether each wanted value equals the value with its name. A wanted string may have wildcards. */
+function matchesValues(wanted: FailurePattern['fields'], values: Violation['fields']): boolean {
+  return Object.entries(wanted ?? {}).every(([name, value]) =>
+    typeof value === 'string' ? matchesWildcards(value, textOf(values[name])) : value === values[name],
+  );
+}
+
+/** Whether the whole text matches a pattern in which `*` stands for any text. */
+function matchesWildcards(pattern: string, text: string | undefined): boolean {
+  const escapedParts = pattern.split('*').map((part) => part.replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&'));
+  return text !== undefined && new RegExp(`^${escapedParts.join('.*')}$`, 's').test(text);
+}
+
+/** Returns a field's text. A nested message of detcd's own has none, because its wording may change. */
 function textOf(value: MessageField | undefined): string | undefined {
-  if (typeof value === 'string') return value;
-  const isNested = typeof value === 'object' && value !== null && 'messageId' in value;
-  return isNested && value.messageId === 'verbatim' ? value.message : undefined;
+  return typeof value === 'string' ? value : verbatimText(value);
 }
 
+/** Returns the source text of a line without its indentation, if its file can be read. */
 function codeAt(line: SourceLine): string | undefined {
   return readSourceLines(line)?.[line.line - 1]?.trim();
+}
+
+/** An entry, and a violation that it matches. */
+interface Match {
+  readonly entry: KnownFailure;
+  readonly known: Violation;
 }
 
 /** The known failures that apply to one run. */
@@ -79,56 +108,67 @@ export class KnownFailures {
     const matches = verdict.violations.flatMap((known) =>
       this.matching(known).map((entry) => ({ entry, known })),
     );
-    const excuseFor = (violation: Violation): KnownFailure | undefined =>
-      matches.find(({ entry, known }) => violation === known || followsFrom(violation, known, entry))?.entry;
-    const violations = verdict.violations.filter((each) => excuseFor(each) === undefined);
-    const checks = verdict.checks.map((check): CheckResult => {
-      // A failure that the user has listed can end a run before a check is decided. That must not stop the
-      // search. A run goes on after those of a service, so they explain no undecided check.
-      if (check.status === 'unknown' && matches.some(({ entry }) => this.listed.includes(entry)))
-        return { ...check, status: 'not exercised' };
-      const own = verdict.violations.find(({ id }) => id === check.id);
-      const entry = own && excuseFor(own);
-      if (entry === undefined || violations.some(({ id }) => id === check.id)) return check;
-      const detail = msg('known/reason', 'known: {reason}', { reason: entry.reason });
-      return { ...check, status: 'known failure', detail };
-    });
-    const withHint = (violation: Violation): Violation => {
-      const earlier = matches.find(
-        ({ entry, known }) =>
-          this.listed.includes(entry) && known.atNs <= violation.atNs && known.id !== violation.id,
-      );
-      // A crash is better served by its own entry, which is narrower.
-      if (earlier === undefined || [fullySimulated.id, noFailure.id].includes(violation.id)) return violation;
-      const hint = msg(
-        'known/earlier',
-        'This run had a known failure at {atNs}: {reason}. If that is the cause, add "{id}" to its `consequences`.',
-        { atNs: earlier.known.atNs, reason: earlier.entry.reason, id: violation.id },
-      );
-      return { ...violation, details: [hint, ...violation.details] };
-    };
+    const userMatches = matches.filter(({ entry }) => this.listed.includes(entry));
+    const violations = verdict.violations.filter((each) => findToleratingEntry(each, matches) === undefined);
+    // A failure that the user has listed can end a run before a check is decided. That must not stop the
+    // search. A run goes on after those of a service, so they explain no undecided check.
+    const checks = verdict.checks.map((check): CheckResult =>
+      check.status === 'unknown' && userMatches.length > 0
+        ? { ...check, status: 'not exercised' }
+        : withKnownStatus(check, verdict.violations, matches),
+    );
     // The user cannot remove a service's entry, so it is listed only if it occurred.
     const knownFailures = this.entries
-      .map((entry) => ({ entry, runs: Number(matches.some((match) => match.entry === entry)) }))
+      .map((entry) => ({ entry, runs: matches.some((match) => match.entry === entry) ? 1 : 0 }))
       .filter(({ entry, runs }) => runs > 0 || this.listed.includes(entry));
     const isDecided = checks.every(({ status }) => status !== 'violated' && status !== 'unknown');
     return {
       ...verdict,
       passed: violations.length === 0 && isDecided,
       checks,
-      violations: violations.map(withHint),
+      violations: violations.map((each) => withConsequenceHint(each, userMatches)),
       ...(knownFailures.length > 0 && { knownFailures }),
     };
   }
 }
 
-function followsFrom(violation: Violation, known: Violation, { consequences = [] }: KnownFailure): boolean {
+/** Finds the entry that matches the violation itself, or a known violation that has caused it. */
+function findToleratingEntry(violation: Violation, matches: readonly Match[]): KnownFailure | undefined {
+  return matches.find((match) => violation === match.known || isConsequence(violation, match))?.entry;
+}
+
+/** Whether the entry lists the violation as a consequence, or the known violation made that phase fail. */
+function isConsequence(violation: Violation, { entry, known }: Match): boolean {
   if (violation.id === fullySimulated.id || violation.atNs < known.atNs) return false;
-  if (consequences.includes(violation.id)) return true;
-  return (
-    violation.messageId === 'workload/phase-failed' &&
-    violation.evidence.includes(known.evidence.at(-1) ?? -1)
+  if (entry.consequences?.includes(violation.id) === true) return true;
+  // A failed phase copies the evidence of its cause, which ends with that violation's own trace event.
+  const citesKnown = violation.evidence.some((event) => event === known.evidence.at(-1));
+  return violation.subject?.kind === 'failedPhase' && citesKnown;
+}
+
+/** Gives a check the status `known failure` if it has violations, and all of them are tolerated. */
+function withKnownStatus(
+  check: CheckResult,
+  all: readonly Violation[],
+  matches: readonly Match[],
+): CheckResult {
+  const entries = all.filter(({ id }) => id === check.id).map((each) => findToleratingEntry(each, matches));
+  if (entries[0] === undefined || entries.includes(undefined)) return check;
+  const detail = msg('known/reason', 'known: {reason}', { reason: entries[0].reason });
+  return { ...check, status: 'known failure', detail };
+}
+
+/** If a known failure of another property came first, adds a hint that it may be the violation's cause. */
+function withConsequenceHint(violation: Violation, matches: readonly Match[]): Violation {
+  const earlier = matches.find(({ known }) => known.atNs <= violation.atNs && known.id !== violation.id);
+  // A crash is better served by its own entry, which is narrower.
+  if (earlier === undefined || [fullySimulated.id, noFailure.id].includes(violation.id)) return violation;
+  const hint = msg(
+    'known/earlier',
+    'This run had a known failure at {atNs}: {reason}. If that is the cause, add "{id}" to its `consequences`.',
+    { atNs: earlier.known.atNs, reason: earlier.entry.reason, id: violation.id },
   );
+  return { ...violation, details: [hint, ...violation.details] };
 }
 
 /**
@@ -136,51 +176,93 @@ function followsFrom(violation: Violation, known: Violation, { consequences = []
  * its file. Returns undefined if the violation cannot be a known failure.
  */
 export function patternOf(violation: Violation): FailurePattern | undefined {
-  const { id, messageId, location, cause, operations, fields } = violation;
+  const { id, location, cause, operations } = violation;
   if (id === fullySimulated.id) return undefined;
   // A history checker describes one bug as a stale read in one seed, and as a lost write in the next.
   if (operations.length > 0 && location === undefined) return { id, ...(cause && { cause }) };
   const lines = sourceLinesOf(location);
-  const code = lines.map((line) => codeAt(line) ?? '');
-  const hasCode = lines.length > 0 && code.every((text) => text !== '' && redactText(text) === text);
-  const isDistinct =
-    hasCode &&
-    lines.every((line, at) => readSourceLines(line)?.filter((each) => each.trim() === code[at]).length === 1);
-  const names = lines.map((line) => line.function ?? '');
-  // The user's text may vary with the seed, so it is used only if the code does not identify the failure.
-  const textField = messageId === 'scenario/deadline' ? 'reason' : 'text';
-  const text = isDistinct ? undefined : textOf(fields[textField]);
-  // One line may call `none` for several topics.
-  const [topic] =
-    /^[a-z][a-z_-]*/i.exec(
-      messageId === 'scenario/unexpected' ? redactText(textOf(fields['first']) ?? '') : '',
-    ) ?? [];
-  const stable = {
-    ...(topic !== undefined && code[0]?.split('none(').length !== 2 && { first: `${topic}*` }),
-    ...(messageId === 'process/uncaught-error' && { name: textOf(fields['name']) ?? '*' }),
-    ...(text !== undefined && { [textField]: withoutValues(text) }),
-  };
+  const code = quotableCodeOf(lines);
+  const functions = lines.map((line) => line.function ?? '');
+  const needsFunctions = !isIdentifiedByCode(lines) && functions.some((name) => name !== '');
+  const fields = stableFieldsOf(violation);
   return {
     id,
-    ...(messageId !== 'verbatim' && messageId !== 'process/uncaught-error' && { messageId }),
+    ...failureKindOf(violation),
     ...(location && { file: location.file }),
-    ...(!isDistinct && names.some((name) => name !== '') && { function: chainOf(names) }),
-    ...(hasCode && { code: chainOf(code) }),
+    ...(needsFunctions && { function: unwrapSingle(functions) }),
+    ...(code && { code: unwrapSingle(code) }),
     ...(cause && { cause }),
-    ...(Object.keys(stable).length > 0 && { fields: stable }),
+    ...(Object.keys(fields).length > 0 && { fields }),
   };
 }
 
-function chainOf(items: readonly string[]): string | readonly string[] {
+/** Returns the part of a pattern that tells this kind of failure from the others of its property. */
+function failureKindOf(violation: Violation): Pick<FailurePattern, 'subject' | 'message' | 'fieldNames'> {
+  const { scope, fields } = violation;
+  const subject = violation.subject?.kind ?? null;
+  // These two are identified by their code or by their fields.
+  if (subject === 'uncaughtError' || (subject === null && verbatimText(violation) !== undefined)) return {};
+  if (subject === 'userMessage') return { message: withoutFieldValues(violation) };
+  // In these scopes, a subject is exact. A checker's failures may share a subject, or have none.
+  const isExact = subject !== null && (scope === 'process' || scope === 'workload' || scope === 'scenario');
+  return isExact ? { subject } : { subject, fieldNames: Object.keys(fields) };
+}
+
+/** Returns patterns for those fields of a violation that should be the same in every seed with its bug. */
+function stableFieldsOf({ subject, location, fields }: Violation): Record<string, string> {
+  const lines = sourceLinesOf(location);
+  const stable: Record<string, string> = {};
+  if (subject?.kind === 'unexpectedItem') {
+    // One line may call `none` for several log topics. A topic is the first word of the unexpected item.
+    const callsOfNone = lines[0] && codeAt(lines[0])?.match(/none\(/g)?.length;
+    const topic = /^[a-z][a-z_-]*/i.exec(redactText(textOf(fields['first']) ?? ''))?.[0];
+    if (topic !== undefined && callsOfNone !== 1) stable['first'] = `${topic}*`;
+  }
+  if (subject?.kind === 'uncaughtError') stable['name'] = textOf(fields['name']) ?? '*';
+  // The user's text may vary with the seed, so it is used only if the code does not identify the failure.
+  const textField = subject?.kind === 'missedDeadline' ? 'reason' : 'text';
+  const text = textOf(fields[textField]);
+  if (text !== undefined && !isIdentifiedByCode(lines)) stable[textField] = withWildcards(text);
+  return stable;
+}
+
+/** Returns the source text of each line. Undefined if there is none, or one is unreadable or has a secret. */
+function quotableCodeOf(lines: readonly SourceLine[]): string[] | undefined {
+  const code = lines.map((line) => codeAt(line) ?? '');
+  return code.length > 0 && code.every((text) => text !== '' && redactText(text) === text) ? code : undefined;
+}
+
+/** Whether a pattern can quote each of the lines, and no other line of its file has the same text. */
+function isIdentifiedByCode(lines: readonly SourceLine[]): boolean {
+  const code = quotableCodeOf(lines);
+  if (code === undefined) return false;
+  return lines.every(
+    (line, at) => readSourceLines(line)?.filter((text) => text.trim() === code[at]).length === 1,
+  );
+}
+
+/** Returns the only item of a list, or else the list. That keeps a printed entry short. */
+function unwrapSingle(items: readonly string[]): string | readonly string[] {
   return items.length === 1 ? (items[0] as string) : items;
 }
 
-/** Replaces further lines, credentials and words with digits by `*`. */
-function withoutValues(text: string): string {
+/** Returns the text of a user's message, with `*` for each field's value: `member * is down`. */
+function withoutFieldValues({ message, fields }: Violation): string {
+  const values = Object.entries(fields).map(([name, value]) => renderField(name, value));
+  // The longest come first, because one value may be a part of another.
+  const longestFirst = values.filter((value) => value !== '').sort((a, b) => b.length - a.length);
+  return withWildcards(longestFirst.reduce((text, value) => text.replaceAll(value, '*'), message));
+}
+
+/**
+ * Turns a text into a pattern: `job 17 is lost` becomes `job * is lost`. A `*` replaces each word with a
+ * digit, and everything from the first credential or line break on.
+ */
+function withWildcards(text: string): string {
   const [line = ''] = text.split('\n');
   const redacted = redactText(line);
-  let length = 0;
-  while (length < line.length && line[length] === redacted[length]) length++;
-  const kept = line.slice(0, length) + (length < text.length ? '*' : '');
+  let safeLength = 0;
+  while (safeLength < line.length && line[safeLength] === redacted[safeLength]) safeLength++;
+  const kept = line.slice(0, safeLength) + (safeLength < text.length ? '*' : '');
   return kept.replaceAll(/[\w.-]+/g, (word) => (/\d/.test(word) ? '*' : word));
 }

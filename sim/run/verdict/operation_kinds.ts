@@ -27,20 +27,25 @@ import type { QuietPeriod } from './fault_counts.ts';
 type AnyOperation = Operation<unknown, unknown> & { readonly attempt?: Attempt | undefined };
 
 /** If at least this many attempts all fail, a fault or two cannot explain it. */
-export const attemptsTelling = 10;
+export const significantAttempts = 10;
 
 /** The fields that usually name an operation, in order of preference. */
 const kindFields = ['op', 'operation', 'f', 'kind', 'type', 'command', 'cmd', 'action', 'method', 'verb'];
 /** More kinds or routes than this means that they contain data, such as keys. */
 const kindsMax = 16;
+const finestKindsMax = 4 * kindsMax;
 const segmentsMax = 8;
+/** More path segments than this under one parent are probably keys. */
 const siblingsMax = 4;
 const otherKind = 'request';
 const responseCharsMax = 120;
 /** The time that a system may need for its first response, as for an election. */
 const warmUpNsMax = 5 * nsPerSecond;
 
-/** Groups a history by kind. Throws UsageError if `operationKind` returns neither a string nor null. */
+/**
+ * Counts the outcomes of each kind of operation, and of each common HTTP route. Throws UsageError if
+ * `operationKind` returns neither a string nor null.
+ */
 export function countOperations(
   world: World,
   recorded: readonly AnyOperation[],
@@ -51,15 +56,13 @@ export function countOperations(
   if (recorded.length === 0) return [];
   const byId = new Map(attempts.map((each) => [each.id, each]));
   const history = recorded.map((each) => ({ ...each, attempt: byId.get(each.id) }));
-  const count = (kind: string, operations: readonly AnyOperation[], succeeded = isSuccess): KindOutcomes => {
-    const successes = operations.filter(succeeded).length;
-    const failure = successes === 0 && { failure: explainFailure(world, operations) };
-    return { kind, attempts: operations.length, successes, ...failure };
-  };
   const countKind = (kind: string, operations: readonly AnyOperation[]): KindOutcomes => {
     // By kind, because reads may work again well before writes do.
-    const own = periods.flatMap((period) => operationsWithin(period, operations));
-    return { ...count(kind, operations), ...(own.length > 0 && { quiet: countUnknown(own) }) };
+    const quiet = periods.flatMap((period) => operationsWithin(period, operations));
+    return {
+      ...countSuccesses(world, kind, operations, isSuccess),
+      ...(quiet.length > 0 && { quiet: countUnknown(quiet) }),
+    };
   };
   if (operationKind !== undefined)
     return [...groupByInput(history, (input) => checkKind(operationKind(input)))].map((group) =>
@@ -70,78 +73,113 @@ export function countOperations(
   return [...kinds].flatMap(([kind, operations]) => {
     const routes = [...groupByInput(operations, routeOf)];
     const common =
-      routes.length > kindsMax ? [] : routes.filter(([, { length }]) => length >= attemptsTelling);
+      routes.length > kindsMax ? [] : routes.filter(([, { length }]) => length >= significantAttempts);
     return [
       countKind(kind, operations),
-      ...common.map(([route, own]) => ({ ...count(`${kind} ${route}`, own, isRouteServed), parent: kind })),
+      ...common.map(([route, own]) => ({
+        ...countSuccesses(world, `${kind} ${route}`, own, isRouteServed),
+        parent: kind,
+      })),
     ];
   });
 }
 
-/**
- * Returns a function that names the kind of an input, as finely as is possible without mistaking the data in
- * these inputs for kinds. A health check must not stand in for the route next to it.
- */
-export function finestKindOf(
-  inputs: readonly unknown[],
-  operationKind: Scenario['operationKind'],
-  { dns, lanes }: World,
-): (input: unknown) => string | null {
-  if (operationKind !== undefined) return (input) => checkKind(operationKind(input));
-  const serviceOf = (input: unknown): string =>
-    (isHttp(input) && lanes[dns.resolve(parseHttpUrl(input.url)?.name ?? '')[0] ?? 0]?.group) || '';
-  const namesService = new Set(inputs.map(serviceOf)).size > 1;
-  const segmentsOf = (input: unknown): string[] => {
-    const segments = routeOf(input)?.split('/').slice(1, segmentsMax) ?? [];
-    return [
-      segments.length === 0 ? kindOf(input) : `${kindOf(input)} ${namesService ? serviceOf(input) : ''}`,
-      ...segments,
-    ];
-  };
-  // Among many siblings, a segment is a key such as a slug, unless the workload keeps coming back to it.
-  const routesAmongKeys = new Map<string, Set<string | undefined>>();
-  const nameOf = (segments: readonly string[]): string =>
-    segments.reduce(
-      (parent, each) => `${parent}/${routesAmongKeys.get(parent)?.has(each) === false ? '*' : each}`,
-    );
-  const all = inputs.map((input, at) => ({ segments: segmentsOf(input), at }));
-  const recurs = (uses: typeof all): boolean =>
-    uses.length > siblingsMax && 4 * ((uses.at(-1)?.at ?? 0) - (uses[0]?.at ?? 0)) > all.length;
-  for (let depth = 1; depth < segmentsMax; depth++)
-    for (const [parent, own] of groupBy(all, ({ segments }) =>
-      segments.length > depth ? nameOf(segments.slice(0, depth)) : null,
-    )) {
-      const children = [...groupBy(own, ({ segments }) => segments[depth])];
-      if (children.length > siblingsMax)
-        routesAmongKeys.set(parent, new Set(children.flatMap(([name, uses]) => (recurs(uses) ? name : []))));
-    }
-  const candidates = [(input: unknown) => nameOf(segmentsOf(input)), kindOf];
-  return candidates.find((each) => new Set(inputs.map(each)).size <= 4 * kindsMax) ?? shapeOf;
+/** Counts the attempts and the successes of one kind. If none succeeded, it adds the reason. */
+function countSuccesses(
+  world: World,
+  kind: string,
+  operations: readonly AnyOperation[],
+  succeeded: (operation: AnyOperation) => boolean,
+): KindOutcomes {
+  const counts = { kind, attempts: operations.length, successes: operations.filter(succeeded).length };
+  return counts.successes > 0 ? counts : { ...counts, failure: explainFailure(world, operations) };
 }
 
 /**
- * Returns the operations that began and ended in a period. Each client's count from its first response on,
- * because the system may be starting or recovering until then. At the start of a run that time is limited.
+ * Returns a function that names the kind of an input: by route (`GET /orders/*`), else by name (`GET`), else
+ * by shape. It takes the first that gives these inputs few enough kinds. Routes come first, so that a working
+ * health check does not hide a failing route.
+ */
+export function createKindClassifier(
+  inputs: readonly unknown[],
+  operationKind: Scenario['operationKind'],
+  world: World,
+): (input: unknown) => string | null {
+  if (operationKind !== undefined) return (input) => checkKind(operationKind(input));
+  const hasSeveralServices = new Set(inputs.map((input) => serviceOf(world, input))).size > 1;
+  // For example, ['GET shop', 'orders', '*'].
+  const pathOf = (input: unknown): string[] => {
+    const segments = routeOf(input)?.split('/').slice(1, segmentsMax) ?? [];
+    if (segments.length === 0) return [kindOf(input)];
+    return [`${kindOf(input)} ${hasSeveralServices ? serviceOf(world, input) : ''}`, ...segments];
+  };
+  const nameRoute = inferRoutes(inputs.map(pathOf));
+  const classifiers = [(input: unknown) => nameRoute(pathOf(input)), kindOf];
+  return classifiers.find((classify) => new Set(inputs.map(classify)).size <= finestKindsMax) ?? shapeOf;
+}
+
+/** Returns the name of the service that an HTTP request goes to, or '' if there is none. */
+function serviceOf({ dns, lanes }: World, input: unknown): string {
+  if (!isHttp(input)) return '';
+  const [machine] = dns.resolve(parseHttpUrl(input.url)?.name ?? '');
+  return machine === undefined ? '' : (lanes[machine]?.group ?? '');
+}
+
+/**
+ * Learns from the requested paths which segments are keys, and returns a function that joins a path with `*`
+ * for those. Among many siblings, a segment is a key unless it recurs over more than a quarter of the run:
+ *
+ *     posts/hello, posts/my-cat, ... each used briefly     posts/*
+ *     posts/latest, used throughout                        posts/latest
+ */
+function inferRoutes(paths: readonly string[][]): (path: readonly string[]) => string {
+  // For each parent with many children, those children that are not keys.
+  const fixedChildren = new Map<string, Set<string | undefined>>();
+  const isKey = (parent: string, child: string): boolean => fixedChildren.get(parent)?.has(child) === false;
+  const nameRoute = (path: readonly string[]): string =>
+    path.reduce((parent, child) => `${parent}/${isKey(parent, child) ? '*' : child}`);
+  const requests = paths.map((path, position) => ({ path, position }));
+  const recurs = (uses: typeof requests): boolean => {
+    const span = (uses.at(-1)?.position ?? 0) - (uses[0]?.position ?? 0);
+    return uses.length > siblingsMax && span > requests.length / 4;
+  };
+  for (let depth = 1; depth < segmentsMax; depth++) {
+    const deeper = requests.filter(({ path }) => path.length > depth);
+    for (const [parent, below] of groupBy(deeper, ({ path }) => nameRoute(path.slice(0, depth)))) {
+      const children = [...groupBy(below, ({ path }) => path[depth])];
+      if (children.length > siblingsMax)
+        fixedChildren.set(parent, new Set(children.flatMap(([name, uses]) => (recurs(uses) ? name : []))));
+    }
+  }
+  return nameRoute;
+}
+
+/**
+ * Returns the operations that began and ended in a period. It skips those before their client's first
+ * response, because the system may be starting or recovering until then. At the start of a run, it skips them
+ * for at most `warmUpNsMax`.
  */
 function operationsWithin({ fromNs, toNs }: QuietPeriod, history: readonly AnyOperation[]): AnyOperation[] {
-  const warmNs = fromNs === 0 ? (history[0]?.callNs ?? 0) + warmUpNsMax : Infinity;
+  const warmUpEndNs = fromNs === 0 ? (history[0]?.callNs ?? 0) + warmUpNsMax : Infinity;
   const served = new Set<string | undefined>();
   const within: AnyOperation[] = [];
   for (const operation of history) {
     const { callNs, returnNs, client, outcome } = operation;
     if (callNs < fromNs || returnNs === null || returnNs >= toNs) continue;
     if (outcome.status === 'ok') served.add(client);
-    if (served.has(client) || callNs >= warmNs) within.push(operation);
+    if (served.has(client) || callNs >= warmUpEndNs) within.push(operation);
   }
   return within;
 }
 
+/** Counts the operations with an unknown outcome. If they are the majority, it explains the last one. */
 function countUnknown(operations: readonly AnyOperation[]): QuietOutcomes {
   const unknown = operations.filter(({ outcome }) => outcome.status === 'unknown');
   const counts = { attempts: operations.length, unknown: unknown.length };
   const last = unknown.at(-1);
-  if (last === undefined || 2 * unknown.length <= operations.length) return counts;
-  const [request, error] = [requestText(last.input), last.attempt?.outcome];
+  if (last === undefined || unknown.length <= operations.length / 2) return counts;
+  const request = requestText(last.input);
+  const error = last.attempt?.outcome;
   const afterNs = (last.returnNs ?? 0) - last.callNs;
   const cause =
     error === undefined
@@ -158,6 +196,7 @@ function countUnknown(operations: readonly AnyOperation[]): QuietOutcomes {
   return { ...counts, cause };
 }
 
+/** Validates a result of the scenario's `operationKind`. */
 function checkKind(kind: unknown): string | null {
   if (typeof kind === 'string' || kind === null) return kind;
   throw new UsageError(
@@ -177,6 +216,7 @@ function isHttp(input: unknown): input is HttpRequest {
   return typeof method === 'string' && typeof url === 'string';
 }
 
+/** Names an input by its HTTP method, its first word or a field such as `op`, or else by its shape. */
 function kindOf(input: unknown): string {
   if (isHttp(input)) return input.method.toUpperCase();
   const candidates: unknown[] =
@@ -190,23 +230,31 @@ function kindOf(input: unknown): string {
   return names.find((name) => name !== undefined) ?? shapeOf(input);
 }
 
+/** Names an input by its field names, as in `{key, value}`. A name with a digit is data, and becomes `*`. */
 function shapeOf(input: unknown): string {
   if (isHttp(input)) return input.method.toUpperCase();
   if (typeof input !== 'object' || input === null || Array.isArray(input)) return otherKind;
-  const keys = Object.entries(input).flatMap(([key, value]) =>
-    value === undefined ? [] : [/\d/.test(key) ? '*' : key],
-  );
+  const keys = Object.entries(input)
+    .filter(([, value]) => value !== undefined)
+    .map(([key]) => (/\d/.test(key) ? '*' : key));
   return `{${[...new Set(keys)].sort((a, b) => (a < b ? -1 : 1)).join(', ')}}`;
 }
 
-/** The path without its query. A segment with a digit is an id, unless it is a version such as `v1`. */
+/** Captures the path of `/orders?page=2`, `GET /orders` or `http://shop/orders`. */
+const requestPath = /^(?:[A-Z]+ )?(?:\w+:\/\/[^/?#]*|(?=\/))([^?#\s]*)/;
+
+/**
+ * Returns the path of a request with `*` for its ids, as in `/v1/orders/*`, or null for any other input. A
+ * segment with a digit is an id, unless it is a version.
+ */
 function routeOf(input: unknown): string | null {
   // An async workload may describe a request as `GET /orders` or `{ path: '/orders' }`.
-  const { url, path: given = url ?? input } = Object(input) as Record<string, unknown>;
-  const found = typeof given === 'string' && /^(?:[A-Z]+ )?(?:\w+:\/\/[^/?#]*|(?=\/))([^?#\s]*)/.exec(given);
+  const { url, path: target = url ?? input } = Object(input) as Record<string, unknown>;
+  const found = typeof target === 'string' ? requestPath.exec(target) : null;
+  if (found === null) return null;
   // Next to a name such as `op: 'set'`, a path is a key.
-  if (!found || kindFields.some((field) => field !== 'method' && url === undefined && field in Object(input)))
-    return null;
+  const hasName = kindFields.some((field) => field !== 'method' && field in Object(input));
+  if (hasName && url === undefined) return null;
   const path = found[1] || '/';
   return path.replaceAll(/[^/]+/g, (segment) =>
     /\d/.test(segment) && !/^v\d+$/.test(segment) ? '*' : segment,
@@ -215,7 +263,7 @@ function routeOf(input: unknown): string | null {
 
 // --- Deciding whether an operation succeeded, and explaining failures
 
-/** A response that reports an error is `ok` in the history, but it is not a success. */
+/** Whether an operation succeeded. An error response is `ok` in the history, but it is not a success. */
 function isSuccess({ outcome, attempt }: AnyOperation): boolean {
   return outcome.status === 'ok' && (attempt?.disposition ?? dispositionOf(outcome.output)) === 'succeeded';
 }
@@ -255,13 +303,15 @@ function explainFailure(world: World, operations: readonly AnyOperation[]): Stru
   );
 }
 
+/** Formats an operation's input for a message. */
 function requestText(input: unknown): string {
   return isHttp(input) ? `${input.method} ${input.url}` : dataText(input).slice(0, responseCharsMax);
 }
 
 /** Explains the failure of an HTTP request to an address that no client could ever reach. */
 export function explainNoListener(world: World, input: unknown): StructuredMessage | undefined {
-  const [, name, port = '80'] = (isHttp(input) && /^http:\/\/([^/:]+)(?::(\d+))?/.exec(input.url)) || [];
+  if (!isHttp(input)) return undefined;
+  const { name, port = '80' } = /^http:\/\/(?<name>[^/:]+)(?::(?<port>\d+))?/.exec(input.url)?.groups ?? {};
   if (name === undefined) return undefined;
   const machines = world.dns.resolve(name);
   const bound = [...tcpOf(world).everBound.values()].filter(({ machine }) => machines.includes(machine));

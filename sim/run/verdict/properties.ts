@@ -2,9 +2,8 @@
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import { checkAgainstModel } from '../../checkers/linearizability/check.ts';
-import { dataText } from '../../checkers/linearizability/model.ts';
 import { argument } from '../../trace/kinds.ts';
-import { msg } from '../../base/message.ts';
+import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
 import { eventsOfKind } from '../../trace/trace.ts';
 import {
   type CheckResult,
@@ -13,15 +12,15 @@ import {
   type PropertyReport,
   type Violation,
 } from '../../trace/violation.ts';
-import { evaluate, type Failure } from './findings.ts';
-import type { RecoveryGoals } from '../recovery/goals.ts';
+import { describeReturned, evaluate, type Failure } from './findings.ts';
+import type { RecoveryGoal, RecoveryGoals } from '../recovery/goals.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { CheckReport, Invariant } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';
 
 const modelStepsMax = 5_000_000;
 
-/** Calls a property's function. If it fails, a recorder keeps what it read. */
+/** Calls a property's function. If it fails, the recorder keeps what it read, for the explanation. */
 function evaluateProperty(
   { logs, recorder }: World,
   id: string,
@@ -53,20 +52,19 @@ export function watchInvariant(world: World, invariant: Invariant): void {
     isWatched = false;
     for (const failure of failures) {
       world.report(invariant, failure);
-      if (world.knownFailuresOf(createViolation(invariant, failure, 0)).length === 0)
-        return world.endFaultsEarly();
+      const violation = createViolation(invariant, failure, world.scheduler.nowNs);
+      if (world.knownFailuresOf(violation).length === 0) return world.endFaultsEarly();
     }
     world.after(recheckMs * nsPerMs, () => (isWatched = true));
   });
 }
 
 /**
- * Only `true` satisfies a liveness property: an empty list or undefined means that a search found nothing.
+ * Converts the result of an `eventually` function so that only `true` passes. An empty list or undefined,
+ * which satisfies an invariant, here means that a search found nothing.
  */
-function asFinding(result: unknown): unknown {
-  return typeof result === 'boolean' || typeof result === 'string'
-    ? result
-    : msg('scenario/returned', 'it returned {value}', { value: dataText(result) });
+function requireTrue(result: unknown): unknown {
+  return typeof result === 'boolean' || typeof result === 'string' ? result : describeReturned(result);
 }
 
 /**
@@ -74,7 +72,8 @@ function asFinding(result: unknown): unknown {
  * they are decided.
  *
  * One property needs the workload ("a request succeeds again"), and another needs its absence ("every job is
- * done"). So the workload is held for a part of the deadline, unless the user has set that deadline:
+ * done"). So unless the user has set the deadline, the workload runs for a tenth of it, is held for half of
+ * the rest, and then runs again:
  *
  *     workload   |--|          |--------|
  *     deadline   |----------------------|
@@ -86,52 +85,59 @@ export function watchLiveness(
   state: RunState,
 ): () => void {
   const { scheduler, counts } = world;
-  const [startNs, responses] = [scheduler.nowNs, counts.operations.ok];
+  const startNs = scheduler.nowNs;
+  const successesBefore = counts.operations.ok;
+  const hasNewWork = (): boolean =>
+    workload !== undefined && windDownMs === 0 && counts.operations.ok > successesBefore;
   const properties = Object.entries(eventually).map(([name, given]) => {
     const { holds, withinMs } = typeof given === 'function' ? { holds: given } : given;
-    const id = `eventually/${name}`;
-    const property: Property = {
-      id,
-      kind: 'liveness',
-      scope: 'scenario',
-      guarantee: 'It holds before its deadline, once the faults are healed.',
-    };
-    let failure: Failure | undefined;
-    const isMet = (): boolean =>
-      (failure = failuresOf(world, id, () => asFinding(holds(state)))[0]) === undefined;
-    const onMissed = (waitedMs: number): void => {
-      const { messageId, fields, message, details = [], ...context } = failure as Failure;
-      const hints = [
-        ...(withinMs === undefined ? goals.describeDeadline() : []),
-        ...(workload !== undefined && windDownMs === 0 && counts.operations.ok > responses
-          ? [newWorkHint]
-          : []),
-      ];
-      world.report(
-        property,
-        msg(
-          'scenario/deadline',
-          '"{name}" did not hold within {withinMs} ms after the faults were healed: {reason}',
-          { name, withinMs: waitedMs, reason: { messageId, fields, message } },
-        ),
-        { ...context, details: [...details, ...hints] },
-      );
-    };
-    world.declare(property);
-    return { withinMs, watched: goals.watch({ subject: id, withinMs, isMet, onMissed }) };
+    const hints = (): StructuredMessage[] => [
+      ...(withinMs === undefined ? goals.describeDeadline() : []),
+      ...(hasNewWork() ? [newWorkHint] : []),
+    ];
+    const goal = goals.watch({ ...declareEventually(world, name, () => holds(state), hints), withinMs });
+    return { goal, hasUserDeadline: withinMs !== undefined || goals.hasUserLimit };
   });
   return () => {
-    const all = properties.map(({ watched }) => watched);
+    const all = properties.map(({ goal }) => goal);
     const leftNs = (): number => startNs + goals.deadlineMs * nsPerMs - scheduler.nowNs;
-    goals.settle(
-      properties.flatMap(({ withinMs, watched }) =>
-        withinMs === undefined && !goals.hasUserLimit ? [] : watched,
-      ),
-    );
-    if (goals.settle(all, scheduler.nowNs + leftNs() / 10)) return;
+    goals.settle(properties.filter(({ hasUserDeadline }) => hasUserDeadline).map(({ goal }) => goal));
+    const areDecided = goals.settle(all, scheduler.nowNs + leftNs() / 10);
+    if (areDecided) return;
     world.workloadHeldUntilNs = scheduler.nowNs + Math.floor(leftNs() / 2);
     goals.settle(all);
     world.workloadHeldUntilNs = 0;
+  };
+}
+
+/** Declares one `eventually` property. Returns its goal, which reports its last failure at the deadline. */
+function declareEventually(
+  world: World,
+  name: string,
+  holds: () => unknown,
+  hints: () => StructuredMessage[],
+): RecoveryGoal {
+  const id = `eventually/${name}`;
+  const guarantee = 'It holds before its deadline, once the faults are healed.';
+  const property: Property = { id, kind: 'liveness', scope: 'scenario', guarantee };
+  world.declare(property);
+  let lastFailure: Failure | undefined;
+  return {
+    subject: id,
+    isMet() {
+      [lastFailure] = failuresOf(world, id, () => requireTrue(holds()));
+      return lastFailure === undefined;
+    },
+    onMissed(waitedMs) {
+      const { subject: inner, details = [], ...failure } = lastFailure as Failure;
+      const message = msg(
+        'scenario/deadline',
+        '"{name}" did not hold within {withinMs} ms after the faults were healed: {reason}',
+        { name, withinMs: waitedMs, reason: messageOf(failure) },
+      );
+      const subject = { kind: 'missedDeadline', ...(inner && { inner }) } as const;
+      world.report(property, { ...failure, ...message, subject }, { details: [...details, ...hints()] });
+    },
   };
 }
 
@@ -152,11 +158,14 @@ export function reportDeclared({ properties, violations, undecided }: World): Ch
   return { checks, violations };
 }
 
-/** Checks the workload's history against the scenario's model. */
+/**
+ * Checks the workload's history against the scenario's model. If none of its operations succeeded, the
+ * model's properties do not pass, and `uncheckedIds` lists them.
+ */
 export function checkModel(
   { model, consistency, workload, rejectsVacuousPass }: CompleteScenario,
   history: () => readonly Operation<unknown, unknown>[],
-): CheckReport {
+): CheckReport & { readonly uncheckedIds?: readonly string[] } {
   if (model === undefined) return { checks: [], violations: [] };
   const operations = history();
   const report = checkAgainstModel(operations, model, {
@@ -170,21 +179,24 @@ export function checkModel(
       : msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
   // Another seed may have a successful operation, so vacuity.ts decides over all of them.
   const status = workload !== undefined && rejectsVacuousPass === true ? 'not exercised' : 'unknown';
-  return { checks: report.checks.map((check) => ({ ...check, status, detail })), violations: [] };
+  const checks = report.checks.map((check): CheckResult => ({ ...check, status, detail }));
+  return { checks, violations: [], ...(workload && { uncheckedIds: checks.map(({ id }) => id) }) };
 }
 
 /**
- * Calls the scenario's `check`. Unless `isGuaranteed`, its violations are expected and do not fail the run.
+ * Calls the scenario's `check`. `isGuaranteed` is false if the faults exceeded what the system tolerates. Its
+ * violations are then expected, and do not fail the run.
  */
 export function checkFinalState(
   world: World,
   { check }: CompleteScenario,
   state: RunState,
-  isGuaranteed: boolean,
+  { isGuaranteed }: { readonly isGuaranteed: boolean },
 ): CheckReport {
   if (check === undefined) return { checks: [], violations: [] };
   const { trace, logs } = world;
   const { failures, reports } = evaluateProperty(world, 'scenario/check', () => check(state));
+  // A `check` that only returns the reports of checkers is not listed as a property of its own.
   if (failures.length > 0 || reports.length === 0) {
     const topics = logs.topicsRead.map(({ topic, count }) => `${count} ${topic || '*'}`);
     reports.push({
@@ -194,22 +206,24 @@ export function checkFinalState(
       ...(topics.length > 0 && { detail: msg('scenario/logs-read', 'log lines read: {topics}', { topics }) }),
       violations: failures.map((failure) => ({
         ...failure,
+        // A failure dates from the last event that it cites, or else from now.
         atNs: trace.timesNs[failure.evidence?.at(-1) ?? -1] ?? trace.nowNs,
       })),
     });
   }
-  const checks = reports.map((report) => resultOf(report, isGuaranteed));
+  const checks = reports.map((report) => resultOf(report, isGuaranteed ? 'violated' : 'not guaranteed'));
   const found = reports.flatMap((report) =>
     report.violations.map((each) => createViolation(report, each, each.atNs)),
   );
   return isGuaranteed ? { checks, violations: found } : { checks, violations: [], expected: found };
 }
 
+/** Derives the status of a property from its checker's report. */
 function resultOf(
   { violations, notGuaranteed, undecided, ...property }: PropertyReport,
-  isGuaranteed: boolean,
+  statusIfViolated: CheckResult['status'],
 ): CheckResult {
-  if (violations.length > 0) return { ...property, status: isGuaranteed ? 'violated' : 'not guaranteed' };
+  if (violations.length > 0) return { ...property, status: statusIfViolated };
   if (undecided !== undefined) return { ...property, status: 'unknown', detail: undecided };
   return notGuaranteed === undefined
     ? { ...property, status: 'passed' }
@@ -223,11 +237,11 @@ function resultOf(
 export function withEvidence(world: World, violation: Violation): Violation {
   if (violation.evidence.length > 0) return violation;
   const { trace } = world;
-  const mark = world.addEvent('violation', violation.id);
+  const violationEvent = world.addEvent('violation', violation.id);
   const invocations = new Map<number, number>();
   if (violation.operations.length > 0)
     for (const event of eventsOfKind(trace, 'invoke'))
       invocations.set(trace.arg(event, argument('invoke', 'operation')), event);
   const events = violation.operations.flatMap((operation) => invocations.get(operation) ?? []);
-  return { ...violation, evidence: events.length > 0 ? events : [mark] };
+  return { ...violation, evidence: events.length > 0 ? events : [violationEvent] };
 }

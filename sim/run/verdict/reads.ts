@@ -8,7 +8,7 @@ import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { nearName } from '../../base/near_name.ts';
 import type { NearMatch, PropertyRead } from '../../trace/activity.ts';
-import { isEmptyData, isPlainObject, isReport, watchAssertions } from './findings.ts';
+import { type Assertions, isEmptyData, isPlainObject, isReport, watchAssertions } from './findings.ts';
 import { findNearMatch } from './near_matches.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';
@@ -27,7 +27,7 @@ export class Reads {
   private readonly properties: PropertyReads[] = [];
   private readonly appendOnly = new Map<string, readonly string[]>();
 
-  /** See `ServiceInstance.appendOnly`. */
+  /** Declares the fields of a service's state that are lists which only grow. */
   setAppendOnly(service: string, fields: readonly string[]): void {
     this.appendOnly.set(service, fields);
   }
@@ -78,6 +78,7 @@ export class Reads {
     );
   }
 
+  /** Creates and registers the record of one property's reads. */
   private add(id: string, role: Role): PropertyReads {
     const reads = new PropertyReads(id, role, this.appendOnly);
     this.properties.push(reads);
@@ -93,7 +94,7 @@ interface Read {
   /** Set for `logs`. */
   readonly topic?: string;
   /** Whether a property selects its data from the value, which says little about whether it found any. */
-  readonly isMixed?: boolean;
+  readonly isUnfiltered?: boolean;
 }
 
 interface Source {
@@ -102,6 +103,7 @@ interface Source {
   readonly hint?: StructuredMessage | undefined;
 }
 
+/** The reads of one property, by source, such as `logs('paid')`. */
 class PropertyReads {
   readonly id: string;
   readonly sources = new Map<string, Source>();
@@ -123,84 +125,113 @@ class PropertyReads {
     this.role = role;
   }
 
+  /** Wraps the property's function, so that each call records what it has read. */
   watch<Result>(property: (state: RunState) => Result): (state: RunState) => Result {
     return (state) => {
       // Stop recording once the property has seen data. That saves time, because an invariant runs after
       // every event.
       if (this.hasData) return property(state);
       this.pending.length = 0;
-      const { expectedEmpty, uniqueLengths } = watchAssertions();
-      const result = property((this.view ??= this.viewOf(state)));
-      // A property that returns checker reports may select its violations from the whole log, so an empty
-      // log is normal.
-      const hasReports = [result].flat().some(isReport);
-      // The argument of `unique` shows whether a selection, such as a filter of `logs()`, found anything.
-      const isOnlyUnique = uniqueLengths.length > 0 && expectedEmpty.length === 0 && !hasReports;
-      const comparedNothing = isOnlyUnique && uniqueLengths.every((length) => length === 0);
-      if (isOnlyUnique && this.pending.length === 0)
-        this.count(ownList, { isEmpty: comparedNothing, hint: comparedNothing ? noStateRead : undefined });
-      const selectedNothing =
-        comparedNothing &&
-        this.pending.every(({ value, isMixed }) => isMixed === true || partsOf(value).every(isEmptyData));
-      for (const { source, value, topic } of this.pending) {
-        const parts = partsOf(value);
-        const isEmpty = parts.every(isEmptyData);
-        const isExpected = [value, ...parts].some((each) => expectedEmpty.includes(each));
-        if (isEmpty && isExpected && topic) this.absentTopics.add(topic);
-        if (isEmpty && (isExpected || (hasReports && topic === ''))) continue;
-        if (selectedNothing && !isEmpty) this.count(source, { isEmpty: true, hint: nothingSelected(source) });
-        else this.count(source, { isEmpty, topic });
-      }
+      this.view ??= this.stateView(state);
+      const assertions = watchAssertions();
+      const result = property(this.view);
+      this.classifyPendingReads(assertions, result);
       return result;
     };
   }
 
-  private count(source: string, read: Source): void {
+  /** Decides for each read of a finished call whether it gave the property any data to check. */
+  private classifyPendingReads({ expectedEmpty, uniqueLengths }: Assertions, result: unknown): void {
+    const hasReports = [result].flat().some(isReport);
+    // The argument of `unique` shows whether a selection, such as a filter of `logs()`, found anything.
+    const isOnlyUnique = uniqueLengths.length > 0 && expectedEmpty.length === 0 && !hasReports;
+    const comparedNothing = isOnlyUnique && uniqueLengths.every((length) => length === 0);
+    if (isOnlyUnique && this.pending.length === 0)
+      this.updateSource(ownList, {
+        isEmpty: comparedNothing,
+        hint: comparedNothing ? noStateRead : undefined,
+      });
+    const selectedNothing =
+      comparedNothing &&
+      this.pending.every(({ value, isUnfiltered }) => isUnfiltered === true || isEmptyState(value));
+    for (const read of this.pending) {
+      const { source, value, topic } = read;
+      if (isEmptyState(value)) {
+        // Checkers select their violations from the whole log, so for them an empty log is normal.
+        const isCheckerLog = hasReports && topic === '';
+        if (!isCheckerLog) this.noteEmptyRead(read, expectedEmpty);
+      } else if (selectedNothing)
+        this.updateSource(source, { isEmpty: true, hint: describeEmptySelection(source) });
+      else this.updateSource(source, { isEmpty: false, topic });
+    }
+  }
+
+  /** Notes a source as empty, unless the property has asserted just that by passing it to `none`. */
+  private noteEmptyRead({ source, value, topic }: Read, expectedEmpty: readonly unknown[]): void {
+    const isExpected = [value, ...partsOf(value)].some((each) => expectedEmpty.includes(each));
+    if (!isExpected) this.updateSource(source, { isEmpty: true, topic });
+    else if (topic) this.absentTopics.add(topic);
+  }
+
+  /** Stores the latest read of a source, unless an earlier read has found data in it. */
+  private updateSource(source: string, read: Source): void {
     this.hasData ||= !read.isEmpty;
     if (this.sources.get(source)?.isEmpty !== false) this.sources.set(source, read);
   }
 
-  private record<Value>(source: string, value: Value, more?: Pick<Read, 'topic' | 'isMixed'>): Value {
+  /** Adds a read to those of the current call, and returns its value. */
+  private record<Value>(source: string, value: Value, more?: Pick<Read, 'topic' | 'isUnfiltered'>): Value {
     this.pending.push({ source, value, ...more });
     return value;
   }
 
-  private viewOf(state: RunState): RunState {
-    const services = viewOf(state.services, (name, service) => this.serviceView(name, service));
+  /** Returns a view of the run's state that records each read of logs, files, services and collections. */
+  private stateView(state: RunState): RunState {
+    const services = viewOf(state.services, (name, service) =>
+      this.role === 'eventually' ? this.livenessServiceView(name, service) : this.serviceView(name, service),
+    );
     const replaced: Partial<RunState> = {
       services,
       logs: (topic) =>
-        this.record(callText('logs', [topic]), state.logs(topic), { topic: topic ?? '', isMixed: !topic }),
+        this.record(callText('logs', [topic]), state.logs(topic), {
+          topic: topic ?? '',
+          isUnfiltered: !topic,
+        }),
       file: (...args) => {
         const text = state.file(...args);
         this.record(callText('file', args), text ?? '');
         return text;
       },
     };
-    // Reading `input`, `summary`, or a number or flag such as `nowMs`, is not recorded. Those describe the
-    // run, and not what the system did.
-    return viewOf(
-      state,
-      (key, value) =>
-        Reflect.get(replaced, key) ??
-        (typeof value === 'object' && key !== 'input' && key !== 'summary' ? this.record(key, value) : value),
-    );
+    return viewOf(state, (key, value) => {
+      // `input`, `summary`, and numbers such as `nowMs` describe the run, and not what the system did.
+      const isSystemData = typeof value === 'object' && key !== 'input' && key !== 'summary';
+      return Reflect.get(replaced, key) ?? (isSystemData ? this.record(key, value) : value);
+    });
   }
 
-  /** Looks one level into a service's state: `services.store.keys('/jobs/')` is a source of its own. */
+  /**
+   * Returns a service's state for a liveness property. Any read counts as data, because an empty state, such
+   * as a drained queue, is often the goal. The exception is an append-only list, which never drains.
+   */
+  private livenessServiceView(name: string, service: unknown): unknown {
+    const appendOnly = this.appendOnly.get(name);
+    const nonEmptyValue = true;
+    if (appendOnly === undefined || !isPlainObject(service)) {
+      this.record(`services.${name}`, nonEmptyValue);
+      return service;
+    }
+    return viewOf(service, (key, value) => {
+      this.record(`services.${name}.${key}`, appendOnly.includes(key) ? value : nonEmptyValue);
+      return value;
+    });
+  }
+
+  /** Returns a service's state, which records each field or call, such as `services.store.keys('/jobs/')`. */
   private serviceView(name: string, service: unknown): unknown {
     const source = `services.${name}`;
-    const appendOnly = this.appendOnly.get(name);
-    // For a liveness property, any read of a service counts as data. It is first polled after the faults, and
-    // an empty state, such as a drained queue, is often its goal. The exception is a list that never drains.
-    if (this.role === 'eventually' && appendOnly !== undefined && isPlainObject(service))
-      return viewOf(service, (key, value) => {
-        this.record(`${source}.${key}`, appendOnly.includes(key) ? value : true);
-        return value;
-      });
-    if (this.role === 'eventually') this.record(source, true);
-    if (this.role === 'eventually' || service === undefined) return service;
-    if (!isPlainObject(service)) return this.record(source, service, { isMixed: true });
+    if (service === undefined) return service;
+    if (!isPlainObject(service)) return this.record(source, service, { isUnfiltered: true });
     return viewOf(service, (key, value) =>
       typeof value === 'function'
         ? (...args: unknown[]): unknown =>
@@ -210,14 +241,20 @@ class PropertyReads {
   }
 }
 
+/** Whether a client of the workload has logged a line with this topic. */
 function hasClientLines({ lanes, logs }: World, topic: string): boolean {
   const clients = new Set(lanes.filter(({ kind }) => kind === 'client').map(({ name }) => name));
-  // Not by the records, because a logged field named `machine` replaces theirs.
+  // Use the raw lines, because in a parsed record a logged field named `machine` hides the real one.
   const events = new Set(logs.eventsOf(topic));
   return logs.lines.some(({ event, machine }) => events.has(event) && clients.has(machine));
 }
 
-/** A state such as `{ orders: [] }` is empty if its fields are. Any other value is its own only part. */
+/** Whether a value is empty, or is an object such as `{ orders: [] }` whose fields all are. */
+function isEmptyState(value: unknown): boolean {
+  return partsOf(value).every(isEmptyData);
+}
+
+/** Returns the values of a plain object's fields, or else the value itself. */
 function partsOf(value: unknown): unknown[] {
   return isPlainObject(value) ? Object.values(value) : [value];
 }
@@ -233,6 +270,7 @@ function viewOf<Target extends object>(
   return view as Target;
 }
 
+/** Formats a call as `logs('paid')`. An argument that is no string becomes `...`. */
 function callText(name: string, args: readonly unknown[]): string {
   const shown = args.filter((each) => each !== undefined);
   return `${name}(${shown.map((each) => (typeof each === 'string' ? `'${each}'` : '...')).join(', ')})`;
@@ -245,69 +283,60 @@ const noStateRead = msg(
   "it read no logs, files or services. A property cannot see a program's module variables, because each machine has its own",
 );
 
-function nothingSelected(source: string): StructuredMessage {
+function describeEmptySelection(source: string): StructuredMessage {
   return msg('reads/nothing-selected', '`{source}` had items, but the list given to unique() was empty', {
     source,
   });
 }
 
+/** Returns the likeliest reason why no line has the topic. It is suspect if other seeds would not help. */
 function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hint' | 'isSuspect'> {
   const messages = world.logs.messages();
-  const wordCount = topic.split(' ').length;
-  const topics = mostCommonFirst(
-    messages.flatMap((message) => (/^\w[\w.-]*/.test(message) ? [firstWords(message, wordCount)] : [])),
-  );
-  const containing = messages.filter((message) => message.toLowerCase().includes(topic.toLowerCase()));
-  const near = nearName(topic, [...topics.keys()]);
-  if (near !== undefined) {
-    const fields = { topic, near, lines: topics.get(near) ?? 0 };
-    const hint = msg(
-      'reads/near-topic',
-      'no log has the topic `{topic}`; {lines} lines have `{near}`',
-      fields,
-    );
-    return { hint, isSuspect: true };
-  }
-  if (containing[0] !== undefined) {
-    const hint = msg(
-      'reads/topic-inside',
-      'no log starts with the topic `{topic}`; {lines} lines contain it, such as `{example}`',
-      { topic, lines: containing.length, example: excerpt(containing[0], topic) },
-    );
-    return { hint, isSuspect: true };
-  }
+  const similar = explainSimilarLines(messages, topic);
+  if (similar !== undefined) return { hint: similar, isSuspect: true };
   const exit = explainFailedExit(world);
   // A process that still fails after the faults are healed probably fails in every seed.
   const isLooping = world.exits.some(({ code, atMs }) => code !== 0 && atMs * nsPerMs > world.healedNs);
   if (exit !== undefined) return { hint: exit, isSuspect: isLooping };
-  if (messages.length === 0) {
-    const [first] = world.exits;
-    const hint =
-      first === undefined
-        ? msg('reads/no-logs', 'no process logged anything')
-        : msg(
-            'reads/silent-exit',
-            '{machine} exited with code {code} at {atNs}, and no process logged anything',
-            {
-              machine: first.machine,
-              code: first.code,
-              atNs: Math.round(first.atMs * nsPerMs),
-            },
-          );
-    return { hint, isSuspect: true };
+  if (messages.length === 0) return { hint: explainEmptyLog(world), isSuspect: true };
+  const quotes = messages.map((each) => `\`${excerpt(each, '')}\``);
+  const fields = { topic, lines: [...countByFrequency(quotes).keys()].slice(0, topicsShown) };
+  return {
+    hint: msg(
+      'reads/other-topics',
+      'no log has the topic `{topic}`; the most common lines are {lines}',
+      fields,
+    ),
+  };
+}
+
+/** Describes the log lines that start with a similar topic, or else those that contain this one, if any. */
+function explainSimilarLines(messages: readonly string[], topic: string): StructuredMessage | undefined {
+  const wordCount = topic.split(' ').length;
+  const startingWithWord = messages.filter((message) => /^\w/.test(message));
+  const topics = countByFrequency(startingWithWord.map((message) => firstWords(message, wordCount)));
+  const near = nearName(topic, [...topics.keys()]);
+  if (near !== undefined) {
+    const fields = { topic, near, lines: topics.get(near) ?? 0 };
+    return msg('reads/near-topic', 'no log has the topic `{topic}`; {lines} lines have `{near}`', fields);
   }
-  const hint = msg(
-    'reads/other-topics',
-    'no log has the topic `{topic}`; the most common lines are {lines}',
-    {
-      topic,
-      lines: [...mostCommonFirst(messages.map((each) => `\`${excerpt(each, '')}\``)).keys()].slice(
-        0,
-        topicsShown,
-      ),
-    },
+  const containing = messages.filter((message) => message.toLowerCase().includes(topic.toLowerCase()));
+  if (containing[0] === undefined) return undefined;
+  return msg(
+    'reads/topic-inside',
+    'no log starts with the topic `{topic}`; {lines} lines contain it, such as `{example}`',
+    { topic, lines: containing.length, example: excerpt(containing[0], topic) },
   );
-  return { hint };
+}
+
+/** Says that nothing was logged, and names the first process that exited, if any. */
+function explainEmptyLog({ exits: [first] }: World): StructuredMessage {
+  if (first === undefined) return msg('reads/no-logs', 'no process logged anything');
+  return msg(
+    'reads/silent-exit',
+    '{machine} exited with code {code} at {atNs}, and no process logged anything',
+    { machine: first.machine, code: first.code, atNs: Math.round(first.atMs * nsPerMs) },
+  );
 }
 
 /**
@@ -327,6 +356,7 @@ function explainFailedExit(world: World): StructuredMessage | undefined {
   });
 }
 
+/** Returns the first words of a log line, without punctuation at their end. */
 function firstWords(message: string, count: number): string {
   return message.split(/\s+/, count).join(' ').replace(/\W+$/, '');
 }
@@ -335,10 +365,12 @@ function firstWords(message: string, count: number): string {
 function excerpt(message: string, topic: string): string {
   const line = message.split('\n', 1)[0] ?? '';
   const end = Math.max(excerptMax, line.toLowerCase().indexOf(topic.toLowerCase()) + topic.length);
-  return `${end > excerptMax ? '...' : ''}${line.slice(end - excerptMax, end)}${end < line.length ? '...' : ''}`;
+  const start = end - excerptMax;
+  return `${start > 0 ? '...' : ''}${line.slice(start, end)}${end < line.length ? '...' : ''}`;
 }
 
-function mostCommonFirst(items: readonly string[]): Map<string, number> {
+/** Counts each distinct item. The most frequent comes first. */
+function countByFrequency(items: readonly string[]): Map<string, number> {
   const counts = [...groupBy(items, (item) => item)].map(([item, { length }]) => [item, length] as const);
   return new Map(counts.sort(([, a], [, b]) => b - a));
 }

@@ -15,14 +15,22 @@ import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 import type { RecoveryGoals } from '../recovery/goals.ts';
 import { readiness } from './root_cause.ts';
+import { about } from '../../trace/subject.ts';
+import { logLineDetail } from '../../trace/violation.ts';
 
 const defaultWithinMs = 120_000;
 /** Without a fault, further starts would fail in the same way, and each costs real time. */
 const failedStartsMax = 5;
 const linesShown = 5;
 
+/** Returns the longest time that any of the processes may take to become ready. */
 const limitMsOf = (processes: readonly GatedProcess[]): number =>
   processes.reduce((most, { condition }) => Math.max(most, condition.withinMs ?? defaultWithinMs), 0);
+
+/** Whether a process has ended for good, or has exited in so many starts that another would not help. */
+function cannotStart({ isFinished, startCount, readiness: start }: GatedProcess): boolean {
+  return isFinished || (startCount >= failedStartsMax && start?.host.hasEnded === true);
+}
 
 /** The readiness of the services of one run. */
 export class ReadyCheck {
@@ -40,8 +48,9 @@ export class ReadyCheck {
     this.limitMs = groups.reduce((sum, group) => sum + limitMsOf(this.processesOf([group])), 0);
     if (this.limitMs > 0) world.declare(readiness);
     for (const { condition, machine } of this.processesOf(groups)) {
-      const { name = 'localhost' } = ('url' in condition && parseHttpUrl(condition.url)) || {};
-      if (!/^(?:localhost|127\.0\.0\.1|0\.0\.0\.0)$/.test(name) && !world.dns.resolve(name).includes(machine))
+      const name = 'url' in condition ? parseHttpUrl(condition.url)?.name : undefined;
+      if (name === undefined || ['localhost', '127.0.0.1', '0.0.0.0'].includes(name)) continue;
+      if (!world.dns.resolve(name).includes(machine))
         throw new UsageError(
           `machines.${world.lanes[machine]?.group}: \`ready.url\` has the host "${name}", but it is requested on the process's own machine: use localhost.`,
         );
@@ -54,42 +63,48 @@ export class ReadyCheck {
       this.processesOf([group]).filter((each) => each.readiness?.wasReached !== true);
     if (waiting().length === 0) return;
     const startNs = this.world.scheduler.nowNs;
-    const isHopeless = (each: GatedProcess): boolean =>
-      each.isFinished || (each.startCount >= failedStartsMax && each.readiness?.host.hasEnded === true);
-    const isDecided = (left = waiting()): boolean => left.length === 0 || left.some(isHopeless);
-    yield* until(() => isDecided(), limitMsOf(waiting()));
-    const left = waiting();
+    const isDecided = (): boolean => {
+      const left = waiting();
+      return left.length === 0 || left.some(cannotStart);
+    };
+    yield* until(isDecided, limitMsOf(waiting()));
+    // A process that cannot start ends the wait early, so the others have not had their full time.
+    const failed = waiting().some(cannotStart) ? waiting().filter(cannotStart) : waiting();
+    if (failed.length > 0) this.hasFailed = true;
+    for (const gated of failed) this.reportFailedBoot(gated, group, startNs);
+  }
+
+  /** Reports a process that exited or timed out in the boot phase, which began for its group at `startNs`. */
+  private reportFailedBoot(gated: GatedProcess, group: MachineGroup, startNs: number): void {
+    const fields = { ...this.fieldsOf(gated), seconds: secondsSince(this.world, startNs) };
     const later = this.groups.slice(this.groups.indexOf(group) + 1).map(({ name }) => name);
-    for (const each of left.some(isHopeless) ? left.filter(isHopeless) : left) {
-      this.hasFailed = true;
-      const fields = { ...this.fieldsOf(each), seconds: secondsSince(this.world, startNs) };
-      this.report(
-        each,
-        isHopeless(each)
-          ? msg('ready/exited', '{process} exited before it was ready: it did not {condition}', fields)
-          : msg('ready/never', '{process} was not ready after {seconds} s: it did not {condition}', fields),
-        [
-          ...(later.length === 0 ? [] : [describeBootOrder(group.name, later)]),
-          ...(isHopeless(each)
-            ? []
-            : [
-                msg('ready/never-hint', 'Correct `ready`, or raise its `withinMs` if the boot is only slow.'),
-              ]),
-        ],
+    const hints = later.length === 0 ? [] : [describeBootOrder(group.name, later)];
+    if (!cannotStart(gated))
+      hints.push(
+        msg('ready/never-hint', 'Correct `ready`, or raise its `withinMs` if the boot is only slow.'),
       );
-    }
+    const message = cannotStart(gated)
+      ? about('ready:exited').msg(
+          'ready/exited',
+          '{process} exited before it was ready: it did not {condition}',
+          fields,
+        )
+      : about('ready:never').msg(
+          'ready/never',
+          '{process} was not ready after {seconds} s: it did not {condition}',
+          fields,
+        );
+    this.report(gated, message, hints);
   }
 
   /** Starts the deadline by which each process must be ready again. By default it allows for another boot. */
   watchRecovery(goals: RecoveryGoals, bootMs: number): void {
     if (this.world.violations.some(({ id }) => id === readiness.id)) return;
     for (const { name, machine, readiness: start } of this.processesOf(this.groups)) {
-      const isMet = (isLate = false): boolean => {
+      const findIfNotReady = (): GatedProcess | undefined => {
         const { gatedProcesses } = this.world.endpoints[machine] as ProcessMachine;
         const gated = gatedProcesses.find((each) => each.name === name);
-        if (gated === undefined || gated.readiness?.holds === true) return true;
-        if (isLate || gated.isFinished) this.reportNotReady(gated, goals);
-        return gated.isFinished;
+        return gated?.readiness?.holds === true ? undefined : gated;
       };
       start?.probe();
       goals.watch({
@@ -97,26 +112,39 @@ export class ReadyCheck {
         get defaultMs() {
           return goals.defaultMs + bootMs;
         },
-        isMet,
-        onMissed: () => isMet(true),
+        isMet: () => {
+          const gated = findIfNotReady();
+          // A process that has ended for good is reported at once, which ends the wait.
+          if (gated?.isFinished === true) this.reportNotReady(gated, goals);
+          return gated === undefined || gated.isFinished;
+        },
+        onMissed: () => {
+          const gated = findIfNotReady();
+          if (gated !== undefined) this.reportNotReady(gated, goals);
+        },
       });
     }
   }
 
-  private reportNotReady(each: GatedProcess, goals: RecoveryGoals): void {
+  /** Reports a process that is not ready again after the faults. */
+  private reportNotReady(gated: GatedProcess, goals: RecoveryGoals): void {
     const { world } = this;
-    const fields = { ...this.fieldsOf(each), seconds: secondsSince(world, world.healedNs) };
-    if (each.isFinished)
-      this.report(each, msg('ready/ended', '{process} has exited, and is not restarted', fields), [
-        msg(
-          'ready/ended-hint',
-          "A process with `ready` must keep running. If its supervisor restarts it after any exit, pass `restart: 'always'`.",
-        ),
-      ]);
+    const fields = { ...this.fieldsOf(gated), seconds: secondsSince(world, world.healedNs) };
+    if (gated.isFinished)
+      this.report(
+        gated,
+        about('ready:ended').msg('ready/ended', '{process} has exited, and is not restarted', fields),
+        [
+          msg(
+            'ready/ended-hint',
+            "A process with `ready` must keep running. If its supervisor restarts it after any exit, pass `restart: 'always'`.",
+          ),
+        ],
+      );
     else
       this.report(
-        each,
-        msg(
+        gated,
+        about('ready:notAgain').msg(
           'ready/not-again',
           '{process} was not ready again {seconds} s after all faults had ended: it did not {condition}',
           fields,
@@ -125,6 +153,7 @@ export class ReadyCheck {
       );
   }
 
+  /** Lists the processes of these groups that have a readiness condition. */
   private processesOf(groups: readonly MachineGroup[]): GatedProcess[] {
     return groups.flatMap(({ members }) =>
       members.flatMap((number) => {
@@ -134,6 +163,7 @@ export class ReadyCheck {
     );
   }
 
+  /** Returns the message fields that name a process and its condition. */
   private fieldsOf({ name, machine, condition }: GatedProcess) {
     return {
       service: this.world.lanes[machine]?.group ?? '',
@@ -143,32 +173,22 @@ export class ReadyCheck {
     };
   }
 
+  /** Reports a violation, with the process's last exit, its ports and its last log lines as details. */
   private report(gated: GatedProcess, message: StructuredMessage, hints: readonly StructuredMessage[]): void {
     const { world } = this;
     const { service, machine } = this.fieldsOf(gated);
     const { process } = gated;
+    // A child's name is that of its root process, followed by `#` and a suffix.
     const isOwn = (each: { readonly machine: string; readonly process?: string | undefined }): boolean =>
       each.machine === machine && (process === undefined || each.process?.split('#')[0] === process);
     const lines = world.logs.lines.filter(isOwn).slice(-linesShown);
-    const exits = world.exits.filter(isOwn);
-    const { code, atMs = 0 } = exits.at(-1) ?? {};
     world.report(readiness, message, {
       cause: { service, ...(process !== undefined && { process }) },
       details: [
-        ...(code === undefined
-          ? []
-          : [
-              msg('ready/exits', 'Its last exit (of {count}) was at {atNs}, with code {code}.', {
-                count: exits.length,
-                atNs: Math.round(atMs * nsPerMs),
-                code,
-              }),
-            ]),
+        ...describeLastExit(world.exits.filter(isOwn)),
         ...describeProcess(world, gated),
         ...(lines.length === 0 ? [msg('ready/no-logs', 'It has logged nothing.')] : []),
-        ...lines.map(({ atNs, text }) =>
-          msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
-        ),
+        ...lines.map(({ atNs, text }) => logLineDetail(atNs, machine, text)),
         ...hints,
       ],
       evidence: lines.map(({ event }) => event),
@@ -187,6 +207,14 @@ function secondsSince({ scheduler }: World, startNs: number): number {
   return Math.round((scheduler.nowNs - startNs) / nsPerSecond);
 }
 
+/** Describes the last of a process's exits, if it has any. */
+function describeLastExit(exits: World['exits']): StructuredMessage[] {
+  const last = exits.at(-1);
+  if (last === undefined) return [];
+  const fields = { count: exits.length, atNs: Math.round(last.atMs * nsPerMs), code: last.code };
+  return [msg('ready/exits', 'Its last exit (of {count}) was at {atNs}, with code {code}.', fields)];
+}
+
 function describeBootOrder(service: string, later: readonly string[]): StructuredMessage {
   return msg(
     'ready/boot-order',
@@ -195,6 +223,7 @@ function describeBootOrder(service: string, later: readonly string[]): Structure
   );
 }
 
+/** Describes a condition as a phrase that follows "it did not". */
 function describeCondition(condition: ReadyCondition): StructuredMessage {
   if ('url' in condition)
     return msg('ready/url', 'respond to {url} with a status from 200 to 399', { url: condition.url });
@@ -214,17 +243,15 @@ function describeProcess(world: World, { readiness: start }: GatedProcess): Stru
   const peers = [...start.host.tcp.open].flatMap(({ isAccepted, remote }) =>
     isAccepted || remote.machine === 0 ? [] : `${world.nameOf(remote.machine)}:${remote.port}`,
   );
-  return [
+  const lines = [
     ports.length === 0
       ? msg('ready/no-ports', 'It is running, and listens on no port.')
       : msg('ready/ports', 'It listens on {ports}.', { ports: [...new Set(ports)] }),
-    ...(start.lastProbe === undefined
-      ? []
-      : [
-          msg('ready/last-probe', 'The last request of the URL got {outcome}.', { outcome: start.lastProbe }),
-        ]),
-    ...(peers.length === 0
-      ? []
-      : [msg('ready/peers', 'It has connections to {peers}.', { peers: [...new Set(peers)] })]),
   ];
+  const outcome = start.lastProbe;
+  if (outcome !== undefined)
+    lines.push(msg('ready/last-probe', 'The last request of the URL got {outcome}.', { outcome }));
+  if (peers.length > 0)
+    lines.push(msg('ready/peers', 'It has connections to {peers}.', { peers: [...new Set(peers)] }));
+  return lines;
 }

@@ -25,20 +25,22 @@ export const readiness: Property = {
   guarantee: 'Every service becomes ready and finishes its setup.',
 };
 
-/** Returns the same violations, root cause first. */
+/** Returns the same violations, in the order that the top of this file lists. */
 export function rootCauseFirst(world: World, violations: readonly Violation[]): Violation[] {
   const withId = ({ id }: Property): Violation[] => violations.filter((each) => each.id === id);
-  const failures = violations.filter(({ id }) => id === noFailure.id || id === assertionsHold.id);
+  const crashes = violations.filter(({ id }) => id === noFailure.id || id === assertionsHold.id);
   const ofConsensus = violations.filter((each) =>
     [...world.consensus.values()].some(({ violations: own }) => own.has(each)),
   );
   const ordered = [...withId(readiness), ...ofConsensus, ...violations].filter(
-    (each) => !failures.includes(each),
+    (each) => !crashes.includes(each),
   );
-  for (const failure of failures) {
-    const at = ordered.findIndex((each) => !failures.includes(each) && each.atNs >= failure.atNs);
-    ordered.splice(at < 0 ? ordered.length : at, 0, failure);
+  // A crash may have caused the violations from its time on, so it goes before the first of those.
+  for (const crash of crashes) {
+    const at = ordered.findIndex((each) => !crashes.includes(each) && each.atNs >= crash.atNs);
+    ordered.splice(at < 0 ? ordered.length : at, 0, crash);
   }
-  const causes = failures.filter((each) => world.rootCauses.has(each));
-  return [...new Set([...withId(fullySimulated), ...causes, ...withId(setupCompletes), ...ordered])];
+  const failedServers = crashes.filter((each) => world.rootCauses.has(each));
+  // A violation that is in several of these lists keeps its first place.
+  return [...new Set([...withId(fullySimulated), ...failedServers, ...withId(setupCompletes), ...ordered])];
 }

@@ -21,13 +21,14 @@ import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { formatShortTime } from '../../faults/schedule.ts';
 import { isServed } from '../../trace/served.ts';
-import type { Property } from '../../trace/violation.ts';
+import { logLineDetail, type Property } from '../../trace/violation.ts';
 import type { Scenario } from '../scenario/scenario.ts';
-import { attemptsTelling, finestKindOf } from './operation_kinds.ts';
+import { significantAttempts, createKindClassifier } from './operation_kinds.ts';
 import type { Attempt } from '../workload/attempt.ts';
 import type { ScriptClients } from '../workload/clients.ts';
 import type { World } from '../world/world.ts';
 import type { RecoveryGoal, RecoveryGoals } from '../recovery/goals.ts';
+import { about } from '../../trace/subject.ts';
 
 const progress: Property = {
   id: 'workload/progress',
@@ -52,16 +53,19 @@ const repeatsMin = 24;
 const firstRepeatMs = 50;
 /** One write may have taken effect despite its error, and then fail as a duplicate. Several rarely all do. */
 const retriesMin = 3;
+const tooManyRequests = 429;
+const insufficientStorage = 507;
 /** A correct server may keep responding with these for longer than any deadline: a rate limit, a quota. */
-const limitStatuses = [429, 507];
+const limitStatuses = [tooManyRequests, insufficientStorage];
 /** The longest usual window of a rate limit. */
-const restNs = 3600 * nsPerSecond;
+const rateLimitWindowNs = 3600 * nsPerSecond;
 const outcomeCharsMax = 160;
+const anyServer = 0;
 
 /** A kind of operation that must be served again. */
 interface Obligation {
   readonly kind: string;
-  /** The machine that must serve it, or 0 for any. */
+  /** The machine that must serve it, or `anyServer`. */
   readonly server: number;
   /** In the order in which they ended. */
   readonly attempts: Attempt[];
@@ -71,15 +75,62 @@ interface Obligation {
 
 const wasServed = ({ disposition }: Attempt): boolean => disposition !== 'pending' && isServed(disposition);
 const hasFailed = (attempt: Attempt | undefined): boolean => attempt !== undefined && !wasServed(attempt);
+const hasSucceeded = ({ disposition }: Attempt): boolean => disposition === 'succeeded';
 const wasAnswered = ({ disposition }: Attempt): boolean => disposition !== 'unanswered';
 
-/** Returns the last failures that can be retried. A write without a response may have taken effect. */
-function retriesOf({ attempts }: Obligation): Attempt[] {
+/** Returns the failures since the last success, except unanswered writes, which may have taken effect. */
+function retryableFailuresOf({ attempts }: Obligation): Attempt[] {
   return attempts
     .slice(attempts.findLastIndex(wasServed) + 1)
     .filter(
       (each) => each.repeat !== undefined && (wasAnswered(each) || Object(each.input).method === 'GET'),
     );
+}
+
+/** Whether a kind was ever served, and in at least half of its attempts before the first fault (`early`). */
+function wasServedRegularly(attempts: readonly Attempt[], early: readonly Attempt[]): boolean {
+  const first = early.findIndex(wasServed);
+  const last = early.findLastIndex(wasServed);
+  if (first < 0) return attempts.some(wasServed);
+  // Failures before the first success are due to the boot. Those after the last one may be the bug, so they
+  // do not count either, unless the operation worked only once.
+  const steady = last > first ? early.slice(first, last + 1) : early.slice(first);
+  return steady.filter(wasServed).length >= steady.length / 2;
+}
+
+/** Returns the machines that served these attempts side by side. Empty for one machine, or with a standby. */
+function findReplicas(attempts: readonly Attempt[]): number[] {
+  const byServer = groupBy(attempts, ({ server }) => (server === anyServer ? null : server));
+  const lists = [...byServer.values()];
+  // When the last machine first served an attempt, the others must still have been serving theirs.
+  const allServedNs = Math.max(...lists.map((own) => own.find(wasServed)?.endNs ?? Infinity));
+  const wereAllServing = lists.every((own) => !hasFailed(own.findLast(({ endNs }) => endNs <= allServedNs)));
+  return byServer.size > 1 && wereAllServing ? [...byServer.keys()] : [];
+}
+
+/** Whether the attempt went to the machine that an obligation requires. */
+const wentTo = (server: number, attempt: Attempt): boolean =>
+  server === anyServer || server === attempt.server;
+
+/** The state of waiting for one kind of operation to be served again. */
+interface KindWatch {
+  readonly obligation: Obligation;
+  readonly fromNs: number;
+  /** Whether a single rejection, such as a 404, is too little to show that the kind is served. */
+  readonly needsSuccess: boolean;
+  /** The attempts that have failed since `fromNs`. */
+  readonly failures: Attempt[];
+  /** The attempts that were served since the last failure. */
+  servedInRow: Attempt[];
+  /** The number of the obligation's attempts that have been examined. */
+  examined: number;
+  isDone: boolean;
+}
+
+/** A client that gets no response, with all of its attempts. */
+interface StuckClient {
+  readonly name: string;
+  readonly attempts: readonly Attempt[];
 }
 
 /** The checks of one run. Create it when the faults are healed. */
@@ -91,16 +142,16 @@ export class ServedAgain {
   private readonly kindOf: (attempt: Attempt) => string | null;
   private readonly obligations: readonly Obligation[];
   /** The kinds that have no obligation, because they were not served regularly. */
-  private readonly irregular: Obligation[] = [];
+  private readonly irregular: readonly Obligation[];
   private readonly watched: ReturnType<RecoveryGoals['watch']>[] = [];
   /** The clients that have had no response since their goal was set. */
   private readonly waiting = new Set<string>();
   /** The number of operations that were served since the faults were healed. */
   private servedCount = 0;
   /** When the workload was held so that rate limits could expire, or Infinity. */
-  private restedNs = Infinity;
+  private pausedNs = Infinity;
 
-  /** `firstFaultNs` is Infinity in a run without faults. */
+  /** Starts the deadlines of all clients and kinds. `firstFaultNs` is Infinity in a run without faults. */
   constructor(
     world: World,
     goals: RecoveryGoals,
@@ -112,20 +163,24 @@ export class ServedAgain {
     this.goals = goals;
     this.clients = clients;
     this.firstFaultNs = firstFaultNs;
-    const nameOf = finestKindOf(
+    const nameOf = createKindClassifier(
       clients.ended.map(({ input }) => input),
       operationKind,
       world,
     );
-    this.kindOf = ({ route, input }) =>
-      route === undefined ? nameOf(input) : route.isRepeatable() ? route.name : null;
-    this.obligations = this.findObligations();
+    this.kindOf = ({ route, input }) => {
+      if (route === undefined) return nameOf(input);
+      return route.isRepeatable() ? route.name : null;
+    };
+    const { obligations, irregular } = this.classifyKinds();
+    this.obligations = obligations;
+    this.irregular = irregular;
     const byKind = groupBy([...this.obligations, ...this.irregular], ({ kind }) => kind);
     clients.onEnd = (attempt) => {
       if (wasServed(attempt)) this.servedCount++;
       if (wasAnswered(attempt)) this.waiting.delete(attempt.client);
       for (const { server, attempts } of byKind.get(this.kindOf(attempt) ?? '') ?? [])
-        if (server === 0 || server === attempt.server) attempts.push(attempt);
+        if (wentTo(server, attempt)) attempts.push(attempt);
     };
     world.declare(progress);
     if (this.obligations.length > 0) world.declare(servesAgain);
@@ -139,16 +194,18 @@ export class ServedAgain {
   }
 
   /**
-   * Checks again what has failed since it was served, as when a stale connection trips a breaker. A kind that
-   * only got 429 has a rest first: a rate limit expires then, and a leak of permits does not.
+   * Repeats the checks for the clients and kinds whose latest attempt has failed, as when a stale connection
+   * trips a circuit breaker. If a kind only got the status 429, the workload is paused first: a rate limit
+   * expires during the pause, and a leak of permits does not.
    */
   settleRelapses(): void {
     const { world } = this;
     if (world.violations.length > 0) return;
     if (this.obligations.some(({ isLimited }) => isLimited)) {
       world.undecided.delete(servesAgain.id);
-      this.restedNs = world.scheduler.nowNs;
-      world.run((world.workloadHeldUntilNs = this.restedNs + restNs));
+      this.pausedNs = world.scheduler.nowNs;
+      world.workloadHeldUntilNs = this.pausedNs + rateLimitWindowNs;
+      world.run(world.workloadHeldUntilNs);
     }
     const { ended, running } = this.clients;
     const lastOf = (name: string) => ended.findLast(({ client }) => client === name);
@@ -169,139 +226,166 @@ export class ServedAgain {
     const isDecided = (): boolean => world.violations.length + world.undecided.size > 0;
     const failing = isDecided()
       ? []
-      : this.obligations.filter((each) => retriesOf(each).length >= retriesMin);
+      : this.obligations.filter((each) => retryableFailuresOf(each).length >= retriesMin);
     if (failing.length > 0) {
       resume();
+      // The retries need running clients, so start them with an empty script.
       this.clients.start((client) => client.sleep(0), 'finalReads');
-      failing.forEach((each, index) => this.watchKind(each, index, retriesOf(each)));
+      failing.forEach((each, index) => this.watchKind(each, index, retryableFailuresOf(each)));
       this.settle();
     }
     if (this.firstFaultNs === Infinity || isDecided()) return;
-    for (const { kind, server, attempts } of [...this.obligations, ...this.irregular]) {
-      const own = attempts.filter(({ isScripted }) => isScripted);
-      // Each client may do something once, such as logging in.
-      if (server !== 0 || own.length <= new Set(own.map(({ client }) => client)).size) continue;
-      const served = attempts.filter(wasServed);
-      const lastSuccess = served.findLastIndex(({ disposition }) => disposition === 'succeeded');
-      const warn = (warning: StructuredMessage): void => world.warn(warning, { kind: 'unchecked' });
-      if (served.some(({ startNs }) => startNs >= world.healedNs)) {
-        if (lastSuccess < 0 || served.length - lastSuccess <= attemptsTelling) continue;
-        warn(
-          msg(
-            'workload/only-rejected',
-            '`{kind}` succeeded at first, but was only rejected in the end, as with a 4xx status. If that is wrong, state its success in `eventually`.',
-            { kind },
-          ),
-        );
-      } else if (this.irregular.some((each) => each.kind === kind))
-        warn(
-          msg(
-            'workload/irregular',
-            'The recovery of `{kind}` was not checked, because it was not served regularly before the faults.',
-            { kind },
-          ),
-        );
-      else
-        warn(
-          msg(
-            'workload/not-repeated',
-            'The recovery of `{kind}` was not checked, because the workload did not keep trying it after the faults. Let the workload loop, or repeat it in `finalReads`.',
-            { kind },
-          ),
-        );
+    for (const each of [...this.obligations, ...this.irregular]) {
+      const warning = each.server === anyServer ? this.explainUnchecked(each) : undefined;
+      if (warning !== undefined) world.warn(warning, { kind: 'unchecked' });
     }
   }
 
   // --- Kinds of operation
 
-  private findObligations(): Obligation[] {
+  /** Says why the run has not shown that a kind recovered. Undefined if it has, or does not need to. */
+  private explainUnchecked({ kind, attempts }: Obligation): StructuredMessage | undefined {
+    const scripted = attempts.filter(({ isScripted }) => isScripted);
+    // Each client may do something once, such as logging in.
+    if (scripted.length <= new Set(scripted.map(({ client }) => client)).size) return undefined;
+    const served = attempts.filter(wasServed);
+    if (served.some(({ startNs }) => startNs >= this.world.healedNs)) {
+      const lastSuccess = served.findLastIndex(hasSucceeded);
+      const rejectionsSince = served.length - lastSuccess - 1;
+      if (lastSuccess < 0 || rejectionsSince < significantAttempts) return undefined;
+      return msg(
+        'workload/only-rejected',
+        '`{kind}` succeeded at first, but was only rejected in the end, as with a 4xx status. If that is wrong, state its success in `eventually`.',
+        { kind },
+      );
+    }
+    if (this.irregular.some((each) => each.kind === kind))
+      return msg(
+        'workload/irregular',
+        'The recovery of `{kind}` was not checked, because it was not served regularly before the faults.',
+        { kind },
+      );
+    return msg(
+      'workload/not-repeated',
+      'The recovery of `{kind}` was not checked, because the workload did not keep trying it after the faults. Let the workload loop, or repeat it in `finalReads`.',
+      { kind },
+    );
+  }
+
+  /** Divides the kinds of operation so far into those that must be served again, and the irregular rest. */
+  private classifyKinds(): { obligations: Obligation[]; irregular: Obligation[] } {
     const { ended } = this.clients;
     const isEarly = ({ endNs }: Attempt): boolean => endNs < this.firstFaultNs;
     // The first fault can come before the first operation, and break the service for good.
     const hadNoChance = !ended.some((each) => wasServed(each) || (isEarly(each) && wasAnswered(each)));
-    return [...groupBy(ended, this.kindOf)].flatMap(([kind, attempts]) => {
+    const obligations: Obligation[] = [];
+    const irregular: Obligation[] = [];
+    for (const [kind, attempts] of groupBy(ended, this.kindOf)) {
       const early = attempts.filter(isEarly);
-      // Failures at the start are the boot. Those at the end are what is checked, unless it only works once.
-      const [first, last] = [early.findIndex(wasServed), early.findLastIndex(wasServed)];
-      const steady = first < 0 ? [] : early.slice(first, last > first ? last + 1 : undefined);
-      const isRegular = attempts.some(wasServed) && 2 * steady.filter(wasServed).length >= steady.length;
-      const isUsedUp =
-        attempts[0].route?.mayUseUpQuota === true && !attempts.slice(early.length - 1).some(wasServed);
-      if (isUsedUp || !(isRegular || hadNoChance)) {
-        this.irregular.push({ kind, server: 0, attempts });
-        return [];
+      const stoppedBeforeFaults = !attempts.slice(early.length - 1).some(wasServed);
+      const hasUsedUpQuota = attempts[0].route?.mayUseUpQuota === true && stoppedBeforeFaults;
+      const mustRecover = !hasUsedUpQuota && (hadNoChance || wasServedRegularly(attempts, early));
+      if (mustRecover)
+        for (const server of [anyServer, ...findReplicas(early)])
+          obligations.push({ kind, server, attempts: attempts.filter((each) => wentTo(server, each)) });
+      else irregular.push({ kind, server: anyServer, attempts });
+    }
+    return { obligations, irregular };
+  }
+
+  /**
+   * Starts the deadline by which a kind must be served again. Meanwhile the runner repeats the `probes`: by
+   * default the last request, if it was generated from a route. `position` staggers the kinds' first probes.
+   */
+  private watchKind(
+    obligation: Obligation,
+    position: number,
+    probes = obligation.attempts.slice(-1).filter(({ route }) => route !== undefined),
+  ): void {
+    const { attempts } = obligation;
+    const watch: KindWatch = {
+      obligation,
+      fromNs: this.world.scheduler.nowNs,
+      // A 404 for one key says little about the others. But generated requests may never succeed again.
+      needsSuccess: probes.length === 0 && attempts.some(hasSucceeded),
+      failures: [],
+      servedInRow: [],
+      examined: attempts.length,
+      isDone: false,
+    };
+    const dueCount = this.servedCount + missedTurnsMax * this.spacingOf(attempts);
+    const isMet = (): boolean => {
+      this.examineNewAttempts(watch);
+      if (probes.length === 0) watch.isDone ||= this.isAbandoned(watch, dueCount);
+      return watch.isDone;
+    };
+    if (probes.length > 0) this.sendProbes(watch, probes, (position + 1) * firstRepeatMs);
+    this.watch({ isMet, onMissed: (waitedMs) => this.awaitLateFailure(watch, isMet, waitedMs) });
+  }
+
+  /** Updates a watch with the attempts that have ended. Once the kind is served, records its recovery time. */
+  private examineNewAttempts(watch: KindWatch): void {
+    const { kind, attempts } = watch.obligation;
+    while (watch.examined < attempts.length && !watch.isDone) {
+      const attempt = attempts[watch.examined++] as Attempt;
+      if (hasFailed(attempt)) {
+        watch.failures.push(attempt);
+        watch.servedInRow = [];
+      } else if (attempt.startNs >= watch.fromNs) {
+        watch.servedInRow.push(attempt);
+        watch.isDone =
+          hasSucceeded(attempt) || !watch.needsSuccess || watch.servedInRow.length >= significantAttempts;
+        const firstServed = watch.servedInRow[0] as Attempt;
+        const waitStartNs = watch.failures.length > 0 ? this.world.healedNs : firstServed.startNs;
+        if (watch.isDone) this.goals.record(kind, firstServed.endNs - waitStartNs);
       }
-      const byServer = groupBy(early, ({ server }) => server || null);
-      const spans = [...byServer.values()].map((own) => own.filter(wasServed));
-      // There was a time at which the latest operation of every machine had been served.
-      const allServedNs = Math.max(...spans.map(([earliest]) => earliest?.endNs ?? Infinity));
-      const areReplicas =
-        byServer.size > 1 &&
-        [...byServer.values()].every((own) => !hasFailed(own.findLast(({ endNs }) => endNs <= allServedNs)));
-      return [0, ...(areReplicas ? byServer.keys() : [])].map((server) => ({
-        kind,
-        server,
-        attempts: attempts.filter((each) => server === 0 || each.server === server),
-      }));
+    }
+  }
+
+  /** Whether the workload no longer tries a kind, which was due by the time `servedCount` reached `dueCount`. */
+  private isAbandoned({ obligation, failures }: KindWatch, dueCount: number): boolean {
+    const isOverdue = failures.length === 0 && this.servedCount >= dueCount;
+    return (this.clients.running.length === 0 || isOverdue) && this.pendingOf(obligation) === undefined;
+  }
+
+  /** Repeats the requests in turn, with a capped exponential backoff, until the watch is done. */
+  private sendProbes(watch: KindWatch, probes: readonly Attempt[], delayMs: number, sentCount = 0): void {
+    const cappedMs = Math.min(delayMs, this.goals.deadlineMs / repeatsMin);
+    this.world.after(Math.ceil(cappedMs * nsPerMs), () => {
+      if (watch.isDone) return;
+      probes[sentCount % probes.length]?.repeat?.(watch.obligation.server);
+      this.sendProbes(watch, probes, 2 * delayMs, sentCount + 1);
     });
   }
 
-  /** `examples` are repeated in turn. By default only a generated request is, whenever the runner likes. */
-  private watchKind(
-    obligation: Obligation,
-    index: number,
-    examples = obligation.attempts.slice(-1).filter(({ route }) => route !== undefined),
-  ): void {
-    const { world, goals, clients } = this;
-    const { kind, attempts } = obligation;
-    const { nowNs: fromNs } = world.scheduler;
-    const dueCount = this.servedCount + missedTurnsMax * this.spacingOf(attempts);
-    const failures: Attempt[] = [];
-    // A 404 for one key says little about the others. But generated requests may never succeed again.
-    const hasSucceeded =
-      examples.length === 0 && attempts.some(({ disposition }) => disposition === 'succeeded');
-    let [seen, isDone, streak] = [attempts.length, false, [] as Attempt[]];
-    const isMet = (): boolean => {
-      for (; seen < attempts.length && !isDone; seen++) {
-        const attempt = attempts[seen] as Attempt;
-        if (hasFailed(attempt)) {
-          failures.push(attempt);
-          streak = [];
-        } else if (attempt.startNs >= fromNs) {
-          isDone =
-            streak.push(attempt) >= attemptsTelling || !hasSucceeded || attempt.disposition === 'succeeded';
-          const [{ startNs, endNs } = attempt] = streak;
-          if (isDone) goals.record(kind, endNs - (failures.length > 0 ? world.healedNs : startNs));
-        }
-      }
-      if (isDone || examples.length > 0) return isDone;
-      const isDropped =
-        clients.running.length === 0 || (failures.length === 0 && this.servedCount >= dueCount);
-      return (isDone = isDropped && this.pendingOf(obligation) === undefined);
+  /**
+   * After a missed deadline, waits for proof that the kind is still broken, and reports it. Proof is a new
+   * failure that is not the first, or an attempt that hangs for as long as the deadline (`waitedMs`).
+   */
+  private awaitLateFailure(watch: KindWatch, isMet: () => boolean, waitedMs: number): void {
+    const { obligation, failures } = watch;
+    const failuresTolerated = Math.max(1, failures.length);
+    // A client that gets no response at all violates `workload/progress` instead.
+    const isOfStuckClient = (attempt?: Attempt): boolean => this.waiting.has(attempt?.client ?? '');
+    const tryToDecide = (): boolean => {
+      if (isMet() || isOfStuckClient(failures.at(-1))) return true;
+      const pending = this.pendingOf(obligation);
+      const isHung =
+        pending !== undefined && this.world.scheduler.nowNs - pending.startNs >= waitedMs * nsPerMs;
+      const hasFailedAgain = failures.length > failuresTolerated;
+      if (hasFailedAgain) this.concludeFailingKind(obligation, failures);
+      else if (isHung && !isOfStuckClient(pending))
+        this.concludeFailingKind(obligation, [...failures, pending]);
+      return hasFailedAgain || isHung;
     };
-    const repeat = (count: number, delayMs: number): void =>
-      world.after(Math.ceil(Math.min(delayMs, goals.deadlineMs / repeatsMin) * nsPerMs), () => {
-        if (isDone) return;
-        examples[count % examples.length]?.repeat?.(obligation.server);
-        repeat(count + 1, 2 * delayMs);
-      });
-    if (examples.length > 0) repeat(0, (index + 1) * firstRepeatMs);
-    const awaitEvidence = (waitedMs: number): void => {
-      const count = Math.max(1, failures.length);
-      const isShown = (): boolean => {
-        if (isMet() || this.waiting.has(failures.at(-1)?.client ?? '')) return (isDone = true);
-        const pending = this.pendingOf(obligation);
-        const isHung = pending !== undefined && world.scheduler.nowNs - pending.startNs >= waitedMs * nsPerMs;
-        if (failures.length > count) this.reportKind(obligation, failures);
-        else if (isHung && !this.waiting.has(pending.client))
-          this.reportKind(obligation, [...failures, pending]);
-        return (isDone = isHung || failures.length > count);
-      };
-      this.watch({ withinMs: goals.defaultMs, isMet: isShown, onMissed: () => (isDone = true) });
-    };
-    this.watch({ isMet, onMissed: awaitEvidence });
+    this.watch({
+      withinMs: this.goals.defaultMs,
+      isMet: () => (watch.isDone = tryToDecide()),
+      onMissed: () => (watch.isDone = true),
+    });
   }
 
+  /** Starts a goal's deadline, and adds the goal to those that `settle` waits for. */
   private watch(goal: RecoveryGoal): void {
     this.watched.push(this.goals.watch(goal));
   }
@@ -313,76 +397,68 @@ export class ServedAgain {
     return span / Math.max(1, attempts.length - 1);
   }
 
-  /** Returns its oldest operation that has not ended. */
+  /** Returns the oldest attempt of the obligation's kind that has not ended. */
   private pendingOf({ kind, server }: Obligation): Attempt | undefined {
-    return [...this.clients.pending].find(
-      (each) => (server === 0 || each.server === server) && this.kindOf(each) === kind,
+    return [...this.clients.pending].find((each) => wentTo(server, each) && this.kindOf(each) === kind);
+  }
+
+  /** Reports a kind that still fails. If a rate limit or a quota may explain that, the check is undecided. */
+  private concludeFailingKind(obligation: Obligation, failures: readonly Attempt[]): void {
+    const { kind } = obligation;
+    // An error response says more than a timeout.
+    const example =
+      failures.findLast(({ disposition }) => disposition === 'errored') ?? (failures.at(-1) as Attempt);
+    const { status = 0 } = example;
+    const isAtLimit = status > 0 && failures.every((each) => limitStatuses.includes(each.status ?? status));
+    const isLeak = obligation.isLimited === true && this.haveLimitsOutlastedPause();
+    if (isAtLimit && status === tooManyRequests) obligation.isLimited = true;
+    if (!isAtLimit || isLeak || this.goals.hasUserLimit)
+      return this.reportKind(kind, example, failures.length);
+    this.world.leaveUndecided(
+      servesAgain,
+      msg(
+        'workload/limited',
+        '`{kind}` still got the status {status} at the deadline. Either the service never recovers, or the workload has used up its limit: raise that for the test',
+        { kind, status },
+      ),
     );
   }
 
-  private reportKind(obligation: Obligation, failures: readonly Attempt[]): void {
-    const { world, restedNs } = this;
-    const { kind } = obligation;
-    const {
-      server,
-      client,
-      status = 0,
-      outcome,
-      event,
-    } = failures.findLast(({ disposition }) => disposition === 'errored') ?? (failures.at(-1) as Attempt);
-    const isLimit = status > 0 && failures.every((each) => limitStatuses.includes(each.status ?? status));
-    const hasReopened = ({ isLimited, attempts }: Obligation): boolean =>
-      isLimited === true && attempts.some((each) => each.startNs > restedNs && wasServed(each));
-    const isLeak =
-      obligation.isLimited === true && restedNs < Infinity && !this.obligations.some(hasReopened);
-    if (isLimit && status === 429) obligation.isLimited = true;
-    if (isLimit && !isLeak && !this.goals.hasUserLimit)
-      return world.leaveUndecided(
-        servesAgain,
-        msg(
-          'workload/limited',
-          '`{kind}` still got the status {status} at the deadline. Either the service never recovers, or the workload has used up its limit: raise that for the test',
-          { kind, status },
-        ),
-      );
-    const machine = server === 0 ? client : world.nameOf(server);
-    const line = world.logs.lines.findLast((each) => each.machine === machine && /^[^\s}]/.test(each.text));
-    world.report(
-      servesAgain,
-      msg(
-        'workload/not-served',
-        '`{kind}` still failed on {machine} {seconds} s after all faults had ended: {outcome}',
-        {
-          kind,
-          machine,
-          seconds: Math.floor((world.scheduler.nowNs - world.healedNs) / nsPerSecond),
-          outcome: outcome?.slice(0, outcomeCharsMax) ?? msg('workload/unanswered', 'no response'),
-        },
-      ),
+  /** Whether the workload was paused to let rate limits expire, and no limited kind was served afterwards. */
+  private haveLimitsOutlastedPause(): boolean {
+    const attempts = this.obligations.filter(({ isLimited }) => isLimited).flatMap((each) => each.attempts);
+    return (
+      this.pausedNs < Infinity && !attempts.some((each) => each.startNs > this.pausedNs && wasServed(each))
+    );
+  }
+
+  /** Reports a violation of `workload/serves-again`, with one of the kind's `count` failed attempts. */
+  private reportKind(kind: string, { server, client, outcome, event }: Attempt, count: number): void {
+    const { world } = this;
+    const machine = server === anyServer ? client : world.nameOf(server);
+    const message = about('workload:notServed').msg(
+      'workload/not-served',
+      '`{kind}` still failed on {machine} {seconds} s after all faults had ended: {outcome}',
       {
-        cause: { operation: kind },
-        evidence: [event],
-        details: [
-          msg('workload/attempts', '{count} attempts failed, and none succeeded.', {
-            count: failures.length,
-          }),
-          ...(line === undefined
-            ? []
-            : [
-                msg('scenario/log-line', 'at {atNs}  {machine}: {text}', {
-                  atNs: line.atNs,
-                  machine,
-                  text: line.text.split('\n', 1)[0] ?? '',
-                }),
-              ]),
-          ...this.goals.describeDeadline(),
-        ],
+        kind,
+        machine,
+        seconds: Math.floor((world.scheduler.nowNs - world.healedNs) / nsPerSecond),
+        outcome: outcome?.slice(0, outcomeCharsMax) ?? msg('workload/unanswered', 'no response'),
       },
     );
+    // A line that starts with a space or `}` only continues a stack trace or an object.
+    const line = world.logs.lines.findLast((each) => each.machine === machine && /^[^\s}]/.test(each.text));
+    const details = [
+      msg('workload/attempts', '{count} attempts failed, and none succeeded.', { count }),
+      ...(line === undefined ? [] : [logLineDetail(line.atNs, machine, line.text.split('\n', 1)[0] ?? '')]),
+      ...this.goals.describeDeadline(),
+    ];
+    world.report(servesAgain, message, { cause: { operation: kind }, evidence: [event], details });
   }
 
   // --- Clients
 
+  /** Starts the deadline by which each of these clients must get a response or finish. */
   private watchClients(names: readonly string[]): void {
     const { world, clients, waiting } = this;
     const { nowNs: fromNs } = world.scheduler;
@@ -392,38 +468,43 @@ export class ServedAgain {
       return waiting.size === 0;
     };
     const onMissed = (waitedMs: number): void => {
-      const all = [...clients.ended, ...clients.pending].filter(
-        (each) => waiting.has(each.client) && (each.route !== undefined || this.kindOf(each) !== null),
-      );
-      const byClient = [...groupBy(all, ({ client }) => client).values()];
-      // A client that only slept was not waiting for the system.
-      const stuck = byClient.filter((own) => own.some(({ endNs }) => endNs > fromNs));
+      const stuck = this.findStuckClients(fromNs);
+      for (const name of waiting) if (!stuck.some((client) => client.name === name)) waiting.delete(name);
+      stuck.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
       // Clients that wait for different operations may have met different bugs.
-      const awaitedIn = (own: readonly Attempt[]): string => {
-        const since = own.filter(({ startNs }) => startNs >= fromNs);
-        const [kind, ...others] = new Set((since.length > 0 ? since : own.slice(-1)).map(this.kindOf));
-        return (others.length === 0 && kind) || 'several';
-      };
-      for (const name of waiting) if (!stuck.some(([{ client }]) => client === name)) waiting.delete(name);
-      stuck.sort(([a], [b]) => names.indexOf(a.client) - names.indexOf(b.client));
-      for (const [operation, group] of groupBy(stuck, awaitedIn))
+      for (const [operation, group] of groupBy(stuck, ({ attempts }) => this.awaitedKindOf(attempts, fromNs)))
         this.reportClients(operation, group, waitedMs);
     };
     this.watch({ isMet, onMissed });
   }
 
-  /** `stuck` has the operations of each client. */
-  private reportClients(
-    operation: string,
-    stuck: readonly [Attempt, ...Attempt[]][],
-    waitedMs: number,
-  ): void {
+  /** Returns the waiting clients that had an open operation after `fromNs`. The others were only sleeping. */
+  private findStuckClients(fromNs: number): StuckClient[] {
+    const { ended, pending } = this.clients;
+    const isExempt = (each: Attempt): boolean => each.route === undefined && this.kindOf(each) === null;
+    const all = [...ended, ...pending].filter((each) => this.waiting.has(each.client) && !isExempt(each));
+    return [...groupBy(all, ({ client }) => client)]
+      .map(([name, attempts]) => ({ name, attempts }))
+      .filter(({ attempts }) => attempts.some(({ endNs }) => endNs > fromNs));
+  }
+
+  /** Returns the one kind of a client's attempts since `fromNs`, or else of its last attempt, or `several`. */
+  private awaitedKindOf(attempts: readonly Attempt[], fromNs: number): string {
+    const recent = attempts.filter(({ startNs }) => startNs >= fromNs);
+    const [kind, ...others] = new Set((recent.length > 0 ? recent : attempts.slice(-1)).map(this.kindOf));
+    return kind && others.length === 0 ? kind : 'several';
+  }
+
+  /** Reports a violation of `workload/progress`, with each client's last error and the length of its wait. */
+  private reportClients(operation: string, stuck: readonly StuckClient[], waitedMs: number): void {
     const { world } = this;
-    const unanswered = stuck.map((own) =>
-      own.slice(own.findLastIndex((each) => each.endNs < Infinity && wasAnswered(each)) + 1),
+    const hasEnded = ({ endNs }: Attempt): boolean => endNs < Infinity;
+    // Each client's attempts since its last response.
+    const unanswered = stuck.map(({ attempts }) =>
+      attempts.slice(attempts.findLastIndex((each) => hasEnded(each) && wasAnswered(each)) + 1),
     );
     const errors = unanswered.flatMap((own) => {
-      const { client = '', outcome: reason } = own.findLast(({ endNs }) => endNs < Infinity) ?? {};
+      const { client = '', outcome: reason } = own.findLast(hasEnded) ?? {};
       return reason === undefined
         ? []
         : msg('workload/last-error', 'The last error of {client}: {reason}', { client, reason });
@@ -439,13 +520,10 @@ export class ServedAgain {
       );
     world.report(
       progress,
-      msg(
+      about('workload:noResponse').msg(
         'workload/no-response',
         'no operation of {clients} succeeded within {seconds} s after all faults had ended',
-        {
-          clients: stuck.map(([{ client }]) => client),
-          seconds: waitedMs / 1000,
-        },
+        { clients: stuck.map(({ name }) => name), seconds: waitedMs / 1000 },
       ),
       { details: [...errors, ...waits, ...this.goals.describeDeadline()], cause: { operation } },
     );

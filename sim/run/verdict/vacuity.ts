@@ -15,11 +15,11 @@
  * test's seeds ran (the scope `sample`), they are inconclusive only if more seeds are unlikely to help.
  */
 import { groupBy } from '../../base/group_by.ts';
-import { msg, type StructuredMessage } from '../../base/message.ts';
+import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
 import type { Activity, KindOutcomes, NearMatch, PropertyRead } from '../../trace/activity.ts';
 import type { Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property } from '../../trace/violation.ts';
-import { attemptsTelling } from './operation_kinds.ts';
+import { significantAttempts } from './operation_kinds.ts';
 import { checkId } from './reads.ts';
 import type { RunFacts } from '../../trace/notes.ts';
 import { fullySimulated } from '../machines/process.ts';
@@ -60,7 +60,7 @@ const hasSubject: Property = {
 export function lostSubject(runs: readonly RunFacts[]): InconclusiveReason[] {
   const lost = runs.flatMap(({ warnings = [] }) => warnings).find(({ kind }) => kind === 'lostSubject');
   if (lost === undefined) return [];
-  return [{ id: hasSubject.id, messageId: lost.messageId, fields: lost.fields, message: lost.message }];
+  return [{ id: hasSubject.id, ...messageOf(lost) }];
 }
 
 const staysUp: Property = {
@@ -74,18 +74,20 @@ const staysUp: Property = {
  */
 const faultlessRunsMin = 3;
 const sourcesShown = 5;
+/** The tolerated share of unknown outcomes. One kind may have more, because it may wait by design. */
+const unknownShareMax = { ofAllKinds: 1 / 2, ofOneKind: 3 / 4 };
 
 /** Returns why the runs of one scenario would pass only vacuously. The list is empty if their pass counts. */
 export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
   // Failing programs and operations come first, because they are a likely cause of missing data.
-  const failed = failedKinds(runs, scope);
+  const failed = findFailedKinds(runs, scope);
   return [
-    ...downPrograms(runs),
-    ...(failed.length > 0 ? failed : unknownOutcomes(runs)),
-    ...uncheckedModel(runs, scope),
-    ...emptyReads(runs, scope),
-    ...missedSymptoms(runs),
-    ...missingFaults(runs, scope),
+    ...findMostlyDownPrograms(runs),
+    ...(failed.length > 0 ? failed : findUnknownOutcomes(runs)),
+    ...findUncheckedModel(runs, scope),
+    ...findEmptyReads(runs, scope),
+    ...findMissedSymptoms(runs),
+    ...findMissingFaults(runs, scope),
   ];
 }
 
@@ -93,12 +95,12 @@ export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): In
  * Returns the checks of a single run, with the status `unknown` for each of the `reasons`. A property that
  * read nothing, but might in another seed, is marked `not exercised`.
  */
-export function markedChecks(
+export function markVacuousChecks(
   verdict: Verdict,
   activity: Activity,
   reasons: readonly InconclusiveReason[],
 ): CheckResult[] {
-  const unexercised = emptyReads([activity], 'test');
+  const unexercised = findEmptyReads([activity], 'test');
   const checks = verdict.checks.map((check): CheckResult => {
     const reason = [...reasons, ...unexercised].find(({ id }) => id === check.id);
     const near = activity.nearMatches?.find(({ property }) => property === check.id);
@@ -106,13 +108,12 @@ export function markedChecks(
     const status = reasons.some(({ id }) => id === check.id) ? 'unknown' : 'not exercised';
     return { ...check, status, detail: messageOf(reason) };
   });
+  // These properties are listed only if they make a run inconclusive.
+  const unlisted = [operationsSucceed, outcomesKnown, staysUp, currentBuild, hasSubject];
   const added = reasons
     .filter(({ id }) => !checks.some((check) => check.id === id))
     .map((reason): CheckResult => ({
-      guarantee:
-        [operationsSucceed, outcomesKnown, staysUp, currentBuild, hasSubject].find(
-          ({ id }) => id === reason.id,
-        )?.guarantee ?? reason.message,
+      guarantee: unlisted.find(({ id }) => id === reason.id)?.guarantee ?? reason.message,
       id: reason.id,
       status: 'unknown',
       detail: messageOf(reason),
@@ -120,7 +121,10 @@ export function markedChecks(
   return [...added, ...checks];
 }
 
-/** Returns `Activity.properties`. `own` has the reports of the scenario's `model` and `check`. */
+/**
+ * Lists the properties of which at least one must hold for a pass to count: those that the user wrote, or
+ * else the built-in ones. `own` has the reports of the scenario's `model` and `check`.
+ */
 export function propertiesOf(
   { always = {}, eventually = {}, rejectsVacuousPass }: CompleteScenario,
   own: readonly CheckReport[],
@@ -138,14 +142,19 @@ export function propertiesOf(
   };
 }
 
-/** Lists the properties that were excused, if none of a test's properties held on any data in any run. */
-export function neverHeld(runs: readonly RunFacts[]): InconclusiveReason[] {
+/**
+ * Detects a test that passes only because its failures were tolerated. If no property held on any data in any
+ * run, it returns a reason for each property with a tolerated failure.
+ */
+export function findNeverHeld(runs: readonly RunFacts[]): InconclusiveReason[] {
   const excused = new Set<string>();
   for (const { activity, checks = {} } of runs)
     for (const id of activity?.properties ?? []) {
+      // `checks` lists the ids by status, and leaves out those that passed.
       const [status] = Object.entries(checks).find(([, ids]) => ids.includes(id)) ?? ['passed'];
       const reads = activity?.reads.filter(({ property }) => property === id) ?? [];
-      if (status === 'passed' && (reads.length === 0 || reads.some(({ isEmpty }) => !isEmpty))) return [];
+      const readOnlyEmptyData = reads.length > 0 && reads.every(({ isEmpty }) => isEmpty);
+      if (status === 'passed' && !readOnlyEmptyData) return [];
       if (status === 'known failure' || status === 'not guaranteed') excused.add(id);
     }
   const reason = msg(
@@ -166,7 +175,7 @@ export function alwaysEmptySources(runs: readonly Activity[]): string[] {
   );
 }
 
-/** Returns the closest match of each topic that a property passed to `none`. */
+/** Picks one similar log line for each topic that a property passed to `none`, preferring a suspect one. */
 export function closestMatches(runs: readonly Activity[]): NearMatch[] {
   const all = runs.flatMap(({ nearMatches = [] }) => nearMatches);
   return [...groupBy(all, ({ property, topic }) => `${property} ${topic}`).values()].map(
@@ -175,17 +184,21 @@ export function closestMatches(runs: readonly Activity[]): NearMatch[] {
 }
 
 /**
- * Explains two results that are only symptoms: a workload without progress, and a model that had no
- * successful operation to check. It adds to them the kinds of operation that never succeeded.
+ * Adds the kinds of operation that never succeeded to two results that are only symptoms of that: a workload
+ * without progress, and a model that had no successful operation to check.
  */
-export function explainedBy(activity: Activity, verdict: Verdict): Verdict {
-  const causes = failedKinds([activity], 'test').map(messageOf);
+export function withFailedKinds(
+  verdict: Verdict,
+  activity: Activity,
+  uncheckedModelIds: readonly string[] = [],
+): Verdict {
+  const causes = findFailedKinds([activity], 'test').map(messageOf);
   if (causes.length === 0) return verdict;
   const detail = msg('earned/model-unchecked', 'the model checked nothing: {causes}', { causes });
   return {
     ...verdict,
     checks: verdict.checks.map((check) =>
-      check.detail?.messageId === 'scenario/model-without-response' ? { ...check, detail } : check,
+      uncheckedModelIds.includes(check.id) ? { ...check, detail } : check,
     ),
     violations: verdict.violations.map((each) =>
       each.id === 'workload/progress' ? { ...each, details: [...each.details, ...causes] } : each,
@@ -193,21 +206,20 @@ export function explainedBy(activity: Activity, verdict: Verdict): Verdict {
   };
 }
 
-function messageOf({ messageId, fields, message }: StructuredMessage): StructuredMessage {
-  return { messageId, fields, message };
-}
-
-function downPrograms(runs: readonly Activity[]): InconclusiveReason[] {
+/** Returns a reason for each program that never stayed up in most runs, and also failed without a fault. */
+function findMostlyDownPrograms(runs: readonly Activity[]): InconclusiveReason[] {
   const all = runs.flatMap((run) => run.downPrograms ?? []);
   return [...groupBy(all, ({ program }) => program)].flatMap(([program, own]) => {
     const hint = own.find(({ isSuspect }) => isSuspect)?.hint;
-    if (hint === undefined || 2 * own.length <= runs.length) return [];
+    const isDownInMostRuns = own.length > runs.length / 2;
+    if (hint === undefined || !isDownInMostRuns) return [];
     const reason = msg('earned/never-up', '{program} never stayed up. In one run, {hint}', { program, hint });
     return { id: staysUp.id, ...reason };
   });
 }
 
-function missedSymptoms(runs: readonly Activity[]): InconclusiveReason[] {
+/** Returns a reason for each topic given to `none` that a program seems to log in another form. */
+function findMissedSymptoms(runs: readonly Activity[]): InconclusiveReason[] {
   return closestMatches(runs)
     .filter(({ isSuspect }) => isSuspect)
     .map(({ property, hint }) => ({
@@ -221,10 +233,10 @@ function missedSymptoms(runs: readonly Activity[]): InconclusiveReason[] {
 }
 
 /**
- * An unknown outcome satisfies any model. One kind alone needs a larger share than all kinds together,
- * because some kinds wait by design, such as the acquisition of a lock.
+ * Returns a reason for each kind of operation whose outcome was mostly unknown although no fault was active.
+ * Such operations test nothing, because an unknown outcome satisfies any model.
  */
-function unknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
+function findUnknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
   const all = runs
     .flatMap(({ operations }) => operations)
     .flatMap(({ kind, quiet }) => (quiet ? { kind, ...quiet } : []));
@@ -233,11 +245,12 @@ function unknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
     unknown: counts.reduce((sum, { unknown }) => sum + unknown, 0),
   });
   const exceeds = ({ attempts, unknown }: ReturnType<typeof total>, share: number): boolean =>
-    attempts >= attemptsTelling && unknown > share * attempts;
-  const isMostOfAll = exceeds(total(all), 1 / 2);
+    attempts >= significantAttempts && unknown > share * attempts;
+  const isMostOfAll = exceeds(total(all), unknownShareMax.ofAllKinds);
   return [...groupBy(all, ({ kind }) => kind)].flatMap(([kind, own]) => {
-    const [counts, cause] = [total(own), own.find((each) => each.cause)?.cause];
-    if (cause === undefined || !(isMostOfAll || exceeds(counts, 3 / 4))) return [];
+    const counts = total(own);
+    const cause = own.find((each) => each.cause)?.cause;
+    if (cause === undefined || !(isMostOfAll || exceeds(counts, unknownShareMax.ofOneKind))) return [];
     const reason = msg(
       'earned/unknown-outcomes',
       '{unknown} of {attempts} `{kind}` operations had an unknown outcome although no fault was active. In one run, {cause}. If that is expected, return null for them from `operationKind`',
@@ -247,7 +260,8 @@ function unknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
   });
 }
 
-function emptyReads(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+/** Returns a reason for each property that read only empty data. A sample also needs a sign of a mistake. */
+function findEmptyReads(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
   const all = runs.flatMap(({ reads }) => reads);
   return [...groupBy(all, ({ property }) => property).values()]
     .filter((reads) => reads.every(({ isEmpty }) => isEmpty))
@@ -255,6 +269,7 @@ function emptyReads(runs: readonly Activity[], scope: Scope): InconclusiveReason
     .map((reads) => ({ id: reads[0].property, ...describeEmptyReads(reads) }));
 }
 
+/** Names the empty sources that a property read, with the most useful hint about why they were empty. */
 function describeEmptyReads(reads: readonly PropertyRead[]): StructuredMessage {
   const sources = [...new Set(reads.map(({ source }) => source))].slice(0, sourcesShown);
   const { hint } = reads.find(({ isSuspect }) => isSuspect) ?? reads.find((read) => read.hint) ?? {};
@@ -271,18 +286,20 @@ function describeEmptyReads(reads: readonly PropertyRead[]): StructuredMessage {
   );
 }
 
-function failedKinds(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+/** Returns a reason for each kind of operation that never succeeded, unless faults could explain that. */
+function findFailedKinds(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
   const all = runs.flatMap(({ operations }) => operations);
   const attemptsOf = (counts: readonly KindOutcomes[]): number =>
     counts.reduce((sum, { attempts }) => sum + attempts, 0);
   // Faults can make all of a few attempts fail. So a kind counts as failed only after many attempts, or if
   // every run attempted it. In a sample, those runs must also have had no faults.
-  const isTelling = (counts: readonly KindOutcomes[]): boolean =>
-    attemptsOf(counts) >= attemptsTelling ||
+  const isSignificant = (counts: readonly KindOutcomes[]): boolean =>
+    attemptsOf(counts) >= significantAttempts ||
     (counts.length === runs.length && (scope === 'test' || !runs.some(hasFaults)));
   const failed = [...groupBy(all, ({ kind }) => kind).values()].filter(
-    (counts) => counts.every(({ successes }) => successes === 0) && isTelling(counts),
+    (counts) => counts.every(({ successes }) => successes === 0) && isSignificant(counts),
   );
+  // A route such as `PUT /kv/*` is left out if its parent `PUT` is listed.
   return failed
     .filter(([{ parent }]) => !failed.some(([{ kind }]) => kind === parent))
     .map((counts) => ({
@@ -295,8 +312,11 @@ function failedKinds(runs: readonly Activity[], scope: Scope): InconclusiveReaso
     }));
 }
 
-/** One seed may draw an empty input, or lose its few operations to faults. */
-function uncheckedModel(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+/**
+ * Returns a reason if the model had no successful operation in any run of a whole test. A sample does not
+ * count, because one seed may draw an empty input, or lose its few operations to faults.
+ */
+function findUncheckedModel(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
   const id = runs[0]?.unexercisedModel;
   if (scope === 'sample' || id === undefined) return [];
   if (runs.some(({ unexercisedModel }) => unexercisedModel === undefined)) return [];
@@ -309,7 +329,8 @@ function hasFaults({ faults }: Activity): boolean {
   return Object.keys(faults).length > 0;
 }
 
-function missingFaults(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+/** Returns a reason if a test expects faults, but no fault had an effect in any of its runs. */
+function findMissingFaults(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
   if (scope === 'sample' || runs.length < faultlessRunsMin) return [];
   if (runs.some((run) => !run.expectsFaults || hasFaults(run))) return [];
   const families = [...new Set(runs.flatMap(({ idleFaults = [] }) => idleFaults))];

@@ -9,8 +9,8 @@ import {
   type InconclusiveReason,
   inconclusiveReasons,
   lostSubject,
-  markedChecks,
-  neverHeld,
+  markVacuousChecks,
+  findNeverHeld,
   type Scope,
   currentBuild,
 } from './vacuity.ts';
@@ -58,11 +58,18 @@ export function verdictOf(
     })),
     ...ofSearch,
     // A run that did not pass may have ended early, so its lack of activity means nothing.
-    ...(unpassed.size > 0 ? [] : vacuityOf(runs, scope)),
+    ...(unpassed.size > 0 ? [] : findVacuity(runs, scope)),
   ].sort((a, b) => precedence.indexOf(a.outcome) - precedence.indexOf(b.outcome));
-  const clean = new Set(runs.filter((run) => !hasKnownFailure(run)).map(({ scenario }) => scenario));
+  // A scenario gets a warning if all of its runs had a known failure.
+  const scenariosWithCleanRun = new Set(
+    runs.filter((run) => !hasKnownFailure(run)).map(({ scenario }) => scenario),
+  );
   const notes = runs.map((run) =>
-    notesOf(clean.has(run.scenario) ? run : { ...run, warnings: [...(run.warnings ?? []), alwaysKnown] }),
+    notesOf(
+      scenariosWithCleanRun.has(run.scenario)
+        ? run
+        : { ...run, warnings: [...(run.warnings ?? []), alwaysKnown] },
+    ),
   );
   return { outcome: outcomeOf(reasons), reasons, ...sumNotes(notes) };
 }
@@ -78,7 +85,7 @@ export function withVacuityCheck(file: RunFile): RunFile {
   const { verdict, activity } = file.info;
   if (!verdict.passed || activity === undefined) return file;
   const { outcome, reasons } = verdictOf([runResultOf(file.info)], 'sample');
-  const checks = markedChecks(
+  const checks = markVacuousChecks(
     verdict,
     activity,
     reasons.map((reason) => ({ id: '', ...reason })),
@@ -86,6 +93,7 @@ export function withVacuityCheck(file: RunFile): RunFile {
   return { ...file, info: { ...file.info, verdict: { ...verdict, passed: outcome === 'passed', checks } } };
 }
 
+/** Says that `count` of the runs had this outcome. */
 function describeRuns(outcome: Reason['outcome'], count: number, runs: number) {
   if (outcome === 'failed')
     return msg('swarm/runs-failed', '{failedRuns} of {runs} runs failed', { failedRuns: count, runs });
@@ -94,24 +102,26 @@ function describeRuns(outcome: Reason['outcome'], count: number, runs: number) {
     : msg('verdict/aborted', '{count} of {runs} runs could not be completed', { count, runs });
 }
 
-function vacuityOf(runs: readonly RunResult[], scope: Scope): Reason[] {
+/** Returns the reasons why passing runs have tested too little. Each scenario is judged on its own runs. */
+function findVacuity(runs: readonly RunResult[], scope: Scope): Reason[] {
   const outcome = 'inconclusive';
   if (runs.length === 0) return [{ outcome, ...msg('earned/no-run', 'no seed ran') }];
   return [...groupBy(runs, ({ scenario }) => scenario)].flatMap(([scenario, own]) =>
     [
-      ...staleBuild(own),
+      ...findStaleBuild(own),
       ...lostSubject(own),
       ...inconclusiveReasons(
         own.flatMap(({ activity }) => activity ?? []),
         scope,
       ),
       // One seed that meets a known failure says nothing about the others.
-      ...(scope === 'test' ? neverHeld(own) : []),
+      ...(scope === 'test' ? findNeverHeld(own) : []),
     ].map((reason): Reason => ({ ...reason, outcome, scenario })),
   );
 }
 
-function staleBuild(runs: readonly RunResult[]): InconclusiveReason[] {
+/** Returns a reason if a run has warned that a program was not built from its current source. */
+function findStaleBuild(runs: readonly RunResult[]): InconclusiveReason[] {
   const isStale = runs.some(({ warnings = [] }) => warnings.some(({ kind }) => kind === 'stale'));
   const reason = msg('verdict/stale', 'the program that ran is not built from the current source');
   return isStale ? [{ id: currentBuild.id, ...reason }] : [];

@@ -10,7 +10,7 @@
  */
 import { durationMsMax, nsPerMs } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
-import { msg, type StructuredMessage } from '../../base/message.ts';
+import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
 import { argument, Kind, statusNames } from '../../trace/kinds.ts';
 import type { Property, Violation } from '../../trace/violation.ts';
 import { type Script, until } from '../../world/script.ts';
@@ -118,12 +118,13 @@ export class WorkloadPhases {
       if (this.scripts.checksOwnPhases === true && failure === undefined)
         return !world.violations.some(({ id }) => id === property.id);
       if (failure !== undefined) {
-        const { messageId, fields, message, location, cause, details, evidence } = failure;
-        const reason = { messageId, fields, message };
+        const { subject: inner, location, cause, details, evidence } = failure;
+        const reason = messageOf(failure);
         world.report(
           property,
           msg('workload/phase-failed', '`{phase}` failed: {reason}', { phase, reason }),
           {
+            subject: { kind: 'failedPhase', ...(inner && { inner }) },
             ...(location && { location }),
             ...(cause && { cause }),
             details,

@@ -51,7 +51,7 @@ export class GroupConsensus {
         const { member, cause } = this.current;
         const count = world.violations.length;
         world.report(consensusGuarantees[property], description, {
-          details: [rule],
+          details: [{ ...rule, role: 'rule' }],
           evidence: cause < 0 ? [] : [cause],
         });
         const violation = world.violations[count];

@@ -13,7 +13,7 @@ import type { LoggedError, RunWarning } from '../../trace/run_info.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { endAfterExtension } from '../../faults/extension.ts';
 import { Kind, customMessageTypes } from '../../trace/kinds.ts';
-import { type StructuredMessage, verbatim } from '../../base/message.ts';
+import { type StructuredMessage, templateKey, verbatim } from '../../base/message.ts';
 import type { Lane } from '../../base/lane.ts';
 import { Trace } from '../../trace/trace.ts';
 import {
@@ -22,7 +22,6 @@ import {
   type Violation,
   type ViolationContext,
   violationKey,
-  type ViolationMessage,
 } from '../../trace/violation.ts';
 import { Boundaries, type Boundary, type PassedBoundary } from '../../world/boundaries.ts';
 import { type Dns, Resolver } from '../../world/dns.ts';
@@ -42,6 +41,7 @@ import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
 import type { Recorder } from './recorder.ts';
 import { toExactJson } from '../../trace/literals.ts';
+import type { ViolationMessage } from '../../trace/subject.ts';
 
 /** The scheduler's event kinds. A service with its own fast path numbers its kinds from `ownEvents`. */
 export const WorldEvent = {
@@ -511,8 +511,8 @@ export class World implements Topology {
   }
 
   /** Lists a property in the verdict, even if it is never violated. */
-  declare({ id, guarantee }: Property): void {
-    this.properties.set(id, { id, guarantee });
+  declare({ id, guarantee, kind, scope }: Property): void {
+    this.properties.set(id, { id, guarantee, ...(kind && { kind }), ...(scope && { scope }) });
   }
 
   /**
@@ -547,14 +547,15 @@ export class World implements Topology {
   /** Records a warning, unless the run already has an equal one. It is not part of the trace. */
   warn(
     message: StructuredMessage,
-    { location, kind, evidence }: Omit<RunWarning, keyof StructuredMessage> = {},
+    { location, kind, topic, evidence }: Omit<RunWarning, keyof StructuredMessage> = {},
   ): void {
-    const key = JSON.stringify([message.messageId, message.fields]);
+    const key = JSON.stringify([templateKey(message), message.fields]);
     if (!this.warnings.has(key))
       this.warnings.set(key, {
         ...message,
         ...(location && { location }),
         ...(kind && { kind }),
+        ...(topic && { topic }),
         ...(evidence && { evidence }),
       });
   }

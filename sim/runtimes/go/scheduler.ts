@@ -22,6 +22,7 @@ import { Goroutines } from './goroutines.ts';
 import { SharedState, uptimeNs } from './shared_state.ts';
 import type { Site, Symbols } from './symbols.ts';
 import type { Imports, Memory } from './wasm.ts';
+import { about } from '../../trace/subject.ts';
 
 /** The constants of overlay/netpoll.go and overlay/syscall.go. */
 const mustPause = 2;
@@ -279,7 +280,7 @@ export class GoScheduler {
     const site = this.symbols.siteOnStack(sp);
     if (ns === sliceNsMax && this.slice.ns < ns && site !== null)
       world.warn(
-        msg(
+        about('go:spinning').msg(
           'go/spinning',
           '{machine} computes without ever blocking. If that is a busy loop, it slows the run down.',
           { machine },

@@ -132,7 +132,12 @@ export class UnsupportedCalls {
     reportObstacle(
       world,
       { ...message, kind: 'api', name: feature, machine, isBlocking: true },
-      { ...(crash?.location && { location: crash.location }), ...at(site), details: words.map(verbatim) },
+      {
+        ...(crash?.location && { location: crash.location }),
+        ...at(site),
+        subject: { kind: 'unsupportedCall' },
+        details: words.map(verbatim),
+      },
     );
     return true;
   }

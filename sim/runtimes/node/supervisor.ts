@@ -12,6 +12,7 @@ import { type ChainStep, startChain } from './launch/chain.ts';
 import type { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type ThrownError, type Supervisor } from './system_calls.ts';
 import type { ViolationDetail } from '../../trace/violation.ts';
+import { about } from '../../trace/subject.ts';
 
 const linesShown = 5;
 
@@ -125,7 +126,7 @@ function describeError(task: Task, thrown: ThrownError): ProgramFailure {
     stack,
     origin,
     hasEscaped: escape !== 'main',
-    message: msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {
+    message: about('uncaughtError').msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {
       machine: host.name,
       name,
       text,

@@ -12,6 +12,7 @@ import { dispositionOf, isServed } from '../../trace/served.ts';
 import type { Property } from '../../trace/violation.ts';
 import type { OpenRequest, Outcome } from './open_request.ts';
 import { nameOf, type Route } from './routes.ts';
+import { about } from '../../trace/subject.ts';
 
 /** A request that a client has started. */
 export interface SentRequest {
@@ -48,6 +49,7 @@ export class HttpVerdict {
   private readonly responsive = new Map<Route, number>();
   /** The first trace event after the setup. */
   private firstEvent: number | undefined;
+  private hasFailingPath = false;
 
   constructor(world: World, target: HttpTarget, recovery: RecoveryGoals) {
     this.world = world;
@@ -63,6 +65,7 @@ export class HttpVerdict {
   /** Warns about a path of the user's that fails before any fault. */
   noteBaseline(route: Route, status: number): void {
     if (route.serverPath !== undefined || status < 400 || status === Infinity) return;
+    this.hasFailingPath = true;
     this.world.warn(
       msg(
         'http/failing-path',
@@ -119,8 +122,7 @@ export class HttpVerdict {
           ),
         );
     this.warnOfIdleDatabases();
-    const isWarned = [...world.warnings.values()].some(({ messageId }) => messageId === 'http/failing-path');
-    if (!isWarned && [...this.statuses].every((status) => status >= 400))
+    if (!this.hasFailingPath && [...this.statuses].every((status) => status >= 400))
       world.warn(
         msg(
           'http/no-success',
@@ -159,6 +161,7 @@ export class HttpVerdict {
           'httpWorkload: {server} sent nothing to {databases} during the workload, so its use of them was not tested. Pass `paths` that read data, `headers` with credentials, or `openApi`.',
           { server: target.name, databases: [...idle] },
         ),
+        { topic: 'idleDatabases' },
       );
   }
 
@@ -208,7 +211,7 @@ export class HttpVerdict {
             '{machine} had not finished its response to {request}, which {clients} sent at {sentNs}, {seconds} s after all faults had ended',
             fields,
           )
-        : msg(
+        : about('http:hang').msg(
             'http/hang',
             '{machine} had not responded to {request}, which {clients} sent at {sentNs}, {seconds} s after all faults had ended',
             fields,

@@ -15,6 +15,7 @@ import {
 } from './member/transport.ts';
 import { type CommittedEntry, Ev, World, type WorldOptions } from '../state/world.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { about } from '../../../trace/subject.ts';
 
 export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
   readonly faultContext: ClusterFaultContext;
@@ -198,7 +199,9 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
     const model = first?.member;
     for (const { number, member } of processes) {
       if (member === null || model === null || model === undefined)
-        return msg('convergence/member-down', '{member} is not running', { member: `n${number}` });
+        return about('etcd:memberDown').msg('convergence/member-down', '{member} is not running', {
+          member: `n${number}`,
+        });
       if (member.appliedIndex !== model.appliedIndex) {
         return msg(
           'convergence/applied-index-differs',
@@ -216,10 +219,14 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
           member: `n${number}`,
         });
       if (member.stateDigest !== model.stateDigest)
-        return msg('convergence/state-differs', 'the state of {member} differs from that of {other}', {
-          member: `n${number}`,
-          other: `n${first?.number}`,
-        });
+        return about('differentFinalStates').msg(
+          'convergence/state-differs',
+          'the state of {member} differs from that of {other}',
+          {
+            member: `n${number}`,
+            other: `n${first?.number}`,
+          },
+        );
     }
     return null;
   }

@@ -37,13 +37,15 @@ import { defaultLinks } from '../../../world/network.ts';
 import type { Cluster } from './cluster.ts';
 import type { MemberProcess } from './member/process.ts';
 import {
-  msg,
   type MessageField,
+  msg,
   type PendingMessage,
   type StructuredMessage,
+  templateKey,
 } from '../../../base/message.ts';
 import { streamTimeoutNs } from '../state/limits.ts';
 import type { Timing } from '../invariants/timing.ts';
+import { about } from '../../../trace/subject.ts';
 
 export function explainNoProgress(cluster: Cluster): StructuredMessage[] {
   return new ProgressExplainer(cluster).lines();
@@ -334,8 +336,8 @@ type Overdue = PendingMessage<'seconds'>;
  * Returns the key under which the deadline of some pending work is tracked, given the work's description. The
  * key includes the description's fields, so the deadline restarts when progress changes one of them.
  */
-function obligationKey({ messageId, fields }: StructuredMessage): string {
-  return messageId + JSON.stringify(fields);
+function obligationKey(description: StructuredMessage): string {
+  return templateKey(description) + JSON.stringify(description.fields);
 }
 
 function linkName(from: number, to: number): string {
@@ -423,7 +425,7 @@ const livenessRules: readonly LivenessRule[] = [
         ? []
         : [
             (context) =>
-              msg(
+              about('noLeader').msg(
                 'liveness/no-leader',
                 'for {seconds} s, there has been no leader although a quorum is healthy',
                 context,
@@ -468,7 +470,7 @@ const livenessRules: readonly LivenessRule[] = [
       health.laggingFollowers.map(
         ({ number, member }) =>
           (context) =>
-            msg(
+            about('stuckFollower').msg(
               'liveness/commit-stuck',
               'for {seconds} s, {member} has stayed at commit index {commitIndex} although its leader is ahead',
               { ...context, member: `n${number}`, commitIndex: member?.commitIndex ?? null },
@@ -484,7 +486,7 @@ const livenessRules: readonly LivenessRule[] = [
         .map(
           ({ number }) =>
             (context) =>
-              msg(
+              about('etcd:nameUnpublished').msg(
                 'liveness/name-unpublished',
                 'for {seconds} s, {member} has not published its name to the cluster',
                 {
@@ -580,7 +582,7 @@ const livenessRules: readonly LivenessRule[] = [
         .map(
           ({ number }) =>
             (context) =>
-              msg(
+              about('etcd:proposalStuck').msg(
                 'liveness/proposal-stuck',
                 'for {seconds} s, {member} has known a leader but has not proposed the put that was waiting for one',
                 { ...context, member: `n${number}` },
@@ -962,7 +964,7 @@ const maintenance: readonly MaintenanceTask[] = [
       const isSpare = files.length > Math.max(1, config.walFilesKept) && files.slice(0, 2).every(isOld);
       return isSpare
         ? (context) =>
-            msg(
+            about('etcd:walNotPurged').msg(
               'maintenance/wal-not-purged',
               'for {seconds} s, {member} has not purged the obsolete WAL segment {file}',
               { ...context, file: files[0] ?? null },
@@ -1010,7 +1012,7 @@ const maintenance: readonly MaintenanceTask[] = [
       return name === undefined
         ? null
         : (context) =>
-            msg(
+            about('etcd:temporaryFileKept').msg(
               'maintenance/temporary-file-kept',
               'for {seconds} s, {member} has not removed the temporary file {file}',
               { ...context, file: name },

@@ -472,6 +472,7 @@ export function isCovered(
 
 export const authGuarantee = {
   id: 'auth/linearizability',
+  scope: 'etcd:auth',
   guarantee:
     'Each user can read and write exactly what their roles allow at that moment; all responses about users, roles and permissions fit one order of changes (etcd, role-based access control).',
 } as const satisfies Property;

@@ -19,8 +19,9 @@ import {
 } from './store/check.ts';
 import type { PackedHistory } from './store/packed_history.ts';
 import { checkWatches, watchGuarantees } from './watches.ts';
-import { messageOf, type StructuredMessage } from '../../../base/message.ts';
+import type { StructuredMessage } from '../../../base/message.ts';
 import { createViolation, type Property, type Violation } from '../../../trace/violation.ts';
+import { violationMessageOf } from '../../../trace/subject.ts';
 
 interface HistoryChecker {
   /**
@@ -107,9 +108,9 @@ export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: 
     checks.push(...found.checks);
     for (const each of found.violations) {
       const { guarantee, atNs, details, operations = [] } = each;
-      const { id } = guarantees[guarantee] as Property;
+      const property = guarantees[guarantee] as Property;
       violations.push({
-        ...createViolation({ id }, messageOf(each), atNs, { details, operations }),
+        ...createViolation(property, violationMessageOf(each), atNs, { details, operations }),
         data: each,
       });
     }
@@ -137,7 +138,7 @@ function storeViolations({ violation }: StoreReport): EtcdViolation[] {
   const operations = culprit === null ? others : [culprit, ...others];
   return [
     {
-      ...createViolation(storeGuarantee, messageOf(violation), atNs, { details, operations }),
+      ...createViolation(storeGuarantee, violationMessageOf(violation), atNs, { details, operations }),
       data: violation,
     },
   ];

@@ -206,16 +206,20 @@ function violation(
 export const leaseGuarantees = {
   notEarly: {
     id: 'lease/no-early-expiry',
+    scope: 'etcd:leases',
     guarantee:
       'A lease does not expire before its time to live has passed since its last grant or renewal, apart from the declared clock error.',
   },
   notImmortal: {
     id: 'lease/eventual-expiry',
+    kind: 'liveness',
+    scope: 'etcd:leases',
     guarantee:
       'A lease that is not renewed expires and its keys are deleted, within its time to live plus the clock error and the grace period for elections.',
   },
   renewed: {
     id: 'lease/renewal-holds',
+    scope: 'etcd:leases',
     guarantee: 'After a renewal returns a time to live, the lease exists for that long.',
   },
 } as const satisfies Record<string, Property>;

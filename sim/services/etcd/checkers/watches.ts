@@ -37,6 +37,7 @@ import {
 } from '../../../base/message.ts';
 import type { Property } from '../../../trace/violation.ts';
 import { counted, groupedCount, indented } from '../../../checkers/history/messages.ts';
+import { about, type ViolationMessage } from '../../../trace/subject.ts';
 
 interface WatchReport {
   readonly verdict: 'passed' | 'violation' | 'unknown';
@@ -143,7 +144,7 @@ export const watchGuarantees = {
 export type WatchGuarantee = keyof typeof watchGuarantees;
 
 /** The first event that a watch wrongly received or missed. */
-export interface WatchViolation extends StructuredMessage {
+export interface WatchViolation extends ViolationMessage {
   readonly guarantee: WatchGuarantee;
   readonly watch: number;
   readonly details: readonly StructuredMessage[];
@@ -253,7 +254,7 @@ class WatchReader {
     const { revision, atNs } = this.beforeStart;
     this.atNs = atNs;
     this.fail('notBefore', revision, null, (context) =>
-      msg(
+      about('earlyProgress').msg(
         'watch/progress-before-start',
         '{watch}: progress was reported at revision {revision}, before its start, at {time}',
         {
@@ -302,14 +303,16 @@ class WatchReader {
       key !== null &&
       this.changes?.revision[due] === revision &&
       this.comesLater(revision, this.formatter.keyOf(due)) === null;
+    const finding: ViolationMessage = what({
+      watch: msg('watch/description', '{watch} on {range}{since}', { watch: watchName, range, since }),
+      time: time(this.atNs),
+    });
     this.violation ??= {
       ...(isMissed && { obsoleteAt: obsoleteAt(due, this.changes) }),
       guarantee,
       watch: watch.id,
-      ...what({
-        watch: msg('watch/description', '{watch} on {range}{since}', { watch: watchName, range, since }),
-        time: time(this.atNs),
-      }),
+      ...finding,
+      subject: { kind: 'watch', ...finding.subject, watch: watch.id },
       details: this.formatter.context(this.watch, revision),
       atNs: this.atNs,
       revision,
@@ -412,19 +415,27 @@ class WatchReader {
     }
     if (event.type === 'PUT' ? this.noPut : this.noDelete) {
       return this.fail('filter', modRevision, key, (context) =>
-        msg('watch/filtered-event', '{watch}: it received {event}, which it had filtered out, at {time}', {
-          ...context,
-          event: eventText(event),
-        }),
+        about('filteredEvent').msg(
+          'watch/filtered-event',
+          '{watch}: it received {event}, which it had filtered out, at {time}',
+          {
+            ...context,
+            event: eventText(event),
+          },
+        ),
       );
     }
     if (modRevision < this.start) {
       return this.fail('notBefore', modRevision, key, (context) =>
-        msg('watch/before-start', '{watch}: it received {event}, before revision {start}, at {time}', {
-          ...context,
-          event: eventText(event),
-          start: this.start,
-        }),
+        about('earlyEvent').msg(
+          'watch/before-start',
+          '{watch}: it received {event}, before revision {start}, at {time}',
+          {
+            ...context,
+            event: eventText(event),
+            start: this.start,
+          },
+        ),
       );
     }
     if (modRevision < this.last) {
@@ -448,10 +459,14 @@ class WatchReader {
     const isNext = modRevision > this.last;
     if (!isNext && (key === this.lastKey || this.lastKeys.has(key))) {
       return this.fail('unique', modRevision, key, (context) =>
-        msg('watch/duplicate-event', '{watch}: it received {event} twice, at {time}', {
-          ...context,
-          event: eventText(event),
-        }),
+        about('duplicateEvent').msg(
+          'watch/duplicate-event',
+          '{watch}: it received {event} twice, at {time}',
+          {
+            ...context,
+            event: eventText(event),
+          },
+        ),
       );
     }
     if (!isNext && this.lastResponse !== response && this.lastResponse?.fragment !== true) {
@@ -533,7 +548,7 @@ class WatchReader {
     this.received = true;
     if (due < 0)
       return this.fail('reliable', modRevision, key, (context) =>
-        msg(
+        about('phantomEvent').msg(
           'watch/phantom-event',
           '{watch}: it received {event}, which never happened in the store, at {time}',
           {
@@ -545,11 +560,15 @@ class WatchReader {
     const revision = changes.revision[due] as number;
     if (revision < modRevision) {
       return this.fail(wanted, revision, this.formatter.keyOf(due), (context) =>
-        msg('watch/skipped-change', '{watch}: it received {event}, but not {change}, at {time}', {
-          ...context,
-          event: eventText(event),
-          change: this.formatter.changeText(due),
-        }),
+        about('skippedEvent').msg(
+          'watch/skipped-change',
+          '{watch}: it received {event}, but not {change}, at {time}',
+          {
+            ...context,
+            event: eventText(event),
+            change: this.formatter.changeText(due),
+          },
+        ),
       );
     }
     const isPut = changes.create[due] !== 0;
@@ -565,7 +584,7 @@ class WatchReader {
             })
           : '';
       return this.fail('reliable', modRevision, key, (context) =>
-        msg(
+        about('phantomEvent').msg(
           'watch/wrong-event',
           '{watch}: it received {event}, which never happened in the store{instead}, at {time}',
           { ...context, event: eventText(event), instead },

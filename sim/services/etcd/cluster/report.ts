@@ -13,7 +13,12 @@ import { apiGuarantees, type ApiReport, checkApi } from '../checkers/api/check.t
 import type { ApiSettings } from '../checkers/api/model.ts';
 import type { BaseCluster, TracedViolation } from './base_cluster.ts';
 import type { RecoveryResult } from './recovery.ts';
-import { invariantGuarantees, type InvariantName, causeInvariants } from '../invariants/invariants.ts';
+import {
+  causeInvariants,
+  endGuarantees,
+  invariantGuarantees,
+  type InvariantName,
+} from '../invariants/invariants.ts';
 
 /**
  * Reports the results of the cluster's invariant and recovery checks. `end` is the result of the recovery
@@ -124,28 +129,19 @@ function statusOfCounts(
   return { status: 'passed', detail: msg('check/checked', 'checked {times}', { times: timesText(checked) }) };
 }
 
-const endGuarantees = {
-  progress: {
-    id: 'etcd/progress',
-    guarantee:
-      'After faults are healed, first for a random quorum and then for all members, a client can write and read within a bounded simulated time (liveness).',
-  },
-  convergence: {
-    id: 'etcd/convergence',
-    guarantee:
-      'Once the cluster is idle, every member has applied the same entries and has the same state (etcd: equal HashKV), and every watcher has received all its events.',
-  },
-} as const;
-
 function endViolations(end: RecoveryResult, atNs: number): Violation[] {
   const found: Violation[] = [];
   if (!end.checked) return found;
-  const add = (id: string, description: StructuredMessage, details: readonly StructuredMessage[]): void => {
-    found.push(createViolation({ id }, description, atNs, { details }));
+  const add = (
+    property: Property,
+    description: StructuredMessage,
+    details: readonly StructuredMessage[],
+  ): void => {
+    found.push(createViolation(property, description, atNs, { details }));
   };
-  if (end.stalled !== null) add(endGuarantees.progress.id, end.stalled, end.waiting);
+  if (end.stalled !== null) add(endGuarantees.progress, end.stalled, end.waiting);
   if (end.diverged !== null)
-    add(endGuarantees.convergence.id, end.diverged, end.stalled === null ? end.waiting : []);
+    add(endGuarantees.convergence, end.diverged, end.stalled === null ? end.waiting : []);
   return found;
 }
 

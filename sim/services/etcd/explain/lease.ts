@@ -27,8 +27,8 @@ function revokedBy(entry: Entry): LeaseId | undefined {
 
 /** Returns the lease that the violation names, or else the lease of a key that it names. */
 export function leaseOf(past: Past): LeaseId | undefined {
-  const { fields, id } = past.violation;
-  if (!/\blease\b/.test(id)) return undefined;
+  const { fields, scope } = past.violation;
+  if (scope !== 'etcd:leases') return undefined;
   const timers = past.records('leaseTimer');
   const leased = past
     .records('apply')

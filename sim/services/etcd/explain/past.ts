@@ -2,7 +2,7 @@
 import type { Entry } from '../../../../core/raft/entry.ts';
 import { type MessageTypeName, messageTypeNames } from '../../../../core/raft/message_names.ts';
 import { groupBy } from '../../../base/group_by.ts';
-import type { MessageField, StructuredMessage } from '../../../base/message.ts';
+import { isMessage, type MessageField, type StructuredMessage } from '../../../base/message.ts';
 import { argument, Kind, type KindName, roleNames } from '../../../trace/kinds.ts';
 import type { Trace } from '../../../trace/trace.ts';
 import type { Violation } from '../../../trace/violation.ts';
@@ -275,6 +275,6 @@ const sendArguments = ['to', 'type', 'term', 'logTerm', 'index', 'commit', 'entr
 /** Returns a message and all messages nested in its fields. */
 export function partsOf(field: MessageField): StructuredMessage[] {
   if (typeof field !== 'object' || field === null) return [];
-  if ('messageId' in field) return [field, ...Object.values(field.fields).flatMap(partsOf)];
+  if (isMessage(field)) return [field, ...Object.values(field.fields).flatMap(partsOf)];
   return Object.values(field).flatMap(partsOf);
 }

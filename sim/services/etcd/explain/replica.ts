@@ -6,7 +6,7 @@
 import type { ByteString } from '../../../../core/base/bytes.ts';
 import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
 import type { TableFigure } from '../../../trace/figure.ts';
-import type { JournalRecord, Replica } from '../state/journal.ts';
+import { type JournalRecord, type Replica, requestOf } from '../state/journal.ts';
 import { type Account, describeChanges, nameEntry, Rank, textOf } from './account.ts';
 import { followChanges } from './entry.ts';
 import { addOrigin, addSite } from './member.ts';
@@ -163,10 +163,12 @@ export function addApply(account: Account, apply: Apply, rank: Rank, hasSize = f
   const { entry: own, changes, error, replica, lane, order } = apply;
   const entry = nameEntry(past, own.index, own);
   const made = describeChanges(changes);
+  const request = requestOf(own);
+  // The entry's own name already states the change of such a request.
   const isPlain =
     changes.length === 1 &&
-    entry.message.includes(made.replace(/ = .*/, '')) &&
-    !entry.message.includes('txn');
+    (request?.kind === 'put' ||
+      (request?.kind === 'delete_range' && request.delete_range.key === changes[0]?.kv.key));
   const { revision } = replica;
   const effects = [
     ...(error === undefined

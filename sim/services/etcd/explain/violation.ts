@@ -21,7 +21,7 @@ import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
 import { msg } from '../../../base/message.ts';
 import type { ServiceAccount } from '../../../run/scenario/service.ts';
 import { Kind } from '../../../trace/kinds.ts';
-import type { Violation } from '../../../trace/violation.ts';
+import type { Property, Violation } from '../../../trace/violation.ts';
 import { isCheckedRequest } from '../checkers/history/etcd_history.ts';
 import { requestOf } from '../state/journal.ts';
 import { Account, Rank } from './account.ts';
@@ -51,14 +51,24 @@ import { addApply, addKeyChanges, followDivergence } from './replica.ts';
 import { followStall } from './stall.ts';
 import { followDoubleVote, followVote } from './vote.ts';
 import { followWatch, watchOf } from './watch.ts';
+import { endGuarantees, invariantGuarantees } from '../invariants/invariants.ts';
+import { apiGuarantees } from '../checkers/api/check.ts';
+import { authGuarantee } from '../checkers/auth.ts';
+import { leaseGuarantees } from '../checkers/leases.ts';
+import { watchGuarantees } from '../checkers/watches.ts';
+
+/** The ids of the properties that are etcd's even if only programs use the cluster. */
+const ownIds = new Set(
+  [invariantGuarantees, endGuarantees, apiGuarantees, leaseGuarantees, watchGuarantees, [authGuarantee]]
+    .flatMap((properties) => Object.values<Property>(properties))
+    .map(({ id }) => id),
+);
 
 /** Returns the account of a violation, or null if the violated property is not one of etcd's. */
 export function explainViolation(cluster: ExplainedCluster, violation: Violation): ServiceAccount | null {
-  const { id } = violation;
-  const isOwn =
-    /^(?:etcd|raft|storage|lease|watch|auth)\//.test(id) ||
-    (cluster.clients.length > 0 && !/^(?:process|scenario|always|eventually)\//.test(id));
-  if (!isOwn) return null;
+  const { id, scope } = violation;
+  const isOfClients = cluster.clients.length > 0 && scope !== 'process' && scope !== 'scenario';
+  if (!ownIds.has(id) && !isOfClients) return null;
   const account = new Account(new Past(cluster, violation));
   follow(account);
   return account.finish(firingsOf(account.past));
@@ -66,7 +76,7 @@ export function explainViolation(cluster: ExplainedCluster, violation: Violation
 
 function follow(account: Account): void {
   const { past } = account;
-  const { id, messageId, operations } = past.violation;
+  const { id, scope, operations } = past.violation;
   const [watch, lease, members] = [watchOf(past), leaseOf(past), past.named(past.members)];
   if (lease === undefined) account.figures.push(...operationBars(past));
   followDoubleVote(account);
@@ -74,9 +84,10 @@ function follow(account: Account): void {
   if (followDivergence(account)) return addCitedWrites(account);
   if (watch !== undefined) return followWatch(account, watch);
   if (lease !== undefined) return followLease(account, lease);
-  if (id.startsWith('auth/')) followPermissions(account);
+  if (scope === 'etcd:auth') followPermissions(account);
   if (operations.length > 0) return followOperations(account);
-  if (/^(?:liveness|convergence)\//.test(messageId)) {
+  const isStall = id === invariantGuarantees.liveness.id || id === endGuarantees.convergence.id;
+  if (isStall && !breaksRaftRule(past.violation)) {
     const byProgress = members.toSorted(
       (a, b) => (past.statusAt(a)?.applied ?? 0) - (past.statusAt(b)?.applied ?? 0),
     );
@@ -87,6 +98,11 @@ function follow(account: Account): void {
     followEntries(account, []);
     followClients(account, past.namedClients);
   }
+}
+
+/** Whether a member took a step that Raft forbids, or omitted one that it requires. */
+function breaksRaftRule({ scope, subject }: Violation): boolean {
+  return scope === 'consensus' || subject?.kind === 'withheldEntry' || subject?.kind === 'mishandledTransfer';
 }
 
 /** Follows the entry that the violation names. Without a term, it is the one that `members` have there. */
@@ -134,7 +150,9 @@ function followUnapplied(account: Account, lane: number): void {
 
 function followMembers(account: Account, lane: number, others: readonly number[]): void {
   const { past } = account;
-  const { messageId, fields } = past.violation;
+  const { subject, fields } = past.violation;
+  const kind = subject?.kind;
+  const isOfEntry = kind === 'leaderWithoutEntry' || kind === 'lostEntry' || kind === 'commitWithoutQuorum';
   const confirmation = confirmationAtViolation(past);
   if (followFiles(account, lane)) {
     addDiskFaults(account, lane, past.end);
@@ -146,29 +164,25 @@ function followMembers(account: Account, lane: number, others: readonly number[]
     return;
   }
   if (confirmation !== undefined) followConfirmation(account, confirmation);
-  else if (messageId === 'raft/two-leaders') {
+  else if (kind === 'twoLeaders') {
     for (const elected of past.elections.filter((event) => past.trace.arg(event, 1) === fields['term']))
       addElection(account, elected);
     for (const each of past.members) addOrigin(account, each, Rank.context);
     followChanges(account, lane, Rank.context);
-  } else if (messageId === 'raft/logs-differ') {
+  } else if (kind === 'differentLogs') {
     return followDifference(account, [lane, ...others]);
-  } else if (
-    followEntries(account, [lane, ...others]) &&
-    /leader-lacks|entry-lost|without-quorum/.test(messageId)
-  )
-    return;
+  } else if (followEntries(account, [lane, ...others]) && isOfEntry) return;
   else {
     const isMessage = followLastInput(account, lane);
     const origin = addOrigin(account, lane, Rank.stage);
     addDiskFaults(account, lane, past.end);
-    if (!messageId.startsWith('raft/') && !isMessage) {
+    if (!breaksRaftRule(past.violation) && !isMessage) {
       addDatabaseWork(account, lane, origin, past.end, Rank.stage);
       for (const apply of past.records('apply', lane).slice(-2)) addApply(account, apply, Rank.context);
     }
-    if (/vote|term/.test(messageId))
+    if (kind === 'doubleVote' || kind === 'lostVote' || kind === 'improperVote')
       followVote(account, past.all('vote', lane).findLast((event) => !past.isAtStart(event)) ?? -1);
-    if (messageId === 'etcd/panic') followUnapplied(account, lane);
+    if (kind === 'panic') followUnapplied(account, lane);
     followChanges(account, lane, Rank.context);
   }
   if (account.figures.length === 0) account.figures.push(...statusTable(past, [lane]));

@@ -13,7 +13,7 @@ import type { RecordedWatch } from '../clients/call_history.ts';
 import { type JournalRecord, requestOf } from '../state/journal.ts';
 import { type Account, describeChanges, describeKeys, Rank, textOf } from './account.ts';
 import { addOrigin } from './member.ts';
-import { partsOf, type Past } from './past.ts';
+import type { Past } from './past.ts';
 import { addApply } from './replica.ts';
 
 /** A row of the comparison. It has an event that was expected, or received, or both. */
@@ -27,13 +27,10 @@ interface Comparison {
 
 /** Returns the watch that the violation names. */
 export function watchOf({ violation, cluster }: Past): RecordedWatch | undefined {
-  const {
-    id,
-    watch = id,
-    client,
-  } = partsOf(violation).find(({ messageId }) => messageId === 'watch/id-and-client')?.fields ??
-  violation.fields;
-  return cluster.history.watches.find((each) => each.id === watch && each.client === client);
+  const { subject, fields } = violation;
+  const { watches } = cluster.history;
+  if (subject !== undefined && 'watch' in subject) return watches.find(({ id }) => id === subject.watch);
+  return watches.find(({ id, client }) => id === fields['watch'] && client === fields['client']);
 }
 
 /** Adds the life of a watch. */

@@ -49,6 +49,7 @@ import {
   type StructuredMessage,
 } from '../../../base/message.ts';
 import type { Property } from '../../../trace/violation.ts';
+import { about } from '../../../trace/subject.ts';
 
 export const auditGuarantees = {
   audited: {
@@ -221,7 +222,7 @@ export class Audit {
     if (wrong !== null)
       this.report(
         'audited',
-        msg('audit/corrupt-structure', 'on {member} {problem}', {
+        about('etcd:corruptStructure').msg('audit/corrupt-structure', 'on {member} {problem}', {
           member: this.nameOf(member),
           problem: wrong,
         }),
@@ -238,7 +239,7 @@ export class Audit {
     if (wrong !== null)
       this.report(
         'audited',
-        msg('audit/corrupt-log', "{member}'s log is corrupt: {problem}", {
+        about('etcd:corruptLog').msg('audit/corrupt-log', "{member}'s log is corrupt: {problem}", {
           member: this.nameOf(member),
           problem: wrong,
         }),
@@ -271,9 +272,13 @@ export class Audit {
     if (tokens > 0)
       this.report(
         'audited',
-        msg('audit/tokens-survive-snapshot', '{member} keeps tokens from before its snapshot', {
-          member: this.nameOf(member),
-        }),
+        about('etcd:staleTokens').msg(
+          'audit/tokens-survive-snapshot',
+          '{member} keeps tokens from before its snapshot',
+          {
+            member: this.nameOf(member),
+          },
+        ),
         [member],
       );
   }

@@ -33,6 +33,7 @@ import {
 import type { Property } from '../../../trace/violation.ts';
 import type { SourceLocation } from '../../../trace/violation.ts';
 import { timingOf } from './timing.ts';
+import { about } from '../../../trace/subject.ts';
 
 /** The invariants of a single member's state: see `LocalInvariants`. */
 const localGuarantees = {
@@ -79,6 +80,22 @@ export const invariantGuarantees = {
     guarantee: 'No assertion fails in any member (etcd: no panic).',
   },
 } as const satisfies Record<string, Property>;
+
+/** The properties that the recovery phase checks. */
+export const endGuarantees = {
+  progress: {
+    id: 'etcd/progress',
+    kind: 'liveness',
+    guarantee:
+      'After faults are healed, first for a random quorum and then for all members, a client can write and read within a bounded simulated time (liveness).',
+  },
+  convergence: {
+    id: 'etcd/convergence',
+    kind: 'liveness',
+    guarantee:
+      'Once the cluster is idle, every member has applied the same entries and has the same state (etcd: equal HashKV), and every watcher has received all its events.',
+  },
+} as const;
 
 export type InvariantName = keyof typeof invariantGuarantees;
 
@@ -283,7 +300,7 @@ export class Invariants {
     const names = missing.map((each) => this.nameOf(each));
     this.violate(
       'quorumDurable',
-      msg(
+      about('commitWithoutQuorum').msg(
         'raft/commit-without-quorum',
         '{member} treats entry {index} of term {term} as committed, but it is not durable on a quorum: the disks of {missing} lack it',
         { member: this.nameOf(member), index, term, missing: names },
@@ -308,7 +325,7 @@ export class Invariants {
     if (known !== hash) {
       this.violate(
         'stateMachineSafety',
-        msg(
+        about('differentAppliedEntries').msg(
           'raft/applied-entry-differs',
           '{member} applied a different entry at index {index} than the first member that applied that index',
           {
@@ -321,7 +338,7 @@ export class Invariants {
     } else if (this.appliedDigests[index] !== digest) {
       this.violate(
         'stateMachineSafety',
-        msg(
+        about('differentStates').msg(
           'raft/state-differs',
           'after applying entry {index}, {member} has a different state than the first member that applied it',
           { member: this.nameOf(member), index },
@@ -383,7 +400,7 @@ export class Invariants {
   onPanic(member: number, text: string, location?: SourceLocation): void {
     this.violate(
       'noPanic',
-      msg('etcd/panic', '{member} panicked: {text}', { member: this.nameOf(member), text }),
+      about('panic').msg('etcd/panic', '{member} panicked: {text}', { member: this.nameOf(member), text }),
       [member],
       location,
     );
@@ -422,7 +439,7 @@ export class Invariants {
     // Skip this check if the log is empty, because the member then has a new disk.
     if (lastIndex > 0 && consistentIndex < acknowledged.consistentIndex) {
       report((context) =>
-        msg(
+        about('etcd:backendLostEntries').msg(
           'storage/backend-lost-entries',
           "{member}'s backend was at entry {before} after an earlier start, but is now only at {consistentIndex}",
           { ...context, before: acknowledged.consistentIndex, consistentIndex },
@@ -435,7 +452,7 @@ export class Invariants {
     if (known === undefined || known === digest) return;
     this.violate(
       'stateMachineSafety',
-      msg(
+      about('wrongStateAfterRestart').msg(
         'raft/restart-state-differs',
         'after its restart, {member} has a different state at entry {consistentIndex} than the first member that applied it',
         { member: name, consistentIndex },
@@ -452,7 +469,7 @@ export class Invariants {
     if (term < acknowledged.term || (term === acknowledged.term && vote !== acknowledged.vote)) {
       this.violate(
         'durableState',
-        msg(
+        about('lostVote').msg(
           'raft/vote-lost',
           '{member} voted for {candidate} in term {voteTerm}, but after its restart its disk has term {term} and vote {vote}',
           {
@@ -472,7 +489,7 @@ export class Invariants {
       if (found > 0) this.hasOldTail.add(member);
       this.violate(
         'durableState',
-        msg(
+        about('lostEntry').msg(
           'raft/entry-lost',
           '{member} acknowledged entry {index} of term {term}, but after its restart its disk does not have it',
           { member: name, index: acknowledged.index, term: acknowledged.indexTerm },
@@ -774,7 +791,7 @@ class LocalInvariants {
               first: this.nameOf(known.member),
               second: this.nameOf(member),
             });
-      const description = msg(
+      const description = about('differentHashes').msg(
         'storage/hashes-differ',
         '{members} computed different hashes of revision {revision} after the compaction at {compactRevision}: {firstHash} and {hash}',
         { members: names, revision, compactRevision, firstHash: known.hash, hash },

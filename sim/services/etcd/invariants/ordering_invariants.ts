@@ -31,21 +31,25 @@ import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
 import { apiGuarantees } from '../checkers/api/check.ts';
 import type { Property } from '../../../trace/violation.ts';
 import type { Timing } from './timing.ts';
+import { about } from '../../../trace/subject.ts';
 
 export const orderingGuarantees = {
   appliedBeforeCampaign: {
     id: 'raft/candidate-membership',
+    scope: 'consensus',
     guarantee:
       'Only voters campaign, and only after applying every membership change that they know to be committed (etcd: pending configuration changes).',
   },
   upToDateVotes: consensusGuarantees.upToDateVotes,
   singleChanges: {
     id: 'raft/single-membership-change',
+    scope: 'consensus',
     guarantee:
       'A leader appends a membership change only after it has applied the previous one (Raft thesis 4.1).',
   },
   followerCommit: {
     id: 'raft/follower-commit',
+    scope: 'consensus',
     guarantee:
       'A follower commits and acknowledges only entries that are known to match the leader’s log, and a heartbeat commits only entries that the follower has acknowledged (Raft paper, figure 2).',
   },
@@ -66,11 +70,13 @@ export const orderingGuarantees = {
   },
   leaderStability: {
     id: 'raft/leader-stability',
+    scope: 'consensus',
     guarantee:
       'A member that recently received a message from its leader votes for no other candidate, except in a leadership transfer (Raft thesis 4.2.3).',
   },
   confirmedReads: {
     id: 'raft/read-index',
+    scope: 'consensus',
     guarantee:
       'A leader confirms a read only after a quorum has acknowledged a later heartbeat, and a member serves the read only after applying everything that was committed when it arrived (Raft thesis 6.4, ReadIndex).',
   },
@@ -81,16 +87,19 @@ export const orderingGuarantees = {
   },
   leadersRenew: {
     id: 'lease/renewed-by-leader',
+    scope: 'etcd:leases',
     guarantee:
       'A deposed leader renews no lease that the new leader may have expired, and a leader that was paused confirms its leadership with a quorum first (etcd: Lease API, issue 15247).',
   },
   leaseTimes: {
     id: 'lease/accurate-expiry',
+    scope: 'etcd:leases',
     guarantee:
       'A leader expires a lease no earlier than the deadline given to its client, and no later than its TTL plus an election timeout from now (etcd: Lease API).',
   },
   claimedLeases: {
     id: 'client/lease-deadline',
+    scope: 'etcd:leases',
     guarantee:
       "A client measures a lease's TTL from when it sent the renewal, not from when it received the response.",
   },
@@ -112,11 +121,13 @@ export const orderingGuarantees = {
   },
   liveness: {
     id: 'etcd/liveness',
+    kind: 'liveness',
     guarantee:
       'While no fault blocks progress, a quorum elects a leader, a leader without a quorum steps down, transfers finish, members apply, compact and catch up, and requests get responses.',
   },
   maintenance: {
     id: 'etcd/maintenance-runs',
+    kind: 'liveness',
     guarantee:
       'A healthy member commits its backend, takes snapshots and purges old entries and files within its configured limits (etcd: --backend-batch-interval, --snapshot-count, --max-wals, --max-snapshots).',
   },
@@ -257,7 +268,7 @@ export class OrderingInvariants {
   onCampaignOfNonVoter(member: number): void {
     this.report(
       'appliedBeforeCampaign',
-      msg('raft/non-voter-campaign', '{member} campaigns, but is not a voter', {
+      about('improperVote').msg('raft/non-voter-campaign', '{member} campaigns, but is not a voter', {
         member: this.nameOf(member),
       }),
       [member],
@@ -317,7 +328,7 @@ export class OrderingInvariants {
       if (acknowledged[to] === index - 1 && (sent[to] ?? 0) < index)
         this.report(
           'liveness',
-          msg(
+          about('withheldEntry').msg(
             'raft/entry-withheld',
             '{leader} did not send entry {index} to {to}, which has all earlier entries',
             {
@@ -338,7 +349,7 @@ export class OrderingInvariants {
     if (target !== leader && target !== transferee)
       this.report(
         'liveness',
-        msg(
+        about('mishandledTransfer').msg(
           'raft/transfer-not-started',
           '{leader} accepted a leadership transfer to {target}, but did not start it',
           {
@@ -359,7 +370,7 @@ export class OrderingInvariants {
     if ((this.leaderStateOf(leader, term).acknowledged[to] ?? 0) < index)
       this.report(
         'leaderStability',
-        msg(
+        about('mishandledTransfer').msg(
           'raft/transfer-to-lagging-member',
           '{leader} transfers leadership to {to}, which lacks entry {index}',
           {
@@ -444,7 +455,7 @@ export class OrderingInvariants {
     if (!isDurable)
       this.report(
         'logFirst',
-        msg(
+        about('etcd:applyBeforeSync').msg(
           'storage/apply-before-sync',
           '{member} applies entry {index} before it is durable in its own log',
           { member: this.nameOf(member), index },
@@ -570,7 +581,7 @@ export class OrderingInvariants {
   onVote(member: number, term: number, candidate: number, silenceNs: number): void {
     this.checkCounts.leaderStability++;
     if (silenceNs >= leaderTrustedNs(this.timing)) return;
-    const description = msg(
+    const description = about('improperVote').msg(
       'raft/disruptive-vote',
       '{member} votes for {candidate} in term {term}, only {elapsedMs} ms after a message from its leader',
       {
@@ -598,7 +609,7 @@ export class OrderingInvariants {
   onVoteOrPreVoteGranted(member: number, candidate: number, term: number): void {
     this.checkCounts.upToDateVotes++;
     if (this.upToDate.has(`${member} ${candidate} ${term}`)) return;
-    const description = msg(
+    const description = about('improperVote').msg(
       'raft/vote-for-stale-log',
       '{member} grants a vote or pre-vote in term {term} to {candidate}, whose log is behind its own',
       { member: this.nameOf(member), candidate: this.nameOf(candidate), term },
@@ -644,7 +655,7 @@ export class OrderingInvariants {
   onPreVote(member: number, candidate: number, term: number): void {
     this.checkCounts.leaderStability++;
     if (this.allowedPreVotes.has(`${member} ${candidate} ${term}`)) return;
-    const description = msg(
+    const description = about('improperVote').msg(
       'raft/disruptive-pre-vote',
       '{member} grants a pre-vote to {candidate} in term {term}, although it recently received a message from its leader',
       { member: this.nameOf(member), candidate: this.nameOf(candidate), term },

@@ -17,12 +17,14 @@ import { compareNumbers, compareStrings } from '../../../../core/base/bytes.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
 import type { Property } from '../../../trace/violation.ts';
+import { about } from '../../../trace/subject.ts';
 
 export const quorumGuarantees = {
   quorumDurable: consensusGuarantees.quorumDurable,
   electedByVoters: consensusGuarantees.electedByVoters,
   oneMembership: {
     id: 'raft/membership-agreement',
+    scope: 'consensus',
     guarantee:
       'All members have the same member list after the same change or snapshot, and a removed member never returns (etcd: Cluster API).',
   },
@@ -352,7 +354,7 @@ export class ElectionInvariants {
     for (const id of ids) {
       const removed = this.removedAt.get(id);
       if (removed === undefined) continue;
-      const description = msg(
+      const description = about('returnedMember').msg(
         'raft/removed-member-returned',
         '{member} was removed by entry {removed}, but is a member again after entry {index}',
         { member: this.nameOf(id), removed, index },

@@ -46,6 +46,7 @@ import {
   type StructuredMessage,
 } from '../../../base/message.ts';
 import type { Property } from '../../../trace/violation.ts';
+import { about } from '../../../trace/subject.ts';
 
 export const responseGuarantees = {
   justifiedRejections: apiGuarantees.rejections,
@@ -581,7 +582,7 @@ export class Attempts {
     const isIgnored = keeper.kind === 'kept' && keeper.untilNs !== this.callNs + ttlSeconds * nsPerSecond;
     return isIgnored
       ? (context) =>
-          msg(
+          about('etcd:renewalIgnored').msg(
             'client/renewal-ignored',
             "{client}, call {operation}: the client ignored the TTL in the renewal's response",
             context,
@@ -599,13 +600,13 @@ export class Attempts {
     if (isOpen !== (status === 'unknown'))
       return isOpen
         ? (context) =>
-            msg(
+            about('etcd:falseFailure').msg(
               'client/false-failure',
               '{client}, call {operation}: reported as failed, but it may have taken effect',
               context,
             )
         : (context) =>
-            msg(
+            about('etcd:falseUnknown').msg(
               'client/false-unknown',
               '{client}, call {operation}: reported as unknown, but it cannot have taken effect',
               context,
@@ -614,7 +615,7 @@ export class Attempts {
     const isIdle = nowNs < this.callNs + this.timeoutNs || nowNs - this.idleNs > 2 * clientRetryMs * nsPerMs;
     return isIdle
       ? (context) =>
-          msg(
+          about('etcd:gaveUpEarly').msg(
             'client/gave-up-early',
             '{client}, call {operation}: the client gave up although there was time to retry on another member',
             context,

@@ -29,6 +29,7 @@ import type { IssueFilter } from './issue_filter.ts';
 import type { UpstreamMachine } from './machine.ts';
 import type { RecoveryScript } from '../../../run/recovery/goals.ts';
 import { waitAtMost } from '../../../run/recovery/steps.ts';
+import { about } from '../../../trace/subject.ts';
 
 const pollMs = 250;
 const allKeys = { key: endOfKeys, range_end: endOfKeys };
@@ -216,7 +217,9 @@ export class UpstreamInspector implements ClusterInspector {
     const difference = yield* this.tryToCompare(machines.filter(({ isUp }) => isUp));
     if (down === undefined || difference?.violates !== undefined) return difference;
     return {
-      description: msg('convergence/member-down', '{member} is not running', { member: `n${down.number}` }),
+      description: about('etcd:memberDown').msg('convergence/member-down', '{member} is not running', {
+        member: `n${down.number}`,
+      }),
     };
   }
 

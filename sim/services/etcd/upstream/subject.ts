@@ -1,5 +1,5 @@
 /** Decides whether a run on upstream etcd has left out what its scenario is about (`EtcdOptions.needs`). */
-import { msg } from '../../../base/message.ts';
+import { messageOf, msg } from '../../../base/message.ts';
 import type { World } from '../../../run/world/world.ts';
 import type { KnownFailure } from '../../../trace/known_failure.ts';
 import type { Violation } from '../../../trace/violation.ts';
@@ -55,7 +55,7 @@ export class Subject {
    * the progress of a database that `isFull`. The scenario's own may assume anything, unless it has `needs`.
    */
   setAside(violation: Violation, { isOfEtcd, isFull }: Record<'isOfEtcd' | 'isFull', boolean>): Violation {
-    const { id, atNs, message } = violation;
+    const { id, atNs } = violation;
     const mayCause = (name: string): boolean =>
       isOfEtcd ? id === 'etcd/progress' && isFull && remedies.includes(name) : this.needs === undefined;
     const [name] = [...this.avoidedNs].find(([each, ns]) => ns <= atNs && mayCause(each)) ?? [];
@@ -64,7 +64,7 @@ export class Subject {
       msg('upstream/set-aside', '{id} cannot be decided without `{name}`: {violation}', {
         id,
         name,
-        violation: { messageId: violation.messageId, fields: violation.fields, message },
+        violation: messageOf(violation),
       }),
       { kind: 'lostSubject' },
     );

@@ -31,7 +31,7 @@ export const upstream: BugSet = {
   description: "etcd's track record, on its own releases; needs Go",
   seeds: 100,
   cases: () =>
-    rows.map(({ name, affected, fixed, scenario, properties, messageId, revert }) => ({
+    rows.map(({ name, affected, fixed, scenario, properties, subject, revert }) => ({
       name,
       async prepare({ checkout, from, simulate }) {
         const issue = `etcd-${Number.parseInt(name, 10)}`;
@@ -47,7 +47,7 @@ export const upstream: BugSet = {
           isExpected: (failure) =>
             isViolation(failure) &&
             properties.includes(failure.id) &&
-            (messageId === undefined || failure.messageId === messageId),
+            (subject === undefined || failure.subject?.kind === subject),
           plan: inTurn([scenario], from),
         };
       },

@@ -13,6 +13,7 @@ import { MembersModel } from './members.ts';
 import type { ApiModel, ApiSettings, Condition, Expect } from './model.ts';
 import { PermissionsModel } from './permissions.ts';
 import { hasOtherCause, optionalErrors, validation } from './rejections.ts';
+import { about } from '../../../../trace/subject.ts';
 
 /** The properties that `checkApi` verifies. */
 export const apiGuarantees = {
@@ -28,6 +29,7 @@ export const apiGuarantees = {
   },
   leases: {
     id: 'api/lease-listings',
+    scope: 'etcd:leases',
     guarantee:
       'The reported leases, with their times to live and their keys, are those that were granted and attached (etcd API: Lease).',
   },
@@ -76,7 +78,7 @@ export function unjustifiedRejection(member: string, kind: string, error: string
 
 /** Describes the success of a request although the condition of an error holds. */
 export function missingRejection(member: string, kind: string, error: string): StructuredMessage {
-  const message = msg(
+  const message = about('etcd:invalidRequestAccepted').msg(
     'etcd/invalid-request-accepted',
     '{member} accepts a {request} that it must reject with "{error}"',
     { member, request: kind.replaceAll('_', ' '), error },

@@ -15,6 +15,7 @@ import {
   type RecipeViolation,
 } from '../../../../checkers/objects/recipe_form.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
+import { about } from '../../../../trace/subject.ts';
 
 const discoveryForm: RecipeForm = {
   recipe: 'discovery',
@@ -139,7 +140,7 @@ export function checkRegistrations(
       until === Infinity
         ? msg('recipe/until-end', 'to the end')
         : msg('recipe/too-long', '{duration} too long', { duration: milliseconds(until - due) });
-    const summary = msg(
+    const summary = about('etcd:staleRegistration').msg(
       'recipe/stale-registration',
       '{watcher} kept the crashed instance {instance} on its list {duration}',
       { watcher: sighting.watcher, instance: sighting.instance, duration: still },

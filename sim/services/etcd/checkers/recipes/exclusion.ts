@@ -25,6 +25,7 @@ import {
 } from '../../../../checkers/objects/recipe_form.ts';
 import { msg } from '../../../../base/message.ts';
 import { counted } from '../../../../checkers/history/messages.ts';
+import { about } from '../../../../trace/subject.ts';
 
 const lockForm: RecipeForm = {
   recipe: 'lock',
@@ -190,7 +191,7 @@ export function checkExclusion(holds: readonly Hold[], uses: readonly Use[]): Ex
     // lower token was even requested.
     const latest = holds[before.latest] as Hold;
     if (isOver(hold, latest)) {
-      const summary = msg(
+      const summary = about('etcd:tokenRegressed').msg(
         'recipe/token-regressed',
         '{owner} got {resource} with token {token} after {otherOwner} had got it with the higher token {otherToken}',
         { owner: latest.owner, resource, token: latest.token, otherOwner: owner, otherToken: token },

@@ -18,6 +18,7 @@ import {
   type Span,
 } from '../../../../checkers/objects/recipe_form.ts';
 import { msg } from '../../../../base/message.ts';
+import { about } from '../../../../trace/subject.ts';
 
 const permissionsForm: RecipeForm = {
   recipe: 'permissions',
@@ -107,7 +108,7 @@ export function checkAuthWindows(
           '{user} could {access} {key} although that was not allowed at any moment of the attempt',
           { user, access, key },
         )
-      : msg(
+      : about('etcd:wronglyDenied').msg(
           'recipe/wrongly-denied',
           '{user} was denied {access} access to {key} although it had permission throughout the attempt',
           { user, access, key },

@@ -15,6 +15,7 @@ import { type PairClash, returnedBefore, type Slots } from './slots.ts';
 import { StoreFormatter } from './formatter.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 import { counted, indented } from '../../../../checkers/history/messages.ts';
+import { about } from '../../../../trace/subject.ts';
 
 /** A violation of store linearizability: messages for people, and operation ids for the viewer. */
 export interface StoreViolation extends StructuredMessage {
@@ -200,11 +201,15 @@ export class StoreExplainer {
     const [a, b] = [this.operation(first), this.operation(second)];
     const [x, y] = [plan.columns.revision[first] as number, plan.columns.revision[second] as number];
     if (kind === 'same revision') {
-      const summary = msg('store/duplicate-revision', '{first} and {second} both got revision {revision}', {
-        first: formatter.name(a),
-        second: formatter.name(b),
-        revision: x,
-      });
+      const summary = about('duplicateRevision').msg(
+        'store/duplicate-revision',
+        '{first} and {second} both got revision {revision}',
+        {
+          first: formatter.name(a),
+          second: formatter.name(b),
+          revision: x,
+        },
+      );
       // Report `first` as a writer, so that it appears in the explanation even if minimization drops its
       // response.
       return { ...this.finding(summary, second, [first], x), writers: [first] };
@@ -219,7 +224,7 @@ export class StoreExplainer {
       );
       return this.finding(summary, first, [], x);
     }
-    const summary = msg(
+    const summary = about('regressedRevision').msg(
       'store/revision-regressed',
       '{operation} returned revision {revision} although it began at {time}, after {earlier} had returned revision {earlierRevision} at {returnTime}',
       {

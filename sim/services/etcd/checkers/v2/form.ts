@@ -23,7 +23,7 @@ import {
 } from './operation.ts';
 import { v2Guarantee } from './store.ts';
 import { checkV2History, type V2History, type V2HistoryOptions } from './watches.ts';
-import { messageOf } from '../../../../base/message.ts';
+import { violationMessageOf } from '../../../../trace/subject.ts';
 
 const requestFields = ['key', 'value', 'dir', 'recursive', 'prevValue', 'prevIndex', 'ttl', 'stale'];
 const fieldsKnown = [
@@ -79,7 +79,7 @@ function checkWithWatches(history: V2History, options: V2HistoryOptions): FormRe
   const { verdict, checks, violations, store } = checkV2History(history, options);
   const ofWatches = violations.map((each) => ({
     id: v2WatchGuarantees[each.guarantee].id,
-    ...messageOf(each),
+    ...violationMessageOf(each),
     details: each.details,
     data: { guarantee: each.guarantee, watch: each.watch, index: each.index },
   }));

@@ -34,6 +34,7 @@ import {
 import { checkV2 } from './store.ts';
 import { msg, type PendingMessage } from '../../../../base/message.ts';
 import { counted, groupedCount } from '../../../../checkers/history/messages.ts';
+import { about } from '../../../../trace/subject.ts';
 
 export interface V2History {
   readonly operations: readonly V2Operation[];
@@ -226,7 +227,7 @@ class V2WatchReader {
     }
     if (waitIndex >= oldest) return null;
     const what: PendingMessage<'watch' | 'time'> = (context) =>
-      msg(
+      about('etcd:notCleared').msg(
         'v2/not-cleared',
         '{watch}: it got no "event index cleared" error for index {waitIndex}, although at index {etcdIndex} only the events from {oldest} on are kept, at {time}',
         { ...context, waitIndex, etcdIndex, oldest },
@@ -262,10 +263,14 @@ class V2WatchReader {
     const known = this.changes.at(index);
     if (known?.isRefresh === true && cleanPath(node.key) === known.key) {
       return this.fail('filter', index, atNs, (context) =>
-        msg('v2/refresh-event', '{watch}: it received {event}, which was a refresh, at {time}', {
-          ...context,
-          event: text,
-        }),
+        about('etcd:refreshEvent').msg(
+          'v2/refresh-event',
+          '{watch}: it received {event}, which was a refresh, at {time}',
+          {
+            ...context,
+            event: text,
+          },
+        ),
       );
     }
     if (index >= this.from) return null;
@@ -295,7 +300,7 @@ class V2WatchReader {
     const { index, atNs, action, node } = event;
     if (at > 0 && !this.watch.stream) {
       return this.fail('ordered', index, atNs, (context) =>
-        msg(
+        about('etcd:extraEvent').msg(
           'v2/extra-event',
           '{watch}: it received {event} after the one event that it waited for, at {time}',
           { ...context, event: formatV2Event(event) },
