@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { locate } from '../../sim/run/world/location.ts';
-import { violationKey } from '../../sim/trace/violation.ts';
+import { createViolation, violationKey } from '../../sim/trace/violation.ts';
+import { msg } from '../../sim/base/message.ts';
 
 const timer = '    at listOnTimeout (node:internal/timers:581:17)';
 
@@ -11,7 +12,7 @@ const timer = '    at listOnTimeout (node:internal/timers:581:17)';
 function keyOf(...frames: string[]): string {
   const lines = frames.map((frame) => frame.replace(/^([\w ]+):(\d+)$/, '    at $1 (/project/a.js:$2:1)'));
   const stack = ['Error: x', ...[...lines, timer].slice(0, 10)].join('\n');
-  return violationKey({ id: 'p', messageId: 'm', ...locate(stack) });
+  return violationKey(createViolation({ id: 'p' }, msg('m', 'm'), 0, locate(stack)));
 }
 
 const times = (count: number, frame: string): string[] => Array.from({ length: count }, () => frame);

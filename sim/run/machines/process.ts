@@ -15,7 +15,7 @@ import type { DiskErrorCode, LogLevel, Token } from '../../../core/ports.ts';
 import { UsageError } from '../../base/usage_error.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { Kind, logLevelNames, processChangeNames, roleNames } from '../../trace/kinds.ts';
-import { msg, verbatim } from '../../base/message.ts';
+import { verbatim } from '../../base/message.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
 import type { Property, Violation, ViolationContext } from '../../trace/violation.ts';
 import type { BoundaryKind } from '../../world/boundaries.ts';

@@ -1,5 +1,5 @@
 /** Classifies the errors that JavaScript code throws, and describes a workload's failed assertion. */
-import { msg, verbatim } from '../../base/message.ts';
+import { verbatim } from '../../base/message.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { Kind } from '../../trace/kinds.ts';
 import { withoutColours } from '../../trace/log_formats.ts';

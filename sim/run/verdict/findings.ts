@@ -10,7 +10,7 @@ import type { LogRecord, Logs } from '../world/logs.ts';
 import { discardPromise } from '../machines/process.ts';
 import { type Finding } from '../scenario/service.ts';
 import { toExactJson } from '../../trace/literals.ts';
-import { about, type ViolationMessage } from '../../trace/subject.ts';
+import { about, type ViolationMessage, type ViolationSubject } from '../../trace/subject.ts';
 
 /** A violation without its property and time. */
 export interface Failure extends StructuredMessage, ViolationContext {}
@@ -189,7 +189,8 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
   if (typeof result === 'object' && !isPlainObject(result) && !(Symbol.iterator in result)) return null;
   const finding: ReturnedFinding = result;
   if (typeof finding.message !== 'string') return describeReturned(result);
-  const subject = finding.subject ?? { kind: 'userMessage' };
+  const subject: ViolationSubject =
+    typeof finding.subject?.kind === 'string' ? finding.subject : { kind: 'userMessage' };
   const message = isMessage(finding) ? { ...messageOf(finding), subject } : verbatim(finding.message);
   return { ...message, ...logEvidenceOf(finding, logs) };
 }

@@ -7,7 +7,6 @@ import { RandomStream } from '../../../sim/world/random.ts';
 import { alwaysFailing } from '../shrink/tiny.ts';
 import { builtInFaults } from '../../../sim/services/etcd/faults/index.ts';
 import { etcdLanes } from '../../viz/lanes.ts';
-import { violationKey } from '../../../sim/trace/violation.ts';
 
 const request: RunRequest = { scenario: crashStorm, seed: '1', members: 3, clients: 1, durationMs: 2500 };
 const short = { ...request, faultSchedule: [], durationMs: 1500 };
@@ -78,6 +77,6 @@ describe('a guided search', () => {
       { scenario: alwaysFailing, seed: '1' },
       { seed: '1', guided: true, shouldContinue: (runs) => runs < 1 },
     );
-    expect([...found.failures.keys()]).toEqual([violationKey({ id: 'never three', messageId: 'verbatim' })]);
+    expect([...found.failures.keys()]).toEqual(['never three verbatim']);
   });
 });

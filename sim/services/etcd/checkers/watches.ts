@@ -37,7 +37,7 @@ import {
 } from '../../../base/message.ts';
 import type { Property } from '../../../trace/violation.ts';
 import { counted, groupedCount, indented } from '../../../checkers/history/messages.ts';
-import { about, type ViolationMessage } from '../../../trace/subject.ts';
+import { about, type ViolationMessage, type ViolationSubject } from '../../../trace/subject.ts';
 
 interface WatchReport {
   readonly verdict: 'passed' | 'violation' | 'unknown';
@@ -312,7 +312,7 @@ class WatchReader {
       guarantee,
       watch: watch.id,
       ...finding,
-      subject: { kind: 'watch', ...finding.subject, watch: watch.id },
+      subject: { kind: 'watch', ...finding.subject, watch: watch.id } as ViolationSubject,
       details: this.formatter.context(this.watch, revision),
       atNs: this.atNs,
       revision,
