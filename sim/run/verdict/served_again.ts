@@ -323,7 +323,7 @@ export class ServedAgain {
     this.watch({ isMet, onMissed: (waitedMs) => this.awaitLateFailure(watch, isMet, waitedMs) });
   }
 
-  /** Updates a watch with the attempts that have ended. Once the kind is served, records its recovery time. */
+  /** Updates a watch with the attempts that have ended. Records the recovery time once it is served. */
   private examineNewAttempts(watch: KindWatch): void {
     const { kind, attempts } = watch.obligation;
     while (watch.examined < attempts.length && !watch.isDone) {
@@ -342,7 +342,7 @@ export class ServedAgain {
     }
   }
 
-  /** Whether the workload no longer tries a kind, which was due by the time `servedCount` reached `dueCount`. */
+  /** Whether the workload no longer tries a kind, which was due when `servedCount` reached `dueCount`. */
   private isAbandoned({ obligation, failures }: KindWatch, dueCount: number): boolean {
     const isOverdue = failures.length === 0 && this.servedCount >= dueCount;
     return (this.clients.running.length === 0 || isOverdue) && this.pendingOf(obligation) === undefined;
@@ -488,7 +488,7 @@ export class ServedAgain {
       .filter(({ attempts }) => attempts.some(({ endNs }) => endNs > fromNs));
   }
 
-  /** Returns the one kind of a client's attempts since `fromNs`, or else of its last attempt, or `several`. */
+  /** Returns the kind of a client's attempts since `fromNs` (or of its last one). `several` if it varies. */
   private awaitedKindOf(attempts: readonly Attempt[], fromNs: number): string {
     const recent = attempts.filter(({ startNs }) => startNs >= fromNs);
     const [kind, ...others] = new Set((recent.length > 0 ? recent : attempts.slice(-1)).map(this.kindOf));
