@@ -16,8 +16,9 @@ import { redactedDifference } from '../report/redaction.ts';
 
 /** The violation that replaces the verdict of a seed whose runs differ. */
 export function notReproducible(seed: string): Violation {
+  const id = 'run/deterministic';
   return createViolation(
-    { id: 'run/deterministic' },
+    { id },
     msg('run/diverged', 'Nondeterminism detected: two runs of seed {seed} diverge.', { seed }),
     0,
     {

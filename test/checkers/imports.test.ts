@@ -6,7 +6,7 @@ import { importsOf, sources } from '../tidy/sources.ts';
  * violations.
  */
 const generic =
-  /^(?:sim\/checkers\/|core\/base\/|core\/limits\.ts$|sim\/base\/message\.ts$|sim\/trace\/(?:untrusted_input|violation)\.ts$)/;
+  /^(?:sim\/checkers\/|core\/base\/|core\/limits\.ts$|sim\/base\/message\.ts$|sim\/trace\/(?:untrusted_input|subject|violation)\.ts$)/;
 
 /**
  * The additional modules that etcd's checkers may import. They define the requests and responses of etcd's

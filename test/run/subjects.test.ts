@@ -1,6 +1,14 @@
 /** A violation's typed facts, and the decisions that rest on them instead of on its message's id. */
 import { describe, expect, it } from 'vitest';
-import { callback, type KnownFailure, msg, run, type Scenario, unique } from '../../sim/api/library.ts';
+import {
+  callback,
+  type KnownFailure,
+  msg,
+  run,
+  scenario,
+  type Scenario,
+  unique,
+} from '../../sim/api/library.ts';
 import { matchesFailure, patternOf } from '../../sim/run/verdict/known_failures.ts';
 import { headlineOf } from '../../sim/trace/headline.ts';
 import { about, type ViolationMessage } from '../../sim/trace/subject.ts';
@@ -30,13 +38,16 @@ describe('a violation', () => {
   });
 
   it('keeps the subject behind a failed phase', () => {
-    const { subject } = firstViolation({
-      workload: (client) => client.sleep(1),
-      *setup(client) {
-        yield* client.sleep(1);
-        throw new TypeError('broken');
-      },
-    });
+    const { subject } = firstViolation(
+      scenario({
+        machines: { app },
+        workload: (client) => client.sleep(1),
+        *setup(client) {
+          yield* client.sleep(1);
+          throw new TypeError('broken');
+        },
+      }),
+    );
     expect(subject).toEqual({ kind: 'failedPhase', inner: { kind: 'uncaughtError' } });
   });
 

@@ -203,8 +203,8 @@ export class Invariants {
     const report = (
       invariant: InvariantName,
       description: StructuredMessage,
-      about: readonly number[],
-    ): void => this.violate(invariant, description, about);
+      involved: readonly number[],
+    ): void => this.violate(invariant, description, involved);
     this.safety = new RaftSafety(nameOf);
     this.logs = new DurableLogs(members);
     this.elections = new ElectionInvariants(nameOf, report, this.checkCounts);
