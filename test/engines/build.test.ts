@@ -43,9 +43,11 @@ describe.skipIf(process.platform === 'win32')('npm run engines', () => {
 
 it("the engines' packages have detcd's version", () => {
   for (const name of ['postgres', 'valkey'])
-    expect(JSON.parse(readFileSync(join(root, 'engines', name, 'package.json'), 'utf8'))).toMatchObject({
-      version,
-    });
+    expect(JSON.parse(readFileSync(join(root, 'tools/engines', name, 'package.json'), 'utf8'))).toMatchObject(
+      {
+        version,
+      },
+    );
 });
 
 it('a missing or outdated engine is a usage error that gives the command', { tags: 'long' }, () => {

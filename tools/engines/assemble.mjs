@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { linkCommands, shimDirectory } from '../../engines/shim/link.mjs';
+import { linkCommands, shimDirectory } from './shim/link.mjs';
 import { root as repository } from '../setup.mjs';
 import { sha256, stage } from './stage.mjs';
 
@@ -15,7 +15,7 @@ import { sha256, stage } from './stage.mjs';
 /** @import { Step } from './stage.mjs' */
 
 /** The directory with the engines' packages and C files. */
-export const enginesDirectory = join(repository, 'engines');
+const enginesDirectory = import.meta.dirname;
 
 /**
  * Returns the sorted relative paths of all files below a directory.
@@ -40,7 +40,7 @@ function hashOfTree(directory) {
  *
  * - `inputs` are objects, libraries and linker flags.
  * - `modules` maps each linked module to its symbols, as `{ module: { exportedName: linkName } }`.
- * - `hooks` is a C file in engines/ with its flags, as `{ file, flags }`. Its `__wrap_` functions are applied.
+ * - `hooks` is a C file here with its flags, as `{ file, flags }`. Its `__wrap_` functions are applied.
  *
  * @param {Compiler} compiler
  * @param {string} name

@@ -15,7 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import { systemLibraries, targetFlags } from '../../engines/shim/link.mjs';
+import { systemLibraries, targetFlags } from './shim/link.mjs';
 import { BuildError, stage } from './stage.mjs';
 
 /** @import { Step } from './stage.mjs' */

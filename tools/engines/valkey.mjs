@@ -2,7 +2,7 @@
 // features by the machine that it runs on, so this module compiles the makefile's list of files itself.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { threadLocalFlags } from '../../engines/shim/link.mjs';
+import { threadLocalFlags } from './shim/link.mjs';
 import { assemble, link } from './assemble.mjs';
 import { cFiles } from './compiler.mjs';
 import { sources, unpack } from './sources.mjs';

@@ -26,6 +26,6 @@ runs:
     - uses: actions/cache@v4
       with:
         path: ~/.cache/detcd/engines
-        key: engines-${{ github.workflow }}-${{ hashFiles('engines/**', 'tools/engines/**', 'core/version.ts') }}
+        key: engines-${{ github.workflow }}-${{ hashFiles('tools/engines/**', 'core/version.ts') }}
     - run: npm run engines
       shell: bash

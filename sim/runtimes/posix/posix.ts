@@ -1,5 +1,5 @@
 /**
- * The `posix` runtime, for C servers that were compiled to WebAssembly with engines/shim. They run in the
+ * The `posix` runtime, for C servers that were compiled to WebAssembly with tools/engines/shim. They run in the
  * simulator's own thread, on a small kernel. docs/reference/posix.md describes what programs see.
  *
  *     runtime.ts, engine.ts        the runtime, and where its programs come from

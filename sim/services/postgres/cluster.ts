@@ -74,7 +74,7 @@ const recovers: Property = {
 /** A replica may wait out `wal_receiver_timeout`, a minute, on a dead connection before it catches up. */
 const recoveryMsMax = 90_000;
 const stoppingLine = /^LOG: +(?:terminating any other active server processes|received \w+ shutdown request)/;
-/** engines/postgres/hooks.c writes this line. */
+/** tools/engines/postgres/hooks.c writes this line. */
 const lockLine = /^\[\d+\] (LOCK: +waits for (.*); held by(.*))/;
 
 /** The servers of one run. */

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runPrograms } from './support.ts';
 
-const linkModule = new URL('../../../engines/shim/link.mjs', import.meta.url).href;
+const linkModule = new URL('../../../tools/engines/shim/link.mjs', import.meta.url).href;
 const { linkCommands, systemLibraries, targetFlags, threadLocalFlags } = (await import(linkModule)) as {
   linkCommands: (options: object) => string[][];
 } & Record<'systemLibraries' | 'targetFlags' | 'threadLocalFlags', string[]>;
