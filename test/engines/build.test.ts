@@ -19,15 +19,13 @@ describe.skipIf(process.platform === 'win32')('npm run engines', () => {
     [['mysql'], '"mysql"'],
     [['--jobs', '0'], '--jobs 0'],
     [['--sorce'], '--sorce'],
-    [['--source', 'absent.tar.gz'], 'absent.tar.gz does not exist'],
-    [['--source', 'other.tar.gz'], 'matches no pinned release'],
-    [['postgres'], 'em-config, embuilder, tar, make, perl, bison, flex'],
+    [['valkey', '--source', 'absent.tar.gz'], 'absent.tar.gz does not exist'],
+    [['valkey', '--source', 'other.tar.gz'], 'matches no pinned release'],
+    [['postgres'], 'make, perl, bison, flex'],
   ])('explains the problem with %j', { tags: 'slow' }, (args, problem) => {
-    const { status, stderr } = node(
-      project({ 'other.tar.gz': 'x' }),
-      join(root, 'tools/engines/main.mjs'),
-      ...args,
-    );
+    const folder = project({ 'other.tar.gz': 'x' });
+    for (const tool of ['conda', 'tar', 'gzip']) writeFileSync(join(folder, tool), '', { mode: 0o755 });
+    const { status, stderr } = node(folder, join(root, 'tools/engines/main.mjs'), ...args);
     expect([status, stderr]).toEqual([2, expect.stringContaining(problem)]);
     expect(stderr).not.toMatch(/^\s+at /m);
   });
@@ -38,6 +36,25 @@ describe.skipIf(process.platform === 'win32')('npm run engines', () => {
       await build(1, () => { console.error('failed'); throw new Error(); });
       for (const inputs of [1, 1, 2]) await build(inputs, () => console.error(inputs));`;
     expect(node(project({ 'main.mjs': script }), 'main.mjs').stderr).toBe('failed\n1\n2\n');
+  });
+
+  it('keeps the current and the previous version of a stage, and one in progress', { tags: 'slow' }, () => {
+    const script = `import * as fs from 'node:fs';
+      import * as stages from '${pathToFileURL(join(root, 'tools/engines/stage.mjs')).href}';
+      const build = (inputs) => stages.stage({ name: 'a', title: 'A', inputs }, async () => {});
+      const versions = await Promise.all([0, 1, 2, 3, 4].map(build));
+      const others = ['a-b-0123456789ab', 'a-mine'].map((name) => stages.stagesDirectory + '/' + name);
+      for (const path of others) fs.mkdirSync(path);
+      for (const [at, path] of [...others, ...versions].entries()) fs.utimesSync(path, at, at);
+      fs.writeFileSync(versions[2] + '.lock', String(process.pid));
+      await build(1);
+      await build(0);
+      await stages.removeSupersededStages();
+      console.error(JSON.stringify([versions, others].map((paths) => paths.map(fs.existsSync))));`;
+    expect(JSON.parse(node(project({ 'main.mjs': script }), 'main.mjs').stderr)).toEqual([
+      [true, true, true, false, false],
+      [true, true],
+    ]);
   });
 });
 

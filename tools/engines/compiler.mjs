@@ -2,85 +2,32 @@
 //
 // `configure` scripts and makefiles get the compiler as a shell script, `wasm-cc`, on their PATH. So the flags
 // that they record in a program contain no path of the machine that built it.
-import { execFileSync } from 'node:child_process';
-import {
-  accessSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { systemLibraries, targetFlags } from './shim/link.mjs';
-import { BuildError, stage } from './stage.mjs';
+import { findStage, stage } from './stage.mjs';
+import { emscriptenVersion, searchPath, setUpEmscripten } from './toolchain.mjs';
 
 /** @import { Step } from './stage.mjs' */
 /** @typedef {Record<'bin' | 'llvm' | 'binaryen' | 'emscripten' | 'sysroot', string>} Directories */
 
-const emscriptenVersion = '4.0.9';
-const emscriptenHint = `To install it:
-  micromamba create -p ~/emscripten -c conda-forge emscripten=${emscriptenVersion}
-  export PATH="$PATH:$HOME/emscripten/bin"`;
-
 /** Warnings in third-party code are of no use here. */
 const baseFlags = [...targetFlags, '-w'];
 
-/** Debian keeps zic in /usr/sbin, which only root has on its PATH. */
-const searchPath = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin'];
-
-/** @param {string} name */
-function findTool(name) {
-  return searchPath.map((directory) => join(directory, name)).find(isExecutable);
-}
-
-/** @param {string} path */
-function isExecutable(path) {
-  try {
-    accessSync(path, constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 /**
- * Throws a `BuildError` that lists those of `names` that are not on the PATH.
- * @param {string[]} names
- */
-export function requireTools(names) {
-  const missing = [...new Set(names)].filter((name) => findTool(name) === undefined);
-  if (missing.length === 0) return;
-  const hint = missing.includes('em-config')
-    ? `\nem-config and embuilder are part of Emscripten. ${emscriptenHint}`
-    : '';
-  throw new BuildError(`The build needs these programs on the PATH: ${missing.join(', ')}.${hint}`);
-}
-
-/**
- * Finds Emscripten, builds its C library if necessary, and returns a `Compiler` that runs `jobs` at once.
+ * Sets up Emscripten, builds its C library if necessary, and returns a `Compiler` that runs `jobs` at once.
  * @param {number} jobs
  */
 export async function createCompiler(jobs) {
-  /** @param {string} name */
-  const config = (name) => execFileSync('em-config', [name], { encoding: 'utf8' }).trim();
-  const emscripten = config('EMSCRIPTEN_ROOT');
-  const [version] = /[\d.]+/.exec(readFileSync(join(emscripten, 'emscripten-version.txt'), 'utf8')) ?? [
-    'unknown',
-  ];
-  if (version !== emscriptenVersion)
-    throw new BuildError(
-      `The build needs Emscripten ${emscriptenVersion}, but ${emscripten} is ${version}. ${emscriptenHint}`,
-    );
-  const llvm = config('LLVM_ROOT');
-  const sysroot = join(config('CACHE'), 'sysroot');
+  const { root: emscripten, llvm, binaryen, sysroot, env } = await setUpEmscripten();
   const libraries = join(sysroot, 'lib', 'wasm32-emscripten');
   const inputs = [emscriptenVersion, baseFlags, llvm, sysroot, systemLibraries];
-  const bin = await stage({ name: 'compiler', title: 'Preparing the compiler', inputs }, async (step) => {
-    await step.run('embuilder', ['build', ...systemLibraries]);
+  const options = { name: 'compiler', title: 'Preparing the compiler', inputs };
+  // This stage builds the C library inside Emscripten's directory, so a new installation must repeat it.
+  const earlier = findStage(options);
+  if (earlier !== undefined && !existsSync(join(libraries, 'libc.a'))) rmSync(earlier, { recursive: true });
+  const bin = await stage(options, async (step) => {
+    await step.run('embuilder', ['build', ...systemLibraries], { env });
     // A symbol that the C library imports is not an error when `configure` links a test program. Anything else is.
     const archives = ['libc.a', 'libcompiler_rt.a'].map((name) => join(libraries, name));
     /** @param {string} flag */
@@ -103,14 +50,7 @@ exec ${clang} "$@" -nostdlib '-L${libraries}' -lc -lcompiler_rt \\
 `;
     writeFileSync(join(step.directory, 'wasm-cc'), script, { mode: 0o755 });
   });
-  return new Compiler({
-    bin,
-    llvm,
-    binaryen: join(config('BINARYEN_ROOT'), 'bin'),
-    emscripten,
-    sysroot,
-    jobs,
-  });
+  return new Compiler({ bin, llvm, binaryen, emscripten, sysroot, jobs });
 }
 
 /**

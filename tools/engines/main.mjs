@@ -5,10 +5,11 @@ import { availableParallelism } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { fail, requireNode, run } from '../setup.mjs';
-import { createCompiler, requireTools } from './compiler.mjs';
+import { createCompiler } from './compiler.mjs';
 import { postgres } from './postgres.mjs';
 import { addLocalSource, fetchSource } from './sources.mjs';
-import { BuildError, print, stagesDirectory } from './stage.mjs';
+import { BuildError, print, removeSupersededStages, stagesDirectory } from './stage.mjs';
+import { requireTools } from './toolchain.mjs';
 import { valkey } from './valkey.mjs';
 
 const recipes = { valkey, postgres };
@@ -16,6 +17,7 @@ const recipes = { valkey, postgres };
 const usage = `usage: npm run engines [-- [ENGINE...] [OPTION...]]
 
 Builds ${Object.keys(recipes).join(' and ')}, or the given engines. Finished stages are cached.
+If the pinned Emscripten is not on the PATH, micromamba, mamba or conda installs it in the cache.
 
   --source PATH   use this release tarball, or those in this directory, instead of downloading (repeatable)
   --jobs N        run N compilers at once (default: the number of CPUs)
@@ -55,8 +57,8 @@ async function build(names, { source, jobs, pack }) {
   // npm runs scripts in the repository's root, and the user's paths are relative to where npm was called.
   /** @param {string} path */
   const fromUser = (path) => resolve(process.env.INIT_CWD ?? '.', path);
+  requireTools(names.flatMap((name) => recipes[name].tools));
   for (const path of source) addLocalSource(fromUser(path));
-  requireTools(['em-config', 'embuilder', 'tar', ...names.flatMap((name) => recipes[name].tools)]);
   for (const name of names) for (const release of recipes[name].sources) await fetchSource(release);
   const compiler = await createCompiler(Number(jobs));
   for (const name of names) {
@@ -69,6 +71,7 @@ async function build(names, { source, jobs, pack }) {
     mkdirSync(fromUser(pack), { recursive: true });
     run('npm', ['pack', '--loglevel=error', '--pack-destination', fromUser(pack)], { cwd: directory });
   }
+  await removeSupersededStages();
 }
 
 requireNode();

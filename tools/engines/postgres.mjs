@@ -13,7 +13,7 @@ import { sources } from './sources.mjs';
 /** The recipe of the engine. `build` returns the directories of its package and of the source tree. */
 export const postgres = {
   sources: /** @type {const} */ ([sources.postgres, sources.openssl, sources.utilLinux]),
-  tools: ['make', 'perl', 'bison', 'flex', 'zic', 'bzip2', 'xz'],
+  tools: ['make', 'perl', 'bison', 'flex', 'zic', 'tar', 'gzip', 'bzip2', 'xz'],
   /** @param {Compiler} compiler */
   async build(compiler) {
     const tree = await compileServer(compiler);

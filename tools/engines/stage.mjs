@@ -6,8 +6,19 @@
 // interrupted stage continues in the same directory.
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cacheDirectory } from '../setup.mjs';
 
@@ -15,7 +26,7 @@ import { cacheDirectory } from '../setup.mjs';
 export class BuildError extends Error {}
 
 /** The directory of all stages. */
-export const stagesDirectory = join(cacheDirectory, 'engines', 'stages');
+export const stagesDirectory = resolve(cacheDirectory, 'engines', 'stages');
 
 /**
  * Prints a line for the user.
@@ -29,6 +40,28 @@ export const print = (line) => process.stdout.write(`${line}\n`);
  */
 export const sha256 = (data) => createHash('sha256').update(data).digest('hex');
 
+const markerName = '.complete';
+
+/**
+ * The directories of the stages that this process has used, by the stage's name.
+ * @type {Map<string, string>}
+ */
+const usedStages = new Map();
+
+/** @param {{ name: string, inputs: unknown }} options */
+function directoryOf({ name, inputs }) {
+  return join(stagesDirectory, `${name}-${sha256(JSON.stringify(inputs)).slice(0, 12)}`);
+}
+
+/**
+ * Returns the directory of a stage, or undefined if it is not finished.
+ * @param {{ name: string, inputs: unknown }} options
+ */
+export function findStage(options) {
+  const directory = directoryOf(options);
+  return existsSync(join(directory, markerName)) ? directory : undefined;
+}
+
 /**
  * Returns the directory of a stage, after calling `build(step)` to fill it unless the cache has it. `inputs`
  * is JSON data, and must change whenever the result would. `title` describes the stage to the user.
@@ -36,10 +69,13 @@ export const sha256 = (data) => createHash('sha256').update(data).digest('hex');
  * @param {(step: Step) => Promise<void>} build
  */
 export async function stage({ name, title, inputs }, build) {
-  const directory = join(stagesDirectory, `${name}-${sha256(JSON.stringify(inputs)).slice(0, 12)}`);
-  const marker = join(directory, '.complete');
-  if (existsSync(marker)) return directory;
+  const directory = directoryOf({ name, inputs });
+  const marker = join(directory, markerName);
   mkdirSync(directory, { recursive: true });
+  // `removeSupersededStages` reads the time of the last use.
+  utimesSync(directory, new Date(), new Date());
+  usedStages.set(name, directory);
+  if (existsSync(marker)) return directory;
   const unlock = await lock(`${directory}.lock`, title);
   try {
     if (existsSync(marker)) return directory;
@@ -51,6 +87,49 @@ export async function stage({ name, title, inputs }, build) {
   } finally {
     unlock();
   }
+}
+
+/**
+ * Deletes the other versions of the stages that this process has used. Call it once their results are
+ * installed. The most recently used other version stays, because a running simulation or another branch may
+ * need it. So does a version that another process is building.
+ */
+export async function removeSupersededStages() {
+  const trash = join(stagesDirectory, '.trash');
+  const unlock = await lock(`${trash}.lock`, 'Removing old stages');
+  const emptyTrash = () => rmSync(trash, { recursive: true, force: true });
+  try {
+    emptyTrash();
+    for (const [name, current] of usedStages) {
+      const others = versionsOf(name).filter((each) => each !== current && !isBeingBuilt(each));
+      for (const directory of others.slice(1)) {
+        // An interrupted deletion must not leave half a stage under its name.
+        renameSync(directory, trash);
+        emptyTrash();
+        for (const suffix of ['.log', '.lock']) rmSync(directory + suffix, { force: true });
+      }
+    }
+  } finally {
+    unlock();
+  }
+}
+
+/**
+ * Returns the directories of all versions of a stage, the most recently used first.
+ * @param {string} name
+ */
+function versionsOf(name) {
+  const pattern = new RegExp(`^${name}-[\\da-f]{12}$`);
+  return readdirSync(stagesDirectory, { withFileTypes: true })
+    .filter((entry) => entry.isDirectory() && pattern.test(entry.name))
+    .map((entry) => join(stagesDirectory, entry.name))
+    .sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
+}
+
+/** @param {string} directory */
+function isBeingBuilt(directory) {
+  const path = `${directory}.lock`;
+  return existsSync(path) && isAlive(Number(readFileSync(path, 'utf8')));
 }
 
 /**
@@ -120,7 +199,7 @@ export class Step {
    * @returns {Promise<string>}
    */
   run(command, args, { cwd = this.directory, env = process.env, onOutput } = {}) {
-    return new Promise((resolve, reject) => {
+    return new Promise((fulfil, reject) => {
       const child = spawn(command, args, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
       let output = '';
       let errors = '';
@@ -132,7 +211,7 @@ export class Step {
       child.on('error', (error) => reject(new BuildError(`Cannot run ${command}: ${error.message}`)));
       child.on('close', (code) => {
         appendFileSync(this.log, `$ ${command} ${args.join(' ')}\n${output}${errors}`);
-        if (code === 0) return resolve(output);
+        if (code === 0) return fulfil(output);
         const end = (errors || output).trimEnd().split('\n').slice(-20).join('\n');
         reject(
           new BuildError(`${this.title}: ${basename(command)} failed.\n${end}\nThe full log is ${this.log}`),

@@ -77,7 +77,7 @@ const luaEntryPoints = ['ValkeyModule_OnLoad_lua', 'ValkeyModule_OnUnload_lua'];
 /** The recipe of the engine. `build` returns the directories of its package and of the source tree. */
 export const valkey = {
   sources: /** @type {const} */ ([sources.valkey]),
-  tools: ['gzip'],
+  tools: ['tar', 'gzip'],
   /** @param {Compiler} compiler */
   async build(compiler) {
     const tree = await compile(compiler);

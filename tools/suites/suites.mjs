@@ -36,7 +36,8 @@ export const probes = {
   'sim/runtimes/posix/engine.ts':
     'cd "${DETCD_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/detcd}/engines" && readlink postgres valkey',
   'test/services/postgres/suites.engine.test.ts': '"${PG_CONFIG:-pg_config}" --version',
-  'test/runtimes/posix/programs.engine.test.ts': 'gcc --version; em-config CACHE',
+  'test/runtimes/posix/programs.engine.test.ts':
+    'gcc --version; em-config CACHE; cd "${DETCD_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/detcd}" && ls engines/stages/emscripten-*/.complete',
   'test/etcd_process.ts': 'etcd --version; etcdctl version',
   'test/browser/chromium.ts': '"${CHROMIUM_PATH:-/usr/bin/chromium}" --version',
   'test/fleet/postgres.ts': 'ls /usr/lib/postgresql/*/bin/initdb',

@@ -11,10 +11,17 @@ const { linkCommands, systemLibraries, targetFlags, threadLocalFlags } = (await 
   linkCommands: (options: object) => string[][];
 } & Record<'systemLibraries' | 'targetFlags' | 'threadLocalFlags', string[]>;
 
+type Emscripten = Record<'root' | 'llvm' | 'binaryen' | 'sysroot', string> & { env: NodeJS.ProcessEnv };
+const toolchainModule = new URL('../../../tools/engines/toolchain.mjs', import.meta.url).href;
+const { findEmscripten } = (await import(toolchainModule)) as {
+  findEmscripten: () => Emscripten | undefined;
+};
+const installation = findEmscripten();
+
 const isInstalled = (tool: string): boolean => spawnSync(tool, ['--help']).error === undefined;
 const canBuild =
   process.env['DETCD_REQUIRE_ENGINES'] === '1' ||
-  (process.platform === 'linux' && ['gcc', 'em-config'].every(isInstalled));
+  (process.platform === 'linux' && isInstalled('gcc') && installation !== undefined);
 if (!canBuild) process.stderr.write('SKIPPED: gcc and Emscripten not found; see docs/how-to/engines.md\n');
 
 const scratch = mkdtempSync(join(tmpdir(), 'detcd-posix-'));
@@ -22,27 +29,22 @@ afterAll(() => rmSync(scratch, { recursive: true }));
 
 const sourceOf = (name: string): string => join(import.meta.dirname, 'programs', `${name}.c`);
 const execute = (tool: string, ...args: string[]): string => execFileSync(tool, args, { encoding: 'utf8' });
-let paths: string[] | undefined;
+let hasLibraries = false;
 
 /** Returns an engine that has only this program. */
 function build(name: string) {
-  if (paths === undefined) execute('embuilder', 'build', ...systemLibraries);
-  paths ??= ['EMSCRIPTEN_ROOT', 'CACHE', 'LLVM_ROOT', 'BINARYEN_ROOT'].map((key) =>
-    execute('em-config', key).trim(),
-  );
-  const [emscripten = '', cache = '', llvm = '', binaryen = ''] = paths;
-  const [sysroot, directory, output] = [
-    join(cache, 'sysroot'),
-    join(scratch, name),
-    join(scratch, `${name}.wasm`),
-  ];
+  if (installation === undefined) throw new Error('Emscripten not found: run `npm run engines`');
+  const { root: emscripten, llvm, binaryen, sysroot, env } = installation;
+  if (!hasLibraries) execFileSync('embuilder', ['build', ...systemLibraries], { env });
+  hasLibraries = true;
+  const [directory, output] = [join(scratch, name), join(scratch, `${name}.wasm`)];
   const flags = [...targetFlags, ...threadLocalFlags, `--sysroot=${sysroot}`, '-D_GNU_SOURCE', '-O1'];
   const commands = [
     ['clang', ...flags, '-c', sourceOf(name), '-o', `${output}.o`],
     ...linkCommands({ inputs: [`${output}.o`], output, emscripten, sysroot }),
   ];
   for (const [tool = '', ...args] of commands)
-    execute(join(tool === 'wasm-opt' ? join(binaryen, 'bin') : llvm, tool), ...args);
+    execute(join(tool === 'wasm-opt' ? binaryen : llvm, tool), ...args);
   mkdirSync(join(directory, 'bin'), { recursive: true });
   copyFileSync(output, join(directory, 'bin', name));
   return { name, hash: directory, directory };
