@@ -9,13 +9,7 @@
  * likes, and a failure after such a trigger fails the run, with a hint.
  */
 import { errors } from '../../../../core/api/errors.ts';
-import type {
-  RangeRequest,
-  RangeResponse,
-  RequestOp,
-  ResponseOp,
-  TxnRequest,
-} from '../../../../core/api/kv.ts';
+import type { RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../../../core/api/kv.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import type { WatchRequest } from '../../../../core/api/watch.ts';
 import type { ByteString } from '../../../../core/base/bytes.ts';
@@ -23,6 +17,7 @@ import { endOfKeys } from '../../../../core/client/keys.ts';
 import { msg } from '../../../base/message.ts';
 import type { CheckReport } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
+import { operationsOf } from '../checkers/api/exchanges.ts';
 import type { KnownFailure } from '../../../trace/known_failure.ts';
 import type { Violation } from '../../../trace/violation.ts';
 import type { CallHistory } from '../clients/call_history.ts';
@@ -231,7 +226,7 @@ function triggersOf(request: ClientRequest, isUser: boolean): IssueTrigger[] {
   if (isUser && uncheckedKinds.has(request.kind)) return ['uncheckedRequest'];
   if (request.kind !== 'txn') return [];
   const outermost = [...request.txn.success, ...request.txn.failure];
-  const writes = operationsOf(request.txn).some(({ kind }) => kind === 'put' || kind === 'delete_range');
+  const writes = operationsOf(request).some(({ kind }) => kind === 'put' || kind === 'delete_range');
   // Every member checks the permission to read a compared key.
   const mayBeDenied = ({ key, range_end: end }: RangeRequest): boolean =>
     isUser && !request.txn.compare.some((each) => each.key === key && (!end || each.range_end === end));
@@ -246,10 +241,6 @@ function triggersOf(request: ClientRequest, isUser: boolean): IssueTrigger[] {
     ...(writes && mayFail ? (['failingTxnRead'] as const) : []),
     ...(isUser && isUnchecked ? (['uncheckedTxn'] as const) : []),
   ];
-}
-
-function operationsOf({ success, failure }: TxnRequest): RequestOp[] {
-  return [...success, ...failure].flatMap((each) => (each.kind === 'txn' ? operationsOf(each.txn) : each));
 }
 
 function keysOnlyResponses(request: RequestOp | undefined, response: ResponseOp): RangeResponse[] {
