@@ -11,7 +11,6 @@
 import {
   accessSync,
   constants,
-  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -26,7 +25,7 @@ import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'nod
 import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
 import { setV8Flags } from '../node/code_cache.ts';
-import { cacheFolder, contentHash } from '../node/disk_cache.ts';
+import { cacheFolder, contentHash, pruneCache, readAndTouch } from '../node/disk_cache.ts';
 import {
   defineBuilds,
   HostCache,
@@ -89,6 +88,8 @@ interface Target {
 /** The file that is cached alongside a module. */
 type BuildNotes = Pick<GoBuild, 'substitutions' | 'hooks'>;
 
+type CompiledModule = { readonly bytes: Buffer; readonly notes: BuildNotes };
+
 type ListedTarget = Target & { readonly files: LinuxFiles };
 
 /** Increase it when a change in this file or in linux_files.ts changes the module. */
@@ -128,8 +129,7 @@ function load(program: string, patch: GoPatch | undefined): GoBuild {
     const toolchain = findToolchain();
     const overlay = standardOverlay(toolchain, patch === undefined);
     const local = isReleased(program) ? null : withPackages(program, localTarget(program, scratch));
-    const file = findOrCompile(program, local, { overlay, patch }, toolchain, scratch);
-    const bytes = readFileSync(file);
+    const { bytes, notes } = findOrCompile(program, local, { overlay, patch }, toolchain, scratch);
     setV8Flags(`--wasm-tiering-budget=${tieringBudget}`);
     const hash = contentHash(bytes).slice(0, 16);
     return {
@@ -142,7 +142,7 @@ function load(program: string, patch: GoPatch | undefined): GoBuild {
       ownPackages: new Set(
         local?.files.packages.flatMap((each) => (each.Standard === true ? [] : each.ImportPath)),
       ),
-      ...(JSON.parse(readFileSync(`${file}.json`, 'utf8')) as BuildNotes),
+      ...notes,
       systemCallNames: readSystemCallNames(toolchain.root),
     };
   } catch (error) {
@@ -153,14 +153,14 @@ function load(program: string, patch: GoPatch | undefined): GoBuild {
   }
 }
 
-/** Returns the path of the module. Its `BuildNotes` are in a file with `.json` appended. */
+/** Returns the module's contents and not its path, because another process may evict it from the cache. */
 function findOrCompile(
   program: string,
   local: ListedTarget | null,
   { overlay, patch }: { readonly overlay: Overlay; readonly patch: GoPatch | undefined },
   toolchain: Toolchain,
   scratch: string,
-): string {
+): CompiledModule {
   const sources = local === null ? program : sourcesOf(local.files, toolchain);
   const recipe = [
     recipeVersion,
@@ -177,12 +177,12 @@ function findOrCompile(
     folder,
     `${contentHash(JSON.stringify([recipe, settings, sources, ...workspace]))}.wasm`,
   );
-  if (isComplete(cached)) return cached;
+  const found = readModule(cached);
+  if (found !== undefined) return found;
   const step = (text: string): void => void writeSync(2, `detcd: ${text}\n`);
   const file = makeWritableFolder(folder) ? cached : join(scratch, 'module.wasm');
   if (file !== cached) step(`cannot write to ${folder}: set DETCD_CACHE_DIR to keep the build`);
-  const compile = (): void => {
-    if (isComplete(file)) return;
+  const compile = (): CompiledModule => {
     if (local === null) step(`downloading ${program}`);
     const target = local ?? withPackages(program, createRequiringModule(program, scratch));
     const { packages } = target.files;
@@ -199,16 +199,23 @@ function findOrCompile(
       return writeOverlay(target, patched.changes, overlay, toolchain, scratch);
     });
     const notes: BuildNotes = { substitutions: target.files.substitutions(), hooks };
+    const bytes = readFileSync(part);
     writeFileSync(`${part}.json`, JSON.stringify(notes));
     renameSync(`${part}.json`, `${file}.json`);
     renameSync(part, file);
     step(`compiled ${program} in ${(process.hrtime.bigint() - startNs) / 1_000_000_000n} s`);
+    pruneCache(dirname(folder));
+    return { bytes, notes };
   };
-  withLock(`${file}.lock`, compile, (pid) => step(`waiting for process ${pid}, which compiles ${program}`));
-  return file;
+  const onWait = (pid: number): void => step(`waiting for process ${pid}, which compiles ${program}`);
+  return withLock(`${file}.lock`, () => readModule(file) ?? compile(), onWait);
 }
 
-const isComplete = (file: string): boolean => existsSync(file) && existsSync(`${file}.json`);
+/** Reads a cached module and its notes. Returns undefined if either file is missing. */
+function readModule(file: string): CompiledModule | undefined {
+  const [bytes, json] = [file, `${file}.json`].map(readAndTouch);
+  return bytes && json && { bytes, notes: JSON.parse(json.toString()) as BuildNotes };
+}
 
 /** Compiles until every package has a variant that works. Go's cache keeps the packages that already do. */
 function compileVariants(program: string, target: ListedTarget, output: string, prepare: () => string): void {

@@ -12,7 +12,7 @@ const waitMsMax = 15 * 60_000;
  * Runs `work` once no other caller holds the lock at `path`. A lock whose owner has died is taken over.
  * `onWait` is called once if another process holds it.
  */
-export function withLock(path: string, work: () => void, onWait?: (pid: number) => void): void {
+export function withLock<Result>(path: string, work: () => Result, onWait?: (pid: number) => void): Result {
   for (let waitedMs = 0; !tryLock(path); waitedMs += pollMs) {
     // Wait first, because the owner may have created the file and not yet written it.
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pollMs);
@@ -22,7 +22,7 @@ export function withLock(path: string, work: () => void, onWait?: (pid: number) 
     else if (waitedMs === 0 && pid !== process.pid) onWait?.(pid);
   }
   try {
-    work();
+    return work();
   } finally {
     rmSync(path, { force: true });
   }

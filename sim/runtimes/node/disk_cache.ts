@@ -6,8 +6,19 @@
  * or written, the result is computed.
  */
 import { createHash } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { performance } from 'node:perf_hooks';
 import thread from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { deserialize, serialize } from 'node:v8';
@@ -20,7 +31,17 @@ const checksumBytes = 32;
 /** Writing a larger entry always cleans up. */
 const smallEntryBytesMax = 2 ** 18;
 const entryAgeMsMax = 30 * 24 * 3_600_000;
-const bytesMax = 256 * 2 ** 20;
+/** A build of upstream etcd has about 50 MB, and a comparison of releases needs many of them. */
+const bytesMax = 4 * 2 ** 30;
+/** By subdirectory: the names of detcd's files, including temporary ones. Any other file is the user's. */
+const ownFileNames = {
+  '.': /^[\da-f]{64}\.entry(?:\.\d+-\d+)?$/,
+  go: /^[\da-f]{64}\.wasm(?:\.detcd-go-\w+)?(?:\.json|\.lock)?$/,
+};
+// The cache is also used during a run, when the clocks are virtual.
+const { timeOrigin } = performance;
+const elapsedMs = performance.now.bind(performance);
+const realNowMs = (): number => timeOrigin + elapsedMs();
 /** The directory of all caches, or null if caching is disabled. */
 export const cacheFolder = findFolder(thread.env);
 const temporarySuffix = `.${thread.pid}-${threadId}`;
@@ -86,22 +107,32 @@ export function cachedOnDisk<Result>(
 
 /** Returns the path of the entry for these inputs (JSON), or null if caching is disabled. */
 export function entryPathOf(inputs: readonly unknown[]): string | null {
-  return cacheFolder && join(cacheFolder, contentHash(JSON.stringify([format, inputs])));
+  return cacheFolder && join(cacheFolder, `${contentHash(JSON.stringify([format, inputs]))}.entry`);
 }
 
 function checksumOf(file: string, bytes: Uint8Array): Buffer {
   return createHash('sha256').update(basename(file)).update(bytes).digest();
 }
 
+/** Reads a file of the cache, and records the use in its modification time. Returns undefined if missing. */
+export function readAndTouch(file: string): Buffer | undefined {
+  const nowSeconds = realNowMs() / 1000;
+  let bytes: Buffer | undefined;
+  try {
+    bytes = readFileSync(file);
+    utimesSync(file, nowSeconds, nowSeconds);
+  } catch {
+    // The file is missing, or the cache is read-only.
+  }
+  return bytes;
+}
+
 /** Returns an entry's bytes, or undefined if it is missing, damaged or a copy of another entry. */
 export function readEntry(file: string): Buffer | undefined {
-  try {
-    const all = readFileSync(file);
-    const bytes = all.subarray(checksumBytes);
-    return checksumOf(file, bytes).equals(all.subarray(0, checksumBytes)) ? bytes : undefined;
-  } catch {
-    return undefined;
-  }
+  const all = readAndTouch(file);
+  if (all === undefined) return undefined;
+  const bytes = all.subarray(checksumBytes);
+  return checksumOf(file, bytes).equals(all.subarray(0, checksumBytes)) ? bytes : undefined;
 }
 
 /** Writes an entry in one step, or not at all. It never throws. */
@@ -116,29 +147,37 @@ export function writeEntry(file: string, bytes: Uint8Array): void {
       rmSync(temporary, { force: true });
     }
     // One small write in 256 cleans up.
-    if (bytes.length > smallEntryBytesMax || basename(file).startsWith('00'))
-      pruneCache(dirname(file), statSync(file).mtimeMs);
+    if (bytes.length > smallEntryBytesMax || basename(file).startsWith('00')) pruneCache(dirname(file));
   } catch {
-    // The disk is read-only or full, or another process is cleaning up.
+    // The disk is read-only or full.
   }
 }
 
 /**
- * Deletes the entries in a directory that are too old, and then the oldest until the rest fit in
- * `keptBytesMax`.
+ * Deletes the entries and Go builds of a cache that have been unused for too long, and then the least recently
+ * used until the rest fit in `keptBytesMax`. It needs no lock, because a process reads a whole file into memory,
+ * and computes a missing one again. It never throws.
  */
-export function pruneCache(parent: string, nowMs: number, keptBytesMax = bytesMax): void {
-  const entries = readdirSync(parent)
-    .filter((name) => /^[\da-f]{64}(?:\.\d+-\d+)?$/.test(name))
-    .flatMap((name) => {
-      // Another process may have renamed or deleted it.
-      const stats = statSync(join(parent, name), { throwIfNoEntry: false });
-      return stats === undefined ? [] : [{ name, size: stats.size, writtenMs: stats.mtimeMs }];
-    });
-  let bytes = 0;
-  for (const { name, size, writtenMs } of entries.sort((a, b) => b.writtenMs - a.writtenMs)) {
-    bytes += size;
-    if (bytes > keptBytesMax || nowMs - writtenMs > entryAgeMsMax)
-      rmSync(join(parent, name), { force: true });
+export function pruneCache(parent: string, nowMs = realNowMs(), keptBytesMax = bytesMax): void {
+  try {
+    const files = Object.entries(ownFileNames).flatMap(([folder, pattern]) =>
+      filesMatching(join(parent, folder), pattern),
+    );
+    let bytes = 0;
+    for (const { path, size, usedMs } of files.sort((a, b) => b.usedMs - a.usedMs)) {
+      bytes += size;
+      if (bytes > keptBytesMax || nowMs - usedMs > entryAgeMsMax) rmSync(path, { force: true });
+    }
+  } catch {
+    // The files belong to another user, or are open on Windows.
   }
+}
+
+/** Lists the regular files of a directory whose names match. Another process may be deleting them. */
+function filesMatching(folder: string, pattern: RegExp): { path: string; size: number; usedMs: number }[] {
+  return (existsSync(`${folder}/`) ? readdirSync(folder) : []).flatMap((name) => {
+    const path = join(folder, name);
+    const stats = pattern.test(name) ? lstatSync(path, { throwIfNoEntry: false }) : undefined;
+    return stats?.isFile() === true ? { path, size: stats.size, usedMs: stats.mtimeMs } : [];
+  });
 }

@@ -1,5 +1,7 @@
 /** Tests of the Go runtime that need a process of their own: the watchdog, and memory. */
 import { execFileSync, spawnSync } from 'node:child_process';
+import { readdirSync, rmSync, statSync, truncateSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { detcdIn } from '../../cli/run_here.ts';
 import { project } from '../node/project.ts';
@@ -25,6 +27,30 @@ describe.runIf(hasGo)('a Go program', () => {
     const env = { ...process.env, DETCD_CACHE_DIR: 'package.json/cache' };
     const { status, stderr } = spawnSync(process.execPath, ['once.mjs'], { cwd, env, encoding: 'utf8' });
     expect([status, stderr]).toEqual([0, expect.stringContaining('set DETCD_CACHE_DIR')]);
+  });
+
+  it('evicts an older build, records each use, and is built again after its own eviction', () => {
+    const older = `cache/go/${'a'.repeat(64)}.wasm`;
+    const cwd = project({
+      [older]: '',
+      'app/go.mod': 'module app\n',
+      'app/main.go': 'package main\nfunc main() {}',
+      'once.mjs':
+        "import { go, run } from 'detcd';\nrun({ machines: { app: go('./app') }, durationMs: 100 });",
+    });
+    truncateSync(join(cwd, older), 4 * 2 ** 30);
+    // Without the bytecode cache, only the build can start the eviction.
+    const env = { ...process.env, DETCD_CACHE_DIR: 'cache', NODE_DISABLE_COMPILE_CACHE: '1' };
+    const run = () => spawnSync(process.execPath, ['once.mjs'], { cwd, env, encoding: 'utf8' });
+    const compiled = { status: 0, stderr: expect.stringContaining('compiled') };
+    expect(run()).toMatchObject(compiled);
+    const files = readdirSync(join(cwd, 'cache/go')).map((name) => join(cwd, 'cache/go', name));
+    expect(files).toEqual([expect.stringMatching(/\.wasm$/), `${files[0]}.json`]);
+    for (const file of files) utimesSync(file, 0, 0);
+    expect(run()).toMatchObject({ status: 0, stderr: '' });
+    expect(files.filter((file) => statSync(file).mtimeMs === 0)).toEqual([]);
+    rmSync(files[1] as string);
+    expect(run()).toMatchObject(compiled);
   });
 
   it('leaves no memory behind in 100 seeds, even if their results are kept', () => {

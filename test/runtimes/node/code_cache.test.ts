@@ -23,7 +23,9 @@ function cachingProject(main = simulation) {
   const entries = () =>
     (existsSync(cache) ? readdirSync(cache) : []).map((name) => {
       const path = join(cache, name);
-      return { path, writtenMs: statSync(path).mtimeMs };
+      // A write replaces the file, and a read changes only its modification time.
+      const { ino, birthtimeMs } = statSync(path);
+      return { path, ino, birthtimeMs };
     });
   return { folder, run, entries };
 }

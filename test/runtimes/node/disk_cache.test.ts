@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import {
   closeSync,
   copyFileSync,
+  existsSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -19,15 +20,18 @@ import {
   codeHashOf,
   entryPathOf,
   pruneCache,
+  readAndTouch,
   readEntry,
   writeEntry,
 } from '../../../sim/runtimes/node/disk_cache.ts';
 import { root } from '../../tidy/sources.ts';
 import { project } from './project.ts';
 
+const entryName = (digit: string): string => `${digit.repeat(64)}.entry`;
+
 it('the cache drops old entries, then the oldest beyond its size, and no other file', () => {
   const dayMs = 86_400_000;
-  const names = ['a'.repeat(64), 'b'.repeat(64), 'c'.repeat(64), `${'d'.repeat(64)}.1-0`, 'notes.txt'];
+  const names = [entryName('a'), entryName('b'), entryName('c'), `${entryName('d')}.1-0`, 'notes.txt'];
   const folder = join(
     project(Object.fromEntries(names.map((name) => [`cache/${name}`, '0123456789']))),
     'cache',
@@ -45,9 +49,35 @@ it('the cache drops old entries, then the oldest beyond its size, and no other f
   expect([keptWithin(1000), keptWithin(25)]).toEqual(['abcn', 'abn']);
 });
 
+it("Go builds share the limit, a use counts as recent, and the user's files stay", () => {
+  const build = (digit: string): string => `go/${digit.repeat(64)}.wasm`;
+  const used = [entryName('a'), build('a'), `${build('a')}.json`];
+  const unused = [
+    entryName('b'),
+    ...['', '.json', '.lock', '.detcd-go-x1Y2z3'].map((end) => build('b') + end),
+  ];
+  const foreign = [
+    'c'.repeat(64),
+    'go/main.wasm',
+    `${build('c')}.old`,
+    `${build('d')}/file`,
+    `engines/${entryName('e')}`,
+  ];
+  const names = [...foreign, ...used, ...unused];
+  const folder = project(Object.fromEntries(names.map((name) => [name, '0123456789'])));
+  const anHourAgo = Date.now() / 1000 - 3600;
+  for (const [at, name] of names.entries()) utimesSync(join(folder, name), anHourAgo, anHourAgo + at);
+  for (const name of used) readAndTouch(join(folder, name));
+  const keptWithin = (bytes?: number): string[] => {
+    pruneCache(folder, undefined, bytes);
+    return names.filter((name) => existsSync(join(folder, name)));
+  };
+  expect([keptWithin(), keptWithin(30), keptWithin(0)]).toEqual([names, [...foreign, ...used], foreign]);
+});
+
 describe('an entry', () => {
   const bytes = Buffer.from('the result');
-  const entryIn = (folder: string, digit = 'a'): string => join(folder, 'cache', digit.repeat(64));
+  const entryIn = (folder: string, digit = 'a'): string => join(folder, 'cache', entryName(digit));
 
   it('is missing if it was cut short, changed or copied from another name', () => {
     const folder = project({});
@@ -100,10 +130,10 @@ describe('an entry', () => {
   });
 
   it('leaves no file and throws no error if it cannot be written', () => {
-    const folder = project({ [`cache/${'a'.repeat(64)}/obstacle`]: '' });
+    const folder = project({ [`cache/${entryName('a')}/obstacle`]: '' });
     writeEntry(entryIn(folder), bytes);
     writeEntry(entryIn(join(folder, 'package.json')), bytes);
-    expect(readdirSync(join(folder, 'cache'))).toEqual(['a'.repeat(64)]);
+    expect(readdirSync(join(folder, 'cache'))).toEqual([entryName('a')]);
   });
 
   it('cleans up the cache if it is large', () => {
@@ -111,7 +141,7 @@ describe('an entry', () => {
     writeEntry(entryIn(folder), bytes);
     utimesSync(entryIn(folder), 0, 0);
     writeEntry(entryIn(folder, 'b'), new Uint8Array(2 ** 20));
-    expect(readdirSync(join(folder, 'cache'))).toEqual(['b'.repeat(64)]);
+    expect(readdirSync(join(folder, 'cache'))).toEqual([entryName('b')]);
   });
 });
 

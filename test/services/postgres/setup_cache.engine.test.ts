@@ -49,7 +49,7 @@ it.runIf(canUseEngine('postgres'))(
     const images = () =>
       readdirSync(cache)
         .map((name) => join(cache, name))
-        .map((path) => ({ path, size: statSync(path).size, writtenMs: statSync(path).mtimeMs }))
+        .map((path) => ({ path, size: statSync(path).size, writtenMs: statSync(path).birthtimeMs }))
         .filter(({ size }) => size > 4 * 2 ** 20)
         .sort((a, b) => a.writtenMs - b.writtenMs);
 
