@@ -5,9 +5,9 @@
  * done or a stop condition holds. Each result is appended to a file immediately, so that an interrupted swarm
  * can be resumed and the shards of several machines can be merged.
  */
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { printError, rewriteLine } from '../../core/host/printing.ts';
 import { version } from '../../core/version.ts';
 import { isBuiltIn } from '../../sim/run/scenario/origin.ts';
@@ -52,6 +52,8 @@ import {
   resultsFiles,
   ResultsWriter,
 } from '../../sim/files/results_files.ts';
+import { ignoringErrors } from '../../sim/files/leftovers.ts';
+import { recordPass } from '../../sim/files/passed_runs.ts';
 import { describeNames } from '../../sim/trace/fingerprint.ts';
 import {
   fingerprintsIn,
@@ -106,10 +108,7 @@ export function defineSwarm(command: CliCommand): void {
     .option('--shard <I/N>', 'run part I of N; `detcd report` joins the parts', parseShard)
     .option('--stop-on-failure', 'start no run after one has failed')
     .addOption(new Option('--collect', 'continue after failures (default)').conflicts('stopOnFailure'))
-    .option(
-      '--out <DIR>',
-      'folder for the results (default: the first unused of runs/swarm, runs/swarm-2, ...)',
-    )
+    .option('--out <DIR>', 'folder for the results (default: the next of runs/swarm, runs/swarm-2, ...)')
     .option('--resume', 'continue from the existing results, skipping finished seeds')
     .option(
       '--canary',
@@ -149,6 +148,8 @@ async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
   const failure = interrupted
     ? undefined
     : explainFailure(collected.counted.groups[0]?.runs[0], confirmed, options);
+  if (options.ownsDirectory && !interrupted && collected.verdict.outcome === 'passed')
+    recordPass(dirname(options.file), [basename(options.file)]);
   if (json) printJson({ ...reportJson(collected), ...failure });
   else {
     print(formatSwarmReport(collected, styleFor(process.stdout), failure?.explanation));
@@ -207,6 +208,8 @@ interface SwarmOptions {
   readonly lcovPath: string | undefined;
   /** The path of the results file. */
   readonly file: string;
+  /** Whether this session chose the directory of `file`, and shares it with no other session or shard. */
+  readonly ownsDirectory: boolean;
 }
 
 interface ChosenScenario {
@@ -277,10 +280,8 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
     resume,
     goalRuns,
     lcovPath: flags.coverage,
-    // Creating the file claims it, so that swarms which start together get different folders.
-    file: resultsPath(flags.out, resultsFileName(shard), resume, (path) =>
-      resume ? existsSync(path) : !createExclusively(path, ''),
-    ),
+    file: resultsPath(resultsFileName(shard), flags),
+    ownsDirectory: flags.out === undefined && !resume && shard.count === 1,
   };
 }
 
@@ -315,21 +316,23 @@ function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): Map<st
 }
 
 /**
- * Returns the path of the results file. Without `out`, the file goes into the first of `runs/swarm`,
- * `runs/swarm-2`, ... that has no results yet. With `resume`, it is instead in the last of those folders that
- * already has results, if any does.
+ * Returns the path of the results file. Without `out`, it is in one of `runs/swarm`, `runs/swarm-2`, ...: the
+ * one after the last that has results, or with `resume` that last one. Deleted passes leave gaps in the numbers.
  */
 export function resultsPath(
-  out: string | undefined,
   name: string,
-  resume: boolean,
-  exists: (path: string) => boolean = existsSync,
+  flags: Pick<SwarmFlags, 'out' | 'resume'>,
+  parent = 'runs',
 ): string {
-  if (out !== undefined) return join(out, name);
-  const nth = (number: number): string => join('runs', number === 1 ? 'swarm' : `swarm-${number}`, name);
-  let number = 1;
-  while (exists(nth(number))) number++;
-  return nth(resume && number > 1 ? number - 1 : number);
+  if (flags.out !== undefined) return join(flags.out, name);
+  const nth = (number: number): string => join(parent, number === 1 ? 'swarm' : `swarm-${number}`, name);
+  const folders = ignoringErrors(() => readdirSync(parent)) ?? [];
+  // A longer number is the user's, such as the date in `--out runs/swarm-20240131`.
+  const numbers = folders.map((folder) => Number(/^swarm-(\d{1,5})$/.exec(folder)?.[1] ?? 1));
+  const last = Math.max(0, ...numbers.filter((number) => existsSync(nth(number))));
+  if (flags.resume === true && last > 0) return nth(last);
+  // Creating the file claims it, so that swarms which start together get different folders.
+  for (let number = last + 1; ; number++) if (createExclusively(nth(number), '')) return nth(number);
 }
 
 /** Starts or resumes a swarm, and appends its results to the file. Ctrl+C aborts the current runs. */

@@ -4,7 +4,15 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { Option } from 'commander';
 import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
 import { clientsMax, durationMsMax, membersMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
-import { claimDirectory, inFileName, writeRunFiles, type WrittenFiles } from '../../sim/files/run_files.ts';
+import { recordPass } from '../../sim/files/passed_runs.ts';
+import { verdictNameOf } from '../../sim/trace/run_info.ts';
+import {
+  claimDirectory,
+  inFileName,
+  runFileNames,
+  writeRunFiles,
+  type WrittenFiles,
+} from '../../sim/files/run_files.ts';
 import { durationMsMin } from '../../sim/load/run_overrides.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -208,7 +216,10 @@ export function saveRun(
   path?: string,
 ): WrittenFiles | null {
   const directory = directoryOfRun(file, flags, name, path);
-  return directory === null ? null : writeRunFiles(directory, file);
+  if (directory === null) return null;
+  const written = writeRunFiles(directory, file);
+  if (flags.out === undefined && file.info.verdict.passed) recordPass(directory, runFileNames);
+  return written;
 }
 
 /** Writes the file that `flag` names, and creates its directory. Throws UsageError if it cannot. */
@@ -231,6 +242,7 @@ export function directoryOfRun(
   if (out === false) return null;
   const { etcd } = file.info.options;
   const folder = [...name, ...(etcd === undefined ? [] : [basename(resolve(etcd))])].join('-');
-  const owner = [name, file.info.options.source && resolve(path ?? '')];
+  // Each verdict has a directory of its own, so that a pass never replaces the files of a failure.
+  const owner = [name, file.info.options.source && resolve(path ?? ''), verdictNameOf(file.info.verdict)];
   return out ?? claimDirectory(join('runs', inFileName(folder)), owner);
 }

@@ -14,12 +14,15 @@ import { JsonLinesReader } from '../trace/json_lines.ts';
 import { writeError } from './errors.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { readOpened } from './opened_file.ts';
+import { isChangedPass, touchPass } from './passed_runs.ts';
 import { builtInFaults } from '../services/etcd/faults/index.ts';
 import { redactRun, redactText } from '../trace/redact.ts';
 
 const traceFileName = 'trace.detcd';
 const reportFileName = 'report.html';
 const ownerFileName = '.owner';
+/** The files that detcd writes into a run's default directory. */
+export const runFileNames = [traceFileName, reportFileName, ownerFileName];
 
 /** The paths of the files that `save` wrote. */
 export interface WrittenFiles {
@@ -119,6 +122,10 @@ export function claimDirectory(preferred: string, owner: readonly unknown[]): st
   for (let number = 1; ; number++) {
     const directory = number === 1 ? preferred : `${preferred}.${number}`;
     const marker = join(directory, ownerFileName);
+    // A run without an owner was written to a directory that the user named.
+    const isNamedByUser =
+      runFileNames.some((name) => existsSync(join(directory, name))) && !existsSync(marker);
+    if (isNamedByUser || isChangedPass(directory)) continue;
     if (createExclusively(marker, id) || readFileSync(marker, 'utf8') === id) return directory;
   }
 }
@@ -154,7 +161,10 @@ export function reportPage(trace: Uint8Array): string | null {
  * the file.
  */
 export function readRunFile(path: string): RunFile {
-  return readOpened(traceAt(path), (bytes) => {
+  const trace = traceAt(path);
+  // Otherwise the forks of a passing run would displace it.
+  touchPass(dirname(trace));
+  return readOpened(trace, (bytes) => {
     const file = looksLikeLines(bytes) ? readLines(bytes) : decodeRunFile(bytes);
     builtInFaults.checkRecorded(file.info);
     return file;

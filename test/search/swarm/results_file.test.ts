@@ -7,6 +7,7 @@ import { resultsPath } from '../../../cli/commands/swarm.ts';
 import { collect, formatSwarmReport, reportJson, swarmPage } from '../../../sim/report/swarm_report.ts';
 import { readResults, ResultsWriter } from '../../../sim/files/results_files.ts';
 import { type SessionLine } from '../../../sim/search/swarm_results.ts';
+import { project } from '../../runtimes/node/project.ts';
 import { failing, result } from './results.ts';
 
 const session: SessionLine = {
@@ -208,15 +209,24 @@ describe('the text and HTML reports', () => {
 });
 
 describe('the results path', () => {
-  const there = new Set(['runs/swarm/results.jsonl', 'runs/swarm-2/results.jsonl']);
-  const path = (resume: boolean, out?: string, known = there): string =>
-    resultsPath(out, 'results.jsonl', resume, (each) => known.has(each.replaceAll('\\', '/')));
+  const name = 'results.jsonl';
 
-  it('is a new directory for each swarm, or the last one when resuming', () => {
-    expect(path(false)).toBe(join('runs', 'swarm-3', 'results.jsonl'));
-    expect(path(true)).toBe(join('runs', 'swarm-2', 'results.jsonl'));
-    expect(path(false, undefined, new Set())).toBe(join('runs', 'swarm', 'results.jsonl'));
-    expect(path(true, undefined, new Set())).toBe(join('runs', 'swarm', 'results.jsonl'));
-    expect(path(false, 'night')).toBe(join('night', 'results.jsonl'));
+  it.each([
+    [[], 'swarm', 'swarm'],
+    [['swarm', 'swarm-2'], 'swarm-3', 'swarm-2'],
+    [['swarm-2', 'swarm-11', 'swarm-20240131'], 'swarm-12', 'swarm-11'],
+  ])('after %j is in %s, or in %s when resuming', (existing, next, last) => {
+    const files = Object.fromEntries(existing.map((each) => [`runs/${each}/${name}`, '']));
+    for (const [flags, expected] of [
+      [{}, next],
+      [{ resume: true }, last],
+    ] as const) {
+      const runs = join(project(files), 'runs');
+      expect(resultsPath(name, flags, runs)).toBe(join(runs, expected, name));
+    }
+  });
+
+  it('is in the directory of --out', () => {
+    expect(resultsPath(name, { out: 'night' })).toBe(join('night', name));
   });
 });
