@@ -317,7 +317,8 @@ function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): Map<st
 
 /**
  * Returns the path of the results file. Without `out`, it is in one of `runs/swarm`, `runs/swarm-2`, ...: the
- * one after the last that has results, or with `resume` that last one. Deleted passes leave gaps in the numbers.
+ * one after the last that has results, or with `resume` that last one. Deleted passes leave gaps in the
+ * numbers.
  */
 export function resultsPath(
   name: string,

@@ -1,21 +1,14 @@
 /**
  * Keeps passing runs from piling up in `runs/`. When a run passes in a directory that detcd chose, a marker
- * file records a hash of the paths, sizes and change times of the files that detcd wrote. A directory is deleted
- * only while its contents still have that hash. So a rename, a copy, a further file or a later write, as by
- * `--out` or `--resume`, keeps it for good.
+ * file records a hash of the paths, sizes and change times of the files that detcd wrote. A directory is
+ * deleted only while its contents still have that hash. So a rename, a copy, a further file or a later write,
+ * as by `--out` or `--resume`, keeps it for good.
  */
 import { createHash } from 'node:crypto';
-import {
-  existsSync,
-  lstatSync,
-  lutimesSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, lstatSync, lutimesSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { ignoringErrors } from './leftovers.ts';
+import { readOpened } from './opened_file.ts';
 
 const passesMax = 10;
 const markerName = '.passed';
@@ -32,9 +25,12 @@ function hashOfMetadata(directory: string, names: readonly string[]): string {
 }
 
 function isUnchangedPass(directory: string): boolean {
-  const matches = (): boolean =>
-    readFileSync(markerOf(directory), 'utf8') === hashOfMetadata(directory, filesIn(directory));
-  return ignoringErrors(() => lstatSync(directory).isDirectory() && matches()) ?? false;
+  try {
+    if (!lstatSync(directory).isDirectory() || !lstatSync(markerOf(directory)).isFile()) return false;
+    return readOpened(markerOf(directory), String) === hashOfMetadata(directory, filesIn(directory));
+  } catch {
+    return false;
+  }
 }
 
 /** Whether a directory had a pass and has changed since, which makes it the user's. */

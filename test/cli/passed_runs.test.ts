@@ -87,7 +87,7 @@ describe('a command', () => {
   const checks = {
     0: "unique(logs('charged'), 'id')",
     1: "unique(logs('charged'), 'amount')",
-    3: "unique(logs('typo'), 'id')",
+    3: "unique(logs('charge'), 'id')",
   };
 
   /** Runs a command on a scenario that ends with this exit code. */

@@ -73,7 +73,8 @@ export function requireTools(names) {
 }
 
 /**
- * Returns the Emscripten on the PATH of `env`, or undefined if it is missing, broken or not the pinned version.
+ * Returns the Emscripten on the PATH of `env`, or undefined if it is missing, broken or not the pinned
+ * version.
  * @param {NodeJS.ProcessEnv} env
  * @returns {Emscripten | undefined}
  */

@@ -154,9 +154,9 @@ export function writeEntry(file: string, bytes: Uint8Array): void {
 }
 
 /**
- * Deletes the entries and Go builds of a cache that have been unused for too long, and then the least recently
- * used until the rest fit in `keptBytesMax`. It needs no lock, because a process reads a whole file into memory,
- * and computes a missing one again. It never throws.
+ * Deletes the entries and Go builds of a cache that have been unused for too long, and then the least
+ * recently used until the rest fit in `keptBytesMax`. It needs no lock, because a process reads a whole file
+ * into memory, and computes a missing one again. It never throws.
  */
 export function pruneCache(parent: string, nowMs = realNowMs(), keptBytesMax = bytesMax): void {
   try {
