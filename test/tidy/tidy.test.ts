@@ -138,7 +138,11 @@ describe('layering', () => {
       (source) =>
         isUnder(source, 'sim/') && importsOf(source).some((target) => target.startsWith('scenarios/')),
     );
-    expect(importers.map(({ path }) => path)).toEqual(['sim/api/library.ts', 'sim/api/pool_thread.ts']);
+    expect(importers.map(({ path }) => path)).toEqual([
+      'sim/api/library.ts',
+      'sim/api/nested_types.ts',
+      'sim/api/pool_thread.ts',
+    ]);
   });
 
   it('the scenarios import nothing above the services', () => {
