@@ -1,10 +1,12 @@
 /**
  * An action is something that a reader would call one step of a run: a call with its response, a log line, a
  * write to a file. It may span many trace events. An explanation shows a selection of a run's actions.
+ *
+ * A lane is the number of a machine or a client in the trace. An order is a position among the trace's events.
  */
-import { printable } from '../../core/base/bytes.ts';
+import { type ByteString, printable, toText } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import { renderField, type StructuredMessage } from '../base/message.ts';
+import type { StructuredMessage } from '../base/message.ts';
 import type { ByteStream, Moment, Recorder } from '../run/world/recorder.ts';
 import type { Run } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -20,9 +22,14 @@ export interface Capture extends RunFile, Pick<Run, 'services' | 'world'> {
 
 /** A request, a response or a datagram on its way. It starts at its `Moment`. */
 export interface Leg extends Moment {
-  readonly label: string;
-  /** The label as a message, if detcd wrote it. */
-  readonly message?: StructuredMessage;
+  /** The start of its content, on one line: `POST /orders {"id":1}`. */
+  readonly summary: string;
+  /** Its number from 1, if it is a request of an operation that was retried. */
+  readonly attempt?: number | undefined;
+  /** The text that `summary` was cut from. */
+  readonly text?: string;
+  /** A service's description of its own message, which is shown instead of `summary`. */
+  readonly label?: StructuredMessage;
   readonly payload?: Payload;
   /** The line that sent it. */
   readonly source?: SourceLine | undefined;
@@ -30,10 +37,8 @@ export interface Leg extends Moment {
   readonly arrival?: Moment | undefined;
   /** The trace events with which the receiving process was given it, or parts of it. */
   readonly deliveries: readonly number[];
-  /**
-   * A description of its framing, if one write did not become one read. A careless parser depends on that.
-   */
-  readonly framing?: StructuredMessage | undefined;
+  /** Set if one write did not become one read. A careless parser depends on that. */
+  readonly framing?: Readonly<{ kind: 'split'; sizes: readonly number[] } | { kind: 'joined' }> | undefined;
   /** If the receiver was given only a prefix of it: that prefix's length and its own. */
   readonly torn?: { readonly readBytes: number; readonly bytes: number } | undefined;
   /** Whether its sender never wrote the end of it. */
@@ -47,6 +52,8 @@ interface ActionBase extends Moment {
   /** Its trace events, the main one first. */
   readonly events: readonly number[];
   readonly source?: SourceLine | undefined;
+  /** The id of the client operation that it is. */
+  readonly operation?: number | undefined;
   /** Set if it is a SQL statement. */
   readonly sql?: SqlFacts | undefined;
   /** Set if it is a database's report that a transaction waits. */
@@ -65,26 +72,50 @@ export interface MessageAction extends ActionBase {
   readonly stream?: ByteStream;
   /** The caller's error, if the call ended without a response. */
   readonly failure?: (Moment & { readonly text: string }) | undefined;
-  /** The id of the client operation that it is. */
-  readonly operation?: number;
   /** For a client operation, the requests that it sent before `request`. */
   readonly attempts?: readonly { readonly to: number; readonly request: Leg }[];
   /** Whether it only sets up or probes a connection, which client libraries do of their own accord. */
-  readonly isSetup?: boolean;
+  readonly isSetup?: boolean | undefined;
+  /** Whether its protocol is not decoded, so that no response is paired with it. */
+  readonly isUnpaired?: boolean;
 }
 
-/** An action on one machine or client. */
-export interface LocalAction extends ActionBase, Pick<LocalStep, 'kind' | 'text' | 'fields'> {
-  readonly label: StructuredMessage;
-  /** The path that a `file` action changes, without a leading slash. */
-  readonly path?: string;
-  /** The id of the client operation that it is. */
-  readonly operation?: number;
+/** A change to a file. Paths have no leading slash. */
+export type FileChange = { readonly path: string } & Readonly<
+  | { kind: 'write' | 'truncate'; bytes: number }
+  | { kind: 'writeText'; data: string }
+  | { kind: 'rename'; from: string }
+  | { kind: 'remove' | 'sync' }
+  | { kind: 'failedSync'; error: string }
+  | { kind: 'diskFault'; fault: string }
+>;
+
+/** An event in the life of a machine's process, or of a further process that it runs. */
+export type ProcessChange = Readonly<
+  | { kind: 'start' | 'restart' | 'exit' }
+  | { kind: 'failure'; reason: string }
+  | { kind: 'childStart'; name: string }
+  | { kind: 'childExit'; name: string; code: number }
+  | { kind: 'dataLoss'; files: readonly { path: string; sectors: number }[]; directoryEntries: number }
+>;
+
+interface LocalActionBase extends ActionBase, Pick<LocalStep, 'text' | 'fields'> {
   /** Whether it failed, or a fault may have undone it, as a crash may an unsynced write. */
-  readonly isHit?: boolean;
+  readonly isDisrupted?: boolean;
   /** The event of that fault, if it is known. */
-  readonly hitBy?: number;
+  readonly disruptedBy?: number;
 }
+
+/** An action on one machine or client. A `summary` is the start of the program's own text. */
+export type LocalAction = LocalActionBase &
+  Readonly<
+    | { kind: 'log'; summary: string }
+    | { kind: 'operation'; summary: string; outcome: string }
+    | { kind: 'file'; change: FileChange; isUnsynced?: true }
+    | { kind: 'process'; change: ProcessChange }
+    | { kind: 'service'; label: StructuredMessage }
+    | { kind: 'note'; shownAs: LocalStep['kind']; label: StructuredMessage }
+  >;
 
 export type Action = MessageAction | LocalAction;
 
@@ -93,29 +124,49 @@ export function momentOf(trace: Trace, event: number): Moment {
   return { atNs: trace.timesNs[event] as number, order: event, cause: trace.causes[event] as number };
 }
 
-/** Returns the action that consists of one trace event. */
-export function localAction(
-  { trace, recorder }: Capture,
-  kind: LocalAction['kind'],
-  event: number,
+/** Returns the time, the lane and the source line of an action that consists of one trace event. */
+export function actionAt({ trace, recorder }: Capture, event: number): ActionBase {
+  const lane = trace.lanes[event] as number;
+  return { ...momentOf(trace, event), lane, events: [event], source: recorder.sources.get(event) };
+}
+
+/** Returns a row for something that has no trace event, such as a wait. By default it links to the last event. */
+export function noteAt(
+  place: Moment & Pick<ActionBase, 'lane'> & Partial<ActionBase>,
+  shownAs: LocalStep['kind'],
   label: StructuredMessage,
 ): LocalAction {
-  const [lane, source] = [trace.lanes[event] as number, recorder.sources.get(event)];
-  return { kind, ...momentOf(trace, event), lane, events: [event], source, label };
+  return { events: [Math.floor(place.order)], ...place, kind: 'note', shownAs, label };
 }
 
-/** The text that describes an action, without its outcome. */
-export function textOf(action: Action): string {
-  if (action.kind === 'message') return action.request.label;
-  // The label of a change that a crash may have undone wraps the original one.
-  const { change } = action.label.fields;
-  return action.text ?? renderField('change', change ?? action.label);
+/** Sorts things in the order in which they happened. */
+export const byOrder = (a: { order: number }, b: { order: number }): number => a.order - b.order;
+
+/** Whether an action is one of these events in the life of a process. */
+export function isProcessChange(action: Action, ...kinds: ProcessChange['kind'][]): boolean {
+  return action.kind === 'process' && kinds.includes(action.change.kind);
 }
 
-/** Equal for actions in which the same machine does the same thing. */
+/** Whether a change needs a sync of the file's directory, and not of the file, to become durable. */
+export const changesDirectory = ({ kind }: FileChange): boolean => kind === 'rename' || kind === 'remove';
+
+/** Returns the data that an action's row shows, as a string to compare. It is never displayed. */
+export function shownContentOf(action: LocalAction): string {
+  if (action.kind === 'log') return action.summary;
+  if (action.kind === 'operation') return `${action.summary} ${action.outcome}`;
+  // A service's event is opaque here, so its label stands for it, as a program's log line does.
+  return 'change' in action ? JSON.stringify(action.change) : action.label.message;
+}
+
+/** Returns an action's data, without a response to it, as a string to compare or to search. */
+export function contentOf(action: Action): string {
+  return action.kind === 'message' ? action.request.summary : (action.text ?? shownContentOf(action));
+}
+
+/** Returns a key that is equal for actions in which the same machine does the same thing. */
 export function identityOf(action: Action): string {
   const body = action.kind === 'message' ? (action.request.payload?.body ?? '') : '';
-  return `${action.lane} ${textOf(action)} ${body}`;
+  return `${action.lane} ${contentOf(action)} ${body}`;
 }
 
 /** The outcome of an action that its machine has seen by `endNs`. Empty if there is none. */
@@ -123,18 +174,21 @@ export function outcomeOf(action: Action, endNs = Infinity): string {
   if (action.kind !== 'message') return '';
   const { failure, response } = action;
   if (failure !== undefined) return failure.atNs <= endNs ? failure.text : '';
-  return response?.arrival !== undefined && response.arrival.atNs <= endNs ? response.label : '';
+  return response?.arrival !== undefined && response.arrival.atNs <= endNs ? response.summary : '';
 }
 
-/** Equal for actions that differ only in numbers and ids, such as the repetitions of a loop. */
+/** Returns a key that is equal for actions that differ only in numbers and ids, as in a loop. */
 export function shapeOf(action: Action): string {
-  return `${action.lane} ${withoutNumbers(`${textOf(action)} ${outcomeOf(action)}`)}`;
+  return `${action.lane} ${withoutNumbers(`${contentOf(action)} ${outcomeOf(action)}`)}`;
 }
 
-/** Replaces the numbers and hexadecimal ids in a text. */
+/** Masks the numbers and hexadecimal ids in a text: `GET /jobs/7f3a` becomes `GET /jobs/#`. */
 export function withoutNumbers(text: string): string {
   return text.replaceAll(/[\da-f-]+/g, (word) => (/\d/.test(word) ? '#' : word));
 }
+
+/** Rounds a time to whole milliseconds, which are much easier to read. */
+export const roundToMs = (ns: number): number => Math.round(ns / nsPerMs) * nsPerMs;
 
 /** A message that takes longer than this was held up by something. */
 export const slowNs = 100 * nsPerMs;
@@ -145,17 +199,16 @@ export function isSlow(sent: Moment, arrival: Moment | undefined): boolean {
 }
 
 /** Whether something went wrong with the action: a message was dropped or held up, or a write was lost. */
-export function isHit(action: Action): boolean {
-  if (action.kind !== 'message') return action.isHit === true;
+export function isDisrupted(action: Action): boolean {
+  if (action.kind !== 'message') return action.isDisrupted === true;
   const legs = action.response === undefined ? [action.request] : [action.request, action.response];
-  return (
-    action.failure !== undefined || legs.some((leg) => leg.obstacle !== undefined || isSlow(leg, leg.arrival))
-  );
+  const isHeldUp = legs.some((leg) => leg.obstacle !== undefined || isSlow(leg, leg.arrival));
+  return isHeldUp || action.failure !== undefined;
 }
 
-/** Whether an action is a client library's routine, and nothing went wrong with it. */
+/** Whether an action is a client library's handshake or ping, and nothing went wrong with it. */
 export function isHousekeeping(action: Action): boolean {
-  return action.kind === 'message' && action.isSetup === true && !isHit(action);
+  return action.kind === 'message' && action.isSetup === true && !isDisrupted(action);
 }
 
 /**
@@ -166,12 +219,25 @@ export function isText(bytes: string): boolean {
   return !/[\0-\x08\x0e-\x1f]/.test(bytes);
 }
 
-/** The lanes that take part in an action. */
+const replacementCharacter = '\ufffd';
+
+/** Returns bytes as text if they are valid UTF-8 text, and otherwise only their number. */
+export function textOrSize(bytes: string): string {
+  const text = toText(bytes as ByteString);
+  return isText(bytes) && !text.includes(replacementCharacter) ? text : `(${bytes.length} bytes)`;
+}
+
+/** Returns the lanes that an action's rows touch. A retried operation also shows its first attempt. */
 export function lanesOf(action: Action): number[] {
   if (action.kind !== 'message') return [action.lane];
   const first = action.attempts?.[0];
   return first === undefined ? [action.lane, action.to] : [action.lane, first.to, action.to];
 }
+
+export const ellipsis = '\u2026';
+const lastWord = /[^\s,{(?&]*$/;
+/** The characters of a text that `abridge` reads at first, for each one that it may return. */
+const scannedPerShown = 4;
 
 /**
  * Shortens text to one line of at most `length` characters. It cuts between words, so that it never leaves
@@ -180,9 +246,9 @@ export function lanesOf(action: Action): number[] {
 export function abridge(text: string, length: number): string {
   const oneLine = (part: string): string => printable(part.replaceAll(/\s+/g, ' ')).trim();
   // The start of a long text is enough, unless it is mostly indentation.
-  const start = oneLine(text.slice(0, 4 * length));
-  const line = start.length > length || text.length <= 4 * length ? start : oneLine(text);
+  const start = oneLine(text.slice(0, scannedPerShown * length));
+  const line = start.length > length ? start : oneLine(text);
   if (line.length <= length) return line;
-  const words = line.slice(0, length).replace(/[^\s,{(?&]*$/, '');
-  return `${words === '' ? line.slice(0, length - 1) : words}\u2026`;
+  const wholeWords = line.slice(0, length).replace(lastWord, '');
+  return (wholeWords === '' ? line.slice(0, length - 1) : wholeWords) + ellipsis;
 }

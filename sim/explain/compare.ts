@@ -5,29 +5,27 @@
  * are ignored, because a fault shifts all that follows it.
  */
 import { groupBy } from '../base/group_by.ts';
-import { msg, renderField, type StructuredMessage } from '../base/message.ts';
-import type { AlignedRow, Step } from '../trace/explanation.ts';
+import { type MessageField, msg, type StructuredMessage } from '../base/message.ts';
+import type { AlignedRow } from '../trace/explanation.ts';
 import {
   abridge,
   type Action,
+  contentOf,
   identityOf,
-  isHit,
+  isDisrupted,
   isHousekeeping,
+  isProcessChange,
+  type Leg,
   outcomeOf,
-  textOf,
+  shownContentOf,
   withoutNumbers,
 } from './action.ts';
+import { labelOf, textOf } from './action_text.ts';
 import { abridgeApart } from './distinguish.ts';
+import type { Difference } from './failure.ts';
 import type { RunActions } from './run_actions.ts';
 import type { PlacedStep } from './steps.ts';
 import type { Selection } from './select.ts';
-
-/** The first actions of one program that differ. One of the two may be absent. */
-export interface Difference {
-  readonly lane: number;
-  readonly failing: Action | undefined;
-  readonly passing: Action | undefined;
-}
 
 const phraseMax = 48;
 
@@ -36,114 +34,49 @@ const phraseMax = 48;
  * data, is left out, because it is part of the fault.
  */
 function behaviourOf(run: RunActions): Map<number, Action[]> {
-  const own = run.all.filter(
-    (action) =>
-      !run.internalLanes.has(action.lane) &&
-      action.kind !== 'service' &&
-      !isHousekeeping(action) &&
-      !(action.kind === 'process' && isHit(action)),
-  );
+  const own = run.all
+    .filter(({ lane, kind }) => !run.internalLanes.has(lane) && kind !== 'service')
+    .filter((action) => !isHousekeeping(action) && !isProcessChange(action, 'dataLoss'));
   return groupBy(own, ({ lane }) => lane);
 }
 
-/** An outcome that a fault held up until after the violation is no outcome. */
+/** Returns an action's outcome, or '' if a fault held that up until after the violation at `endNs`. */
 function outcomeInTime(action: Action, endNs: number): string {
-  return outcomeOf(action, isHit(action) ? endNs : Infinity);
+  return outcomeOf(action, isDisrupted(action) ? endNs : Infinity);
 }
 
-function isSameBehaviour(a: Action, b: Action, endNs: number): boolean {
+/** Whether two actions both exist, do the same thing, and have the same outcome by `endNs`. */
+function isSameBehaviour(a: Action | undefined, b: Action | undefined, endNs: number): boolean {
+  if (a === undefined || b === undefined) return false;
   return identityOf(a) === identityOf(b) && outcomeInTime(a, endNs) === outcomeInTime(b, endNs);
 }
 
 /** Finds the earliest difference in the behaviour of the programs on these lanes, up to `endNs`. */
 export function firstDifference(
-  failing: RunActions,
-  passing: RunActions,
+  failingRun: RunActions,
+  passingRun: RunActions,
   lanes: ReadonlySet<number>,
   endNs: number,
 ): Difference | undefined {
-  const [ours, theirs] = [behaviourOf(failing), behaviourOf(passing)];
-  const timeOf = (each: Difference): number =>
-    Math.min(each.failing?.atNs ?? Infinity, each.passing?.atNs ?? Infinity);
+  const failingByLane = behaviourOf(failingRun);
+  const passingByLane = behaviourOf(passingRun);
   const differences = [...lanes].map((lane): Difference => {
-    const [a = [], b = []] = [ours.get(lane), theirs.get(lane)];
-    let at = 0;
-    while (at < a.length && at < b.length && isSameBehaviour(a[at] as Action, b[at] as Action, endNs)) at++;
-    return {
-      lane,
-      failing: a[at] !== undefined && (a[at] as Action).atNs <= endNs ? a[at] : undefined,
-      passing: b[at],
-    };
+    const failing = failingByLane.get(lane) ?? [];
+    const passing = passingByLane.get(lane) ?? [];
+    let index = 0;
+    while (isSameBehaviour(failing[index], passing[index], endNs)) index++;
+    const isInTime = (failing[index]?.atNs ?? Infinity) <= endNs;
+    return { lane, failing: isInTime ? failing[index] : undefined, passing: passing[index] };
   });
+  const timeOf = ({ failing, passing }: Difference): number =>
+    Math.min(failing?.atNs ?? Infinity, passing?.atNs ?? Infinity);
   return differences.filter((each) => timeOf(each) <= endNs).sort((a, b) => timeOf(a) - timeOf(b))[0];
 }
 
-/** A restart counts too, because the fault that ended the process is not an action. */
-function isEndOfProcess(action: Action): boolean {
-  return action.kind === 'process' && /^explain\/(?:restarts|exits|fails)$/.test(action.label.messageId);
-}
-
-function fullTextOf(action: Action): string {
-  const payload = action.kind === 'message' ? action.request.payload : undefined;
-  return payload === undefined ? textOf(action) : `${payload.title} ${payload.body ?? ''}`;
-}
-
-/** Describes a difference in one sentence. */
-export function describeDifference(
-  { failing, passing }: Difference,
-  machine: string,
-  endNs: number,
-): StructuredMessage {
-  const phrase = (action: Action): string =>
-    abridge(action.kind === 'message' ? textOf(action) : action.label.message, phraseMax);
-  if (failing === undefined)
-    return msg('explain/only-passing', '{machine} does not reach this step of the passing run: {passing}', {
-      machine,
-      passing: phrase(passing as Action),
-    });
-  if (passing !== undefined && isEndOfProcess(failing) && passing.kind !== 'process')
-    return msg('explain/interrupted', '{machine} ends before this step of the passing run: {passing}', {
-      machine,
-      passing: phrase(passing),
-    });
-  if (passing === undefined)
-    return msg('explain/only-failing', '{machine} takes a step that the passing run lacks: {failing}', {
-      machine,
-      failing: phrase(failing),
-    });
-  // A call that got no connection has only the caller's description, which cannot be compared.
-  if (failing.kind === 'message' && failing.request.payload === undefined && passing.kind === 'message')
-    return msg('explain/unsent', '{machine} gets no connection for: {failing}', {
-      machine,
-      failing: phrase(failing),
-    });
-  if (identityOf(failing) !== identityOf(passing)) {
-    const phrases = [phrase(failing), phrase(passing)];
-    const [ours = '', theirs = ''] =
-      phrases[0] === phrases[1] ? abridgeApart([fullTextOf(failing), fullTextOf(passing)]) : phrases;
-    return msg('explain/other-action', 'the next step of {machine} is "{failing}" instead of "{passing}"', {
-      machine,
-      failing: ours,
-      passing: theirs,
-    });
-  }
-  const outcome = (action: Action) =>
-    outcomeInTime(action, endNs) === ''
-      ? msg('explain/no-response', 'no response in time')
-      : // A response that is a string has its quotes already.
-        `"${abridge(outcomeOf(action).replace(/^"(.*)"$/, '$1'), phraseMax)}"`;
-  return msg('explain/other-outcome', 'for "{call}", {machine} gets {failing} instead of {passing}', {
-    call: phrase(failing),
-    machine,
-    failing: outcome(failing),
-    passing: outcome(passing),
-  });
-}
-
 /**
- * Returns the passing run's actions to show. Up to the first difference, and for what a fault hit, these are
- * the same occurrences of the same actions. Evidence that has no such counterpart gets the next action of its
- * kind, such as the next line of the same topic, with its cause.
+ * Returns the passing run's actions to show. Up to the first difference, and for what a fault disrupted, these
+ * are the same occurrences of the same actions. Evidence that has no such counterpart gets the next action of
+ * its kind, such as the next line of the same topic, with the message that caused it.
  */
 export function counterparts(
   { actions, evidence }: Selection,
@@ -151,77 +84,166 @@ export function counterparts(
   passing: RunActions,
   difference: Difference | undefined,
 ): Action[] {
-  const [ours, theirs] = [groupBy(failing.all, identityOf), groupBy(passing.all, identityOf)];
-  const found = new Set(difference?.passing && [difference.passing]);
-  const sameUntilNs = (difference?.failing ?? difference?.passing)?.atNs ?? Infinity;
-  let lastOrder = -1;
-  for (const action of actions) {
-    if (action.atNs > sameUntilNs && !evidence.has(action) && !isHit(action)) continue;
-    const same = theirs.get(identityOf(action))?.[ours.get(identityOf(action))?.indexOf(action) ?? -1];
-    const shape = withoutNumbers(textOf(action));
-    const similar =
-      same === undefined && evidence.has(action)
-        ? passing.all.find(
-            (each) =>
-              each.order > lastOrder && each.atNs >= sameUntilNs && withoutNumbers(textOf(each)) === shape,
-          )
-        : undefined;
-    const cause = similar && passing.parentOf(similar);
-    for (const each of [same, cause?.kind === 'message' ? cause : undefined, similar])
-      if (each !== undefined) found.add(each);
-    lastOrder = Math.max(lastOrder, (same ?? similar)?.order ?? -1);
+  const divergedNs = (difference?.failing ?? difference?.passing)?.atNs ?? Infinity;
+  const compared = actions.filter(
+    (each) => each.atNs <= divergedNs || evidence.has(each) || isDisrupted(each),
+  );
+  const found: Action[] = [];
+  for (const action of compared) {
+    const same = sameOccurrence(action, failing, passing);
+    if (same !== undefined) found.push(same);
+    else if (evidence.has(action)) {
+      const lastOrder = Math.max(...found.map(({ order }) => order));
+      const later = passing.all.filter(({ order, atNs }) => order > lastOrder && atNs >= divergedNs);
+      const similar = later.find(
+        (each) => withoutNumbers(contentOf(each)) === withoutNumbers(contentOf(action)),
+      );
+      const cause = similar && passing.causeOf(similar);
+      if (cause?.kind === 'message') found.push(cause);
+      if (similar !== undefined) found.push(similar);
+    }
   }
-  return [...found];
+  return [...new Set([difference?.passing, ...found])].filter((action) => action !== undefined);
 }
 
-/** The two runs show different transactions, so the names of those must not count. */
-function plainLabel({ label }: Step): string {
-  return label.messageId === 'explain/in-transaction'
-    ? renderField('step', label.fields['step'] ?? '')
-    : label.message;
+/** Maps an action to the passing run: a machine's third `GET /a` corresponds to its third `GET /a` there. */
+function sameOccurrence(action: Action, failing: RunActions, passing: RunActions): Action | undefined {
+  const identity = identityOf(action);
+  const isSame = (other: Action): boolean => other.lane === action.lane && identityOf(other) === identity;
+  return passing.all.filter(isSame)[failing.all.filter(isSame).indexOf(action)];
 }
 
-function keyOfStep({ step, action }: PlacedStep): string {
-  if (action?.kind === 'file') return identityOf(action);
-  if (step.kind === 'log') return withoutNumbers(step.label.message);
-  const place = step.kind === 'message' ? `${step.from} ${step.to}` : 'column' in step ? step.column : '';
-  return `${step.kind} ${place} ${plainLabel(step)}`;
+// --- Aligning the steps of both runs
+
+/** Returns a key that is equal for the steps of both runs that may share a row. */
+function alignmentKey({ step, action, legs: [leg] = [] }: PlacedStep): string {
+  if (step.kind === 'fault') return `fault ${step.fault}`;
+  if (step.kind === 'message') return `message ${step.from} ${step.to} ${leg?.attempt} ${leg?.summary}`;
+  if (action === undefined) return step.kind;
+  if (action.kind === 'log') return `log ${withoutNumbers(action.summary)}`;
+  const content =
+    action.kind === 'message' ? `${contentOf(action)} ${outcomeOf(action)}` : shownContentOf(action);
+  return `${step.kind} ${action.lane} ${content}`;
 }
 
-function outcomeOfStep(step: Step): string {
-  const { fate, reply } = step.kind === 'message' ? step : { fate: undefined, reply: undefined };
-  return [
-    'column' in step && step.column,
-    plainLabel(step),
-    fate?.status,
-    fate?.note?.messageId,
-    reply?.label.message,
-    reply?.fate.status,
-  ].join(' ');
+/** Returns a key that is equal for two steps of one row if they also turn out the same. */
+function outcomeKey({ step, action, legs = [] }: PlacedStep): string {
+  const [sent, reply] = legs;
+  if (step.kind === 'message' && sent !== undefined)
+    return [step.fate.status, deliveryKey(sent), reply?.summary, step.reply?.fate.status].join();
+  if (action?.kind === 'log') return `${action.lane} ${action.summary}`;
+  return action?.kind === 'file' && action.isUnsynced ? 'unsynced' : '';
 }
 
-/**
- * Aligns two lists of steps by their longest common subsequence. Unmatched steps keep their order in time.
- */
-export function align(failing: readonly PlacedStep[], passing: readonly PlacedStep[]): AlignedRow[] {
-  const [a, b] = [failing.map(keyOfStep), passing.map(keyOfStep)];
-  const common = Array.from({ length: a.length + 1 }, () => new Int32Array(b.length + 1));
-  const at = (i: number, j: number): number => common[i]?.[j] ?? 0;
-  for (let i = a.length - 1; i >= 0; i--)
+/** Returns a key that is equal for messages that are delivered in the same way. */
+function deliveryKey({ framing, arrival, torn, obstacle }: Leg): string {
+  return [framing?.kind, arrival && 'arrived', torn && 'torn', obstacle && 'obstructed'].join();
+}
+
+/** Returns a function that gives the length of the longest common subsequence of `a.slice(i)` and `b.slice(j)`. */
+function commonSubsequenceLengths(
+  a: readonly string[],
+  b: readonly string[],
+): (i: number, j: number) => number {
+  const table = a.map(() => new Int32Array(b.length));
+  const lengthAt = (i: number, j: number): number => table[i]?.[j] ?? 0;
+  for (const [i, row] of [...table.entries()].reverse())
     for (let j = b.length - 1; j >= 0; j--)
-      (common[i] as Int32Array)[j] =
-        a[i] === b[j] ? at(i + 1, j + 1) + 1 : Math.max(at(i + 1, j), at(i, j + 1));
+      row[j] = a[i] === b[j] ? lengthAt(i + 1, j + 1) + 1 : Math.max(lengthAt(i + 1, j), lengthAt(i, j + 1));
+  return lengthAt;
+}
+
+/** Aligns two lists of steps by their longest common subsequence, as `diff` does with lines. */
+export function align(failing: readonly PlacedStep[], passing: readonly PlacedStep[]): AlignedRow[] {
+  const matchesFrom = commonSubsequenceLengths(failing.map(alignmentKey), passing.map(alignmentKey));
+  const timeOf = (placed: PlacedStep | undefined): number => placed?.step.atNs ?? Infinity;
   const rows: AlignedRow[] = [];
-  for (let i = 0, j = 0; i < a.length || j < b.length;) {
-    const [ours, theirs] = [failing[i]?.step, passing[j]?.step];
-    if (ours !== undefined && theirs !== undefined && a[i] === b[j])
-      rows.push({ failing: i++, passing: j++, isSame: outcomeOfStep(ours) === outcomeOfStep(theirs) });
-    else if (
-      theirs === undefined ||
-      (ours !== undefined && (at(i + 1, j) - at(i, j + 1) || theirs.atNs - ours.atNs + 0.5) > 0)
-    )
-      rows.push({ failing: i++, isSame: false });
-    else rows.push({ passing: j++, isSame: false });
+  for (let i = 0, j = 0; i < failing.length || j < passing.length;) {
+    const left = failing[i];
+    const right = passing[j];
+    if (left && right && alignmentKey(left) === alignmentKey(right)) {
+      rows.push({ failing: i++, passing: j++, isSame: outcomeKey(left) === outcomeKey(right) });
+      continue;
+    }
+    // One step gets a row to itself: the one that leaves more matches, or else the earlier one.
+    const advantage = matchesFrom(i + 1, j) - matchesFrom(i, j + 1);
+    const isLeftNext = advantage === 0 ? timeOf(left) <= timeOf(right) : advantage > 0;
+    rows.push(isLeftNext ? { failing: i++, isSame: false } : { passing: j++, isSame: false });
   }
   return rows;
+}
+
+// --- Rendering
+
+/** Describes a difference in one sentence. */
+export function describeDifference(
+  { failing, passing }: Difference,
+  machine: string,
+  endNs: number,
+): StructuredMessage {
+  const ofFailing = { machine, failing: failing ? phraseOf(failing) : '' };
+  const ofPassing = { machine, passing: passing ? phraseOf(passing) : '' };
+  if (failing === undefined)
+    return msg(
+      'explain/only-passing',
+      '{machine} does not reach this step of the passing run: {passing}',
+      ofPassing,
+    );
+  if (passing === undefined)
+    return msg(
+      'explain/only-failing',
+      '{machine} takes a step that the passing run lacks: {failing}',
+      ofFailing,
+    );
+  // A restart counts as an end, because the fault that ended the process is not an action.
+  if (isProcessChange(failing, 'restart', 'exit', 'failure') && passing.kind !== 'process')
+    return msg(
+      'explain/interrupted',
+      '{machine} ends before this step of the passing run: {passing}',
+      ofPassing,
+    );
+  // A call that got no connection has only the caller's description, which cannot be compared.
+  if (failing.kind === 'message' && failing.request.payload === undefined && passing.kind === 'message')
+    return msg('explain/unsent', '{machine} gets no connection for: {failing}', ofFailing);
+  if (identityOf(failing) !== identityOf(passing)) return describeOtherAction(failing, passing, machine);
+  return msg('explain/other-outcome', 'for "{call}", {machine} gets {failing} instead of {passing}', {
+    call: phraseOf(failing),
+    machine,
+    failing: quoteOutcome(failing, endNs),
+    passing: quoteOutcome(passing, endNs),
+  });
+}
+
+/** States that a machine does one thing instead of another. Long texts are cut so that they still differ. */
+function describeOtherAction(actual: Action, expected: Action, machine: string): StructuredMessage {
+  const actions = [actual, expected];
+  const readsTheSame = phraseOf(actual) === phraseOf(expected);
+  const [failing = '', passing = ''] = readsTheSame
+    ? abridgeApart(actions.map(fullTextOf))
+    : actions.map(phraseOf);
+  const fields = { machine, failing, passing };
+  return msg(
+    'explain/other-action',
+    'the next step of {machine} is "{failing}" instead of "{passing}"',
+    fields,
+  );
+}
+
+/** Returns an action's label, shortened for use within a sentence. */
+function phraseOf(action: Action): string {
+  return abridge(action.kind === 'message' ? action.request.summary : labelOf(action).message, phraseMax);
+}
+
+/** Returns an action's text, including the body of a request. */
+function fullTextOf(action: Action): string {
+  const payload = action.kind === 'message' ? action.request.payload : undefined;
+  return payload === undefined ? textOf(action) : `${payload.title} ${payload.body ?? ''}`;
+}
+
+/** Quotes the outcome of a call, or states that it had none by `endNs`. */
+function quoteOutcome(action: Action, endNs: number): MessageField {
+  const outcome = outcomeInTime(action, endNs);
+  if (outcome === '') return msg('explain/no-response', 'no response in time');
+  // A response that is a string has its quotes already.
+  return `"${abridge(outcome.replace(/^"(.*)"$/, '$1'), phraseMax)}"`;
 }

@@ -1,14 +1,12 @@
 /** The life of each TCP connection up to a snapshot: who opened it, what it carried, and why it is dead. */
 import { groupBy } from '../base/group_by.ts';
-import { msg, type StructuredMessage } from '../base/message.ts';
-import { formatShortTime } from '../faults/schedule.ts';
+import { msg } from '../base/message.ts';
 import type { RecordedSocket } from '../run/world/recorder.ts';
-import type { Snapshot } from '../run/world/snapshot.ts';
-import { eventsOfKind } from '../trace/trace.ts';
+import type { Moment, Snapshot } from '../run/world/snapshot.ts';
+import { eventsOfKind, type Trace } from '../trace/trace.ts';
 import type { SocketState } from '../world/tcp_segment.ts';
-import type { LocalAction, MessageAction } from './action.ts';
+import { type LocalAction, type MessageAction, noteAt } from './action.ts';
 import type { RunActions } from './run_actions.ts';
-import type { DraftFinding } from './diagnosis.ts';
 
 /** One end of a connection. */
 export interface Connection {
@@ -24,10 +22,10 @@ export interface Connection {
   /** The messages that this end has sent, and those that the peer has, in order. */
   readonly sent: readonly MessageAction[];
   readonly received: readonly MessageAction[];
-  /** The order of its last read, or -1. */
-  readonly lastRead: number;
+  readonly lastRead: Moment | undefined;
 }
 
+/** Identifies a socket by the addresses of its two ends. */
 const keyOf = ({ local, remote }: SocketState): string =>
   `${local.machine}:${local.port} ${remote.machine}:${remote.port}`;
 
@@ -54,92 +52,54 @@ export function connectionsOf(
       isOpen: open.has(keyOf(final)),
       sent: byStream.get(recorder.streamOf(local, remote)) ?? [],
       received: byStream.get(incoming) ?? [],
-      lastRead: incoming.reads.findLast((read) => read.order < order)?.order ?? -1,
+      lastRead: incoming.reads.findLast((read) => read.order < order),
     };
   });
 }
 
-/** Whether the protocol of a message is not decoded, so that no response is paired with it. */
-export const isUnpaired = ({ request }: MessageAction): boolean => request.payload?.title === '';
+/** Whether this end is the client, which has opened the connection. */
+export const isOutgoing = ({ state }: Connection): boolean => !state.isAccepted;
 
-/** Returns the requests on a connection whose response had not arrived by `order`. */
-export function unansweredOn({ sent, lastRead }: Connection, order: number): MessageAction[] {
-  return sent.filter((call) =>
-    isUnpaired(call) ? call.order > lastRead : (call.response?.arrival?.order ?? Infinity) > order,
-  );
+/** Returns the requests without a response at a moment. In an unknown protocol, any later read counts as one. */
+export function unansweredOn({ sent, lastRead }: Connection, moment: Moment): MessageAction[] {
+  return sent.filter(({ isUnpaired, order, response }) => {
+    if (isUnpaired) return lastRead === undefined || lastRead.order < order;
+    return response?.arrival === undefined || response.arrival.order > moment.order;
+  });
 }
 
 /** Whether this end takes the connection for established, although nothing can ever arrive on it. */
 export function isDead({ isOpen, state }: Connection): boolean {
-  const { fault, peerEndedNs, finNs } = state;
-  const isCut = fault === 'blackhole' || fault === 'forgotten' || peerEndedNs !== null;
-  return isOpen && state.state === 'established' && finNs === null && isCut;
+  const seemsEstablished = isOpen && state.state === 'established' && state.finNs === null;
+  const isPathBroken = state.fault === 'blackhole' || state.fault === 'forgotten';
+  return seemsEstablished && (isPathBroken || state.peerEndedNs !== null);
 }
 
-/** States what has killed a connection that `isDead`. */
-export function describeDeath(
-  { capture: { trace, world } }: RunActions,
-  { lane, peer, state: { fault, faultEvent, peerEndedNs } }: Connection,
-): DraftFinding {
-  const names = { machine: world.nameOf(lane), peer: world.nameOf(peer) };
-  const faultNs = trace.timesNs[faultEvent ?? -1] ?? Infinity;
-  if ((fault === 'blackhole' || fault === 'forgotten') && faultNs <= (peerEndedNs ?? Infinity)) {
-    const time = formatShortTime(faultNs);
-    return {
-      fault: faultEvent,
-      label:
-        fault === 'blackhole'
-          ? msg(
-              'hang/blackholed',
-              'That connection is dead: it was blackholed at {time}, and nothing has arrived on it since.',
-              { time },
-            )
-          : msg(
-              'hang/forgotten',
-              'That connection is dead: a NAT or firewall on its path forgot it at {time}, which {machine} learns only if it sends something.',
-              { time, machine: names.machine },
-            ),
-    };
-  }
-  const fields = { ...names, time: formatShortTime(peerEndedNs ?? 0) };
-  const crash = eventsOfKind(trace, 'crash').find(
-    (event) => trace.lanes[event] === peer && trace.timesNs[event] === peerEndedNs,
-  );
-  if (crash !== undefined)
-    return {
-      fault: trace.causes[crash],
-      label: msg(
-        'hang/peer-lost-power',
-        'That connection is half-open: {peer} lost power at {time} and forgot it, without notifying {machine}.',
-        fields,
-      ),
-    };
-  return {
-    fault: faultEvent,
-    label: msg(
-      'hang/peer-gone',
-      'That connection is half-open: it ended on {peer} at {time}, and no FIN or reset has reached {machine}.',
-      fields,
-    ),
-  };
+/** The reason why a connection is dead. */
+export interface Death {
+  readonly cause: 'blackhole' | 'forgotten' | 'peerLostPower' | 'peerEnded';
+  readonly atNs: number;
+  /** The trace event of the fault that is to blame. */
+  readonly fault: number | undefined;
 }
 
-/** States whether the kernel will ever notice that a connection is dead. */
-export function describeProbing({ state: { keepAlive, isRetransmitting } }: Connection): StructuredMessage {
-  if (isRetransmitting)
-    return msg('hang/retransmitting', 'TCP gives up retransmitting only after about 15 minutes');
-  if (keepAlive === null) return msg('hang/no-keep-alive', 'The connection has no TCP keep-alive');
-  const seconds = keepAlive.idleSeconds + keepAlive.probes * keepAlive.intervalSeconds;
-  return msg('hang/slow-keep-alive', 'TCP keep-alive needs up to {seconds} s of silence to notice', {
-    seconds,
-  });
+/** Finds what killed a dead connection first: a fault on its path, or the end of the peer's socket. */
+export function findDeath(trace: Trace, { peer, state }: Connection): Death {
+  const { fault, faultEvent } = state;
+  const faultNs = faultEvent === undefined ? Infinity : (trace.timesNs[faultEvent] ?? Infinity);
+  const peerEndedNs = state.peerEndedNs ?? Infinity;
+  const isPathBroken = fault === 'blackhole' || fault === 'forgotten';
+  if (isPathBroken && faultNs <= peerEndedNs) return { cause: fault, atNs: faultNs, fault: faultEvent };
+  const peerCrashes = eventsOfKind(trace, 'crash').filter((event) => trace.lanes[event] === peer);
+  const crash = peerCrashes.find((event) => trace.timesNs[event] === peerEndedNs);
+  if (crash === undefined) return { cause: 'peerEnded', atNs: peerEndedNs, fault: faultEvent };
+  return { cause: 'peerLostPower', atNs: peerEndedNs, fault: trace.causes[crash] };
 }
 
 /** Returns the row for the opening of a connection. */
 export function openingOf({ lane, address, opened, state }: Connection): LocalAction {
-  const { atNs, order, cause, source } = opened;
   const label = state.isAccepted
     ? msg('explain/accepts', 'accepts a connection from {address}', { address })
     : msg('explain/connects', 'connects to {address}', { address });
-  return { kind: 'process', lane, atNs, order, cause, source, events: [Math.floor(order)], label };
+  return noteAt({ ...opened, lane }, 'process', label);
 }

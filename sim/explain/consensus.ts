@@ -2,7 +2,9 @@
  * Explains a run whose machines publish their consensus state. Any violation gets a grid of their logs.
  * A violation of a consensus check also gets the history of the entry, or of the election, that it is about.
  */
+import { nsPerMs } from '../../core/limits.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
+import { consensusGuarantees } from '../checkers/consensus/guarantees.ts';
 import type { StateChange } from '../checkers/consensus/published_state.ts';
 import type { ServiceAccount, ServiceStep } from '../run/scenario/service.ts';
 import type { GroupConsensus } from '../run/world/consensus.ts';
@@ -10,88 +12,96 @@ import type { Moment } from '../run/world/snapshot.ts';
 import type { World } from '../run/world/world.ts';
 import type { FigureCell, TableFigure } from '../trace/figure.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
+import { roundToMs } from './action.ts';
 
 type Change = StateChange & Moment;
 
 /** The rows that the faults and the violation leave free. */
 const stepsMax = 8;
+/** The most restarts, or elections, that come before less important steps. */
+const examplesMax = 2;
+/** Changes between the same two trace events are spread over this fraction of an order, to keep their sequence. */
+const orderSpread = 0.25;
 
 /** Returns the accounts of the groups that publish their state, by the group's name. */
 export function consensusAccounts(world: World, violation: Violation): (ServiceAccount & { name: string })[] {
-  return [...world.consensus].map(([name, group]) => {
-    const [, own] =
-      [...group.violations].find(([each]) => violationKey(each) === violationKey(violation)) ?? [];
-    const changes =
-      own === undefined
-        ? group.changes.filter(({ atNs }) => atNs <= violation.atNs)
-        : group.changes.slice(0, own.changeCount);
-    const { index, term, leaderTerm = term } = own === undefined ? {} : violation.fields;
-    const entry = typeof index === 'number' ? index : null;
-    const isAboutVotes = entry === null || violation.id === 'raft/election-restriction';
-    const chosen =
-      own === undefined
-        ? []
-        : isAboutVotes
-          ? followElection(changes, leaderTerm)
-          : followEntry(changes, entry);
-    // A wrong vote shows only when its candidate wins.
-    const isFlaw = (change: Change): boolean =>
-      violation.id === 'raft/election-restriction'
-        ? change.kind === 'vote' &&
-          change.term === leaderTerm &&
-          world.nameOf(change.member) === violation.fields['member']
-        : change.member === own?.member;
-    const flaw = own === undefined ? undefined : changes.findLast(isFlaw);
-    const steps = [...new Set([...(flaw === undefined ? [] : [flaw]), ...chosen])]
-      .slice(0, stepsMax)
-      .map((change): ServiceStep => ({
-        lane: change.member,
-        atNs: change.atNs,
-        // Several changes may lie between the same two events.
-        order: change.order + changes.indexOf(change) / (4 * changes.length),
-        label: describeChange(change, world),
-        isMessage: false,
-        isFlaw: change === flaw,
-      }));
-    const figures = [logGrid(world, group, changes, entry, violation.atNs)];
-    return { name, steps, operations: [], firings: [], figures };
-  });
+  return [...world.consensus].map(([name, group]) => ({
+    name,
+    operations: [],
+    firings: [],
+    ...accountOf(world, group, violation),
+  }));
 }
 
-// --- Steps. Both functions return the most telling ones first.
-
-function followElection(changes: readonly Change[], term: unknown): Change[] {
-  const own = changes.filter(({ kind, term: each }) => each === term && (kind === 'vote' || kind === 'lead'));
-  const restarts = changes.filter(
-    (each) =>
-      each.kind === 'term' &&
-      each.isRecovery &&
-      own.some((earlier) => earlier.member === each.member && earlier.atNs < each.atNs),
-  );
-  return [...own.filter(({ kind }) => kind === 'lead'), ...restarts.slice(-2), ...own];
+/** Returns the grid of a group's logs, and the steps that led to the violation if the group's checks found it. */
+function accountOf(world: World, group: GroupConsensus, violation: Violation) {
+  const [, report] =
+    [...group.violations].find(([each]) => violationKey(each) === violationKey(violation)) ?? [];
+  if (report === undefined) {
+    const changes = group.changes.filter(({ atNs }) => atNs <= violation.atNs);
+    return { steps: [], figures: [logGrid(world, group, changes, violation.atNs)] };
+  }
+  const changes = group.changes.slice(0, report.changeCount);
+  const { flaw, history } = findCause(world, violation, changes, report.member);
+  const shown = [...new Set([flaw, ...history])].filter((change) => change !== undefined).slice(0, stepsMax);
+  const steps = shown.map((change): ServiceStep => ({
+    lane: change.member,
+    atNs: change.atNs,
+    order: change.order + (orderSpread * changes.indexOf(change)) / changes.length,
+    label: describeChange(change, world),
+    isMessage: false,
+    isFlaw: change === flaw,
+  }));
+  return { steps, figures: [logGrid(world, group, changes, violation.atNs, subjectOf(violation).index)] };
 }
 
-function followEntry(changes: readonly Change[], index: number): Change[] {
-  const writes = changes.filter(
-    (each): each is Change & { kind: 'log' } =>
-      each.kind === 'log' &&
-      each.index <= index &&
-      index < each.index + Math.max(each.terms.length, each.removed),
-  );
-  const creations = writes.filter(({ isLeader, isRecovery }) => isLeader && !isRecovery);
-  const commit = changes.find((each) => each.kind === 'commit' && each.index >= index);
-  const terms = [...creations, commit, changes.at(-1)].map((each) => each?.term);
-  const elections = changes.filter(({ kind, term }) => kind === 'lead' && terms.includes(term));
-  return [
-    ...(commit === undefined ? [] : [commit]),
-    ...creations.toReversed(),
-    ...writes.filter(({ removed }) => removed > 0).toReversed(),
-    ...elections.toReversed().slice(0, 2),
-    ...writes.toReversed(),
-    ...elections.toReversed(),
-  ];
+/** Returns the log index, the election's term and the member that a consensus check names in its violation. */
+function subjectOf({ fields: { index, term, leaderTerm = term, member } }: Violation) {
+  return { index: typeof index === 'number' ? index : undefined, term: leaderTerm, member };
 }
 
+// --- Steps
+
+/** Returns the change that broke a rule, and the history of its entry or election. `reporter` revealed it. */
+function findCause(world: World, violation: Violation, changes: readonly Change[], reporter: number) {
+  const { index, term, member: voter } = subjectOf(violation);
+  // A wrong vote shows only when its candidate wins, so the flaw is not the reporter's.
+  if (violation.id === consensusGuarantees.upToDateVotes.id) {
+    const votes = changes.filter((change) => change.kind === 'vote' && change.term === term);
+    const flaw = votes.findLast(({ member }) => world.nameOf(member) === voter);
+    return { flaw, history: electionHistory(changes, term) };
+  }
+  const history = index === undefined ? electionHistory(changes, term) : entryHistory(changes, index);
+  return { flaw: changes.findLast(({ member }) => member === reporter), history };
+}
+
+/** Returns the changes that matter for a term's election, by importance: wins, voters' restarts, and votes. */
+function electionHistory(changes: readonly Change[], term: unknown): Change[] {
+  const wins = changes.filter((each) => each.kind === 'lead' && each.term === term);
+  const votes = changes.filter((each) => each.kind === 'vote' && each.term === term);
+  const hasTakenPart = ({ member, atNs }: Change): boolean =>
+    [...wins, ...votes].some((earlier) => earlier.member === member && earlier.atNs < atNs);
+  const restarts = changes.filter((each) => each.kind === 'term' && each.isRecovery).filter(hasTakenPart);
+  return [...wins, ...restarts.slice(-examplesMax), ...votes];
+}
+
+/** Returns the changes that matter for a log index, by importance. A change may be listed more than once. */
+function entryHistory(changes: readonly Change[], index: number): Change[] {
+  const newestFirst = changes.toReversed();
+  const writes = newestFirst
+    .filter((each) => each.kind === 'log')
+    .filter(
+      ({ index: first, terms, removed }) => first <= index && index < first + Math.max(terms.length, removed),
+    );
+  const proposals = writes.filter(({ isLeader, isRecovery }) => isLeader && !isRecovery);
+  const overwrites = writes.filter(({ removed }) => removed > 0);
+  const firstCommit = changes.filter((each) => each.kind === 'commit' && each.index >= index).slice(0, 1);
+  const relevantTerms = [...proposals, ...firstCommit, ...changes.slice(-1)].map(({ term }) => term);
+  const elections = newestFirst.filter(({ kind, term }) => kind === 'lead' && relevantTerms.includes(term));
+  return [firstCommit, proposals, overwrites, elections.slice(0, examplesMax), writes, elections].flat();
+}
+
+/** Describes a change of a member's published state, as a phrase whose subject is the member. */
 function describeChange(change: Change, world: World): StructuredMessage {
   const { member, term } = change;
   switch (change.kind) {
@@ -121,12 +131,9 @@ function describeChange(change: Change, world: World): StructuredMessage {
   }
 }
 
-function describeLogChange({
-  index,
-  terms,
-  removed,
-  isRecovery,
-}: Change & { kind: 'log' }): StructuredMessage {
+/** Describes a change that replaces `removed` entries from `index` on with entries of these `terms`. */
+function describeLogChange(change: Change & { kind: 'log' }): StructuredMessage {
+  const { index, terms, removed, isRecovery } = change;
   const last = index + terms.length - 1;
   if (isRecovery)
     return msg('consensus-step/recovers-log', 'starts with a log that ends at entry {last}', { last });
@@ -157,9 +164,11 @@ interface MemberState {
   readonly terms: number[];
 }
 
+/** Returns the index of a member's last entry, which may be in its snapshot. */
 const lastIndexOf = ({ terms, snapshotIndex }: MemberState): number =>
   Math.max(terms.length - 1, snapshotIndex);
 
+/** Replays a member's changes, and returns its final state. */
 function stateAfter(changes: readonly Change[], member: number): MemberState {
   const state: MemberState = { term: 0, vote: 0, commitIndex: 0, snapshotIndex: 0, terms: [0] };
   for (const change of changes) {
@@ -170,69 +179,81 @@ function stateAfter(changes: readonly Change[], member: number): MemberState {
     if (change.kind === 'commit') state.commitIndex = change.index;
     if (change.kind === 'snapshot') state.snapshotIndex = change.index;
     if (change.kind !== 'log') continue;
+    // The change replaces the log from its index on.
     state.terms.length = change.index;
     for (const term of change.terms) state.terms.push(term);
   }
   return state;
 }
 
-/** Shows the logs around `index`, or their ends. It also shows them at that entry's commit. */
+/** The columns for entries, if the grid shows the logs at one time, and for each of two times. */
+const gridWidth = { single: 7, double: 3 };
+
+/** Returns a table of the members' final logs around `index`, or of their ends. Its commit is shown too. */
 function logGrid(
   world: World,
   { checker }: GroupConsensus,
   changes: readonly Change[],
-  index: number | null,
   endNs: number,
+  index?: number,
 ): TableFigure {
   const members = checker.replicas.map(({ member }) => member);
-  const commitAt = changes.findIndex((each) => each.kind === 'commit' && each.index >= (index ?? Infinity));
-  const commitNs = changes[commitAt]?.atNs ?? endNs;
-  const moments = [
-    ...(endNs - commitNs >= 1e6 ? [{ atNs: commitNs, changes: changes.slice(0, commitAt + 1) }] : []),
-    { atNs: endNs, changes },
-  ].map((each) => ({ atNs: each.atNs, states: members.map((member) => stateAfter(each.changes, member)) }));
-  const { states: final = [] } = moments.at(-1) ?? {};
-  const lastIndex = Math.max(...final.map(lastIndexOf));
-  const width = moments.length > 1 ? 3 : 7;
-  const first = Math.max(1, index === null ? lastIndex - width + 1 : index - (width - 1) / 2);
-  const indexes = Array.from(
-    { length: index === null ? Math.min(width, lastIndex) : width },
-    (_, at) => first + at,
-  );
-  const cell = (text: string | number): FigureCell => ({ text: verbatim(String(text)) });
-  const entryCell = ({ terms, snapshotIndex, commitIndex }: MemberState, at: number): FigureCell => {
-    const term = terms[at];
-    if (at <= snapshotIndex) return cell('S');
-    return term === undefined ? cell('') : { ...cell(at <= commitIndex ? term : `(${term})`), shade: term };
-  };
-  const entryHeads = indexes.map((at) => ({ ...cell(at), ...(at === index && { isMarked: true }) }));
-  const stateHeads = [
-    { text: msg('consensus-figure/last', 'last') },
-    { text: msg('consensus-figure/term', 'term') },
-    { text: msg('consensus-figure/vote', 'vote') },
-  ];
-  return {
-    kind: 'table',
-    title: msg(
-      'consensus-figure/logs',
-      "The term of each entry, and each member's last index, term and vote. Parentheses mean not committed, and S means in a snapshot",
-    ),
-    groups: moments.map(({ atNs, states }) => ({
-      title: msg('consensus-figure/at', 'at {atNs}', { atNs: Math.round(atNs / 1e6) * 1e6 }),
-      columns: states === final ? [...entryHeads, ...stateHeads] : entryHeads,
-    })),
-    rows: members.map((member, row) => {
-      const state = final[row] as MemberState;
-      const { term, vote } = state;
-      return {
-        label: verbatim(world.nameOf(member)),
-        cells: [
-          ...moments.flatMap(({ states }) => indexes.map((at) => entryCell(states[row] as MemberState, at))),
-          cell(lastIndexOf(state)),
-          cell(term),
-          cell(vote === 0 ? '' : world.nameOf(vote)),
-        ],
-      };
-    }),
-  };
+  const commit = index === undefined ? undefined : findEarlierCommit(changes, index, endNs);
+  const lastIndex = Math.max(...members.map((member) => lastIndexOf(stateAfter(changes, member))));
+  const indexes = shownIndexes(index, lastIndex, commit ? gridWidth.double : gridWidth.single);
+  const entryHeads = indexes.map((each) => ({
+    ...textCell(each),
+    ...(each === index && { isMarked: true }),
+  }));
+  const groups = [columnGroup(endNs, [...entryHeads, ...stateHeads])];
+  if (commit) groups.unshift(columnGroup(commit.atNs, entryHeads));
+  const rows = members.map((member) => {
+    const final = stateAfter(changes, member);
+    const states = commit ? [stateAfter(commit.changes, member), final] : [final];
+    const entries = states.flatMap((state) => indexes.map((each) => entryCell(state, each)));
+    const vote = final.vote === 0 ? '' : world.nameOf(final.vote);
+    const cells = [...entries, ...[lastIndexOf(final), final.term, vote].map(textCell)];
+    return { label: verbatim(world.nameOf(member)), cells };
+  });
+  return { kind: 'table', title: gridTitle, groups, rows };
+}
+
+const gridTitle = msg(
+  'consensus-figure/logs',
+  "The term of each entry, and each member's last index, term and vote. Parentheses mean not committed, and S means in a snapshot",
+);
+const stateHeads = [
+  { text: msg('consensus-figure/last', 'last') },
+  { text: msg('consensus-figure/term', 'term') },
+  { text: msg('consensus-figure/vote', 'vote') },
+];
+
+/** Returns when an index was first committed, and the changes until then, unless that was only just now. */
+function findEarlierCommit(changes: readonly Change[], index: number, nowNs: number) {
+  const commit = changes.find((each) => each.kind === 'commit' && each.index >= index);
+  if (commit === undefined || nowNs - commit.atNs < nsPerMs) return undefined;
+  return { atNs: commit.atNs, changes: changes.slice(0, changes.indexOf(commit) + 1) };
+}
+
+/** Returns `width` log indexes around `center`, or without one the last indexes that exist. */
+function shownIndexes(center: number | undefined, lastIndex: number, width: number): number[] {
+  const length = center === undefined ? Math.min(width, lastIndex) : width;
+  const first = center === undefined ? lastIndex - length + 1 : Math.max(1, center - Math.floor(width / 2));
+  return Array.from({ length }, (_, offset) => first + offset);
+}
+
+/** Returns the heads of the columns that show the state at one time. */
+function columnGroup(atNs: number, columns: readonly FigureCell[]): TableFigure['groups'][number] {
+  return { title: msg('consensus-figure/at', 'at {atNs}', { atNs: roundToMs(atNs) }), columns };
+}
+
+/** Returns a cell whose text is not translated. */
+const textCell = (text: string | number): FigureCell => ({ text: verbatim(String(text)) });
+
+/** Returns the cell of a member's entry: its term, in parentheses if uncommitted, or S if it is in a snapshot. */
+function entryCell({ terms, snapshotIndex, commitIndex }: MemberState, index: number): FigureCell {
+  const term = terms[index];
+  if (index <= snapshotIndex) return textCell('S');
+  if (term === undefined) return textCell('');
+  return { ...textCell(index <= commitIndex ? term : `(${term})`), shade: term };
 }

@@ -2,10 +2,11 @@
  * A diagnosis states in a few sentences why a run hangs or a process crashed, and names the actions that show
  * it. Like a step, each finding is a fact of the run. Only the choice of findings is a heuristic.
  */
-import { msg, type StructuredMessage } from '../base/message.ts';
+import type { StructuredMessage } from '../base/message.ts';
 import type { Diagnosis } from '../trace/explanation.ts';
 import type { SourceLine } from '../trace/violation.ts';
-import { abridge, type Action, textOf } from './action.ts';
+import type { Action } from './action.ts';
+import { quote } from './action_text.ts';
 
 /** One sentence of a diagnosis. */
 export interface DraftFinding {
@@ -24,15 +25,12 @@ export interface DraftDiagnosis extends Pick<Diagnosis, 'kind'> {
   readonly lanes?: ReadonlySet<number>;
 }
 
+/** Formats a line of code as `app.js:7`. */
 export const placeOf = ({ file, line }: SourceLine): string => `${file}:${line}`;
 
-/** Quotes the text of an action within a sentence. */
-export const quote = (action: Action): string => `"${abridge(textOf(action), 56)}"`;
-
 /** Returns ` (app.js:7)`, or nothing if the line is unknown. */
-export const at = (source: SourceLine | undefined): string => (source ? ` (${placeOf(source)})` : '');
+export const placeSuffix = (source: SourceLine | undefined): string =>
+  source ? ` (${placeOf(source)})` : '';
 
-/** Joins phrases with "and". */
-export function both(phrases: readonly StructuredMessage[]): StructuredMessage {
-  return phrases.reduce((first, second) => msg('diagnosis/and', '{first}, and {second}', { first, second }));
-}
+/** Quotes an action with its line of code: `"GET /jobs" (app.js:7)`. */
+export const quoteWithPlace = (action: Action): string => quote(action) + placeSuffix(action.source);

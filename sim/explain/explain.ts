@@ -8,26 +8,35 @@
  * A long run gets fewer of the optional replays, and each ends at the violation that decides it. The budget
  * counts events and not wall time, so the same run always gets the same explanation.
  */
+import { messageOf } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
-import { faultsEndNsOf, isAnnotation, withoutRecovery } from '../faults/schedule.ts';
+import { faultsEndNsOf, isAnnotation, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
 import type { RunRequest } from '../run/run.ts';
 import { eventsOf, type Outcome, Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
-import type { Explanation, PassingRun, SourceExcerpt, Step } from '../trace/explanation.ts';
+import type {
+  ExplainedFault,
+  Explanation,
+  FaultWindow,
+  PassingRun,
+  SourceExcerpt,
+  Step,
+} from '../trace/explanation.ts';
 import { type SourceFile, type SourceLine, type Violation, violationKey } from '../trace/violation.ts';
-import { type Action, type Capture, lanesOf } from './action.ts';
-import { align, counterparts, describeDifference, type Difference, firstDifference } from './compare.ts';
+import { type Action, byOrder, type Capture, lanesOf, type Leg, type MessageAction } from './action.ts';
+import { align, counterparts, describeDifference, firstDifference } from './compare.ts';
 import { completeDiagnosis, diagnose } from './diagnose.ts';
-import { withDistinctLabels } from './distinguish.ts';
+import { distinctSummaries } from './distinguish.ts';
 import { faultGroupsOf, withFaultGroupMoved, withoutFaultGroup } from './faults.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
 import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
 import { select, type Selection } from './select.ts';
+import type { Failure, Passing } from './failure.ts';
 import { serviceAccountsOf } from './service_accounts.ts';
-import { Columns, fateOf, type Layout, layOut, type PlacedStep } from './steps.ts';
-import { findWindow } from './window.ts';
+import { Columns, fateOf, type Layout, layOut, type PlacedStep, shownEndOf } from './steps.ts';
+import { findWindow, type TrialResult } from './window.ts';
 
 /** Options of `explainRun`. */
 export interface ExplainOptions extends Pick<Explanation, 'shrunk'>, ReplayBudgetOptions {
@@ -43,6 +52,8 @@ const removalsMax = 3;
 const movesMax = 6;
 /** The analysis takes several times as long as the run, and keeps an object for each message. */
 const explainedEventsMax = 2_000_000;
+/** A fault on more machines than this does not give each of them a column. */
+const faultColumnsMax = 2;
 const excerptRadius = 3;
 const excerptLineMax = 200;
 /** The most events with detail. The last ones before the violation are kept. */
@@ -61,254 +72,234 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const budget = new ReplayBudget(options.earlier ?? new Replays(request, file), file, options);
   const capture = budget.recordFailing();
   if (capture?.info.digest !== info.digest) return file;
-  const run = new RunActions(capture);
-  const faultGroups = faultGroupsOf(file, faultsOf(request.scenario)).filter(
-    ({ inRecovery, atNs }) => inRecovery !== true || atNs < violation.atNs,
-  );
-  const { given, flawed, owners, firings, figures } = serviceAccountsOf(run, violation);
-  const expanded = new Set(owners);
-  const diagnosis = given.length === 0 ? diagnose(run, violation) : undefined;
-  const input = { run, violation, faultGroups, given, flawed, firings, diagnosis };
-  const draft = select(input);
-  // The clients' first difference says nothing about a failure inside a service.
-  const passing = findPassing(given.length > 0 ? { ...draft, actions: [] } : draft, run, (faultGroup) =>
-    budget.recordIfPassing(withoutFaultGroup(withoutRecovery(info.faultSchedule), faultGroup)),
-  );
-  const selection = passing
-    ? select({ ...input, passing: { ...passing, differing: passing.difference?.failing } })
-    : draft;
-  // A service's steps have no counterparts, and a blank next to each would say that they do not happen.
-  const isCompared = passing !== undefined && given.length === 0;
-  const theirs = isCompared ? counterparts(selection, run, passing.run, passing.difference) : [];
-  const failed = info.lanes.find(({ name }) => name === violation.fields['machine'])?.id;
-  const lanes = [
-    ...[...selection.actions, ...theirs].flatMap(lanesOf),
-    ...selection.faultGroups.flatMap(({ targets }) => (targets.length > 2 ? [] : targets)),
-    ...(failed === undefined ? [] : [failed]),
-  ];
-  for (const name of dividedServices(capture, selection)) expanded.add(name);
-  const excerptOf = excerpts(options.readSource);
-  // The members of a service are easier to find in the order of their names.
-  if (owners.length > 0) lanes.sort((a, b) => a - b);
-  const layout = {
-    ...selection,
-    capture,
-    columns: new Columns(capture, lanes, expanded),
-    excerptOf,
-    firings,
-  };
-  const steps = [
-    ...layOut(layout, selection.actions, selection.faultGroups, faultGroups),
-    violationStep(layout, violation, failed),
-  ];
-  const window =
-    passing &&
-    findWindow(
-      faultGroups.indexOf(passing.faultGroup),
-      passing.faultGroup.atNs,
-      faultsEndNsOf((info.bootMs ?? 0) + info.options.durationMs, info.faultSchedule),
-      Math.min(budget.left, movesMax),
-      (atNs) => {
-        const { faultGroup } = passing;
-        const isInjected = ({ faultSchedule }: Outcome): boolean =>
-          faultSchedule.some((entry) => entry.atNs === atNs && !isAnnotation(entry));
-        const fails = (outcome: Outcome): boolean => isInjected(outcome) && hasViolation(outcome, violation);
-        const moved = budget.outcomeOf(
-          withFaultGroupMoved(
-            withoutRecovery(info.faultSchedule),
-            faultGroup,
-            faultGroups,
-            atNs - faultGroup.atNs,
-          ),
-          fails,
-        );
-        if (moved === undefined || !isInjected(moved)) return null;
-        if (fails(moved)) return true;
-        return moved.verdict?.passed === true ? false : null;
-      },
-    );
+  const suspected = analyze(capture, violation, faultGroupsOf(file, faultsOf(request.scenario)));
+  const schedule = withoutRecovery(info.faultSchedule);
+  const failure = { ...suspected, passing: findPassing(suspected, schedule, budget) };
+  const window = findFaultWindow(failure, schedule, budget);
+  const selection = select(failure);
+  const excerptOf = cachedExcerpts(options.readSource);
+  const { diagnosis, accounts, faultGroups } = failure;
   const explanation: Explanation = {
     test: options.test ?? info.scenario,
     seed: info.seed,
     violation,
     guarantee: info.verdict.checks.find(({ id }) => id === violation.id)?.guarantee ?? '',
-    faults: faultGroups.map(
-      ({ kind, label, atNs, endNs: lastNs, wholeUntilNs: endNs = lastNs, event, inRecovery }) => ({
-        kind,
-        label,
-        atNs,
-        event,
-        ...(endNs !== undefined && { endNs }),
-        ...(inRecovery && { inRecovery }),
-      }),
-    ),
+    faults: faultGroups.map(explainedFaultOf),
     ...(options.shrunk && { shrunk: options.shrunk }),
     ...(diagnosis && { diagnosis: completeDiagnosis(diagnosis, excerptOf) }),
-    columns: layout.columns.list,
-    steps: steps.map(({ step }) => step),
-    ...(figures.length > 0 && { figures }),
-    ...(passing && {
-      passing: isCompared
-        ? comparison(layout, steps, passing, theirs, selection, faultGroups)
-        : { withoutFault: faultGroups.indexOf(passing.faultGroup), steps: [], rows: [] },
-    }),
+    ...drawDiagram(failure, selection, excerptOf),
+    ...(accounts.figures.length > 0 && { figures: accounts.figures }),
     ...(window && { window }),
   };
-  return {
-    ...file,
-    info: {
-      ...info,
-      explanation: withDistinctLabels(explanation),
-      detail: detailOf(run, selection.endNs, excerptOf),
-    },
-  };
+  const detail = detailOf(failure.run, selection.endNs, excerptOf);
+  return { ...file, info: { ...info, explanation, detail } };
 }
 
-function hasViolation({ verdict }: Outcome, violation: Violation): boolean {
-  return verdict?.violations.some((each) => violationKey(each) === violationKey(violation)) === true;
+/** Gathers what the recording alone reveals. A service's account of its own violation replaces the diagnosis. */
+function analyze(capture: Capture, violation: Violation, allFaults: readonly FaultGroup[]): Failure {
+  const run = new RunActions(capture);
+  const faultGroups = allFaults.filter(({ inRecovery, atNs }) => !inRecovery || atNs < violation.atNs);
+  const accounts = serviceAccountsOf(run, violation);
+  const isInService = accounts.steps.length > 0;
+  const diagnosis = isInService ? undefined : diagnose(run, violation);
+  return { run, violation, faultGroups, accounts, isInService, diagnosis };
 }
 
-/** The services in which it matters which machine was called, because a fault singles out one of them. */
-function dividedServices({ services }: Capture, { actions, faultGroups }: Selection): string[] {
-  const called = actions.flatMap((action) => (action.kind === 'message' ? action.to : []));
-  const isDivided = (machines: readonly number[]): boolean => {
-    const countIn = (lanes: readonly number[]): number =>
-      machines.filter((lane) => lanes.includes(lane)).length;
-    const divides = ({ targets, lanes, isOnLinks }: FaultGroup): boolean =>
-      countIn(targets) > 0 && countIn(targets) < (isOnLinks ? countIn(lanes) : machines.length);
-    return countIn(called) > 1 && faultGroups.some(divides);
-  };
-  return services.filter(({ machines }) => isDivided(machines)).map(({ name }) => name);
+/** Returns the fields of a fault that an explanation stores. */
+function explainedFaultOf(faultGroup: FaultGroup): ExplainedFault {
+  const { kind, label, atNs, event, inRecovery } = faultGroup;
+  return { kind, label, atNs, event, ...shownEndOf(faultGroup), ...(inRecovery && { inRecovery }) };
 }
 
-/** The passing run, with the fault that it lacks. */
-interface Passing {
-  readonly run: RunActions;
-  readonly faultGroup: FaultGroup;
-  readonly difference: Difference | undefined;
-}
+// --- Replays with other faults
 
+/** Replays the run without each of the likeliest faults in turn, and returns the first replay that passes. */
 function findPassing(
-  { faultGroups, actions, endNs }: Selection,
-  failing: RunActions,
-  runWithout: (faultGroup: FaultGroup) => Capture | undefined,
+  failure: Failure,
+  schedule: ScheduledFault[],
+  budget: ReplayBudget,
 ): Passing | undefined {
-  const lanes = new Set(actions.flatMap(lanesOf));
-  for (const faultGroup of faultGroups
-    .filter(({ inRecovery }) => inRecovery !== true)
-    .slice(0, removalsMax)) {
-    const capture = runWithout(faultGroup);
+  const { faultGroups, actions, endNs } = select(failure);
+  // The clients' first difference says nothing about a failure inside a service.
+  const comparedLanes = new Set(failure.isInService ? [] : actions.flatMap(lanesOf));
+  for (const faultGroup of faultGroups.filter(({ inRecovery }) => !inRecovery).slice(0, removalsMax)) {
+    const capture = budget.recordIfPassing(withoutFaultGroup(schedule, faultGroup));
     if (capture === undefined) continue;
     const run = new RunActions(capture);
-    return { run, faultGroup, difference: firstDifference(failing, run, lanes, endNs) };
+    return { run, faultGroup, difference: firstDifference(failure.run, run, comparedLanes, endNs) };
   }
   return undefined;
 }
 
-function comparison(
-  layout: Layout,
-  failing: readonly PlacedStep[],
-  { run, faultGroup, difference }: Passing,
-  actions: readonly Action[],
-  { faultGroups: shown }: Selection,
-  faultGroups: readonly FaultGroup[],
-): PassingRun {
-  const { capture } = run;
-  const own = layOut({ ...layout, capture, endNs: Infinity }, actions, [], faultGroups);
-  // The other faults are at the same times in both runs, but not at the same events.
-  const others = failing.filter(
-    ({ step }) =>
-      step.kind === 'fault' && shown.some((each) => each !== faultGroup && faultGroups[step.fault] === each),
-  );
-  const steps = [...own, ...others].sort((a, b) => a.step.atNs - b.step.atNs || a.order - b.order);
-  const rows = align(failing, steps);
-  const row = rows.findIndex(
-    (each) =>
-      !each.isSame &&
-      ((difference?.failing !== undefined && failing[each.failing ?? -1]?.action === difference.failing) ||
-        (difference?.passing !== undefined && steps[each.passing ?? -1]?.action === difference.passing)),
-  );
-  return {
-    withoutFault: faultGroups.indexOf(faultGroup),
-    steps: steps.map(({ step }): Step => ({ ...step, events: [] })),
-    rows,
-    ...(difference !== undefined &&
-      row >= 0 && {
-        firstDifference: {
-          row,
-          label: describeDifference(difference, capture.world.nameOf(difference.lane), layout.endNs),
-        },
-      }),
-  };
+/** Moves the fault without which the run passes, to find at which other times it causes the failure. */
+function findFaultWindow(
+  { run, violation, faultGroups, passing }: Failure,
+  schedule: ScheduledFault[],
+  budget: ReplayBudget,
+): FaultWindow | undefined {
+  if (passing === undefined) return undefined;
+  const { faultGroup } = passing;
+  const { bootMs = 0, options, faultSchedule } = run.capture.info;
+  return findWindow({
+    fault: faultGroups.indexOf(faultGroup),
+    atNs: faultGroup.atNs,
+    limitNs: faultsEndNsOf(bootMs + options.durationMs, faultSchedule),
+    trialsMax: Math.min(budget.left, movesMax),
+    tryAt: (atNs) => {
+      const moved = withFaultGroupMoved(schedule, faultGroup, faultGroups, atNs - faultGroup.atNs);
+      const outcome = budget.outcomeOf(moved, (soFar) => trialResultOf(soFar, violation, atNs) === 'fails');
+      return outcome === undefined ? 'unknown' : trialResultOf(outcome, violation, atNs);
+    },
+  });
 }
 
-function violationStep(
-  { columns, endNs, excerptOf }: Layout,
+/** Classifies a replay in which a fault was moved to `faultNs`. Only the same violation counts as a failure. */
+function trialResultOf(
+  { verdict, faultSchedule }: Outcome,
   violation: Violation,
-  lane: number | undefined,
-): PlacedStep {
-  const { messageId, fields, message, evidence, location } = violation;
+  faultNs: number,
+): TrialResult {
+  const wasInjected = faultSchedule.some((entry) => entry.atNs === faultNs && !isAnnotation(entry));
+  if (!wasInjected || !verdict) return 'unknown';
+  if (verdict.violations.some((each) => violationKey(each) === violationKey(violation))) return 'fails';
+  return verdict.passed ? 'passes' : 'unknown';
+}
+
+// --- The diagram
+
+/** Lays out the selected steps of the failing run, and next to them those of the passing run. */
+function drawDiagram(
+  failure: Failure,
+  selection: Selection,
+  excerptOf: Layout['excerptOf'],
+): Pick<Explanation, 'columns' | 'steps' | 'passing'> {
+  const { run, faultGroups, accounts, passing, isInService } = failure;
+  // A service's steps have no counterparts, and a blank next to each would say that they do not happen.
+  const compared = isInService ? undefined : passing;
+  const passingActions = compared ? counterparts(selection, run, compared.run, compared.difference) : [];
+  const columns = columnsOf(failure, selection, passingActions);
+  const draft = {
+    ...selection,
+    capture: run.capture,
+    firings: accounts.firings,
+    columns,
+    excerptOf,
+    faultGroups,
+  };
+  const failingSteps = (layout: Layout) => layOut(layout, selection.actions, selection.faultGroups);
+  const passingSteps = (layout: Layout) => layOut({ ...layout, endNs: Infinity }, passingActions, []);
+  // A first pass finds the texts that are shown, so that the second can shorten them distinguishably.
+  const shown = [...failingSteps(draft), ...passingSteps(draft)].flatMap<Action | Leg>(
+    ({ legs, action }) => legs ?? action ?? [],
+  );
+  const final = { ...draft, summaries: distinctSummaries(shown) };
+  const steps = [...failingSteps(final), violationStep(final, failure)];
+  const diagram = { columns: columns.list, steps: steps.map(({ step }) => step) };
+  if (passing === undefined) return diagram;
+  const comparison = compared
+    ? compareSteps(final, compared, steps, passingSteps(final))
+    : { steps: [], rows: [] };
+  return { ...diagram, passing: { withoutFault: faultGroups.indexOf(passing.faultGroup), ...comparison } };
+}
+
+/** Returns a column for each participant of the shown actions and faults, and for the machine that failed. */
+function columnsOf(
+  { run, violation, accounts }: Failure,
+  selection: Selection,
+  passingActions: Action[],
+): Columns {
+  const lanes = [
+    ...[...selection.actions, ...passingActions].flatMap(lanesOf),
+    ...selection.faultGroups.flatMap(({ targets }) => (targets.length > faultColumnsMax ? [] : targets)),
+    run.failedLaneOf(violation),
+  ].filter((lane) => lane !== undefined);
+  // The members of a service are easier to find in the order of their names.
+  if (accounts.owners.length > 0) lanes.sort((a, b) => a - b);
+  const expanded = run.capture.services.filter(({ machines }) => needsSeparateColumns(machines, selection));
+  return new Columns(run.capture, lanes, new Set([...accounts.owners, ...expanded.map(({ name }) => name)]));
+}
+
+/** Whether it matters which of a service's machines is called: several are, and a fault affects only some. */
+function needsSeparateColumns(machines: readonly number[], { actions, faultGroups }: Selection): boolean {
+  const countIn = (lanes: readonly number[]): number =>
+    machines.filter((lane) => lanes.includes(lane)).length;
+  const called = actions.flatMap((action) => (action.kind === 'message' ? action.to : []));
+  const affectsOnlySome = ({ targets, lanes, isOnLinks }: FaultGroup): boolean =>
+    countIn(targets) > 0 && countIn(targets) < countIn(isOnLinks ? lanes : machines);
+  return countIn(called) > 1 && faultGroups.some(affectsOnlySome);
+}
+
+/** Puts the steps of both runs side by side, and marks the row of their first difference if it is shown. */
+function compareSteps(
+  { faultGroups, endNs }: Layout,
+  { run, faultGroup: removed, difference }: Passing,
+  failing: readonly PlacedStep[],
+  passingWithoutFaults: readonly PlacedStep[],
+): Omit<PassingRun, 'withoutFault'> {
+  // The other faults are at the same times in both runs, but not at the same events.
+  const faults = failing.filter(({ step }) => step.kind === 'fault' && faultGroups[step.fault] !== removed);
+  const passing = [...passingWithoutFaults, ...faults].sort(
+    (a, b) => a.step.atNs - b.step.atNs || byOrder(a, b),
+  );
+  const rows = align(failing, passing);
+  const steps = passing.map(({ step }): Step => ({ ...step, events: [] }));
+  if (difference === undefined) return { steps, rows };
+  const isDiffering = (placed: PlacedStep | undefined): boolean =>
+    placed?.action !== undefined && [difference.failing, difference.passing].includes(placed.action);
+  const row = rows.findIndex(
+    (each) => !each.isSame && [failing[each.failing ?? -1], passing[each.passing ?? -1]].some(isDiffering),
+  );
+  const label = describeDifference(difference, run.nameOf(difference.lane), endNs);
+  return { steps, rows, ...(row >= 0 && { firstDifference: { row, label } }) };
+}
+
+/** Returns the last row, which shows the violation. */
+function violationStep({ columns, endNs, excerptOf }: Layout, { run, violation }: Failure): PlacedStep {
+  const lane = run.failedLaneOf(violation);
   const step: Step = {
     kind: 'violation',
     atNs: endNs,
-    label: { messageId, fields, message },
-    events: evidence.toReversed(),
-    ...(lane !== undefined && { column: columns.of(lane) }),
-    ...(location && { source: excerptOf(location) }),
+    label: messageOf(violation),
+    events: violation.evidence.toReversed(),
+    ...(lane !== undefined && { column: columns.indexOf(lane) }),
+    ...(violation.location && { source: excerptOf(violation.location) }),
   };
   return { step, order: Infinity };
 }
 
-/** Returns a function that gives the same excerpt for the same line. */
-function excerpts(readSource: ExplainOptions['readSource']): (line: SourceLine) => SourceExcerpt {
-  const known = new Map<string, SourceExcerpt>();
-  return ({ file, package: name, line }) => {
-    const place = { file, ...(name !== undefined && { package: name }) };
-    const key = `${name} ${file}:${line}`;
-    if (!known.has(key)) {
-      const firstLine = Math.max(1, line - excerptRadius);
-      const lines =
-        readSource?.(place)
-          ?.trimEnd()
-          .split(/\r?\n/)
-          .slice(firstLine - 1, line + excerptRadius) ?? [];
-      known.set(key, {
-        ...place,
-        line,
-        firstLine,
-        lines: lines.map((text) => text.slice(0, excerptLineMax)),
-      });
-    }
-    return known.get(key) as SourceExcerpt;
+// --- Source lines, and the detail of the viewer's timeline
+
+/** Returns a function that reads the excerpt of a line, and gives the same object for the same line. */
+function cachedExcerpts(readSource: ExplainOptions['readSource']): Layout['excerptOf'] {
+  const cache = new Map<string, SourceExcerpt>();
+  return (source) => {
+    const key = `${source.package} ${source.file}:${source.line}`;
+    if (!cache.has(key)) cache.set(key, excerptAround(source, readSource?.(source)));
+    return cache.get(key) as SourceExcerpt;
   };
 }
 
-function detailOf(
-  run: RunActions,
-  endNs: number,
-  excerptOf: (line: SourceLine) => SourceExcerpt,
-): CapturedDetail {
-  const indexes = new Map<SourceExcerpt, number>();
-  const indexOf = (line: SourceLine): number => {
-    const excerpt = excerptOf(line);
-    return indexes.get(excerpt) ?? indexes.set(excerpt, indexes.size).size - 1;
-  };
-  const detailed = run.all.filter(
-    (action) => action.source !== undefined || (action.kind === 'message' && action.to !== action.lane),
-  );
-  const before = detailed.findLastIndex(({ atNs }) => atNs <= endNs) + 1;
-  const start = Math.max(0, before - detailedEventsMax);
+/** Returns the lines around a line of code, or none if its file's text is unknown. */
+function excerptAround(
+  { file, package: name, line }: SourceLine,
+  fileText: string | undefined,
+): SourceExcerpt {
+  const firstLine = Math.max(1, line - excerptRadius);
+  const all = fileText?.trimEnd().split(/\r?\n/) ?? [];
+  const lines = all.slice(firstLine - 1, line + excerptRadius).map((text) => text.slice(0, excerptLineMax));
+  return { file, ...(name !== undefined && { package: name }), line, firstLine, lines };
+}
+
+/** Returns the source lines, payloads and service events that the viewer shows for the events of a trace. */
+function detailOf(run: RunActions, endNs: number, excerptOf: Layout['excerptOf']): CapturedDetail {
+  const detailed = detailedActions(run, endNs);
+  const sources = [
+    ...new Set([...detailed.values()].flatMap(({ source }) => (source ? excerptOf(source) : []))),
+  ];
   const events: Record<number, EventDetail> = {};
-  for (const action of detailed.slice(start, start + detailedEventsMax)) {
-    const [event = -1] = action.events;
-    if (run.capture.trace.lanes[event] !== action.lane && action.kind === 'message') continue;
-    const { request, response, to } =
-      action.kind === 'message' ? action : { request: undefined, response: undefined, to: 0 };
-    events[event] ??= {
-      ...(action.source && { source: indexOf(action.source) }),
-      ...(request?.payload && { to, request: request.payload, requestFate: fateOf(request, Infinity) }),
-      ...(response?.payload && { response: response.payload, responseFate: fateOf(response, Infinity) }),
-    };
+  for (const [event, action] of detailed) {
+    const source = action.source && { source: sources.indexOf(excerptOf(action.source)) };
+    events[event] = { ...source, ...(action.kind === 'message' && payloadDetailOf(action)) };
   }
   const serviceEvents = run.capture.recorder.serviceEvents.map(({ atNs, lane, order, label }) => ({
     atNs,
@@ -316,5 +307,28 @@ function detailOf(
     event: Math.floor(order),
     label,
   }));
-  return { events, sources: [...indexes.keys()], serviceEvents };
+  return { events, sources, serviceEvents };
+}
+
+/** Returns the actions with a source line or a receiver, by main event. Of too many, it keeps those before `endNs`. */
+function detailedActions({ all, capture: { trace } }: RunActions, endNs: number): Map<number, Action> {
+  const candidates = all.filter((each) => each.source || (each.kind === 'message' && each.to !== each.lane));
+  const countBeforeEnd = candidates.findLastIndex(({ atNs }) => atNs <= endNs) + 1;
+  const start = Math.max(0, countBeforeEnd - detailedEventsMax);
+  const byEvent = new Map<number, Action>();
+  for (const action of candidates.slice(start, start + detailedEventsMax)) {
+    const event = action.events[0] as number;
+    // A write that sent no packet at once is linked to the last event, which may be another machine's.
+    const isOtherLane = action.kind === 'message' && trace.lanes[event] !== action.lane;
+    if (!isOtherLane && !byEvent.has(event)) byEvent.set(event, action);
+  }
+  return byEvent;
+}
+
+/** Returns the contents of a call's request and response, and whether each ever arrived. */
+function payloadDetailOf({ to, request, response }: MessageAction): EventDetail {
+  return {
+    ...(request.payload && { to, request: request.payload, requestFate: fateOf(request, Infinity) }),
+    ...(response?.payload && { response: response.payload, responseFate: fateOf(response, Infinity) }),
+  };
 }

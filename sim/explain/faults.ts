@@ -17,7 +17,7 @@ export function faultGroupsOf({ trace, info }: RunFile, registry: FaultRegistry)
   return groupFaults(traced, info, registry);
 }
 
-/** Counts the fault groups of a fault schedule. */
+/** Counts the fault groups of a schedule. Consecutive faults of one kind at one instant form a group. */
 export function countFaultGroups(
   schedule: readonly ScheduledFault[],
   registry: FaultRegistry,
@@ -26,8 +26,8 @@ export function countFaultGroups(
   const faults = schedule.filter(
     (entry) => !isAnnotation(entry) && !isSetting(entry) && !isRepair(entry, registry, scenario),
   );
-  return faults.filter(({ atNs, kind }, at) => atNs !== faults[at - 1]?.atNs || kind !== faults[at - 1]?.kind)
-    .length;
+  const keys = faults.map(({ atNs, kind }) => `${atNs} ${kind}`);
+  return keys.filter((key, index) => key !== keys[index - 1]).length;
 }
 
 /** Returns the schedule without the group's faults. Its repairs stay, because they may end others too. */

@@ -4,161 +4,141 @@
  * directory.
  */
 import { toText } from '../../core/base/bytes.ts';
-import { msg, type StructuredMessage } from '../base/message.ts';
 import { argument, diskErrorNames, Kind } from '../trace/kinds.ts';
-import { abridge, type Capture, isText, type LocalAction, localAction } from './action.ts';
+import type { CrashOutcome } from '../world/disk/disk.ts';
+import {
+  abridge,
+  actionAt,
+  type Capture,
+  changesDirectory,
+  type FileChange,
+  isText,
+  type LocalAction,
+} from './action.ts';
 
 const dataLabelMax = 36;
 /** The contents of such a file may be a bare credential, which redaction could not recognize. */
 const secretPath = /secret|token|key|cred|pass|auth|session|\.pem$|\.env/i;
 
-/** SQLite rebuilds its WAL index after a crash, so changes to that file explain nothing. */
-const isWalIndex = (path = ''): boolean => path.endsWith('-shm');
+/** Whether a file is SQLite's WAL index. SQLite rebuilds it after a crash, so its changes explain nothing. */
+const isWalIndex = (path: string): boolean => path.endsWith('-shm');
 
-/** A change that is not durable yet. `at` is its index among the actions. */
-interface Unsynced {
-  readonly at: number;
-  /** The file or directory whose sync makes it durable. */
-  path: string;
-  readonly isName: boolean;
-}
+type FileAction = LocalAction & { readonly kind: 'file' };
 
 /** Returns the file actions of all lanes but the `skipped` ones, and the losses of data at a crash. */
 export function fileActions(capture: Capture, skipped: ReadonlySet<number>): LocalAction[] {
-  const { kinds, lanes, length } = capture.trace;
+  const { lanes, length } = capture.trace;
   const disks = new Map<number, DiskActions>();
   for (let event = 0; event < length; event++) {
     const lane = lanes[event] as number;
     if (skipped.has(lane)) continue;
     if (!disks.has(lane)) disks.set(lane, new DiskActions(capture));
-    disks.get(lane)?.take(kinds[event] as number, event);
+    disks.get(lane)?.onEvent(event);
   }
-  return [...disks.values()].flatMap(({ actions }) =>
-    actions.filter(({ path, label }) => !isWalIndex(path) || label.messageId === 'explain/disk-fault'),
-  );
+  return [...disks.values()].flatMap(({ actions }) => [...actions.values()]);
 }
 
+/** Returns the change to a file that a trace event records, if any. */
+function changeOf(capture: Capture, event: number): FileChange | undefined {
+  const { trace } = capture;
+  switch (trace.kinds[event]) {
+    case Kind.write:
+      return writeOf(capture, event);
+    case Kind.truncate:
+      return { kind: 'truncate', path: trace.text(event, 0), bytes: trace.arg(event, 1) };
+    case Kind.rename:
+      return { kind: 'rename', from: trace.text(event, 0), path: trace.text(event, 1) };
+    case Kind.remove:
+      return { kind: 'remove', path: trace.text(event, 0) };
+    case Kind.diskFault:
+      return { kind: 'diskFault', fault: trace.text(event, 0), path: trace.text(event, 1) };
+    case Kind.syncDone: {
+      const path = trace.text(event, 0);
+      const error = diskErrorNames[trace.arg(event, 1)] ?? '';
+      return error === 'none' ? { kind: 'sync', path } : { kind: 'failedSync', path, error };
+    }
+    default:
+      return undefined;
+  }
+}
+
+/** Returns the change of a `write` event, with the start of its data if that is safe to show. */
+function writeOf({ trace, recorder }: Capture, event: number): FileChange | undefined {
+  const path = trace.text(event, 0);
+  const bytes = trace.arg(event, argument('write', 'bytes'));
+  const start = recorder.fileWrites.get(event);
+  // The creation of a file says nothing that the write which follows it does not.
+  if (start === undefined || bytes === 0) return undefined;
+  const data = isText(start) && !secretPath.test(path) ? abridge(toText(start), dataLabelMax) : '';
+  return data === '' ? { kind: 'write', path, bytes } : { kind: 'writeText', data, path };
+}
+
+/** Returns the directory of a path. That of a file in the root is empty. */
 const directoryOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')));
 
 /** The actions on one machine's disk. */
 class DiskActions {
-  readonly actions: LocalAction[] = [];
+  /** By trace event. */
+  readonly actions = new Map<number, LocalAction>();
   private readonly capture: Capture;
-  private unsynced: Unsynced[] = [];
+  /** The changes that are not durable yet, each with the file or directory whose sync would make it so. */
+  private unsynced: { readonly action: FileAction; syncPath: string }[] = [];
 
   constructor(capture: Capture) {
     this.capture = capture;
   }
 
-  take(kind: number, event: number): void {
-    const { trace } = this.capture;
-    if (kind === Kind.write) this.onWrite(event, trace.text(event, 0));
-    else if (kind === Kind.syncDone) this.onSync(event, trace.text(event, 0));
-    else if (kind === Kind.crash) this.onCrash(event);
-    else if (kind === Kind.rename) {
-      const [from, path] = [trace.text(event, 0), trace.text(event, 1)];
-      for (const change of this.unsynced) if (change.path === from) change.path = path;
-      this.addName(
-        event,
-        path,
-        msg('explain/rename', 'renames {from} to {file}', { from: `/${from}`, file: `/${path}` }),
-      );
-    } else if (kind === Kind.remove) {
-      const path = trace.text(event, 0);
-      this.addName(event, path, msg('explain/remove', 'removes {file}', { file: `/${path}` }));
-    } else if (kind === Kind.truncate) {
-      const [path, bytes] = [trace.text(event, 0), trace.arg(event, 1)];
-      this.add(
-        event,
-        path,
-        msg('explain/truncate', 'truncates {file} to {bytes} bytes', { file: `/${path}`, bytes }),
-      );
-    } else if (kind === Kind.diskFault) {
-      const [fault, path] = [trace.text(event, 0), trace.text(event, 1)];
-      this.add(event, path, msg('explain/disk-fault', '{fault} in {file}', { fault, file: `/${path}` }), {
-        isHit: true,
-      });
-    }
+  /** Takes the machine's next trace event, and adds its action if it concerns the disk. */
+  onEvent(event: number): void {
+    const crash = this.capture.recorder.crashes.get(event);
+    if (crash !== undefined) return this.onCrash(event, crash);
+    const change = changeOf(this.capture, event);
+    if (change === undefined || (isWalIndex(change.path) && change.kind !== 'diskFault')) return;
+    const isDisrupted = change.kind === 'diskFault' || change.kind === 'failedSync';
+    const action: FileAction = { ...actionAt(this.capture, event), kind: 'file', change, isDisrupted };
+    if (change.kind === 'sync' || change.kind === 'failedSync') this.onSync(action);
+    else this.onChange(action);
   }
 
-  private add(
-    event: number,
-    path: string,
-    label: StructuredMessage,
-    more: Partial<LocalAction> = {},
-  ): number {
-    return this.actions.push({ ...localAction(this.capture, 'file', event, label), path, ...more }) - 1;
+  /** Adds a change, and remembers which sync it needs. Unsynced writes follow their file through a rename. */
+  private onChange(action: FileAction): void {
+    const { change } = action;
+    this.actions.set(action.order, action);
+    if (change.kind === 'rename')
+      for (const each of this.unsynced) if (each.syncPath === change.from) each.syncPath = change.path;
+    if (changesDirectory(change)) this.unsynced.push({ action, syncPath: directoryOf(change.path) });
+    if (change.kind === 'write' || change.kind === 'writeText')
+      this.unsynced.push({ action, syncPath: change.path });
   }
 
-  private addName(event: number, path: string, label: StructuredMessage): void {
-    this.unsynced.push({ at: this.add(event, path, label), path: directoryOf(path), isName: true });
-  }
-
-  private onWrite(event: number, path: string): void {
-    const { trace, recorder } = this.capture;
-    const [start, bytes, file] = [
-      recorder.fileWrites.get(event),
-      trace.arg(event, argument('write', 'bytes')),
-      `/${path}`,
-    ];
-    // The creation of a file says nothing that the write which follows it does not.
-    if (start === undefined || bytes === 0) return;
-    const data = isText(start) && !secretPath.test(path) ? abridge(toText(start), dataLabelMax) : '';
-    const label =
-      data === ''
-        ? msg('explain/write', 'writes to {file} (length {bytes})', { bytes, file })
-        : msg('explain/write-text', 'writes `{data}` to {file}', { data, file });
-    this.unsynced.push({ at: this.add(event, path, label), path, isName: false });
-  }
-
-  private onSync(event: number, path: string): void {
-    const { trace, recorder } = this.capture;
-    const [start, error, file] = [
-      trace.causes[event] as number,
-      diskErrorNames[trace.arg(event, 1)] ?? '',
-      `/${path}`,
-    ];
-    const origin = { cause: trace.causes[start] ?? -1, source: recorder.sources.get(start) };
-    if (error !== 'none') {
-      this.add(
-        event,
-        path,
-        msg('explain/sync-failed', 'the sync of {file} fails: {error}', { file, error }),
-        { ...origin, isHit: true },
-      );
-      return;
-    }
-    this.add(event, path, msg('explain/sync', 'has synced {file}', { file }), origin);
+  /** Adds a completed sync. If it has succeeded, the changes from before its start are durable. */
+  private onSync(sync: FileAction): void {
+    // The event that started the sync has the program's line, and the program's reason for it.
+    const start = actionAt(this.capture, sync.cause);
+    this.actions.set(sync.order, { ...sync, cause: start.cause, source: start.source });
+    if (sync.change.kind === 'failedSync') return;
     this.unsynced = this.unsynced.filter(
-      (change) => change.path !== path || (this.actions[change.at]?.order ?? 0) > start,
+      ({ action, syncPath }) => syncPath !== sync.change.path || action.order > start.order,
     );
   }
 
-  /** The event's text lists what was kept and lost: `data/log: kept 1, lost 2; names: lost 1`. */
-  private onCrash(event: number): void {
-    const { trace } = this.capture;
-    const losses = [
-      ...trace.text(event, argument('crash', 'text')).matchAll(/(?:^|; )([^;]*): (?:kept \d+, )?lost (\d+)/g),
-    ].filter(([, path]) => !isWalIndex(path));
-    const hit = { isHit: true, hitBy: trace.causes[event] as number };
-    for (const { at, path, isName } of this.unsynced.splice(0)) {
-      if (!losses.some(([, lost]) => lost === (isName ? 'names' : path))) continue;
-      const { label: change, ...action } = this.actions[at] as LocalAction;
-      const label = isName
-        ? msg('explain/unsynced-name', '{change} (directory not synced before the crash)', { change })
-        : msg('explain/unsynced', '{change} (not synced before the crash)', { change });
-      this.actions[at] = { ...action, ...hit, label };
+  /** Marks the unsynced changes that a power loss may have undone, and adds the loss of data, if any. */
+  private onCrash(event: number, outcome: CrashOutcome): void {
+    const crash = actionAt(this.capture, event);
+    const disruption = { isDisrupted: true, disruptedBy: crash.cause };
+    const directoryEntries = outcome.droppedNames;
+    const files = outcome.files
+      .map(({ path, droppedSectors }) => ({ path, sectors: droppedSectors }))
+      .filter(({ path, sectors }) => sectors > 0 && !isWalIndex(path));
+    for (const { action, syncPath } of this.unsynced) {
+      const mayBeLost = changesDirectory(action.change)
+        ? directoryEntries > 0
+        : files.some(({ path }) => path === syncPath);
+      if (mayBeLost) this.actions.set(action.order, { ...action, ...disruption, isUnsynced: true });
     }
-    const parts = losses.slice(0, 3).map(([, path, count]) =>
-      path === 'names'
-        ? msg('explain/lost-names', 'changes to directories ({count})', { count: Number(count) })
-        : msg('explain/lost-sectors', 'sectors of {file} ({count})', {
-            file: `/${path}`,
-            count: Number(count),
-          }),
-    );
-    if (parts.length === 0) return;
-    const label = msg('explain/lost-data', 'loses unsynced {parts}', { parts });
-    this.actions.push({ ...localAction(this.capture, 'process', event, label), ...hit });
+    this.unsynced = [];
+    if (files.length === 0 && directoryEntries === 0) return;
+    const change = { kind: 'dataLoss' as const, files, directoryEntries };
+    this.actions.set(event, { ...crash, ...disruption, kind: 'process', change });
   }
 }

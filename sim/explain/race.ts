@@ -7,118 +7,118 @@
  */
 import { msg } from '../base/message.ts';
 import { formatShortTime } from '../faults/schedule.ts';
+import type { Moment, Recorder } from '../run/world/recorder.ts';
 import type { SourceLine, Violation } from '../trace/violation.ts';
-import type { Action } from './action.ts';
+import { type Action, byOrder, noteAt } from './action.ts';
+import { quote } from './action_text.ts';
+import { type DraftDiagnosis, type DraftFinding, placeOf, quoteWithPlace } from './diagnosis.ts';
 import type { RunActions } from './run_actions.ts';
-import { at, type DraftDiagnosis, type DraftFinding, placeOf, quote } from './diagnosis.ts';
 
-const hopsMax = 8;
-const linesMax = 2;
+const hopsMax = 9;
+/** The most lines, or steps, that are shown for one side. */
+const shownMax = 2;
+
+/** A goroutine that a fault stalled at a line, and the lines that other goroutines reached meanwhile. */
+type OvertakenStall = Readonly<{ stall: Action; source: SourceLine; overtakings: Recorder['overtakings'] }>;
+
+/** The handling of one request, from its arrival through the handler's `steps` to the action `end`. */
+type Handling = Readonly<{ request: Action; arrival: Moment; steps: readonly Action[]; end: Action }>;
 
 /** Returns the findings about a race, or undefined if there is no sign of one. */
 export function diagnoseRace(run: RunActions, violation: Violation): DraftDiagnosis | undefined {
-  const findings = [...stalledGoroutine(run, violation), ...interleavedRequests(run, violation)];
+  const stall = findOvertakenStall(run, violation.atNs);
+  const handlings = findInterleavedRequests(run, violation);
+  const findings = [...(stall ? describeStall(run, stall) : []), ...describeInterleaving(run, handlings)];
   return findings.length === 0 ? undefined : { kind: 'race', findings };
 }
 
-function stalledGoroutine(
-  { all, capture: { recorder, world } }: RunActions,
-  { atNs }: Violation,
-): DraftFinding[] {
-  const stalls = all.filter((action) => action.isStall === true && action.atNs <= atNs);
-  for (const [index, stall] of [...stalls.entries()].reverse()) {
+/** Finds the last stall up to `endNs` during which other goroutines ran in the same source file. */
+function findOvertakenStall({ all, capture }: RunActions, endNs: number): OvertakenStall | undefined {
+  const stalls = all.filter(({ isStall, atNs }) => isStall && atNs <= endNs);
+  for (const stall of stalls.toReversed()) {
     const { lane, source, order } = stall;
-    const end = stalls.slice(index + 1).find((each) => each.lane === lane)?.order ?? Infinity;
-    const distanceOf = ({ line }: SourceLine): number => Math.abs(line - (source?.line ?? 0));
-    // Code that shares data is usually in the same file.
-    const others = recorder.overtakings
-      .filter((each) => each.lane === lane && each.order > order && each.order < end && each.atNs <= atNs)
-      .filter((each) => each.source.file === source?.file)
-      .sort((a, b) => distanceOf(a.source) - distanceOf(b.source))
-      .slice(0, linesMax)
-      .sort((a, b) => a.order - b.order);
-    if (source === undefined || others.length === 0) continue;
-    const fields = { machine: world.nameOf(lane), place: placeOf(source), time: formatShortTime(stall.atNs) };
-    return [
-      {
-        source,
-        actions: [stall],
-        label: msg('race/stalled', 'A goroutine of {machine} was stalled at {place} at {time}.', fields),
-      },
-      ...others.map((other): DraftFinding => {
-        const place = placeOf(other.source);
-        const row = msg('explain/overtakes', 'another goroutine reaches {place}', { place });
-        return {
-          source: other.source,
-          label: msg('race/overtakes', 'Before it went on, another goroutine reached {place}.', { place }),
-          actions: [{ kind: 'service', ...other, events: [Math.floor(other.order)], label: row }],
-        };
-      }),
-    ];
+    if (source === undefined) continue;
+    const nextStall = stalls.find((each) => each.lane === lane && each.order > order);
+    const meanwhile = capture.recorder.overtakings
+      .filter((each) => each.lane === lane && each.atNs <= endNs)
+      .filter((each) => each.order > order && each.order < (nextStall?.order ?? Infinity));
+    // Code that shares data is usually close together.
+    const distanceOf = ({ line }: SourceLine): number => Math.abs(line - source.line);
+    const nearest = meanwhile
+      .filter((each) => each.source.file === source.file)
+      .sort((a, b) => distanceOf(a.source) - distanceOf(b.source));
+    if (nearest.length > 0) return { stall, source, overtakings: nearest.slice(0, shownMax).sort(byOrder) };
   }
-  return [];
+  return undefined;
 }
 
-function interleavedRequests(run: RunActions, { evidence }: Violation): DraftFinding[] {
+/** Returns the requests behind the first two pieces of evidence, if one process handled them concurrently. */
+function findInterleavedRequests(run: RunActions, { evidence }: Violation): Handling[] {
   const cited = evidence.slice(0, 2).flatMap((event) => run.all.find(({ order }) => order === event) ?? []);
-  const [one, two] = cited.map((end) => taskOf(run, end)).sort((a, b) => (a?.start ?? 0) - (b?.start ?? 0));
-  if (one === undefined || two === undefined || one.end.lane !== two.end.lane) return [];
+  const handlings = cited.flatMap((end) => handlingOf(run, end) ?? []);
+  const [first, second] = handlings.sort((a, b) => byOrder(a.arrival, b.arrival));
+  if (first === undefined || second === undefined || first.request === second.request) return [];
+  const isInterleaved = first.end.lane === second.end.lane && second.arrival.order <= first.end.order;
   // Transactions that race are shown as such.
-  const isInDatabase = [...one.steps, ...two.steps].some(({ sql }) => sql !== undefined);
-  if (one.request === two.request || two.start > one.end.order || isInDatabase) return [];
-  const machine = run.capture.world.nameOf(one.end.lane);
-  const describe = ({ request, steps, end, startNs }: Task): DraftFinding => {
-    const [step] = steps;
-    const fields = {
-      call: quote(request),
-      time: formatShortTime(startNs),
-      end: quote(end) + at(end.source),
-      endTime: formatShortTime(end.atNs),
-    };
-    const label =
-      step === undefined
-        ? msg('race/task', '{call} arrived at {time}, and led to {end} at {endTime}.', fields)
-        : msg(
-            'race/task-step',
-            '{call} arrived at {time}, went through {step}, and led to {end} at {endTime}.',
-            { ...fields, step: quote(step) + at(step.source) },
-          );
-    return { label, source: (step ?? end).source, actions: [request, ...steps.slice(0, 2)] };
-  };
-  return [
-    {
-      label: msg(
-        'race/interleaved',
-        '{machine} began to handle a second request while the first was suspended.',
-        { machine },
-      ),
-    },
-    describe(one),
-    describe(two),
-  ];
+  const isInDatabase = [...first.steps, ...second.steps].some(({ sql }) => sql !== undefined);
+  return isInterleaved && !isInDatabase ? handlings : [];
 }
 
-/** The handling of one request, from its arrival to an action. */
-interface Task {
-  readonly request: Action;
-  /** The order and the time of the request's arrival. */
-  readonly start: number;
-  readonly startNs: number;
-  /** The handler's actions in between. */
-  readonly steps: readonly Action[];
-  readonly end: Action;
-}
-
-function taskOf(run: RunActions, end: Action): Task | undefined {
-  let request = run.parentOf(end);
-  for (let hops = 0; request?.lane === end.lane && hops < hopsMax; hops++) request = run.parentOf(request);
-  const arrival =
-    request?.kind === 'message' && request.to === end.lane ? request.request.arrival : undefined;
-  if (request === undefined || arrival === undefined || request.lane === end.lane) return undefined;
+/** Returns the handling of the request that led to an action, or undefined if no request did. */
+function handlingOf(run: RunActions, end: Action): Handling | undefined {
+  const request = run.ancestorsOf(end, hopsMax).find(({ lane }) => lane !== end.lane);
+  if (request?.kind !== 'message' || request.to !== end.lane) return undefined;
+  const { arrival } = request.request;
   const descendantsOf = (action: Action): Action[] =>
     run
       .childrenOf(action)
       .filter(({ lane, order }) => lane === end.lane && order < end.order)
       .flatMap((child) => [child, ...descendantsOf(child)]);
-  return { request, start: arrival.order, startNs: arrival.atNs, steps: descendantsOf(request), end };
+  return arrival && { request, arrival, steps: descendantsOf(request), end };
+}
+
+// --- Rendering
+
+/** States where a goroutine was stalled, and then each line that another one reached meanwhile. */
+function describeStall(run: RunActions, { stall, source, overtakings }: OvertakenStall): DraftFinding[] {
+  const fields = {
+    machine: run.nameOf(stall.lane),
+    place: placeOf(source),
+    time: formatShortTime(stall.atNs),
+  };
+  const stalled = msg('race/stalled', 'A goroutine of {machine} was stalled at {place} at {time}.', fields);
+  const others = overtakings.map((other): DraftFinding => {
+    const place = placeOf(other.source);
+    const label = msg('race/overtakes', 'Before it went on, another goroutine reached {place}.', { place });
+    const row = msg('explain/overtakes', 'another goroutine reaches {place}', { place });
+    return { label, source: other.source, actions: [noteAt(other, 'service', row)] };
+  });
+  return [{ label: stalled, source, actions: [stall] }, ...others];
+}
+
+/** States that a process handled these requests concurrently, and then the course of each. */
+function describeInterleaving(run: RunActions, handlings: readonly Handling[]): DraftFinding[] {
+  if (handlings[0] === undefined) return [];
+  const label = msg(
+    'race/interleaved',
+    '{machine} began to handle a second request while the first was suspended.',
+    { machine: run.nameOf(handlings[0].end.lane) },
+  );
+  return [{ label }, ...handlings.map(describeHandling)];
+}
+
+/** States when a request arrived, the handler's first step if it took any, and the action that it led to. */
+function describeHandling({ request, arrival, steps, end }: Handling): DraftFinding {
+  const [step] = steps;
+  const time = formatShortTime(arrival.atNs);
+  const fields = { call: quote(request), time, end: quoteWithPlace(end), endTime: formatShortTime(end.atNs) };
+  const label =
+    step === undefined
+      ? msg('race/task', '{call} arrived at {time}, and led to {end} at {endTime}.', fields)
+      : msg(
+          'race/task-step',
+          '{call} arrived at {time}, went through {step}, and led to {end} at {endTime}.',
+          { ...fields, step: quoteWithPlace(step) },
+        );
+  return { label, source: (step ?? end).source, actions: [request, ...steps.slice(0, shownMax)] };
 }

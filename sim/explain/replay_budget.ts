@@ -45,6 +45,7 @@ export class ReplayBudget {
 
   /** Records the run with other faults. Returns undefined unless it passes. */
   recordIfPassing(faultSchedule: readonly ScheduledFault[]): Capture | undefined {
+    // Any violation decides that it does not pass.
     const replay = this.runOptional(faultSchedule, { capture: 'messages', isDecided: () => true });
     return replay?.outcome.verdict?.passed === true ? captureOf(replay) : undefined;
   }
@@ -57,18 +58,22 @@ export class ReplayBudget {
     return this.runOptional(faultSchedule, { isDecided })?.outcome;
   }
 
+  /** Spends one replay of the budget on a schedule, if one is left. A known outcome is not run again. */
   private runOptional(faultSchedule: readonly ScheduledFault[], options: ReplayOptions): Replay | undefined {
     if (this.left <= 0) return undefined;
     const edited = { ...caseOf(this.failing.info), faultSchedule };
     const known = this.replays.known(edited);
-    const needsRun = known === undefined || (options.capture !== undefined && known.verdict?.passed === true);
+    const needsRecording = options.capture !== undefined && known?.verdict?.passed === true;
+    const needsRun = known === undefined || needsRecording;
     const replay = needsRun ? this.attempt(() => this.replays.run(edited, options)) : { outcome: known };
     this.events += replay?.outcome.events ?? 0;
     this.left = this.events < eventsMax ? this.left - 1 : 0;
     return replay;
   }
 
-  /** A scenario may reject an edited fault schedule. That replay shows nothing, but other errors are bugs. */
+  /**
+   * Runs a replay. Returns undefined if the scenario rejects the edited schedule, or is not deterministic.
+   */
   private attempt(run: () => Replay): Replay | undefined {
     this.onReplay?.(++this.count);
     try {
@@ -82,6 +87,7 @@ export class ReplayBudget {
   }
 }
 
+/** Returns a replay's run together with its recorder, if the run was kept. */
 function captureOf(replay: Replay | undefined): Capture | undefined {
   return replay?.file && { ...replay.file, recorder: replay.file.world.recorder as Recorder };
 }

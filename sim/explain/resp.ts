@@ -1,16 +1,13 @@
 /** Describes Redis's commands and replies for traces and explanations. */
-import { type ByteString, toText } from '../../core/base/bytes.ts';
 import { isRespError, isRespList, type RespValue, verbOf } from '../protocols/resp.ts';
-import { isText } from './action.ts';
+import { textOrSize } from './action.ts';
 
 /** Returns a value as one line of text. */
 export function describeResp(value: RespValue): string {
   if (value === null) return '(nil)';
   if (typeof value === 'number') return String(value);
   if (isRespList(value)) return value.length === 0 ? '(empty)' : value.map(describeResp).join(' ');
-  const bytes = isRespError(value) ? value.error : value;
-  const text = toText(bytes as ByteString);
-  return isText(bytes) && !text.includes('\ufffd') ? text : `(${bytes.length} bytes)`;
+  return textOrSize(isRespError(value) ? value.error : value);
 }
 
 const scriptLengthMax = 60;

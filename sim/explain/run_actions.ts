@@ -8,19 +8,23 @@
  * inherits the cause of the code that armed it.
  */
 import { groupBy } from '../base/group_by.ts';
-import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
+import { msg } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
 import { parseLogLine } from '../trace/log_formats.ts';
 import type { LogLine } from '../run/world/logs.ts';
-import { Kind, processChangeNames, roleNames } from '../trace/kinds.ts';
+import type { Moment } from '../run/world/snapshot.ts';
+import { argument, Kind, processChangeNames, roleNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
+import type { Violation } from '../trace/violation.ts';
 import {
   abridge,
   type Action,
+  actionAt,
+  byOrder,
   type Capture,
   isHousekeeping,
   type LocalAction,
-  localAction,
+  type ProcessChange,
 } from './action.ts';
 import { fileActions } from './files.ts';
 import { messagesOf } from './messages.ts';
@@ -41,66 +45,94 @@ export class RunActions {
    */
   readonly internalLanes: ReadonlySet<number>;
   /** By `lane:event`: the actions that the lane acts on when it handles that event. */
-  private readonly byInput = new Map<string, { action: Action; order: number }[]>();
-  private readonly parents = new Map<Action, Action | undefined>();
+  private readonly byInput = new Map<string, Action[]>();
   private children: Map<Action | undefined, Action[]> | undefined;
 
   constructor(capture: Capture) {
-    const { services, trace } = capture;
-    const internal = new Set(
-      services.flatMap(({ service, machines }) => (service.collapsed ? machines : [])),
-    );
-    const isShown = (action: Action): boolean =>
-      action.kind === 'message'
-        ? !internal.has(action.lane) || !internal.has(action.to)
-        : !internal.has(action.lane) || action.kind === 'service' || action.kind === 'process';
     this.capture = capture;
-    this.internalLanes = internal;
-    this.all = [
+    const collapsed = capture.services.filter(({ service }) => service.collapsed);
+    this.internalLanes = new Set(collapsed.flatMap(({ machines }) => machines));
+    const actions = [
       ...messagesOf(capture),
       ...logActions(capture),
-      ...fileActions(capture, internal),
+      ...fileActions(capture, this.internalLanes),
       ...processActions(capture),
-      ...serviceActions(capture, internal),
-    ]
-      .filter(isShown)
-      .sort((a, b) => a.order - b.order);
-    const returns = new Map(eventsOfKind(trace, 'return').map((event) => [trace.causes[event], event]));
+      ...serviceActions(capture, this.internalLanes),
+    ];
+    this.all = actions.filter((action) => !this.isInternal(action)).sort(byOrder);
+    this.indexInputs();
+  }
+
+  /** Whether an action belongs to the hidden internals of a service. Its events, starts and exits do not. */
+  private isInternal(action: Action): boolean {
+    if (!this.internalLanes.has(action.lane)) return false;
+    if (action.kind === 'message') return this.internalLanes.has(action.to);
+    return action.kind !== 'service' && action.kind !== 'process';
+  }
+
+  /** Fills `byInput` with the events by which a process learns of each action, such as a message's delivery. */
+  private indexInputs(): void {
+    const { trace } = this.capture;
+    const returnByInvoke = new Map(
+      eventsOfKind(trace, 'return').map((event) => [trace.causes[event], event]),
+    );
+    const isInput = (event: number): boolean => inputKinds.has(trace.kinds[event] as number);
+    const index = (action: Action, lane: number, events: readonly number[]): void => {
+      for (const key of events.map((event) => `${lane}:${event}`))
+        this.byInput.set(key, [...(this.byInput.get(key) ?? []), action]);
+    };
     // A chain of causes leads through a library's handshake to what the program did before it.
     for (const action of this.all.filter((each) => !isHousekeeping(each))) {
-      const add = (lane: number, event: number, order: number): void => {
-        const key = `${lane}:${event}`;
-        this.byInput.set(key, [...(this.byInput.get(key) ?? []), { action, order }]);
-      };
-      if (action.kind === 'message') {
-        for (const event of action.request.deliveries) add(action.to, event, action.order);
-        for (const event of action.response?.deliveries ?? []) add(action.lane, event, action.order);
-      }
-      for (const event of new Set([...action.events, returns.get(action.events[0]) ?? -1]))
-        if (inputKinds.has(trace.kinds[event] as number)) add(action.lane, event, action.order);
+      const events = action.events.concat(returnByInvoke.get(action.events[0]) ?? []);
+      index(action, action.lane, events.filter(isInput));
+      if (action.kind !== 'message') continue;
+      index(action, action.to, action.request.deliveries);
+      index(action, action.lane, action.response?.deliveries ?? []);
     }
   }
 
-  /** The action that led to something with this cause and order, if there is one. */
-  causeOf({ cause, order }: Pick<Action, 'cause' | 'order'>): Action | undefined {
+  /** Returns the name of a machine or a client. */
+  nameOf(lane: number): string {
+    return this.capture.world.nameOf(lane);
+  }
+
+  /** Returns the lane of the machine that a violation is about, such as the one whose process has crashed. */
+  failedLaneOf({ fields }: Violation): number | undefined {
+    return this.capture.info.lanes.find(({ name }) => name === fields['machine'])?.id;
+  }
+
+  /** Returns the log topics, the files and the SQL queries that a violated property read when it failed. */
+  readsOf({ id }: Violation) {
+    const reads = this.capture.recorder.failedReads.get(id) ?? [];
+    return {
+      topics: [...new Set(reads.flatMap((read) => ('topic' in read ? read.topic : [])))],
+      files: reads.filter((read) => 'path' in read),
+      queries: reads.flatMap((read) => ('sql' in read ? read.sql : [])),
+    };
+  }
+
+  /** Returns the action that led to a moment, by following the trace's causes back to an action's input. */
+  causeOf({ cause, order }: Pick<Moment, 'cause' | 'order'>): Action | undefined {
     const { trace } = this.capture;
-    for (let event = cause, hops = 0; event >= 0 && hops < hopsMax; event = trace.causes[event] as number) {
-      const found = this.byInput
-        .get(`${trace.lanes[event]}:${event}`)
-        ?.findLast((each) => each.order < order);
-      if (found !== undefined) return found.action;
-      hops++;
+    let event = cause;
+    for (let hops = 0; event >= 0 && hops < hopsMax; hops++) {
+      const actions = this.byInput.get(`${trace.lanes[event]}:${event}`);
+      const found = actions?.findLast((each) => each.order < order);
+      if (found !== undefined) return found;
+      event = trace.causes[event] as number;
     }
     return undefined;
   }
 
-  parentOf(action: Action): Action | undefined {
-    if (!this.parents.has(action)) this.parents.set(action, this.causeOf(action));
-    return this.parents.get(action);
+  /** Returns the action that led to a moment, its parent, and so on, up to `count` actions. */
+  ancestorsOf(moment: Pick<Moment, 'cause' | 'order'>, count: number): Action[] {
+    const parent = count > 0 ? this.causeOf(moment) : undefined;
+    return parent === undefined ? [] : [parent, ...this.ancestorsOf(parent, count - 1)];
   }
 
+  /** Returns the actions that an action led to directly. */
   childrenOf(action: Action): readonly Action[] {
-    this.children ??= groupBy(this.all, (each) => this.parentOf(each));
+    this.children ??= groupBy(this.all, (each) => this.causeOf(each));
     return this.children.get(action) ?? [];
   }
 }
@@ -123,103 +155,94 @@ const routineFields = new Set([
   'v',
 ]);
 
+/** Returns an action for each line that a program or a client has logged. */
 function logActions(capture: Capture): LocalAction[] {
   const { world, info, recorder } = capture;
   const lanes = new Map(info.lanes.map(({ name, id }) => [name, id]));
   // The violation itself shows an uncaught error, with its source.
-  const lines = world.logs.lines.filter(
-    ({ text, event }) => !text.startsWith('Uncaught ') && !recorder.crashLines.has(event),
-  );
+  const lines = world.logs.lines.filter(({ event }) => !recorder.crashLines.has(event));
   return lines.map((line) => ({
-    ...localAction(capture, 'log', line.event, verbatim('')),
+    kind: 'log',
+    ...actionAt(capture, line.event),
     // A `client.log` call is an event of lane 0.
     lane: lanes.get(line.machine) ?? 0,
-    ...describeLog(line),
+    ...summarizeLog(line),
   }));
 }
 
-function describeLog({ text, fields: json }: LogLine): Pick<LocalAction, 'label' | 'text' | 'fields'> {
+/** Returns a line's summary, text and fields. The summary of `{"msg":"paid","id":7,"pid":1}` is `paid id=7`. */
+function summarizeLog({ text, fields: json }: LogLine) {
   const { message, fields } = parseLogLine(text, json, () => []);
+  const asText = (value: unknown): string => (typeof value === 'string' ? value : dataText(value));
   const entries = Object.entries(fields)
     .slice(0, fieldsMax)
-    .map(([name, value]) => [name, typeof value === 'string' ? value : dataText(value)] as const);
-  const own = entries.filter(([name]) => !routineFields.has(name));
+    .map(([name, value]) => [name, asText(value).slice(0, textMax)] as const);
+  const pairs = entries.filter(([name]) => !routineFields.has(name)).map((entry) => entry.join('='));
   const isJson = text.startsWith('{') && message !== text;
-  const summary = isJson ? [message, ...own.map(([name, value]) => `${name}=${value}`)].join(' ') : message;
-  const label = abridge(summary, labelMax);
+  const summary = abridge(isJson ? [message, ...pairs].join(' ') : message, labelMax);
   return {
-    label: verbatim(label),
-    ...(label !== text && { text: text.slice(0, textMax) }),
-    ...(entries.length > 0 && { fields: entries.map(([name, value]) => [name, value.slice(0, textMax)]) }),
+    summary,
+    ...(summary !== text && { text: text.slice(0, textMax) }),
+    ...(entries.length > 0 && { fields: entries }),
   };
 }
 
 // --- Processes and services
 
+/** Returns an action for each start and each end of a process. A kill is left out, as it is shown as a fault. */
 function processActions(capture: Capture): LocalAction[] {
   const { trace } = capture;
-  const action = (event: number, label: StructuredMessage) => localAction(capture, 'process', event, label);
-  const started = new Set<number>();
-  const boots = eventsOfKind(trace, 'boot').map((event) =>
-    started.size === started.add(trace.lanes[event] as number).size
-      ? action(event, msg('explain/restarts', 'starts again'))
-      : action(event, msg('explain/starts', 'starts')),
-  );
-  const changes = eventsOfKind(trace, 'process').flatMap((event) => {
-    const [name, change, code] = [
-      trace.text(event, 0),
-      processChangeNames[trace.arg(event, 1)],
-      trace.arg(event, 2),
-    ];
-    if (change === 'started')
-      return action(event, msg('explain/process-starts', 'starts the process {name}', { name }));
-    return change === 'exited'
-      ? action(
-          event,
-          msg('explain/process-exits', 'its process {name} exits with code {code}', { name, code }),
-        )
-      : [];
-  });
-  // A kill is shown as the fault that it is.
-  const failures = eventsOfKind(trace, 'failed').filter((event) => trace.text(event, 0) !== 'killed');
-  return [
-    ...boots,
-    ...changes,
-    ...eventsOfKind(trace, 'stopped').map((event) =>
-      action(event, msg('explain/exits', 'exits with code 0')),
-    ),
-    ...failures.map((event) =>
-      action(
-        event,
-        msg('explain/fails', 'ends: {reason}', { reason: abridge(trace.text(event, 0), labelMax) }),
-      ),
-    ),
-  ];
+  const changes = new Map<number, ProcessChange>();
+  for (const [first, ...later] of groupBy(
+    eventsOfKind(trace, 'boot'),
+    (boot) => trace.lanes[boot],
+  ).values()) {
+    changes.set(first, { kind: 'start' });
+    for (const event of later) changes.set(event, { kind: 'restart' });
+  }
+  for (const event of eventsOfKind(trace, 'process')) {
+    const name = trace.text(event, 0);
+    const change = processChangeNames[trace.arg(event, 1)];
+    const code = trace.arg(event, 2);
+    if (change === 'started') changes.set(event, { kind: 'childStart', name });
+    if (change === 'exited') changes.set(event, { kind: 'childExit', name, code });
+  }
+  for (const event of eventsOfKind(trace, 'stopped')) changes.set(event, { kind: 'exit' });
+  for (const event of eventsOfKind(trace, 'failed')) {
+    const reason = trace.text(event, 0);
+    if (reason !== 'killed') changes.set(event, { kind: 'failure', reason: abridge(reason, labelMax) });
+  }
+  return [...changes].map(([event, change]) => ({ kind: 'process', ...actionAt(capture, event), change }));
 }
 
-function serviceActions(capture: Capture, collapsed: ReadonlySet<number>): LocalAction[] {
-  const { trace, recorder, world } = capture;
-  const elections = eventsOfKind(trace, 'role').filter(
-    (event) => roleNames[trace.arg(event, 0)] === 'leader',
-  );
-  return [
-    ...elections.map((event) => {
-      const [lane, term] = [trace.lanes[event] as number, trace.arg(event, 1)];
-      const what =
-        term === 0
-          ? msg('explain/leads', 'becomes the leader')
-          : msg('explain/leads-term', 'becomes the leader of term {term}', { term });
-      const label = collapsed.has(lane)
-        ? msg('explain/on-machine', '{machine} {what}', { machine: world.nameOf(lane), what })
-        : what;
-      const action = localAction(capture, 'service', event, label);
-      // A line in the code of a service that the program merely uses would explain nothing.
-      return collapsed.has(lane) ? { ...action, source: undefined } : action;
-    }),
-    ...recorder.serviceEvents.map((each) => ({
-      ...each,
-      kind: 'service' as const,
-      events: [Math.floor(each.order)],
-    })),
-  ];
+/** Returns an action for each election of a leader, and for each event that a service has reported. */
+function serviceActions(capture: Capture, internalLanes: ReadonlySet<number>): LocalAction[] {
+  const { trace, recorder } = capture;
+  const elections = eventsOfKind(trace, 'role')
+    .filter((event) => roleNames[trace.arg(event, argument('role', 'role'))] === 'leader')
+    .map((event) => electionAction(capture, event, internalLanes));
+  const reported = recorder.serviceEvents.map((each): LocalAction => ({
+    ...each,
+    kind: 'service',
+    events: [Math.floor(each.order)],
+  }));
+  return [...elections, ...reported];
+}
+
+/** Returns the action of a `role` event in which a machine becomes the leader. */
+function electionAction(capture: Capture, event: number, internalLanes: ReadonlySet<number>): LocalAction {
+  const action = { kind: 'service' as const, ...actionAt(capture, event) };
+  const term = capture.trace.arg(event, argument('role', 'term'));
+  const what =
+    term === 0
+      ? msg('explain/leads', 'becomes the leader')
+      : msg('explain/leads-term', 'becomes the leader of term {term}', { term });
+  if (!internalLanes.has(action.lane)) return { ...action, label: what };
+  // The machines of such a service share a column, and a line of its code would explain nothing.
+  const machine = capture.world.nameOf(action.lane);
+  return {
+    ...action,
+    source: undefined,
+    label: msg('explain/on-machine', '{machine} {what}', { machine, what }),
+  };
 }

@@ -9,9 +9,9 @@ import type { RunActions } from './run_actions.ts';
 /** The combined accounts of the services that own a violation. */
 export interface ServiceAccounts extends Pick<ServiceAccount, 'firings' | 'figures'> {
   /** The services' steps, and the operations that they name. */
-  readonly given: readonly Action[];
-  /** Those of `given` that break a service's protocol. */
-  readonly flawed: readonly Action[];
+  readonly steps: readonly Action[];
+  /** Those of `steps` that break a service's protocol. */
+  readonly flaws: readonly Action[];
   /** The names of those services. They are shown machine by machine. */
   readonly owners: readonly string[];
 }
@@ -26,19 +26,20 @@ export function serviceAccountsOf({ capture, all }: RunActions, violation: Viola
   const steps = accounts.flatMap((account) => account.steps);
   const operations = new Set<number | undefined>(accounts.flatMap((account) => account.operations));
   const sends = steps.filter(({ isMessage }) => isMessage);
-  const own = [
+  const actions = [
     ...steps.filter(({ isMessage }) => !isMessage).map((step) => localActionOf(capture, step)),
     ...(sends.length === 0 ? [] : tracedMessages(capture, sends)),
   ];
   return {
-    given: [...own, ...all.filter(({ operation }) => operations.has(operation))],
-    flawed: own.filter((action) => steps.some(({ order, isFlaw }) => isFlaw && order === action.order)),
+    steps: [...actions, ...all.filter(({ operation }) => operations.has(operation))],
+    flaws: actions.filter((action) => steps.some(({ order, isFlaw }) => isFlaw && order === action.order)),
     owners: accounts.map(({ name }) => name),
     firings: accounts.flatMap(({ firings }) => firings),
     figures: accounts.flatMap(({ figures }) => figures),
   };
 }
 
+/** Converts a service's step on one machine to an action, linked to the last trace event before it. */
 function localActionOf({ trace }: Capture, { lane, atNs, order, label }: ServiceStep): Action {
   const event = Math.floor(order);
   return { kind: 'service', cause: momentOf(trace, event).cause, atNs, order, lane, events: [event], label };

@@ -5,26 +5,45 @@
  */
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { ServiceAccount } from '../run/scenario/service.ts';
-import type { ExplanationColumn, MessageFate, SourceExcerpt, Step } from '../trace/explanation.ts';
+import type {
+  ExplanationColumn,
+  MessageFate,
+  MessageStep,
+  SourceExcerpt,
+  Step,
+} from '../trace/explanation.ts';
 import type { SourceLine } from '../trace/violation.ts';
 import {
   abridge,
   type Action,
+  byOrder,
   type Capture,
   isSlow,
   type Leg,
+  type LocalAction,
   type MessageAction,
   momentOf,
+  roundToMs,
 } from './action.ts';
+import { describeOutcome, labelOf } from './action_text.ts';
+import { sortByPreference } from './lists.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
 import { rowsMax } from './select.ts';
 import { nameTransactions } from './transactions.ts';
+
+const callLengthMax = 32;
+const outcomeLengthMax = 60;
+const sizesLengthMax = 24;
+/** The JSON that follows a call's name, as in `POST /orders {"id":1}`. */
+const jsonBody = / [{[].*/;
 
 /** A step with its place among the trace's events, and the action that it shows. */
 export interface PlacedStep {
   readonly step: Step;
   readonly order: number;
   readonly action?: Action;
+  /** The messages that it draws: a request, a response, or both. */
+  readonly legs?: readonly Leg[];
   /** Whether it is a response that simply arrived, which can be left out if rows are short. */
   readonly isRoutine?: boolean;
 }
@@ -47,13 +66,12 @@ export class Columns {
       if (!columns.has(name)) columns.set(name, { name, lanes: group?.machines ?? [lane] });
     }
     // Clients come first. Otherwise the order of first appearance keeps most arrows short.
-    const rank = ({ lanes: [lane = 0] }: ExplanationColumn): number =>
-      info.lanes[lane]?.kind === 'client' ? 0 : 1;
-    this.list = [...columns.values()].sort((a, b) => rank(a) - rank(b));
+    const isClient = (lane: number): boolean => info.lanes[lane]?.kind === 'client';
+    this.list = sortByPreference([...columns.values()], (column) => column.lanes.some(isClient));
   }
 
   /** Returns the index of a lane's column, or -1. */
-  of(lane: number): number {
+  indexOf(lane: number): number {
     return this.list.findIndex(({ lanes }) => lanes.includes(lane));
   }
 }
@@ -67,110 +85,120 @@ export interface Layout {
   readonly evidence: ReadonlySet<Action>;
   readonly excerptOf: (line: SourceLine) => SourceExcerpt;
   readonly firings: ServiceAccount['firings'];
+  /** All faults of the run. A step refers to one by its index. */
+  readonly faultGroups: readonly FaultGroup[];
+  /** The summaries to show instead of the usual ones (distinguish.ts). */
+  readonly summaries?: ReadonlyMap<Action | Leg, string>;
 }
 
-/** States what became of a message by `endNs`. */
+/** States whether a message was delivered, delayed or lost, as seen at `endNs`. */
 export function fateOf(leg: Leg, endNs: number): MessageFate {
-  const { arrival, obstacle, framing, torn } = leg;
+  const { arrival, obstacle } = leg;
+  if (arrival === undefined) return { status: 'lost', note: describeLoss(leg) };
+  const arrivedNs = arrival.atNs;
+  if (obstacle !== undefined && arrivedNs > endNs) {
+    const note = msg('explain/too-late', 'does not arrive in time ({obstacle})', { obstacle });
+    return { status: 'lost', arrivedNs, note };
+  }
+  if (obstacle !== undefined || isSlow(leg, arrival))
+    return { status: 'delayed', arrivedNs, note: describeDelay(leg, roundToMs(arrivedNs)) };
+  return { status: 'delivered', arrivedNs, ...(leg.framing && { note: describeFraming(leg.framing) }) };
+}
+
+/** Describes a message that never arrived, or did so only in part, with the reason if that is known. */
+function describeLoss({ torn, obstacle }: Leg): StructuredMessage {
   if (torn !== undefined) {
     const note = msg('explain/torn', 'only {readBytes} of {bytes} bytes are received', torn);
-    return {
-      status: 'lost',
-      note: obstacle === undefined ? note : msg('explain/torn-by', '{note} ({obstacle})', { note, obstacle }),
-    };
+    return obstacle === undefined ? note : msg('explain/torn-by', '{note} ({obstacle})', { note, obstacle });
   }
-  if (arrival === undefined) {
-    const note =
-      obstacle === undefined
-        ? msg('explain/never-received', 'never received')
-        : msg('explain/lost', 'never arrives ({obstacle})', { obstacle });
-    return { status: 'lost', note };
-  }
-  const arrivedNs = arrival.atNs;
-  // Milliseconds are precise enough for a delay, and much easier to read.
-  const atNs = Math.round(arrivedNs / 1e6) * 1e6;
-  if (obstacle === undefined && isSlow(leg, arrival))
-    return { status: 'delayed', arrivedNs, note: msg('explain/slow', 'arrives only at {atNs}', { atNs }) };
-  if (obstacle === undefined) return { status: 'delivered', arrivedNs, ...(framing && { note: framing }) };
-  if (arrivedNs <= endNs)
-    return {
-      status: 'delayed',
-      arrivedNs,
-      note:
-        framing === undefined
-          ? msg('explain/delayed', 'held up until {atNs} ({obstacle})', { atNs, obstacle })
-          : msg('explain/delayed-framing', 'held up until {atNs} ({obstacle}), then {framing}', {
-              atNs,
-              obstacle,
-              framing,
-            }),
-    };
-  const note = msg('explain/too-late', 'does not arrive in time ({obstacle})', { obstacle });
-  return { status: 'lost', arrivedNs, note };
+  if (obstacle === undefined) return msg('explain/never-received', 'never received');
+  return msg('explain/lost', 'never arrives ({obstacle})', { obstacle });
 }
 
-/** Returns the steps of these actions and faults, in order. `all` numbers the faults. */
+/** Describes a message that arrived only at `atNs`, with the reason if that is known. */
+function describeDelay({ obstacle, framing }: Leg, atNs: number): StructuredMessage {
+  if (obstacle === undefined) return msg('explain/slow', 'arrives only at {atNs}', { atNs });
+  if (framing === undefined)
+    return msg('explain/delayed', 'held up until {atNs} ({obstacle})', { atNs, obstacle });
+  const fields = { atNs, obstacle, framing: describeFraming(framing) };
+  return msg('explain/delayed-framing', 'held up until {atNs} ({obstacle}), then {framing}', fields);
+}
+
+/** Describes how TCP has split a message, or joined it with another. */
+function describeFraming(framing: NonNullable<Leg['framing']>): StructuredMessage {
+  if (framing.kind === 'joined') return msg('explain/joined', 'read together with another write');
+  const sizes = abridge(framing.sizes.join(' + '), sizesLengthMax);
+  return msg('explain/split', 'read in pieces of {sizes} bytes', { sizes });
+}
+
+/** Returns the steps of these actions and faults, in order. */
 export function layOut(
   layout: Layout,
   actions: readonly Action[],
   faultGroups: readonly FaultGroup[],
-  all: readonly FaultGroup[],
 ): PlacedStep[] {
-  const { columns } = layout;
-  const faults = faultGroups.map((faultGroup): PlacedStep => {
-    const { atNs, wholeUntilNs: endNs = faultGroup.endNs, label, event, targets } = faultGroup;
-    const affected = [...new Set(targets.map((lane) => columns.of(lane)))].filter((column) => column >= 0);
-    const step = { atNs, label, events: [event], fault: all.indexOf(faultGroup), columns: affected };
-    const firing = layout.firings.find(({ fault }) => fault === event);
-    if (firing !== undefined) {
-      const fired = {
-        atNs: momentOf(layout.capture.trace, firing.event).atNs,
-        label: firing.label,
-        events: [firing.event, event],
-      };
-      return { order: firing.event, step: { kind: 'fault', ...step, ...fired } };
-    }
-    return { order: event, step: { kind: 'fault', ...step, ...(endNs !== undefined && { endNs }) } };
-  });
-  const starts = [...actions.map(({ order }) => order), ...faults.map(({ order }) => order)];
-  const waits = actions.filter(({ lockWait }) => lockWait !== undefined).map(({ order }) => order);
+  const faults = faultGroups.map((faultGroup) => faultStep(layout, faultGroup));
+  const starts = [...actions, ...faults].map(({ order }) => order);
+  const waitsAndFaults = [...actions.filter(({ lockWait }) => lockWait), ...faults].map(({ order }) => order);
   const names = nameTransactions(actions);
   const steps = actions.flatMap((action) => {
-    // Statements overlap all the time. A result is easier to read in its statement's row, unless it had to
-    // wait.
-    const between = action.sql === undefined ? starts : [...waits, ...faults.map(({ order }) => order)];
-    const own =
-      action.kind === 'message' && action.to !== action.lane
-        ? messageSteps(layout, action, between)
-        : [localStep(layout, action)];
-    return own.map((placed) => ({
-      ...placed,
-      step: { ...placed.step, label: inTransaction(action, placed.step.label, names) },
-    }));
+    // Statements overlap all the time. A result is easier to read in its statement's row, unless it had to wait.
+    const separators = action.sql === undefined ? starts : waitsAndFaults;
+    return stepsOf(layout, action, separators).map((placed) => withTransactionName(placed, names));
   });
-  const rows = [...steps, ...faults].sort((a, b) => a.order - b.order);
-  const lastStart = Math.max(...starts);
-  const isShown = ({ isRoutine = false, order }: PlacedStep): boolean =>
-    !isRoutine || (rows.length <= rowsMax && order < lastStart);
-  return rows.filter(isShown);
+  const rows = [...steps, ...faults].sort(byOrder);
+  // An ordinary response is shown only if there is room, and if a later action or fault follows it.
+  const hasRoom = rows.length <= rowsMax;
+  return rows.filter(({ isRoutine, order }) => !isRoutine || (hasRoom && order < Math.max(...starts)));
 }
 
-/** Adds the names of the action's transactions to its label, if they have any. */
-function inTransaction(
-  { sql, lockWait }: Action,
-  label: StructuredMessage,
-  names: ReadonlyMap<number, string>,
-): StructuredMessage {
-  const name = names.get((sql ?? lockWait)?.transaction ?? 0);
-  if (name === undefined) return label;
+/** Returns the step of a fault. One that only arms something, such as a failpoint, is shown when that fires. */
+function faultStep({ columns, faultGroups, firings, capture }: Layout, faultGroup: FaultGroup): PlacedStep {
+  const { atNs, label, event, targets } = faultGroup;
+  const affected = new Set(targets.map((lane) => columns.indexOf(lane)).filter((column) => column >= 0));
+  const base = { kind: 'fault' as const, fault: faultGroups.indexOf(faultGroup), columns: [...affected] };
+  const firing = firings.find(({ fault }) => fault === event);
+  if (firing === undefined)
+    return { order: event, step: { ...base, atNs, label, events: [event], ...shownEndOf(faultGroup) } };
+  const fired = momentOf(capture.trace, firing.event);
+  const step = { ...base, atNs: fired.atNs, label: firing.label, events: [firing.event, event] };
+  return { order: fired.order, step };
+}
+
+/** Returns the time until which a fault is shown, if it ends. A partition ends when its first link heals. */
+export function shownEndOf(faultGroup: FaultGroup): { endNs?: number } {
+  const endNs = faultGroup.wholeUntilNs ?? faultGroup.endNs;
+  return endNs === undefined ? {} : { endNs };
+}
+
+/** Adds the name of a step's transaction to its label, if it has one: `T1: COMMIT`, or `T1 waits for T2`. */
+function withTransactionName(placed: PlacedStep, names: ReadonlyMap<number, string>): PlacedStep {
+  const { sql, lockWait } = placed.action ?? {};
+  const transaction = (sql ?? lockWait)?.transaction;
+  const name = transaction === undefined ? undefined : names.get(transaction);
+  if (name === undefined) return placed;
   const holders = lockWait?.holders.flatMap((holder) => names.get(holder) ?? []) ?? [];
-  const { lock = '' } = label.fields;
-  return holders.length > 0
-    ? msg('explain/transaction-waits', '{name} waits for {holders} ({lock})', { name, holders, lock })
-    : msg('explain/in-transaction', '{name}: {step}', { name, step: label });
+  const lock = lockWait?.lock.name ?? '';
+  const label =
+    holders.length > 0
+      ? msg('explain/transaction-waits', '{name} waits for {holders} ({lock})', { name, holders, lock })
+      : msg('explain/in-transaction', '{name}: {step}', { name, step: placed.step.label });
+  return { ...placed, step: { ...placed.step, label } };
 }
 
-function baseOf({ evidence, excerptOf }: Layout, action: Action) {
+/** Returns an action's steps. `separators` are the orders of the rows that may part a response from its request. */
+function stepsOf(layout: Layout, action: Action, separators: readonly number[]): PlacedStep[] {
+  if (action.kind !== 'message') return [localStep(layout, action)];
+  if (action.to === action.lane) return [localCallStep(layout, action)];
+  return [
+    ...firstAttemptSteps(layout, action),
+    ...arrowSteps(layout, action, separators),
+    ...failureSteps(layout, action),
+  ];
+}
+
+/** Returns the fields that all steps of an action have. */
+function commonFields({ evidence, excerptOf }: Layout, action: Action) {
   const { atNs, events, source } = action;
   return {
     atNs,
@@ -180,109 +208,111 @@ function baseOf({ evidence, excerptOf }: Layout, action: Action) {
   };
 }
 
-function localStep(layout: Layout, action: Action): PlacedStep {
-  const { order, lane } = action;
-  const column = layout.columns.of(lane);
-  const base = { ...baseOf(layout, action), column };
-  if (action.kind === 'message') {
-    const outcome = action.failure?.text ?? action.response?.label;
-    const call = action.request.label;
-    const label =
-      outcome === undefined
-        ? msg('explain/calls', 'starts the call {call}', { call })
-        : outcomeLabel(call, outcome);
-    return { order, action, step: { kind: 'operation', ...base, label } };
-  }
-  const { kind, text, fields } = action;
+/** Returns the step of an action on one machine. */
+function localStep(layout: Layout, action: LocalAction): PlacedStep {
+  const { order, lane, text, fields } = action;
+  const kind = action.kind === 'note' ? action.shownAs : action.kind;
+  const column = layout.columns.indexOf(lane);
+  const summary = layout.summaries?.get(action);
+  const what = labelOf({ ...action, ...(summary !== undefined && { summary }) });
   // In a column for several machines, the label must name the machine.
-  const isShared = kind === 'process' && (layout.columns.list[column]?.lanes.length ?? 0) > 1;
+  const needsName = kind === 'process' && (layout.columns.list[column]?.lanes.length ?? 0) > 1;
   const machine = layout.capture.world.nameOf(lane);
-  const label = isShared
-    ? msg('explain/on-machine', '{machine} {what}', { machine, what: action.label })
-    : action.label;
-  return {
-    order,
-    action,
-    step: { kind, ...base, label, ...(text !== undefined && { text }), ...(fields && { fields }) },
-  };
+  const label = needsName ? msg('explain/on-machine', '{machine} {what}', { machine, what }) : what;
+  const details = { ...(text !== undefined && { text }), ...(fields && { fields }) };
+  return { order, action, step: { kind, ...commonFields(layout, action), column, label, ...details } };
 }
 
+/** Returns the step of a call without an arrow, because it got no connection or went to its own machine. */
+function localCallStep(layout: Layout, action: MessageAction): PlacedStep {
+  const { order, lane, request, response, failure } = action;
+  const outcome = failure?.text ?? response?.summary;
+  const label =
+    outcome === undefined
+      ? msg('explain/calls', 'starts the call {call}', { call: request.summary })
+      : outcomeLabel(request.summary, outcome);
+  const column = layout.columns.indexOf(lane);
+  return { order, action, step: { kind: 'operation', ...commonFields(layout, action), column, label } };
+}
+
+/** Describes a call with its outcome, each shortened so that both fit one row. */
 function outcomeLabel(call: string, outcome: string): StructuredMessage {
-  return msg('explain/outcome', '{call}: {outcome}', {
-    call: abridge(call, 32),
-    outcome: abridge(outcome, 60),
-  });
+  return describeOutcome(abridge(call, callLengthMax), abridge(outcome, outcomeLengthMax));
 }
 
-function messageSteps(layout: Layout, action: MessageAction, starts: readonly number[]): PlacedStep[] {
-  const { columns, endNs } = layout;
-  const { request, failure, attempts } = action;
+/** Returns the arrows of a call up to `endNs`. They share a row, unless another row belongs between them. */
+function arrowSteps(layout: Layout, action: MessageAction, separators: readonly number[]): PlacedStep[] {
+  const { request, response, failure, attempts } = action;
   // An operation may wait, or try other servers, before it sends the request that decides its outcome.
   const { order, atNs } = attempts === undefined ? action : request;
-  if (attempts !== undefined && atNs > endNs) return firstAttempt(layout, action);
-  const response =
-    action.response !== undefined && action.response.atNs <= endNs ? action.response : undefined;
-  const [from, to] = [columns.of(action.lane), columns.of(action.to)];
-  const base = {
-    kind: 'message' as const,
-    ...baseOf(layout, action),
-    atNs,
-    ...(request.payload && { request: request.payload }),
-    ...(response?.payload && { response: response.payload }),
-  };
-  const reply = response && { label: verbatim(response.label), fate: fateOf(response, endNs) };
-  const isApart =
-    response !== undefined &&
-    (starts.some((other) => other > order && other < response.order) ||
-      (failure?.order ?? Infinity) < response.order);
-  const attempt = (attempts?.length ?? 0) + 1;
-  const label =
-    attempt === 1
-      ? (request.message ?? verbatim(request.label))
-      : msg('explain/attempt', '{call} (attempt {attempt})', { call: request.label, attempt });
-  const first = { ...base, from, to, label, fate: fateOf(request, endNs) };
-  const steps: PlacedStep[] = [
-    ...firstAttempt(layout, action),
-    { order, action, step: { ...first, ...(reply && !isApart && { reply }) } },
+  if (atNs > layout.endNs) return [];
+  const payload = request.payload && { request: request.payload };
+  const arrow = { ...requestArrow(layout, action, request, action.to), ...payload, atNs };
+  if (response === undefined || response.atNs > layout.endNs)
+    return [{ order, action, legs: [request], step: arrow }];
+  const step = { ...arrow, ...(response.payload && { response: response.payload }) };
+  const hasFailedFirst = failure !== undefined && failure.order < response.order;
+  if (hasFailedFirst || separators.some((other) => other > order && other < response.order))
+    return [{ order, action, legs: [request], step }, responseStep(layout, action, response, step)];
+  return [
+    { order, action, legs: [request, response], step: { ...step, reply: labelAndFate(layout, response) } },
   ];
-  if (reply !== undefined && isApart) {
-    const { source: _, ...rest } = base;
-    const source = response.source && { source: layout.excerptOf(response.source) };
-    const step = { ...rest, ...source, ...reply, from: to, to: from, atNs: response.atNs };
-    const isRoutine =
-      reply.fate.status === 'delivered' &&
-      failure === undefined &&
-      action.sql === undefined &&
-      !layout.evidence.has(action);
-    steps.push({ order: response.order, action, step, isRoutine });
-  }
-  if (failure !== undefined && failure.atNs <= endNs) {
-    const step = {
-      kind: 'operation' as const,
-      ...baseOf(layout, action),
-      column: from,
-      atNs: failure.atNs,
-      label: outcomeLabel(request.label.replace(/ [{[].*/, ''), failure.text),
-    };
-    steps.push({ order: failure.order, action, step });
-  }
-  return steps;
+}
+
+/** Returns the arrow of a call's request to a receiver. */
+function requestArrow(layout: Layout, action: MessageAction, request: Leg, receiver: number): MessageStep {
+  const from = layout.columns.indexOf(action.lane);
+  const to = layout.columns.indexOf(receiver);
+  return { kind: 'message', ...commonFields(layout, action), from, to, ...labelAndFate(layout, request) };
+}
+
+/** Returns the label of a message's arrow, and whether the message arrived. */
+function labelAndFate({ summaries, endNs }: Layout, leg: Leg): Pick<MessageStep, 'label' | 'fate'> {
+  const { attempt } = leg;
+  const call = summaries?.get(leg) ?? leg.summary;
+  const fate = fateOf(leg, endNs);
+  if (attempt === undefined) return { label: leg.label ?? verbatim(call), fate };
+  return { label: msg('explain/attempt', '{call} (attempt {attempt})', { call, attempt }), fate };
+}
+
+/** Returns the separate row of a response: its request's arrow reversed, with the server's source line. */
+function responseStep(layout: Layout, action: MessageAction, response: Leg, arrow: MessageStep): PlacedStep {
+  const { source: _, from, to, ...shared } = arrow;
+  const source = response.source && { source: layout.excerptOf(response.source) };
+  const step = {
+    ...shared,
+    ...source,
+    ...labelAndFate(layout, response),
+    from: to,
+    to: from,
+    atNs: response.atNs,
+  };
+  const hasSucceeded = step.fate.status === 'delivered' && action.failure === undefined;
+  const isRoutine = hasSucceeded && action.sql === undefined && !layout.evidence.has(action);
+  return { order: response.order, action, legs: [response], step, isRoutine };
+}
+
+/** Returns the row in which a caller sees its call fail, if it does so by `endNs`. */
+function failureSteps(layout: Layout, action: MessageAction): PlacedStep[] {
+  const { lane, request, failure } = action;
+  if (failure === undefined || failure.atNs > layout.endNs) return [];
+  const label = outcomeLabel(request.summary.replace(jsonBody, ''), failure.text);
+  const column = layout.columns.indexOf(lane);
+  const step: Step = {
+    kind: 'operation',
+    ...commonFields(layout, action),
+    column,
+    atNs: failure.atNs,
+    label,
+  };
+  return [{ order: failure.order, action, step }];
 }
 
 /** Returns the row of an operation's first request, if a later one decided its outcome. */
-function firstAttempt(layout: Layout, action: MessageAction): PlacedStep[] {
-  const { to, request } = action.attempts?.[0] ?? {};
-  if (to === undefined || request === undefined) return [];
-  const { columns, endNs } = layout;
-  const step: Step = {
-    kind: 'message',
-    ...baseOf(layout, action),
-    atNs: request.atNs,
-    events: [request.order, ...action.events.slice(0, 1)],
-    from: columns.of(action.lane),
-    to: columns.of(to),
-    label: msg('explain/attempt', '{call} (attempt {attempt})', { call: request.label, attempt: 1 }),
-    fate: fateOf(request, endNs),
-  };
-  return [{ order: request.order, step }];
+function firstAttemptSteps(layout: Layout, action: MessageAction): PlacedStep[] {
+  if (action.attempts?.[0] === undefined) return [];
+  const { to, request } = action.attempts[0];
+  const events = [request.order, ...action.events.slice(0, 1)];
+  const step = { ...requestArrow(layout, action, request, to), atNs: request.atNs, events };
+  return [{ order: request.order, legs: [request], step }];
 }

@@ -11,7 +11,7 @@
  */
 import { groupBy } from '../base/group_by.ts';
 import { formatSqlResult, type SqlFacts } from '../trace/sql.ts';
-import type { Action } from './action.ts';
+import { type Action, byOrder } from './action.ts';
 import type { RunActions } from './run_actions.ts';
 
 type Statement = Action & { readonly sql: SqlFacts };
@@ -20,11 +20,21 @@ interface Transaction {
   readonly number: number;
   /** An autocommitted write is preceded by the read that it follows from. */
   readonly statements: readonly Statement[];
+  /** The orders of its first statement and of its last result. */
   readonly start: number;
   readonly end: number;
   readonly tables: readonly string[];
   /** Empty if it was rolled back. */
   readonly written: readonly string[];
+}
+
+/** The clues to the transactions behind a violation. */
+interface Clues {
+  readonly evidence: readonly Action[];
+  /** The property's own statements. */
+  readonly queries: readonly string[];
+  /** The actions that mention a value from the violation. */
+  readonly mentions: readonly Action[];
 }
 
 /** The actions to show, by importance. */
@@ -33,20 +43,26 @@ export interface TransactionSelection {
   readonly rivals: readonly Action[];
 }
 
+/** A table's name, with an optional schema and quotes. It is no keyword, as in `FOR UPDATE SKIP LOCKED`. */
 const name = String.raw`(?:only\s+)?(?!(?:set|skip|of|nowait|select)\b)(?:["\x60\w]+\.)?["\x60]?([a-z_]\w*)`;
 const tablePattern = new RegExp(String.raw`\b(?:from|join|into|update)\s+${name}`, 'gi');
 const writePattern = new RegExp(String.raw`\b(?:into|update|delete\s+from)\s+${name}`, 'gi');
 const suspectsMax = 3;
 const hopsMax = 3;
 
-const namesIn = (sql: string, pattern: RegExp): string[] =>
+/** Returns the names of the tables that a pattern finds in a statement, in lower case. */
+const tablesIn = (sql: string, pattern: RegExp): string[] =>
   [...sql.matchAll(pattern)].map(([, table = '']) => table.toLowerCase());
+/** Whether an action is a SQL statement of the program, as opposed to a driver's own setup. */
 const isStatement = (action: Action | undefined): action is Statement =>
   action?.sql !== undefined && action.sql.isSetup !== true;
+/** Whether a statement returned rows and wrote no table. */
 const isRead = ({ sql }: Statement): boolean =>
-  sql.result?.columns !== undefined && namesIn(sql.text, writePattern).length === 0;
+  sql.result?.columns !== undefined && tablesIn(sql.text, writePattern).length === 0;
+/** Whether a transaction wrote one of the tables, and was not rolled back. */
 const writesAny = ({ written }: Transaction, tables: readonly string[]): boolean =>
   written.some((table) => tables.includes(table));
+/** Whether two different transactions were in progress at the same time. */
 const overlap = (a: Transaction, b: Transaction): boolean => a !== b && a.start < b.end && b.start < a.end;
 
 /** Whether an action only opens a transaction, and so says least about it. */
@@ -66,45 +82,41 @@ export class Transactions {
     this.run = run;
     this.actions = actions;
     const groups = groupBy(actions.filter(isStatement), ({ sql }) => sql.transaction);
-    this.all = [...groups].map(([number, statements]) => this.describe(number, statements));
+    this.all = [...groups].map(([number, statements]) => this.transactionOf(number, statements));
     this.byNumber = new Map(this.all.map((each) => [each.number, each]));
   }
 
-  /**
-   * `queries` are the property's own statements, and `mentions` are the actions that mention a value from the
-   * violation.
-   */
-  select(
-    evidence: readonly Action[],
-    queries: readonly string[],
-    mentions: readonly Action[],
-  ): TransactionSelection {
-    const queried = queries.flatMap((sql) => namesIn(sql, tablePattern));
-    const writers = this.all.filter((each) => writesAny(each, queried));
-    const race = findRace(writers);
-    const mentioning = writers.filter(({ statements }) => statements.some((each) => mentions.includes(each)));
-    const behind = evidence.flatMap((action) => this.behind(action) ?? []);
-    // A program that never learns whether its commit succeeded often handles that wrongly.
-    const inDoubt = writers.filter(({ statements }) => statements.at(-1)?.sql.result === undefined);
-    const [found = []] = [race, mentioning, inDoubt, behind, writers.slice(-1)].filter(
-      ({ length }) => length > 0,
-    );
-    const suspects = [...new Set(found)].slice(0, suspectsMax);
+  /** Returns the statements and the lock waits of the suspects, and those of their rivals. */
+  select(clues: Clues): TransactionSelection {
+    const suspects = [...new Set(this.findSuspects(clues))].slice(0, suspectsMax);
+    // Suspects that race with each other need no further writer to explain them.
     const isRace = suspects.some((a) => suspects.some((b) => overlap(a, b) && writesAny(a, b.tables)));
     const rivals = suspects.flatMap((each) => [
-      ...this.waitsOf(each).flatMap(({ lockWait }) =>
-        (lockWait?.holders ?? []).flatMap((holder) => this.byNumber.get(holder) ?? []),
-      ),
+      ...this.blockersOf(each),
       ...(isRace ? [] : this.lastWriters(each)),
     ]);
     const actionsOf = (each: Transaction): Action[] => [...each.statements, ...this.waitsOf(each)];
     return { suspects: suspects.flatMap(actionsOf), rivals: rivals.flatMap(actionsOf) };
   }
 
-  private describe(number: number, own: readonly Statement[]): Transaction {
-    const [first, last] = [own[0], own.at(-1)] as [Statement, Statement];
-    const written = own.flatMap(({ sql }) => namesIn(sql.text, writePattern));
-    const parent = own.length === 1 && written.length > 0 ? this.run.parentOf(first) : undefined;
+  /** Returns the transactions that most likely caused the violation, by the first guess that finds any. */
+  private findSuspects({ evidence, queries, mentions }: Clues): Transaction[] {
+    const queried = queries.flatMap((sql) => tablesIn(sql, tablePattern));
+    const writers = this.all.filter((each) => writesAny(each, queried));
+    const mentioning = writers.filter(({ statements }) => statements.some((each) => mentions.includes(each)));
+    // A program that never learns whether its commit succeeded often handles that wrongly.
+    const inDoubt = writers.filter(({ statements }) => statements.at(-1)?.sql.result === undefined);
+    const behindEvidence = evidence.flatMap((action) => this.transactionBehind(action) ?? []);
+    const guesses = [findRace(writers), mentioning, inDoubt, behindEvidence];
+    return guesses.find(({ length }) => length > 0) ?? writers.slice(-1);
+  }
+
+  /** Builds a transaction from its statements. A lone write includes the read that led to it, as both can race. */
+  private transactionOf(number: number, own: readonly Statement[]): Transaction {
+    const first = own[0] as Statement;
+    const last = own.at(-1) as Statement;
+    const written = own.flatMap(({ sql }) => tablesIn(sql.text, writePattern));
+    const parent = own.length === 1 && written.length > 0 ? this.run.causeOf(first) : undefined;
     const statements = isStatement(parent) && isRead(parent) ? [parent, first] : own;
     const { result } = last.sql;
     const isRolledBack = result?.error !== undefined || /^rollback/i.test(result?.summary ?? '');
@@ -113,44 +125,46 @@ export class Transactions {
       statements,
       start: (statements[0] as Statement).order,
       end: (last.kind === 'message' ? last.response?.order : undefined) ?? last.order,
-      tables: statements.flatMap(({ sql }) => namesIn(sql.text, tablePattern)),
+      tables: statements.flatMap(({ sql }) => tablesIn(sql.text, tablePattern)),
       written: isRolledBack ? [] : written,
     };
   }
 
   /** Finds the transaction that an action follows from, also if a server ran it for a request. */
-  private behind(evidence: Action): Transaction | undefined {
-    let action: Action | undefined = evidence;
-    for (let hops = 0; action !== undefined && hops <= hopsMax; hops++) {
-      const statement = isStatement(action) ? action : this.lastStatementFor(action);
-      if (isStatement(statement)) return this.byNumber.get(statement.sql.transaction);
-      action = this.run.parentOf(action);
-    }
-    return undefined;
+  private transactionBehind(evidence: Action): Transaction | undefined {
+    const chain = [evidence, ...this.run.ancestorsOf(evidence, hopsMax)];
+    const statement = chain.flatMap((action) => [action, this.lastStatementFor(action)]).find(isStatement);
+    return statement && this.byNumber.get(statement.sql.transaction);
   }
 
+  /** Returns the action that may be the statement behind a response, a log line or an operation's result. */
   private lastStatementFor(action: Action): Action | undefined {
     if (action.kind === 'message') return action.response && this.run.causeOf(action.response);
+    const statements = this.actions.filter((each) => isStatement(each) && each.lane === action.lane);
+    if (action.kind === 'operation') {
+      const [invoke = 0, returned = 0] = action.events;
+      return statements.findLast(({ order }) => order > invoke && order < returned);
+    }
+    if (action.kind !== 'log') return undefined;
     // An embedded database answers at once, so a log line follows from the last statement of its own turn.
-    if (action.kind === 'log')
-      return this.actions.findLast(
-        (each) =>
-          each.kind === 'operation' &&
-          isStatement(each) &&
-          each.lane === action.lane &&
-          each.atNs === action.atNs &&
-          each.order < action.order,
-      );
-    const [start = 0, end = 0] = action.kind === 'operation' ? action.events : [];
-    return this.actions.findLast(
-      (each) => isStatement(each) && each.lane === action.lane && each.order > start && each.order < end,
-    );
+    const embedded = statements.filter(({ kind }) => kind === 'operation');
+    return embedded.findLast(({ atNs, order }) => atNs === action.atNs && order < action.order);
   }
 
+  /** Returns the transactions that held the locks for which this one waited. */
+  private blockersOf(transaction: Transaction): Transaction[] {
+    const holders = this.waitsOf(transaction).flatMap(({ lockWait }) => lockWait?.holders ?? []);
+    return holders.flatMap((holder) => this.byNumber.get(holder) ?? []);
+  }
+
+  /** Returns the database's reports that a transaction waited for a lock. */
   private waitsOf({ number }: Transaction): Action[] {
     return this.actions.filter(({ lockWait }) => lockWait?.transaction === number);
   }
 
+  /**
+   * Returns the last other writer of a suspect's tables, and the last writer that overlapped with that one.
+   */
   private lastWriters(suspect: Transaction): Transaction[] {
     const writers = this.all.filter(
       (each) => each !== suspect && each.start < suspect.end && writesAny(each, suspect.tables),
@@ -167,7 +181,7 @@ function findRace(writers: readonly Transaction[]): Transaction[] {
   const lastReaders = new Map<string, Transaction>();
   for (const writer of writers)
     for (const { sql } of writer.statements.filter(isRead)) {
-      if (sql.result === undefined || !writesAny(writer, namesIn(sql.text, tablePattern))) continue;
+      if (sql.result === undefined || !writesAny(writer, tablesIn(sql.text, tablePattern))) continue;
       const read = `${sql.text} ${formatSqlResult(sql.result)}`;
       const other = lastReaders.get(read);
       if (other !== undefined && overlap(other, writer)) return [other, writer];
@@ -181,9 +195,7 @@ function findRace(writers: readonly Transaction[]): Transaction[] {
  * may run several at once. Returns no names if there is only one.
  */
 export function nameTransactions(actions: readonly Action[]): Map<number, string> {
-  const statements = actions.filter(isStatement).sort((a, b) => a.order - b.order);
-  const numbers = [...groupBy(statements, ({ sql }) => sql.transaction)].flatMap(([number, { length }]) =>
-    length > 1 ? number : [],
-  );
-  return new Map(numbers.length > 1 ? numbers.map((number, at) => [number, `T${at + 1}`]) : []);
+  const byNumber = groupBy(actions.filter(isStatement).sort(byOrder), ({ sql }) => sql.transaction);
+  const named = [...byNumber].filter(([, statements]) => statements.length > 1);
+  return new Map(named.length > 1 ? named.map(([number], index) => [number, `T${index + 1}`]) : []);
 }

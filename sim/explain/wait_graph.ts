@@ -9,13 +9,12 @@
  * nodes that are deadlocked too.
  */
 import { groupBy } from '../base/group_by.ts';
-import { msg } from '../base/message.ts';
-import { formatShortTime } from '../faults/schedule.ts';
 import type { BlockedTask, Moment, Snapshot } from '../run/world/snapshot.ts';
+import type { LockWait } from '../trace/sql.ts';
 import { type Action, type MessageAction, shapeOf } from './action.ts';
+import { type Connection, isDead, isOutgoing, unansweredOn } from './connections.ts';
+import { placeOf } from './diagnosis.ts';
 import type { RunActions } from './run_actions.ts';
-import { type Connection, isDead, isUnpaired, unansweredOn } from './connections.ts';
-import { at, type DraftFinding, placeOf, quote } from './diagnosis.ts';
 
 /** A node of the graph. */
 export type Waiter =
@@ -23,276 +22,248 @@ export type Waiter =
   | { readonly kind: 'session'; readonly lane: number; readonly connection: Connection }
   | { readonly kind: 'pool'; readonly lane: number; readonly tasks: readonly BlockedTask[] };
 
+/** A database's report that a statement waits for a lock. */
+type LockWaitAction = Action & { readonly lockWait: LockWait };
+
+/** The resource of a session that another node waits for. */
+type Resource = 'lock' | 'pooledConnection';
+
+/** The state of a node. A holder has its `last` completed statement, and `earlier` ones of its transaction. */
+export type WaitFact = { readonly lane: number } & Readonly<
+  | { kind: 'pendingCall'; call: MessageAction; wait: LockWaitAction | undefined }
+  | { kind: 'poolWait'; task: BlockedTask; openCount: number }
+  | { kind: 'holder'; holds: Resource; isInTransaction: boolean; last: Action; earlier: readonly Action[] }
+>;
+
 const hopsMax = 12;
+const earlierStatementsMax = 2;
 const opensTransaction = /^\s*(?:begin|start\s+transaction)\b/i;
 const endsTransaction = /^\s*(?:commit|end|abort|rollback(?!\s+to))\b/i;
-const unlocks = /\bpg_advisory_unlock/i;
+const takesSessionLock = /\bpg_advisory_lock/i;
+const releasesSessionLock = /\bpg_advisory_unlock/i;
 
-const isInPoolOf = (lane: number, { opened, isOpen, ...own }: Connection): boolean =>
-  own.lane === lane && isOpen && opened.isPooled;
+/** Whether a connection is open, and belongs to a connection pool on this lane. */
+const isInPoolOf = (lane: number, connection: Connection): boolean =>
+  connection.lane === lane && connection.isOpen && connection.opened.isPooled;
 
-/** Returns the object that a lock wait is about: `relation 5` for `ShareLock on relation 5`. */
-function lockedObjectOf(wait: Action | undefined): string | undefined {
-  const lock = wait?.kind === 'service' ? wait.label.fields['lock'] : undefined;
-  return typeof lock === 'string' ? lock.replace(/^\w+ on /, '') : undefined;
+/**
+ * Returns a process's tasks that wait for a connection from a pool. `pool.query` still waits inside the pool's
+ * code after it has sent its statement, so each pending call from a line rules out one task at that line.
+ */
+function tasksQueuedForPool(tasks: readonly BlockedTask[], pendingCalls: readonly Action[]): BlockedTask[] {
+  const inPool = tasks.filter(({ reason, isInLibrary }) => reason === 'pool' && !isInLibrary);
+  return [...groupBy(inPool, ({ source }) => placeOf(source))].flatMap(([place, atPlace]) => {
+    const sent = pendingCalls.filter(({ source }) => source !== undefined && placeOf(source) === place);
+    return atPlace.slice(sent.length);
+  });
 }
 
-/** The waits of one snapshot that began before `sinceNs`. */
-export class WaitGraph {
-  readonly nodes: readonly Waiter[];
-  private readonly run: RunActions;
-  private readonly order: number;
-  private readonly edges = new Map<Waiter, Waiter[]>();
-  private readonly origins = new Map<Pick<Moment, 'order'>, Action | undefined>();
+/** Returns the nodes of the graph: all SQL sessions, and the calls and pools that have waited since `cutoffNs`. */
+function findWaiters(snapshot: Snapshot, connections: readonly Connection[], cutoffNs: number): Waiter[] {
+  const outgoing = connections.filter(isOutgoing);
+  const calls = outgoing
+    .filter(({ isOpen }) => isOpen)
+    .flatMap((connection) => unansweredOn(connection, snapshot)[0] ?? [])
+    .filter(({ atNs, isUnpaired }) => atNs <= cutoffNs && !isUnpaired);
+  const sessions = outgoing.filter(({ sent }) => sent.some(({ sql }) => sql !== undefined));
+  const pools = snapshot.processes.flatMap(({ lane, tasks }): Waiter[] => {
+    const ownCalls = calls.filter((call) => call.lane === lane);
+    const queued = tasksQueuedForPool(tasks, ownCalls).filter(({ since }) => since && since.atNs <= cutoffNs);
+    const hasSessions = sessions.some((each) => isInPoolOf(lane, each));
+    return queued.length > 0 && hasSessions ? [{ kind: 'pool', lane, tasks: queued }] : [];
+  });
+  return [
+    ...calls.map((call): Waiter => ({ kind: 'call', lane: call.lane, call })),
+    ...sessions.map((connection): Waiter => ({ kind: 'session', lane: connection.lane, connection })),
+    ...pools,
+  ];
+}
 
-  constructor(run: RunActions, snapshot: Snapshot, connections: readonly Connection[], sinceNs: number) {
+/** Whether one of the statements releases a lock, by unlocking it or by ending a transaction that holds it. */
+function releasesLock(statements: readonly Action[], { lock, holders }: LockWait): boolean {
+  return statements.some(({ sql }) => {
+    if (sql === undefined) return false;
+    if (lock.isAdvisory && releasesSessionLock.test(sql.text)) return true;
+    return holders.includes(sql.transaction) && endsTransaction.test(sql.text);
+  });
+}
+
+/** The waits of one snapshot that began before `cutoffNs`. */
+export class WaitGraph {
+  private readonly nodes: readonly Waiter[];
+  private readonly run: RunActions;
+  private readonly snapshot: Snapshot;
+  private readonly edges = new Map<Waiter, Waiter[]>();
+
+  constructor(run: RunActions, snapshot: Snapshot, connections: readonly Connection[], cutoffNs: number) {
     this.run = run;
-    this.order = snapshot.order;
-    const outgoing = connections.filter(({ state }) => !state.isAccepted);
-    const calls = outgoing
-      .filter(({ isOpen }) => isOpen)
-      .flatMap((connection) => unansweredOn(connection, snapshot.order).slice(0, 1))
-      .filter((call) => call.atNs <= sinceNs && !isUnpaired(call));
-    const sessions = outgoing.filter(({ sent }) => sent.some(({ sql }) => sql !== undefined));
-    const pools = snapshot.processes.flatMap(({ lane, tasks }) => {
-      // `pool.query` also waits inside the pool's code once it has sent its statement.
-      const hasSent = ({ source }: BlockedTask): number =>
-        calls.filter((call) => call.lane === lane && call.source && placeOf(call.source) === placeOf(source))
-          .length;
-      const byLine = groupBy(
-        tasks.filter(({ reason, isInLibrary }) => reason === 'pool' && !isInLibrary),
-        ({ source }) => placeOf(source),
-      );
-      const queued = [...byLine.values()]
-        .flatMap((same) => same.slice(hasSent(same[0] as BlockedTask)))
-        .filter(({ since }) => since !== undefined && since.atNs <= sinceNs);
-      const hasSessions = sessions.some((each) => isInPoolOf(lane, each));
-      return queued.length > 0 && hasSessions ? { kind: 'pool' as const, lane, tasks: queued } : [];
-    });
-    this.nodes = [
-      ...calls.map((call) => ({ kind: 'call' as const, lane: call.lane, call })),
-      ...sessions.map((connection) => ({ kind: 'session' as const, lane: connection.lane, connection })),
-      ...pools,
-    ];
+    this.snapshot = snapshot;
+    this.nodes = findWaiters(snapshot, connections, cutoffNs);
   }
 
-  /** Returns what a node waits for. */
-  next(node: Waiter): Waiter[] {
-    if (!this.edges.has(node)) this.edges.set(node, this.findNext(node));
-    return this.edges.get(node) as Waiter[];
+  /** Returns a call or a pool that a lane waits for, preferably one whose own wait can be followed. */
+  waiterOf(lane: number): Waiter | undefined {
+    const waiters = this.nodes.filter((node) => node.lane === lane && node.kind !== 'session');
+    return waiters.find((node) => this.dependenciesOf(node).length > 0) ?? waiters[0];
+  }
+
+  /** Returns a node, the first node that it waits for, and so on, until the chain ends or would repeat. */
+  chainFrom(first: Waiter): Waiter[] {
+    const chain: Waiter[] = [];
+    let node: Waiter | undefined = first;
+    while (node !== undefined && !chain.includes(node)) {
+      chain.push(node);
+      node = this.dependenciesOf(node)[0];
+    }
+    return chain;
   }
 
   /** Returns the nodes of one cycle of a deadlock, in order, or none. */
-  deadlock(): Waiter[] {
-    const stuck = new Set(this.nodes);
-    const isStuck = (node: Waiter): boolean =>
-      node.kind === 'pool'
-        ? this.next(node).every((each) => stuck.has(each))
-        : this.next(node).some((each) => stuck.has(each));
-    for (let size = Infinity; stuck.size < size;) {
-      size = stuck.size;
-      for (const node of stuck) if (!isStuck(node)) stuck.delete(node);
-    }
+  findDeadlock(): Waiter[] {
+    const deadlocked = this.deadlockedNodes();
     const path: Waiter[] = [];
-    for (let [node] = stuck; node !== undefined; node = this.next(node).find((each) => stuck.has(each))) {
-      if (path.includes(node)) {
-        const cycle = path.slice(path.indexOf(node));
-        // A session's sentence refers to the one before it.
-        return cycle[0]?.kind === 'session' ? [...cycle.slice(1), ...cycle.slice(0, 1)] : cycle;
-      }
+    let [node] = deadlocked;
+    while (node !== undefined && !path.includes(node)) {
       path.push(node);
+      node = this.dependenciesOf(node).find((each) => deadlocked.has(each));
     }
-    return [];
+    if (node === undefined) return [];
+    const cycle = path.slice(path.indexOf(node));
+    // A session is reported as the holder of what the previous node waits for, so it cannot come first.
+    return node.kind === 'session' ? [...cycle.slice(1), node] : cycle;
+  }
+
+  /** Starts with all nodes, and removes those that could make progress, until no more can be removed. */
+  private deadlockedNodes(): Set<Waiter> {
+    const stuck = new Set(this.nodes);
+    const isFree = (node: Waiter): boolean => !stuck.has(node);
+    // A pool needs only one of its sessions back.
+    const canProgress = (node: Waiter): boolean =>
+      node.kind === 'pool' ? this.dependenciesOf(node).some(isFree) : this.dependenciesOf(node).every(isFree);
+    for (;;) {
+      const freed = [...stuck].filter(canProgress);
+      if (freed.length === 0) return stuck;
+      for (const node of freed) stuck.delete(node);
+    }
+  }
+
+  /** Returns the state of a node. `previous` is the node that waits for it. */
+  factOf(node: Waiter, previous: Waiter | undefined): WaitFact {
+    const { kind, lane } = node;
+    if (kind === 'call')
+      return { kind: 'pendingCall', lane, call: node.call, wait: this.lockWaitOf(node.call) };
+    if (kind === 'session')
+      return this.holderFact(node.connection, previous?.kind === 'pool' ? 'pooledConnection' : 'lock');
+    // A task that already holds one of the pool's connections is the likeliest cause.
+    const task =
+      node.tasks.find((each) => this.holdsConnection(each, node)) ?? (node.tasks[0] as BlockedTask);
+    return { kind: 'poolWait', lane, task, openCount: this.dependenciesOf(node).length };
+  }
+
+  /** Returns the last statements of a session that holds a resource, and whether its transaction is open. */
+  private holderFact({ lane, sent }: Connection, holds: Resource): WaitFact {
+    const completed = sent.filter(
+      ({ response }) => (response?.arrival?.order ?? Infinity) < this.snapshot.order,
+    );
+    const last = completed.at(-1) ?? (sent[0] as MessageAction);
+    const beginAt = completed.findLastIndex(({ sql }) => opensTransaction.test(sql?.text ?? ''));
+    const endAt = completed.findLastIndex(({ sql }) => endsTransaction.test(sql?.text ?? ''));
+    const isInTransaction = beginAt > endAt;
+    const beforeLast = isInTransaction ? completed.slice(beginAt, -1) : [];
+    const earlier = beforeLast.slice(-earlierStatementsMax).filter((each) => shapeOf(each) !== shapeOf(last));
+    return { kind: 'holder', lane, holds, isInTransaction, last, earlier };
+  }
+
+  /** Whether a task holds a connection of a pool, to judge by its having sent that connection's last statement. */
+  private holdsConnection({ since }: BlockedTask, pool: Waiter): boolean {
+    const statement = since && this.statementBefore(pool.lane, since);
+    const sessions = this.dependenciesOf(pool).filter((each) => each.kind === 'session');
+    return sessions.some(({ connection }) => connection.sent.at(-1) === statement);
   }
 
   /** Returns the database's report of the lock that a statement waits for, if it does. */
-  lockWaitOf({ sql, order, response }: MessageAction): Action | undefined {
+  private lockWaitOf({ sql, order, response }: MessageAction): LockWaitAction | undefined {
     if (sql === undefined) return undefined;
-    const endOrder = Math.min(this.order, response?.order ?? Infinity);
-    return this.run.all.findLast(
-      (each) => each.lockWait?.transaction === sql.transaction && each.order > order && each.order < endOrder,
-    );
+    const endOrder = Math.min(this.snapshot.order, response?.order ?? Infinity);
+    return this.run.all
+      .filter((each): each is LockWaitAction => each.lockWait?.transaction === sql.transaction)
+      .findLast((wait) => wait.order > order && wait.order < endOrder);
   }
 
-  /** States what a node is doing. `previous` is the node that waits for it. */
-  describe(node: Waiter, previous: Waiter | undefined): DraftFinding {
-    const { world } = this.run.capture;
-    const machine = world.nameOf(node.lane);
-    if (node.kind === 'session')
-      return this.describeSession(machine, node.connection, previous?.kind === 'pool');
-    if (node.kind === 'pool') {
-      // The waits of the pool's own holders say most.
-      const task =
-        node.tasks.find(({ since }) => this.isHolder(node, since)) ?? (node.tasks[0] as BlockedTask);
-      const { source, inside = source, since } = task;
-      const fields = {
-        machine,
-        place: placeOf(source),
-        pool: placeOf(inside),
-        time: formatShortTime(since?.atNs ?? 0),
-        count: this.next(node).length,
-      };
-      const label = msg(
-        'hang/pool',
-        '{machine} has waited at {place} since {time} for a connection from its pool ({pool}). Its pools have {count} open.',
-        fields,
-      );
-      const row = msg('explain/waits-for-pool', 'waits for a connection from its pool');
-      const actions = since && [
-        {
-          kind: 'operation' as const,
-          ...since,
-          lane: node.lane,
-          events: [Math.floor(since.order)],
-          source,
-          label: row,
-        },
-      ];
-      return { label, source, actions: actions ?? [] };
-    }
-    const { call } = node;
-    const fields = {
-      machine,
-      call: quote(call) + at(call.source),
-      peer: world.nameOf(call.to),
-      time: formatShortTime(call.atNs),
-    };
-    const wait = this.lockWaitOf(call);
-    const lock = wait?.kind === 'service' ? wait.label.fields['lock'] : undefined;
-    const label =
-      lock !== undefined
-        ? msg('hang/lock', "{machine}'s {call} has waited since {time} for a lock in {peer}: {lock}.", {
-            ...fields,
-            lock,
-          })
-        : call.request.arrival === undefined
-          ? msg('hang/unread', '{machine} sent {call} at {time}, and {peer} has not read it.', fields)
-          : msg(
-              'hang/unanswered',
-              '{machine} sent {call} at {time}. {peer} has read it, but no response has arrived.',
-              fields,
-            );
-    return { label, source: call.source, actions: [call, wait] };
+  /** Returns the nodes that a node waits for, and caches them. */
+  private dependenciesOf(node: Waiter): Waiter[] {
+    if (!this.edges.has(node)) this.edges.set(node, this.findDependencies(node));
+    return this.edges.get(node) as Waiter[];
   }
 
-  private describeSession(machine: string, connection: Connection, isInPool: boolean): DraftFinding {
-    const done = connection.sent.filter(
-      ({ response }) => (response?.arrival?.order ?? Infinity) < this.order,
-    );
-    const last = done.at(-1) ?? (connection.sent[0] as MessageAction);
-    const start = done.findLastIndex(({ sql }) => opensTransaction.test(sql?.text ?? ''));
-    const statements = start < 0 ? [] : done.slice(start);
-    const isInTransaction =
-      start >= 0 && !statements.some(({ sql }) => endsTransaction.test(sql?.text ?? ''));
-    const fields = { machine, statement: quote(last) + at(last.source), time: formatShortTime(last.atNs) };
-    const holder = isInTransaction
-      ? msg('hang/transaction', 'an open transaction')
-      : msg('hang/session', 'a session');
-    const label = isInPool
-      ? msg(
-          'hang/pool-holder',
-          'One is taken by {holder} of {machine}, whose last completed statement was {statement} at {time}.',
-          { ...fields, holder },
-        )
-      : msg(
-          'hang/holder',
-          'The lock is held by {holder} of {machine}, whose last completed statement was {statement} at {time}.',
-          { ...fields, holder },
-        );
-    const earlier = isInTransaction ? statements.slice(0, -1).slice(-2) : [];
-    const repeated = earlier.filter((each) => shapeOf(each) !== shapeOf(last));
-    return { label, source: last.source, actions: [last, ...repeated] };
-  }
-
-  private isHolder(pool: Waiter, since: Moment | undefined): boolean {
-    const origin = since && this.originOf(pool.lane, since);
-    return this.next(pool).some((each) => each.kind === 'session' && each.connection.sent.at(-1) === origin);
-  }
-
-  private findNext(node: Waiter): Waiter[] {
+  /** Finds the nodes that a node waits for, by the table at the top of this module. */
+  private findDependencies(node: Waiter): Waiter[] {
+    if (node.kind === 'session') return this.findSessionDependencies(node.connection);
     const sessions = this.nodes.filter((each) => each.kind === 'session');
     if (node.kind === 'pool') return sessions.filter(({ connection }) => isInPoolOf(node.lane, connection));
-    if (node.kind === 'session') {
-      const { sent, isOpen } = node.connection;
-      if (!isOpen || isDead(node.connection)) return [];
-      const own = this.nodes.filter((each) => each.kind === 'call' && sent.includes(each.call));
-      return own.length > 0 ? own : this.followersOf(sent.at(-1), node.lane);
-    }
-    const wait = this.lockWaitOf(node.call);
-    if (wait === undefined) return this.followersOf(node.call, node.call.to);
-    return sessions.filter(({ connection }) => this.holds(connection, wait));
+    const { call } = node;
+    const wait = this.lockWaitOf(call);
+    if (wait !== undefined) return sessions.filter(({ connection }) => this.holdsLock(connection, wait));
+    const requestHandledAt = (moment: Moment): Action | undefined =>
+      this.ancestorsOf(call.to, moment).find(({ lane }) => lane !== call.to);
+    return this.waitersByStart(call.to, (start) => requestHandledAt(start) === call);
+  }
+
+  /** Returns a session's pending statement, or else the waits of the code that got its last result. */
+  private findSessionDependencies(session: Connection): Waiter[] {
+    const { lane, sent, isOpen } = session;
+    if (!isOpen || isDead(session)) return [];
+    const pending = this.nodes.filter((each) => each.kind === 'call' && sent.includes(each.call));
+    if (pending.length > 0) return pending;
+    return this.waitersByStart(lane, (start) => this.statementBefore(lane, start) === sent.at(-1));
   }
 
   /**
    * Whether a session holds the lock that `wait` is about. The database reports the holders only as a wait
    * begins. Since then they may have released the lock, and a session that was ahead in the queue got it.
    */
-  private holds({ state, sent }: Connection, wait: Action): boolean {
-    const { sessions = [], holders = [] } = wait.lockWait ?? {};
-    const doneAt = ({ response }: MessageAction): number => response?.order ?? Infinity;
-    const later = sent.filter((call) => doneAt(call) > wait.order && doneAt(call) < this.order);
-    const granted = later.findLast(
-      (call) =>
-        call.sql?.result?.error === undefined &&
-        lockedObjectOf(this.lockWaitOf(call)) === lockedObjectOf(wait),
+  private holdsLock({ state: { local }, sent }: Connection, { lockWait, order }: LockWaitAction): boolean {
+    const completedSince = sent.filter(
+      ({ response }) => response && response.order > order && response.order < this.snapshot.order,
     );
-    const wasHolder = sessions.some(
-      ({ machine, port }) => machine === state.local.machine && port === state.local.port,
-    );
-    if (granted === undefined && !wasHolder) return false;
-    // Only an advisory lock outlasts its transaction.
-    const isOfSession = /\bpg_advisory_lock/i.test(granted?.sql?.text ?? '');
-    const transactions = granted === undefined ? holders : isOfSession ? [] : [granted.sql?.transaction];
-    const isOwnTransaction =
-      granted !== undefined &&
-      !isOfSession &&
-      !sent.some(
-        ({ sql }) => sql?.transaction === granted.sql?.transaction && opensTransaction.test(sql?.text ?? ''),
+    const acquiring = completedSince
+      .filter(({ sql }) => sql?.result?.error === undefined)
+      .findLast((call) => this.lockWaitOf(call)?.lockWait.lock.object === lockWait.lock.object);
+    if (acquiring?.sql === undefined) {
+      const wasHolder = lockWait.sessions.some(
+        ({ machine, port }) => machine === local.machine && port === local.port,
       );
-    const isAdvisory = lockedObjectOf(wait)?.startsWith('advisory') === true;
-    const releases = ({ sql, order }: MessageAction): boolean =>
-      sql !== undefined &&
-      order > (granted?.order ?? 0) &&
-      ((isAdvisory && unlocks.test(sql.text)) ||
-        (transactions.includes(sql.transaction) && endsTransaction.test(sql.text)));
-    return !isOwnTransaction && !later.some(releases);
-  }
-
-  /** Returns the waits on a lane that began in consequence of a statement's result or of a request. */
-  private followersOf(action: MessageAction | undefined, lane: number): Waiter[] {
-    const isRequest = action?.to === lane;
-    const follows = (moment: Moment | undefined): boolean =>
-      moment !== undefined &&
-      (isRequest ? this.requestOf(lane, moment) : this.originOf(lane, moment)) === action;
-    return this.nodes.filter(
-      (each) =>
-        each.lane === lane &&
-        (each.kind === 'call'
-          ? follows(each.call)
-          : each.kind === 'pool' && each.tasks.some(({ since }) => follows(since))),
+      return wasHolder && !releasesLock(completedSince, lockWait);
+    }
+    const { text, transaction } = acquiring.sql;
+    const later = completedSince.filter((call) => call.order > acquiring.order);
+    // A session's advisory lock outlasts its transaction.
+    if (takesSessionLock.test(text)) return !releasesLock(later, { ...lockWait, holders: [] });
+    const isAutocommit = !sent.some(
+      ({ sql }) => sql?.transaction === transaction && opensTransaction.test(sql.text),
     );
+    return !isAutocommit && !releasesLock(later, { ...lockWait, holders: [transaction] });
   }
 
-  /** Returns the lane's nearest statement among the causes of a moment. */
-  private originOf(lane: number, moment: Moment): Action | undefined {
-    if (!this.origins.has(moment))
-      this.origins.set(
-        moment,
-        this.ancestorsOf(lane, moment).find(({ sql }) => sql !== undefined),
-      );
-    return this.origins.get(moment);
+  /** Returns a lane's calls and pools with a wait whose start meets a condition. */
+  private waitersByStart(lane: number, matches: (start: Moment) => boolean): Waiter[] {
+    return this.nodes.filter((node) => {
+      if (node.lane !== lane || node.kind === 'session') return false;
+      return node.kind === 'call'
+        ? matches(node.call)
+        : node.tasks.some(({ since }) => since && matches(since));
+    });
   }
 
-  /** Returns the request that the lane was handling at a moment. */
-  private requestOf(lane: number, moment: Moment): Action | undefined {
-    return this.ancestorsOf(lane, moment).find((each) => each.lane !== lane);
+  /** Returns the nearest SQL statement among the causes of a moment on a lane. */
+  private statementBefore(lane: number, moment: Moment): Action | undefined {
+    return this.ancestorsOf(lane, moment).find(({ sql }) => sql !== undefined);
   }
 
-  /** The chain ends with the request or the client's operation that started the task. */
+  /** Returns the causes of a moment, nearest first, back to the request or operation that started its task. */
   private ancestorsOf(lane: number, moment: Moment): Action[] {
-    const chain: Action[] = [];
-    for (let action = this.run.causeOf(moment); action !== undefined; action = this.run.parentOf(action))
-      if (chain.push(action) >= hopsMax || action.lane !== lane || action.kind === 'operation') break;
-    return chain;
+    const ancestors = this.run.ancestorsOf(moment, hopsMax);
+    const startAt = ancestors.findIndex((action) => action.lane !== lane || action.kind === 'operation');
+    return startAt < 0 ? ancestors : ancestors.slice(0, startAt + 1);
   }
 }

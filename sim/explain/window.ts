@@ -9,61 +9,65 @@
  * trials, and claims nothing about the times between them.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import { msg } from '../base/message.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { FaultWindow } from '../trace/explanation.ts';
 
 const offsetsMs = [1, 20, 100, 250, 500, 1000, 3000];
 
-/**
- * Replays the run with the fault at another time, and returns whether it fails. Returns null if the fault was
- * not injected then, or if the run fails in another way.
- */
-export type Trial = (atNs: number) => boolean | null;
+/** The result of a replay. It is `unknown` if the fault was not injected, or the run fails in another way. */
+export type TrialResult = 'fails' | 'passes' | 'unknown';
 
-/**
- * Searches with at most `replays` trials, at times from 0 to `lastNs`. Returns undefined without a result.
- */
-export function findWindow(
-  fault: number,
-  atNs: number,
-  lastNs: number,
-  replays: number,
-  trial: Trial,
-): FaultWindow | undefined {
-  const trials = [{ atNs, fails: true }];
-  const search = (direction: number, count: number): number => {
-    const times = offsetsMs
-      .map((ms) => atNs + direction * ms * nsPerMs)
-      .filter((ns) => ns > 0 && ns < lastNs);
-    let [failing, other] = [-1, times.length];
-    for (let left = count; left > 0 && other - failing > 1; left--) {
-      const middle = (failing + other) >> 1;
-      const fails = trial(times[middle] as number);
-      if (fails !== null) trials.push({ atNs: times[middle] as number, fails });
-      if (fails === true) failing = middle;
-      else other = middle;
-    }
-    return times[failing] ?? atNs;
-  };
-  const [fromNs, toNs] = [search(-1, replays >> 1), search(1, replays >> 1)];
-  if (trials.length === 1) return undefined;
-  trials.sort((a, b) => a.atNs - b.atNs);
-  const timesThat = (wanted: boolean): string[] =>
-    trials.filter(({ fails }) => fails === wanted).map((each) => formatShortTime(each.atNs));
-  const [failing, others] = [timesThat(true), timesThat(false)];
-  const label =
-    others.length === 0
-      ? msg('explain/window-open', 'The failure occurs with this fault at every time tried: {failing}.', {
-          failing,
-        })
-      : msg(
-          'explain/window',
-          'The failure occurs with this fault at {failing}, but not at {others}. No other time was tried.',
-          {
-            failing,
-            others,
-          },
-        );
-  return { fault, fromNs, toNs, trials, label };
+/** The search for the window of a fault that causes the failure at `atNs`. */
+interface WindowSearch extends Pick<FaultWindow, 'fault'> {
+  readonly atNs: number;
+  /** Only earlier times are tried. */
+  readonly limitNs: number;
+  readonly trialsMax: number;
+  /** Replays the run with the fault at another time. */
+  readonly tryAt: (atNs: number) => TrialResult;
+}
+
+type Trial = FaultWindow['trials'][number];
+
+/** Returns the window, or undefined if no replay has a result. */
+export function findWindow(search: WindowSearch): FaultWindow | undefined {
+  const { fault, atNs } = search;
+  const earlier = offsetsMs.map((ms) => atNs - ms * nsPerMs);
+  const later = offsetsMs.map((ms) => atNs + ms * nsPerMs);
+  const moved = [...bisect(search, earlier), ...bisect(search, later)];
+  if (moved.length === 0) return undefined;
+  const trials = [{ atNs, fails: true }, ...moved].sort((a, b) => a.atNs - b.atNs);
+  const failingNs = trials.filter(({ fails }) => fails).map((trial) => trial.atNs);
+  const label = describeTrials(trials);
+  return { fault, fromNs: Math.min(...failingNs), toNs: Math.max(...failingNs), trials, label };
+}
+
+/** Bisects a list of times for the last one that still fails, with half of the trials. Returns their results. */
+function bisect({ limitNs, trialsMax, tryAt }: WindowSearch, timesNs: readonly number[]): Trial[] {
+  const trials: Trial[] = [];
+  let untried = timesNs.filter((ns) => ns > 0 && ns < limitNs);
+  for (let left = Math.floor(trialsMax / 2); left > 0 && untried.length > 0; left--) {
+    const middle = Math.floor((untried.length - 1) / 2);
+    const atNs = untried[middle] as number;
+    const result = tryAt(atNs);
+    if (result !== 'unknown') trials.push({ atNs, fails: result === 'fails' });
+    untried = result === 'fails' ? untried.slice(middle + 1) : untried.slice(0, middle);
+  }
+  return trials;
+}
+
+/** States at which of the tried times the fault causes the failure. */
+function describeTrials(trials: readonly Trial[]): StructuredMessage {
+  const failing = trials.filter(({ fails }) => fails).map(({ atNs }) => formatShortTime(atNs));
+  const others = trials.filter(({ fails }) => !fails).map(({ atNs }) => formatShortTime(atNs));
+  if (others.length === 0)
+    return msg('explain/window-open', 'The failure occurs with this fault at every time tried: {failing}.', {
+      failing,
+    });
+  return msg(
+    'explain/window',
+    'The failure occurs with this fault at {failing}, but not at {others}. No other time was tried.',
+    { failing, others },
+  );
 }

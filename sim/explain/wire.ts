@@ -11,6 +11,7 @@
  * The input is whatever a program wrote, so the decoders (sim/protocols) stop at the first malformed message.
  */
 import { type ByteString, fromBytes, toBytes } from '../../core/base/bytes.ts';
+import { groupBy } from '../base/group_by.ts';
 import { GrpcDecoder } from '../protocols/grpc.ts';
 import { HttpDecoder } from '../protocols/http1.ts';
 import { FrameType, Http2Decoder, type Http2Frame, http2Preface } from '../protocols/http2.ts';
@@ -54,33 +55,39 @@ export interface WireInput {
   readonly writeEnds: readonly number[];
 }
 
+const httpRequestLine = /^[A-Z-]+ \S+ HTTP\/1\.[01]\r\n/;
+const respCommandStart = /^\*\d+\r\n\$/;
+
 /** Decodes a connection. `isGrpc` tells which HTTP/2 streams carry gRPC. */
 export function decodeConnection(
   client: WireInput,
   server: WireInput,
   isGrpc: (stream: number) => boolean,
 ): Exchange[] {
-  const first = client.bytes.slice(startOf(client.bytes));
+  const first = client.bytes.slice(handshakeLength(client.bytes));
   if (first.startsWith(http2Preface)) return decodeHttp2(client.bytes, server.bytes, isGrpc);
-  if (/^[A-Z-]+ \S+ HTTP\/1\.[01]\r\n/.test(first)) return decodeHttp(client, server);
-  if (/^\*\d+\r\n\$/.test(first)) return decodeResp(client.bytes, server.bytes);
-  return unpaired(client, startOf(client.bytes), server, startOf(server.bytes));
+  if (httpRequestLine.test(first)) return decodeHttp(client, server);
+  if (respCommandStart.test(first)) return decodeResp(client.bytes, server.bytes);
+  return decodeWrites(client, handshakeLength(client.bytes), server, handshakeLength(server.bytes));
 }
 
-const tlsHeaderBytes = 5;
+/** A TLS record's header has its type, two bytes of version, and the content's length as two bytes. */
+const tlsHeader = { handshakeStart: '\x16\x03', lengthAt: 3, bytes: 5 };
 
-/** Skips the one record of a simulated TLS handshake. What follows it is not encrypted. */
-function startOf(bytes: string): number {
-  return bytes.startsWith('\x16\x03') && bytes.length >= tlsHeaderBytes
-    ? tlsHeaderBytes + bytes.charCodeAt(3) * 256 + bytes.charCodeAt(4)
-    : 0;
+/** Returns the length of a stream's simulated TLS handshake, or 0. It is one record, and plain text follows. */
+function handshakeLength(bytes: string): number {
+  const { handshakeStart, lengthAt } = tlsHeader;
+  if (!bytes.startsWith(handshakeStart) || bytes.length < tlsHeader.bytes) return 0;
+  return tlsHeader.bytes + (bytes.charCodeAt(lengthAt) << 8) + bytes.charCodeAt(lengthAt + 1);
 }
 
+/** Returns a stream's bytes without its TLS handshake. */
 function afterHandshake(bytes: string): Uint8Array {
-  return toBytes(bytes.slice(startOf(bytes)) as ByteString);
+  return toBytes(bytes.slice(handshakeLength(bytes)) as ByteString);
 }
 
-function unpaired(client: WireInput, clientAt: number, server: WireInput, serverAt: number): Exchange[] {
+/** Treats each write from these byte offsets on as a one-way message, for an unknown protocol. */
+function decodeWrites(client: WireInput, clientAt: number, server: WireInput, serverAt: number): Exchange[] {
   const writesOf = ({ bytes, writeEnds }: WireInput, from: number): WireMessage[] =>
     writeEnds.flatMap((end, i) => {
       const start = Math.max(from, writeEnds[i - 1] ?? 0);
@@ -92,7 +99,8 @@ function unpaired(client: WireInput, clientAt: number, server: WireInput, server
   ];
 }
 
-function inPairs(
+/** Pairs the first request with the first response, and so on. The rest of the longer list stands alone. */
+function pairInOrder(
   protocol: Exchange['protocol'],
   requests: readonly WireMessage[],
   responses: readonly WireMessage[],
@@ -108,12 +116,12 @@ function inPairs(
 
 /** Returns the exchanges of a connection's statements. The server has written `serverBytes` in all. */
 export function sqlExchanges(statements: readonly SqlFacts[], serverBytes: number): Exchange[] {
-  let answered = 0;
+  let responsesEnd = 0;
   return statements.map(({ text, request, result, isSetup, ...statement }) => {
-    // The client has not read the rest, so it is not decoded. That it was sent may still explain a retry.
-    const unread = answered < serverBytes ? { start: answered, end: serverBytes } : undefined;
+    // A response that the client never read is not decoded. The server's remaining bytes stand for it.
+    const unread = responsesEnd < serverBytes ? { start: responsesEnd, end: serverBytes } : undefined;
     const response = statement.response ?? unread;
-    answered = response?.end ?? answered;
+    responsesEnd = response?.end ?? responsesEnd;
     return {
       protocol: 'sql',
       request: request && { ...request, marks: [], title: text, body: '' },
@@ -130,13 +138,15 @@ export function sqlExchanges(statements: readonly SqlFacts[], serverBytes: numbe
 
 // --- HTTP/1
 
+/** A status of 1xx, other than 101 Switching Protocols. */
+const interimStatus = /^1(?!01)/;
+
+/** Decodes HTTP/1 requests and their responses. After an upgrade, as to WebSocket, each write is a message. */
 function decodeHttp(client: WireInput, server: WireInput): Exchange[] {
-  const requests = new HttpDecoder('request', startOf(client.bytes))
-    .push(afterHandshake(client.bytes))
-    .close();
-  const responses = new HttpDecoder('response', startOf(server.bytes))
-    .push(afterHandshake(server.bytes))
-    .close();
+  const decoderOf = (kind: 'request' | 'response', { bytes }: WireInput): HttpDecoder =>
+    new HttpDecoder(kind, handshakeLength(bytes)).push(afterHandshake(bytes)).close();
+  const requests = decoderOf('request', client);
+  const responses = decoderOf('response', server);
   const exchanges: Exchange[] = [];
   for (;;) {
     const request = readHttp(requests, client.bytes.length);
@@ -144,11 +154,11 @@ function decodeHttp(client: WireInput, server: WireInput): Exchange[] {
     responses.isResponseToHead = request.title.startsWith('HEAD ');
     let response = readHttp(responses, server.bytes.length);
     // An interim response, such as 100 Continue, precedes the real one.
-    while (response !== undefined && /^1(?!01)/.test(response.title))
+    while (response && interimStatus.test(response.title))
       response = readHttp(responses, server.bytes.length);
     exchanges.push({ protocol: 'http', request, response });
     if (response?.title.startsWith('101') === true)
-      return [...exchanges, ...unpaired(client, request.end, server, response.end)];
+      return [...exchanges, ...decodeWrites(client, request.end, server, response.end)];
   }
 }
 
@@ -159,11 +169,13 @@ function readHttp(decoder: HttpDecoder, inputEnd: number): WireMessage | undefin
   const { start, end, title, headers } = head;
   const message = { start, end, marks: [end], title, headers, body: '' };
   for (const part of decoder) {
+    // If the trailers after the last chunk are cut off, the message extends to the end of the input.
     message.end = part.kind === 'lastChunk' ? inputEnd : part.end;
     if (part.kind === 'end') return message;
     if (part.kind !== 'body') continue;
     message.body += fromBytes(part.bytes);
     if (!head.isChunked) continue;
+    // The receiver can act on each chunk, which ends with a line break.
     message.end = Math.min(inputEnd, part.end + '\r\n'.length);
     message.marks.push(message.end);
   }
@@ -172,20 +184,18 @@ function readHttp(decoder: HttpDecoder, inputEnd: number): WireMessage | undefin
 
 // --- HTTP/2 and gRPC
 
+/** Whether a frame carries a part of a body. */
 const hasData = ({ type, content }: Http2Frame): boolean => type === FrameType.data && content.length > 0;
 
 /** Returns the DATA and HEADERS frames of each stream. */
 function framesByStream(sender: 'client' | 'server', bytes: string): Map<number, Http2Frame[]> {
-  const streams = new Map<number, Http2Frame[]>();
-  for (const frame of new Http2Decoder(sender, startOf(bytes)).push(afterHandshake(bytes))) {
-    if (frame.type !== FrameType.data && frame.type !== FrameType.headers) continue;
-    if (!streams.has(frame.stream)) streams.set(frame.stream, []);
-    streams.get(frame.stream)?.push(frame);
-  }
-  return streams;
+  const frames = [...new Http2Decoder(sender, handshakeLength(bytes)).push(afterHandshake(bytes))];
+  const ofMessages = frames.filter(({ type }) => type === FrameType.data || type === FrameType.headers);
+  return groupBy(ofMessages, ({ stream }) => stream);
 }
 
-function wholeStream(frames: readonly Http2Frame[]): WireMessage[] {
+/** Joins the frames of an HTTP/2 stream into one message. Returns none if there are no frames. */
+function asOneMessage(frames: readonly Http2Frame[]): WireMessage[] {
   const [first, last] = [frames[0], frames.at(-1)];
   if (first === undefined || last === undefined) return [];
   const body = frames
@@ -195,6 +205,7 @@ function wholeStream(frames: readonly Http2Frame[]): WireMessage[] {
   return [{ start: first.start, end: last.end, marks: frames.map(({ end }) => end), title: '', body }];
 }
 
+/** Splits an HTTP/2 stream into its gRPC messages. Each spans the frames that hold a part of it. */
 function grpcMessages(frames: readonly Http2Frame[]): WireMessage[] {
   const messages: WireMessage[] = [];
   const decoder = new GrpcDecoder();
@@ -212,33 +223,37 @@ function grpcMessages(frames: readonly Http2Frame[]): WireMessage[] {
   return messages;
 }
 
+/** Decodes HTTP/2. A plain stream is one exchange, and a gRPC stream has one for each message. */
 function decodeHttp2(client: string, server: string, isGrpc: (stream: number) => boolean): Exchange[] {
-  const answers = framesByStream('server', server);
+  const responses = framesByStream('server', server);
   return [...framesByStream('client', client)].flatMap(([stream, frames]) => {
-    const answer = answers.get(stream) ?? [];
+    const response = responses.get(stream) ?? [];
     // An error is a response without a message.
-    const isError = !answer.some(hasData);
+    const isError = !response.some(hasData);
     const exchanges = isGrpc(stream)
-      ? inPairs('grpc', grpcMessages(frames), isError ? wholeStream(answer) : grpcMessages(answer))
-      : inPairs('http2', wholeStream(frames), wholeStream(answer));
+      ? pairInOrder('grpc', grpcMessages(frames), isError ? asOneMessage(response) : grpcMessages(response))
+      : pairInOrder('http2', asOneMessage(frames), asOneMessage(response));
     return exchanges.map((exchange) => ({ ...exchange, stream }));
   });
 }
 
 // --- RESP
 
+/** Decodes one direction of a Redis connection into its values. */
 function respFrames(bytes: string): RespFrame[] {
-  return [...new RespDecoder(startOf(bytes)).push(afterHandshake(bytes))];
+  return [...new RespDecoder(handshakeLength(bytes)).push(afterHandshake(bytes))];
 }
 
 const setupCommand = /^(?:hello|auth|client|select|info|ping|command|sentinel|readonly|quit)(?: |$)/i;
 
+/** Whether a Redis command only sets up or probes its connection. A rejected password is more than that. */
 function isRespSetup({ request, response }: Exchange): boolean {
   return setupCommand.test(request?.title ?? '') && !/^(?:WRONGPASS|NOAUTH) /.test(response?.title ?? '');
 }
 
+/** Decodes Redis's commands and their replies. A push, such as a published message, stands alone. */
 function decodeResp(client: string, server: string): Exchange[] {
-  const messageOf = ({ start, end }: { start: number; end: number }, title: string): WireMessage => ({
+  const messageOf = ({ start, end }: RespFrame, title: string) => ({
     start,
     end,
     marks: [],
@@ -246,17 +261,15 @@ function decodeResp(client: string, server: string): Exchange[] {
     body: '',
   });
   const pairing = new RespPairing<number>();
-  const exchanges = respFrames(client).map((command, at): Exchange => {
-    pairing.add(command.value, at);
-    return { protocol: 'resp', request: messageOf(command, describeCommand(command.value)) };
-  });
+  const exchanges: Exchange[] = [];
+  for (const command of respFrames(client)) {
+    pairing.add(command.value, exchanges.length);
+    exchanges.push({ protocol: 'resp', request: messageOf(command, describeCommand(command.value)) });
+  }
   for (const reply of respFrames(server)) {
-    const at = pairing.take(reply) ?? exchanges.length;
-    exchanges[at] = {
-      ...exchanges[at],
-      protocol: 'resp',
-      response: messageOf(reply, describeResp(reply.value)),
-    };
+    const response = messageOf(reply, describeResp(reply.value));
+    const index = pairing.take(reply) ?? exchanges.length;
+    exchanges[index] = { ...exchanges[index], protocol: 'resp', response };
   }
   return exchanges.map((each) => ({ ...each, isSetup: isRespSetup(each) }));
 }

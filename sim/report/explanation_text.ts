@@ -8,8 +8,7 @@ import { formatShortTime } from '../faults/schedule.ts';
 import type { Explanation, MessageFate, MessageStep, SourceExcerpt, Step } from '../trace/explanation.ts';
 import { formatFigure } from './figure_text.ts';
 import { formatViolation, plural } from './format.ts';
-import type { StructuredMessage } from '../base/message.ts';
-import type { Violation } from '../trace/violation.ts';
+import type { Violation, ViolationDetail } from '../trace/violation.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { furtherViolationLines, headlineLines, injectedBugLines } from './violation_text.ts';
 import { runNoteLines } from './verdict.ts';
@@ -60,16 +59,14 @@ function describeComparison({ passing, faults, window }: Explanation): string[] 
   ];
 }
 
-/** Returns a violation's details, without the log lines that its explanation shows as steps. */
+/** Returns a violation's details, without those that its explanation shows as steps or as findings. */
 export function detailsBesides({ details }: Violation, explanation: Explanation | undefined): string[] {
-  const isShown = ({ messageId, fields }: StructuredMessage): boolean =>
-    messageId === 'scenario/log-line' &&
-    explanation?.steps.some(({ isEvidence, atNs }) => isEvidence === true && atNs === fields['atNs']) ===
-      true;
-  const diagnosed = explanation?.diagnosis?.findings.map(({ label }) => label.messageId) ?? [];
-  return details
-    .filter((detail) => !isShown(detail) && !diagnosed.includes(detail.messageId))
-    .map(({ message }) => message);
+  const evidence = explanation?.steps.filter(({ isEvidence }) => isEvidence) ?? [];
+  const isShown = ({ role, fields }: ViolationDetail): boolean => {
+    if (role === 'crashKind') return explanation?.diagnosis?.kind === 'crash';
+    return role === 'logLine' && evidence.some(({ atNs }) => atNs === fields['atNs']);
+  };
+  return details.filter((detail) => !isShown(detail)).map(({ message }) => message);
 }
 
 const diagnosisTitles = { hang: 'Why it is stuck:', crash: 'How it crashed:', race: 'What overlapped:' };

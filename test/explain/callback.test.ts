@@ -143,13 +143,13 @@ it("shows a service's own events in one column, without changing the digest", ()
 
 it('finds the window of a fault with a bounded number of trials', () => {
   const tried: number[] = [];
-  const window = findWindow(
-    0,
-    2000e6,
-    9000e6,
-    6,
-    (atNs) => tried.push(atNs) > 0 && atNs > 1850e6 && atNs < 2600e6,
-  );
+  const window = findWindow({
+    fault: 0,
+    atNs: 2000e6,
+    limitNs: 9000e6,
+    trialsMax: 6,
+    tryAt: (atNs) => (tried.push(atNs) > 0 && atNs > 1850e6 && atNs < 2600e6 ? 'fails' : 'passes'),
+  });
   expect(window).toMatchObject({ fromNs: 1900e6, toNs: 2500e6 });
   expect(tried).toHaveLength(6);
   expect(window?.trials.map(({ atNs }) => atNs)).toEqual([...tried, 2000e6].sort((a, b) => a - b));

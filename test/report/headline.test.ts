@@ -1,8 +1,8 @@
 /** How a violation is stated: its headline, and the labels of its steps. */
 import { describe, expect, it } from 'vitest';
 import { verbatim } from '../../sim/base/message.ts';
-import { abridge } from '../../sim/explain/action.ts';
-import { abridgeApart, withDistinctLabels } from '../../sim/explain/distinguish.ts';
+import { abridge, type Leg } from '../../sim/explain/action.ts';
+import { abridgeApart, distinctSummaries } from '../../sim/explain/distinguish.ts';
 import { shrunkValueLines } from '../../sim/report/violation_text.ts';
 import { invariantGuarantees } from '../../sim/services/etcd/invariants/invariants.ts';
 import type { Explanation, Step } from '../../sim/trace/explanation.ts';
@@ -44,12 +44,12 @@ describe('shortened labels', () => {
   const start = 'UPDATE accounts SET balance = 0, updated_at = now(), version = version + 1, closed = true';
 
   it('show where long statements differ', () => {
-    const steps = ['id = 1', 'id = 2', 'id = 1'].map((condition): Step => {
+    const requests = ['id = 1', 'id = 2', 'id = 1'].map((condition): Leg => {
       const text = `${start} WHERE ${condition}`;
-      return { kind: 'operation', atNs: 0, events: [], column: 0, label: verbatim(abridge(text, 72)), text };
+      return { atNs: 0, order: 0, cause: 0, deliveries: [], summary: abridge(text, 72), text };
     });
-    const distinct = withDistinctLabels({ steps } as Partial<Explanation> as Explanation).steps;
-    expect(distinct.map(({ label }) => label.message)).toEqual(
+    const distinct = distinctSummaries(requests);
+    expect(requests.map((request) => distinct.get(request))).toEqual(
       [1, 2, 1].map((id) => `UPDATE accounts SET balance = 0, \u2026 WHERE id = ${id}`),
     );
   });

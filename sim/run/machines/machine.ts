@@ -222,7 +222,8 @@ export abstract class VirtualMachine implements Endpoint {
     const damage = this.disk.crash(this.crashRandom, mode);
     this.onPowerLoss(damage);
     this.sharedWorld.counts.crashes++;
-    const { trace } = this.sharedWorld;
+    const { trace, recorder } = this.sharedWorld;
+    recorder?.crashes.set(trace.length, damage);
     trace.begin(Kind.crash, this.number, cause);
     trace.argument(damage.keptSectors);
     trace.argument(damage.droppedSectors);

@@ -621,8 +621,10 @@ export class ProcessHost {
     const { name, message, stack } = error;
     const assertion = this.world.lanes[this.machine.number]?.kind === 'client' && assertionOf(error);
     if (assertion) return reportAssertion(this.world, this.machine.number, assertion, stack);
-    if (this.isTerminating && !isBug(error))
+    if (this.isTerminating && !isBug(error)) {
+      this.world.recorder?.crashLines.add(this.world.trace.length);
       return this.log(`Uncaught ${name}: ${message}`, { level: 'error' });
+    }
     const { cause } = this.machine;
     this.world.report(
       noFailure,

@@ -10,7 +10,7 @@
  */
 import { msg } from '../../base/message.ts';
 import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
-import { formatSqlResult, type SqlFacts, type SqlResult } from '../../trace/sql.ts';
+import { formatSqlResult, type LockWait, type SqlFacts, type SqlResult } from '../../trace/sql.ts';
 import type { ProcessHost } from './process.ts';
 import type { RecordedCall } from '../world/recorder.ts';
 import type { World } from '../world/world.ts';
@@ -107,14 +107,19 @@ export class SqlSession {
   }
 
   /** Reports that the current statement waits for a lock on the machine `server`, for explanations. */
-  waitsFor(server: ProcessHost['machine'], lock: string, holders: readonly SqlSession[]): void {
-    const fields = { machine: this.host.name, lock, holders: holders.map(({ host }) => host.name) };
+  waitsFor(server: ProcessHost['machine'], lock: LockWait['lock'], holders: readonly SqlSession[]): void {
+    const fields = {
+      machine: this.host.name,
+      lock: lock.name,
+      holders: holders.map(({ host }) => host.name),
+    };
     this.host.world.recorder?.addServiceEvent(
       server,
       holders.length === 0
         ? msg('sql/lock-wait', '{machine} waits for {lock}', fields)
         : msg('sql/lock-wait-holders', '{machine} waits for {holders} ({lock})', fields),
       {
+        lock,
         transaction: this.transaction,
         // Reading `transaction` would start one, and so change the run.
         holders: holders.flatMap(({ openTransaction }) => openTransaction ?? []),

@@ -11,6 +11,7 @@ import { Kind, type statusNames } from '../../trace/kinds.ts';
 import type { LockWait, SqlFacts } from '../../trace/sql.ts';
 import type { Trace } from '../../trace/trace.ts';
 import type { SourceLine } from '../../trace/violation.ts';
+import type { CrashOutcome } from '../../world/disk/disk.ts';
 import type { SocketState } from '../../world/tcp_segment.ts';
 import { framesOf, isInPool, locate } from './location.ts';
 import type { Moment, ProcessSnapshot, Snapshot } from './snapshot.ts';
@@ -118,6 +119,8 @@ export class Recorder {
   readonly datagrams = new Map<number, unknown>();
   /** The first bytes of each write to a file, by `write` event. */
   readonly fileWrites = new Map<number, ByteString>();
+  /** The effect of each power loss on unsynced data, by `crash` event. */
+  readonly crashes = new Map<number, CrashOutcome>();
   readonly streams = new Map<string, ByteStream>();
   /** The clients whose calls the trace has as operations. The bytes on their connections add nothing. */
   readonly traced = new Set<number>();

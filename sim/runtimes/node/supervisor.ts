@@ -70,7 +70,10 @@ export class NodeRuntime implements Runtime {
     const supervisor: Supervisor = {
       exit: (given, thrown, bySignal = false) => {
         const code = task.isThread ? given : given & 255;
+        const logEvent = host.world.trace.length;
         if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
+        // A child's stderr may be a pipe, and then nothing is logged.
+        if (host.world.trace.length > logEvent) host.world.recorder?.crashLines.add(logEvent);
         if (code !== 0 && !host.isTerminating)
           this.supervision.noteFailure(host, thrown === undefined ? [] : [thrown.message, ...thrown.causes]);
         const failure = thrown && describeError(task, thrown);

@@ -1,0 +1,105 @@
+/** Renders actions for the reader. The analysis uses their typed facts instead (action.ts). */
+import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
+import {
+  abridge,
+  type Action,
+  changesDirectory,
+  type FileChange,
+  type LocalAction,
+  type ProcessChange,
+} from './action.ts';
+
+const quoteLengthMax = 56;
+const lossesShownMax = 3;
+
+/** Returns the label of an action's row in the diagram. */
+export function labelOf(action: LocalAction): StructuredMessage {
+  switch (action.kind) {
+    case 'log':
+      return verbatim(action.summary);
+    case 'operation':
+      return action.outcome === ''
+        ? verbatim(action.summary)
+        : describeOutcome(action.summary, action.outcome);
+    case 'file':
+      return action.isUnsynced ? describeUnsynced(action.change) : describeFileChange(action.change);
+    case 'process':
+      return describeProcessChange(action.change);
+    default:
+      return action.label;
+  }
+}
+
+/** Returns the text that describes an action, without a response to it or a fault's effect on it. */
+export function textOf(action: Action): string {
+  if (action.kind === 'message') return action.request.summary;
+  if (action.kind === 'file') return describeFileChange(action.change).message;
+  return action.text ?? labelOf(action).message;
+}
+
+/** Quotes the text of an action within a sentence. */
+export const quote = (action: Action): string => `"${abridge(textOf(action), quoteLengthMax)}"`;
+
+/** Describes a call together with its result or its error. */
+export function describeOutcome(call: string, outcome: string): StructuredMessage {
+  return msg('explain/outcome', '{call}: {outcome}', { call, outcome });
+}
+
+/** Describes a change to a file as a phrase whose subject is the machine. */
+function describeFileChange(change: FileChange): StructuredMessage {
+  const file = `/${change.path}`;
+  switch (change.kind) {
+    case 'write':
+      return msg('explain/write', 'writes to {file} (length {bytes})', { bytes: change.bytes, file });
+    case 'writeText':
+      return msg('explain/write-text', 'writes `{data}` to {file}', { data: change.data, file });
+    case 'truncate':
+      return msg('explain/truncate', 'truncates {file} to {bytes} bytes', { file, bytes: change.bytes });
+    case 'rename':
+      return msg('explain/rename', 'renames {from} to {file}', { from: `/${change.from}`, file });
+    case 'remove':
+      return msg('explain/remove', 'removes {file}', { file });
+    case 'sync':
+      return msg('explain/sync', 'has synced {file}', { file });
+    case 'failedSync':
+      return msg('explain/sync-failed', 'the sync of {file} fails: {error}', { file, error: change.error });
+    case 'diskFault':
+      return msg('explain/disk-fault', '{fault} in {file}', { fault: change.fault, file });
+  }
+}
+
+/** Describes a change to a file that a power loss may have undone. */
+function describeUnsynced(unsynced: FileChange): StructuredMessage {
+  const change = describeFileChange(unsynced);
+  return changesDirectory(unsynced)
+    ? msg('explain/unsynced-name', '{change} (directory not synced before the crash)', { change })
+    : msg('explain/unsynced', '{change} (not synced before the crash)', { change });
+}
+
+/** Describes an event in the life of a process as a phrase whose subject is the machine. */
+function describeProcessChange(change: ProcessChange): StructuredMessage {
+  switch (change.kind) {
+    case 'start':
+      return msg('explain/starts', 'starts');
+    case 'restart':
+      return msg('explain/restarts', 'starts again');
+    case 'exit':
+      return msg('explain/exits', 'exits with code 0');
+    case 'failure':
+      return msg('explain/fails', 'ends: {reason}', { reason: change.reason });
+    case 'childStart':
+      return msg('explain/process-starts', 'starts the process {name}', { name: change.name });
+    case 'childExit': {
+      const { name, code } = change;
+      return msg('explain/process-exits', 'its process {name} exits with code {code}', { name, code });
+    }
+    case 'dataLoss': {
+      const parts = change.files.map(({ path, sectors }) =>
+        msg('explain/lost-sectors', 'sectors of {file} ({count})', { file: `/${path}`, count: sectors }),
+      );
+      const count = change.directoryEntries;
+      if (count > 0) parts.push(msg('explain/lost-names', 'changes to directories ({count})', { count }));
+      return msg('explain/lost-data', 'loses unsynced {parts}', { parts: parts.slice(0, lossesShownMax) });
+    }
+  }
+}

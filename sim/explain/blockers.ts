@@ -1,0 +1,146 @@
+/** Finds what blocks each process in the snapshot of a hang. */
+import { groupBy } from '../base/group_by.ts';
+import type { BlockedTask, ProcessSnapshot, Snapshot } from '../run/world/snapshot.ts';
+import type { Action } from './action.ts';
+import { type Connection, connectionsOf, isDead, isOutgoing, unansweredOn } from './connections.ts';
+import { placeOf } from './diagnosis.ts';
+import { sortByPreference } from './lists.ts';
+import type { RunActions } from './run_actions.ts';
+import { type Waiter, WaitGraph } from './wait_graph.ts';
+
+/** The strongest sign that a process is stuck. The first kind that applies counts. */
+export type Blocker =
+  /** Nothing can arrive on a connection that it has opened. */
+  | { readonly kind: 'deadConnection'; readonly connection: Connection }
+  /** It waits for a response, or for a connection from its pool. */
+  | { readonly kind: 'pendingCall'; readonly waiter: Waiter }
+  /** A goroutine waits for a mutex, or for a receiver on a channel. */
+  | { readonly kind: 'blockedGoroutine' }
+  /** Nothing can arrive on a connection that it has accepted. */
+  | { readonly kind: 'deadClient' }
+  /** The user's code waits for something else, as that of an idle server does too. */
+  | { readonly kind: 'otherWait' }
+  | { readonly kind: 'none' };
+
+/** The oldest of the `count` tasks that wait at one line of code. */
+export type StuckTask = BlockedTask & { readonly count: number };
+
+/** Returns when a task began to wait, or 0 if its runtime does not know. */
+export const waitStartNs = ({ since }: BlockedTask): number => since?.atNs ?? 0;
+
+/** Whether a goroutine waits for a mutex or for a receiver, which an idle one normally does not. */
+const isContended = ({ reason }: BlockedTask): boolean => reason === 'lock' || reason === 'send';
+
+/** The state of a run's processes at the snapshot of a hang. */
+export class HangState {
+  readonly run: RunActions;
+  readonly snapshot: Snapshot;
+  /** A wait that began after this time is too short to count as stuck. */
+  readonly cutoffNs: number;
+  readonly connections: readonly Connection[];
+  readonly graph: WaitGraph;
+  private readonly actionsByLane: ReadonlyMap<number, readonly Action[]>;
+  private readonly blockers = new Map<number, Blocker>();
+
+  constructor(run: RunActions, snapshot: Snapshot, cutoffNs: number) {
+    this.run = run;
+    this.snapshot = snapshot;
+    this.cutoffNs = cutoffNs;
+    this.connections = connectionsOf(run, snapshot);
+    this.graph = new WaitGraph(run, snapshot, this.connections, cutoffNs);
+    const actions = run.all.filter(({ order }) => order < snapshot.order);
+    this.actionsByLane = groupBy(actions, ({ lane }) => lane);
+  }
+
+  /** Returns a lane's actions up to the snapshot. */
+  actionsOf(lane: number): readonly Action[] {
+    return this.actionsByLane.get(lane) ?? [];
+  }
+
+  /** Returns a lane's ends of its open and closed connections, oldest first. */
+  connectionsOf(lane: number): Connection[] {
+    return this.connections.filter((connection) => connection.lane === lane);
+  }
+
+  /** Returns the processes that are running on a lane. */
+  processesOf(lane: number): ProcessSnapshot[] {
+    return this.snapshot.processes.filter((each) => each.lane === lane);
+  }
+
+  /** Returns the lanes of the user's programs and clients, the most clearly stuck first. */
+  programs(): number[] {
+    const lanes = [...this.actionsByLane.keys()].sort((a, b) => a - b);
+    return sortByPreference(
+      // Lane 0 is the scenario itself.
+      lanes.filter((lane) => lane > 0 && !this.run.internalLanes.has(lane)),
+      (lane) => this.blockerOf(lane).kind === 'deadConnection',
+      (lane) => this.isDefinitelyStuck(lane),
+      (lane) => this.blockerOf(lane).kind === 'deadClient',
+      (lane) => this.blockerOf(lane).kind === 'otherWait',
+    );
+  }
+
+  /** Whether a lane has a blocker that a healthy, idle process would not have. */
+  isDefinitelyStuck(lane: number): boolean {
+    const { kind } = this.blockerOf(lane);
+    return kind === 'deadConnection' || kind === 'pendingCall' || kind === 'blockedGoroutine';
+  }
+
+  /** Returns a lane's blocker, and caches it. */
+  blockerOf(lane: number): Blocker {
+    if (!this.blockers.has(lane)) this.blockers.set(lane, this.findBlocker(lane));
+    return this.blockers.get(lane) as Blocker;
+  }
+
+  /** Returns the first kind of `Blocker` that applies to a lane. */
+  private findBlocker(lane: number): Blocker {
+    const dead = this.deadConnectionOf(lane);
+    if (dead !== undefined && isOutgoing(dead)) return { kind: 'deadConnection', connection: dead };
+    const waiter = this.graph.waiterOf(lane);
+    if (waiter !== undefined) return { kind: 'pendingCall', waiter };
+    const tasks = this.stuckUserTasksOf(lane);
+    if (tasks.some(isContended)) return { kind: 'blockedGoroutine' };
+    if (dead !== undefined) return { kind: 'deadClient' };
+    return { kind: tasks.length > 0 ? 'otherWait' : 'none' };
+  }
+
+  /** Returns the dead connection that a lane most likely waits on, if it has any. */
+  deadConnectionOf(lane: number): Connection | undefined {
+    const dead = this.connectionsOf(lane).filter((each) => isDead(each) && !this.isAbandoned(each));
+    const hasPendingRequest = (each: Connection): boolean => unansweredOn(each, this.snapshot).length > 0;
+    return sortByPreference(dead, isOutgoing, hasPendingRequest)[0];
+  }
+
+  /** Whether a client has moved on to a newer connection that works, and nothing can still wait on this one. */
+  private isAbandoned(connection: Connection): boolean {
+    const { lane, address, opened } = connection;
+    const isReplaced = this.connectionsOf(lane)
+      .filter((other) => other.address === address && other.opened.order > opened.order)
+      .some(({ lastRead }) => lastRead !== undefined && lastRead.atNs > this.cutoffNs);
+    const expectsResponse = unansweredOn(connection, this.snapshot).some((call) => !call.isUnpaired);
+    const mayBeAwaited = expectsResponse || this.stuckUserTasksOf(lane).length > 0;
+    return isOutgoing(connection) && isReplaced && !mayBeAwaited;
+  }
+
+  /** Returns a lane's long waits, one for each line of code, the likeliest cause of the hang first. */
+  stuckTasksOf(lane: number): StuckTask[] {
+    const tasks = this.processesOf(lane).flatMap((each) => each.tasks);
+    const oldestFirst = tasks.sort((a, b) => waitStartNs(a) - waitStartNs(b));
+    const stuck = [...groupBy(oldestFirst, ({ source }) => placeOf(source)).values()]
+      .map((atLine) => ({ ...atLine[0], count: atLine.length }))
+      .filter((task) => waitStartNs(task) <= this.cutoffNs);
+    return sortByPreference(
+      // A server's main task waits from its start, so of two waits the later one is the likelier cause.
+      stuck.sort((a, b) => waitStartNs(b) - waitStartNs(a)),
+      isContended,
+      ({ isInLibrary }) => !isInLibrary,
+      ({ since }) => since !== undefined,
+      ({ reason }) => reason === 'lock',
+    );
+  }
+
+  /** Returns a lane's long waits in the user's own code, as opposed to a library's. */
+  stuckUserTasksOf(lane: number): StuckTask[] {
+    return this.stuckTasksOf(lane).filter(({ isInLibrary }) => !isInLibrary);
+  }
+}

@@ -1,0 +1,204 @@
+/** The facts that the diagnosis of a hang can state. hang.ts chooses among them, and hang_text.ts renders them. */
+import { nsPerMs } from '../../core/limits.ts';
+import { groupBy } from '../base/group_by.ts';
+import type { ArmedTimer } from '../run/world/snapshot.ts';
+import type { SourceLine } from '../trace/violation.ts';
+import { timeoutMsMax } from '../world/timeouts.ts';
+import {
+  type Action,
+  byOrder,
+  isHousekeeping,
+  isProcessChange,
+  type Leg,
+  type LocalAction,
+  type MessageAction,
+  shapeOf,
+  withoutNumbers,
+} from './action.ts';
+import type { HangState, StuckTask } from './blockers.ts';
+import { type Connection, type Death, isOutgoing, unansweredOn } from './connections.ts';
+import type { WaitFact } from './wait_graph.ts';
+
+/** An armed timer. It `isPostponed` if the program keeps restarting it before it fires. */
+export type Timer = ArmedTimer & { readonly isPostponed: boolean };
+
+/** A fact about the process on a lane. */
+export type ProcessFact = { readonly lane: number } & Readonly<
+  | WaitFact
+  | { kind: 'idleHolder' | 'twoMutexes' }
+  | { kind: 'ended'; end: LocalAction; before: Action | undefined }
+  | { kind: 'idleExit'; end: LocalAction; before: Action | undefined; awaited: SourceLine | undefined }
+  | { kind: 'ignoredRequests'; first: MessageAction; count: number; lastAnswered: Action | undefined }
+  | { kind: 'stuckTask'; task: StuckTask }
+  | { kind: 'timers'; timers: readonly Timer[] }
+  | { kind: 'loop'; first: Action; repetitions: readonly Action[] }
+  | { kind: 'lastLookup'; name: string; atNs: number }
+>;
+
+/** A fact about one end of a connection. */
+export type ConnectionFact = { readonly connection: Connection } & Readonly<
+  | { kind: 'refused' | 'bufferFull' }
+  | { kind: 'unanswered'; first: Action; later: readonly Action[]; lastDelivered: Action | undefined }
+  | { kind: 'silent'; sinceNs: number; lastDelivered: Action | undefined }
+  | { kind: 'dead'; death: Death }
+  | { kind: 'undetected'; timers: readonly Timer[] | undefined }
+  | { kind: 'reconnects'; count: number; sinceNs: number }
+  | { kind: 'notReopened'; endedNs: number; nextLog: Action | undefined }
+  | { kind: 'unfinishedResponse'; call: Action; response: Leg }
+  | { kind: 'omittedRequest' | 'quiet'; call: Action }
+>;
+
+/** The content of one sentence of the diagnosis. */
+export type HangFact = ProcessFact | ConnectionFact | Readonly<{ kind: 'deadlock'; lanes: number[] }>;
+
+/** The facts of one kind. */
+export type FactOf<Kind extends HangFact['kind']> = HangFact & { readonly kind: Kind };
+
+/** The fewest occurrences that count as a loop. */
+const repeatsMin = 3;
+/** The most servers whose connections are reported for one process. */
+const serversMax = 2;
+
+/** Returns how a lane's process has ended, or undefined if it is running. */
+export function findEnd(hang: HangState, lane: number): HangFact | undefined {
+  const actions = hang.actionsOf(lane);
+  const end = actions.findLast((action) => action.kind === 'process');
+  if (end === undefined || !isProcessChange(end, 'exit', 'failure')) return undefined;
+  const before = actions.findLast(({ order }) => order < end.order);
+  const idle = hang.run.capture.recorder.idleExits.find(
+    (each) => each.lane === lane && each.atNs === end.atNs,
+  );
+  if (idle === undefined) return { kind: 'ended', lane, end, before };
+  return { kind: 'idleExit', lane, end, before, awaited: idle.awaited };
+}
+
+/** Returns a lane's last refused connection, if it is recent and still nothing listens on that port. */
+export function findRefusedConnection(hang: HangState, lane: number): Connection | undefined {
+  const recent = hang.connectionsOf(lane).filter(({ opened }) => opened.atNs > hang.cutoffNs);
+  const refused = recent.findLast(({ state }) => state.failure === 'ECONNREFUSED');
+  if (refused === undefined) return undefined;
+  const listeningPorts = hang.processesOf(refused.peer).flatMap(({ ports }) => ports);
+  return listeningPorts.includes(refused.state.remote.port) ? undefined : refused;
+}
+
+/** Finds a long series of requests that the server which a lane called last has read, but not answered. */
+export function findIgnoredRequests(hang: HangState, lane: number): FactOf<'ignoredRequests'> | undefined {
+  const sent = hang.connectionsOf(lane).flatMap((each) => (isOutgoing(each) ? each.sent : []));
+  const calls = sent.filter((call) => !call.isUnpaired && !isHousekeeping(call)).sort(byOrder);
+  const toServer = calls.filter(({ to }) => to === calls.at(-1)?.to);
+  const answeredAt = toServer.findLastIndex(({ response }) => response !== undefined);
+  const ignored = toServer.slice(answeredAt + 1).filter(({ request }) => request.arrival !== undefined);
+  const [first] = ignored;
+  if (first === undefined || first.atNs > hang.cutoffNs || ignored.length < repeatsMin) return undefined;
+  return { kind: 'ignoredRequests', lane, first, count: ignored.length, lastAnswered: toServer[answeredAt] };
+}
+
+/** Finds the action that a lane keeps repeating instead of making progress. */
+export function findLoop(hang: HangState, lane: number): FactOf<'loop'> | undefined {
+  const actions = hang.actionsOf(lane).filter((action) => !isHousekeeping(action));
+  const loops = [...groupBy(actions, shapeOf).values()].filter(
+    (similar) => similar.filter(({ atNs }) => atNs > hang.cutoffNs).length >= repeatsMin,
+  );
+  // The loop that began last shows what has changed. A log line says more than a message, so it wins over one
+  // that follows within a millisecond.
+  const startNs = ({ atNs, kind }: Action): number => (kind === 'log' ? atNs + nsPerMs : atNs);
+  const [newest] = loops.sort((a, b) => startNs(b[0]) - startNs(a[0]));
+  return newest && { kind: 'loop', lane, first: newest[0], repetitions: newest };
+}
+
+/** Returns a lane's armed timers, the likeliest timeouts first, or undefined if they are not known. */
+export function findTimers(hang: HangState, lane: number): Timer[] | undefined {
+  const processes = hang.processesOf(lane);
+  if (processes.length === 0 || processes.some(({ timers }) => timers === undefined)) return undefined;
+  // A very long timer is background maintenance, and no timeout.
+  const timeoutMs = ({ durationMs }: ArmedTimer): number => (durationMs > timeoutMsMax ? 0 : durationMs);
+  const timers = processes.flatMap((each) => each.timers ?? []).sort((a, b) => timeoutMs(b) - timeoutMs(a));
+  return timers.map((timer) => {
+    // `starts` also counts the other timers of this duration.
+    const armed = timers.filter(({ durationMs }) => durationMs === timer.durationMs).length;
+    return { ...timer, isPostponed: timer.starts / armed >= repeatsMin };
+  });
+}
+
+/** Returns the requests that are pending on a dead connection, or else since when it has been silent. */
+export function findLastUse({ snapshot }: HangState, connection: Connection): HangFact {
+  const pending = isOutgoing(connection) ? unansweredOn(connection, snapshot) : [];
+  const messages = [...connection.sent, ...connection.received].sort(byOrder);
+  const delivered = messages.filter((each) => each.request.arrival !== undefined && !pending.includes(each));
+  const lastDelivered = delivered.at(-1);
+  const [first, ...later] = pending;
+  if (first !== undefined) return { kind: 'unanswered', connection, first, later, lastDelivered };
+  const arrivals = delivered.flatMap(({ request, response }) => response?.arrival ?? request.arrival ?? []);
+  const sinceNs = arrivals.reduce((latestNs, { atNs }) => Math.max(latestNs, atNs), connection.opened.atNs);
+  return { kind: 'silent', connection, sinceNs, lastDelivered };
+}
+
+/** Finds a connection that a lane cannot write to, because the peer does not read. */
+export function findFullBuffer(hang: HangState, lane: number): HangFact | undefined {
+  const open = hang
+    .connectionsOf(lane)
+    .filter(({ isOpen, state }) => isOpen && state.state === 'established');
+  const connection = open.find(({ state }) => state.isBlocked);
+  return connection && { kind: 'bufferFull', connection };
+}
+
+/** Finds, for each of a lane's last servers, whether it keeps reconnecting, stays quiet or is disconnected. */
+export function findConnectionProblems(hang: HangState, lane: number): HangFact[] {
+  const byServer = groupBy(hang.connectionsOf(lane).filter(isOutgoing), ({ address }) => address);
+  return [...byServer.values()].slice(-serversMax).flatMap((toServer) => {
+    const newest = toServer.at(-1) as Connection;
+    if (newest.opened.atNs > hang.cutoffNs) return findReconnects(hang, newest, toServer) ?? [];
+    const live = toServer.findLast(({ isOpen, state }) => isOpen && state.state !== 'over');
+    if (live !== undefined) return findWhyQuiet(hang, live, toServer) ?? [];
+    return hasEndedNormally(hang, newest) ? [] : findDisconnection(hang, newest);
+  });
+}
+
+/** Finds a loop of reconnects among a process's connections to one server. */
+function findReconnects(hang: HangState, newest: Connection, toServer: Connection[]): HangFact | undefined {
+  const count = toServer.filter(({ opened }) => opened.atNs > hang.cutoffNs).length;
+  const isInUse = toServer.some(({ isOpen }) => isOpen) && newest.received.length + newest.sent.length > 0;
+  if (count < repeatsMin || !isInUse) return undefined;
+  return { kind: 'reconnects', connection: newest, count, sinceNs: hang.cutoffNs };
+}
+
+/** Finds why nothing happens on a healthy connection. `toServer` includes those that it has replaced. */
+function findWhyQuiet(hang: HangState, connection: Connection, toServer: Connection[]): HangFact | undefined {
+  const last = connection.sent.at(-1);
+  if (last?.response?.isUnfinished === true)
+    return { kind: 'unfinishedResponse', connection, call: last, response: last.response };
+  const omitted = findOmittedRequest(connection, toServer);
+  if (omitted !== undefined) return { kind: 'omittedRequest', connection, call: omitted };
+  return last !== undefined && last.atNs <= hang.cutoffNs
+    ? { kind: 'quiet', connection, call: last }
+    : undefined;
+}
+
+/** Finds the first request of an earlier connection, such as SUBSCRIBE, that the current one lacks. */
+function findOmittedRequest(current: Connection, toServer: readonly Connection[]): Action | undefined {
+  const sentAgain = new Set(current.sent.map(({ request }) => withoutNumbers(request.summary)));
+  return toServer
+    .filter(({ isOpen, opened }) => !isOpen && opened.order < current.opened.order)
+    .flatMap(({ sent }) => sent.find((call) => !isHousekeeping(call)) ?? [])
+    .find(({ request }) => !sentAgain.has(withoutNumbers(request.summary)));
+}
+
+/** Whether a connection closed without an error, and the program sent more messages after its last response. */
+function hasEndedNormally(hang: HangState, { lane, sent, state }: Connection): boolean {
+  const answered = sent.at(-1)?.response?.arrival;
+  if (state.failure !== null || answered === undefined) return false;
+  return hang.actionsOf(lane).some(({ kind, order }) => kind === 'message' && order > answered.order);
+}
+
+/** Returns the end of a connection that was never replaced, and a later DNS lookup that led to no new one. */
+function findDisconnection(hang: HangState, connection: Connection): HangFact[] {
+  const { lane, state } = connection;
+  const endedNs = Math.min(state.endedNs ?? Infinity, hang.snapshot.atNs);
+  const nextLog = hang.actionsOf(lane).find(({ atNs, kind }) => kind === 'log' && atNs >= endedNs);
+  const facts: HangFact[] = [{ kind: 'notReopened', connection, endedNs, nextLog }];
+  const { lookups } = hang.run.capture.recorder;
+  const lookup = lookups.findLast((each) => each.lane === lane && each.order < hang.snapshot.order);
+  if (lookup !== undefined && lookup.atNs > endedNs && lookup.atNs <= hang.cutoffNs)
+    facts.push({ kind: 'lastLookup', ...lookup });
+  return facts;
+}

@@ -1,0 +1,119 @@
+/** Builds the legs of messages: their payloads, their arrivals, and the obstacles that lost or delayed them. */
+import { groupBy } from '../base/group_by.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
+import type { ByteStream, Moment } from '../run/world/recorder.ts';
+import type { Payload } from '../trace/explanation.ts';
+import { argument, dropReasons, Kind } from '../trace/kinds.ts';
+import { eventsOfKind } from '../trace/trace.ts';
+import { abridge, type Capture, isSlow, type Leg, momentOf, slowNs } from './action.ts';
+
+export const bodyLengthMax = 2048;
+export const requestSummaryMax = 72;
+export const responseSummaryMax = 48;
+const headersMax = 50;
+
+/** Cuts a message's content down to the size that an explanation stores. Empty parts are left out. */
+export function boundedPayload({ title, headers = [], body = '' }: Payload): Payload {
+  const kept = headers
+    .slice(0, headersMax)
+    .map(([name, value]) => [name, value.slice(0, bodyLengthMax)] as const);
+  return {
+    title: abridge(title, bodyLengthMax),
+    ...(kept.length > 0 && { headers: kept }),
+    ...(body !== '' && { body: body.slice(0, bodyLengthMax) }),
+    ...(body.length > bodyLengthMax && { isTruncated: true }),
+  };
+}
+
+/** Finds out whether the messages of a run arrived, and what stood in their way. */
+export class Deliveries {
+  private readonly capture: Capture;
+  /** The `drop` events, by `sender receiver`. */
+  private readonly drops: Map<string, number[]>;
+  /** The events that start, pause, resume or end a process, by lane. */
+  private readonly processEvents: Map<number, number[]>;
+
+  constructor(capture: Capture) {
+    const { trace } = capture;
+    this.capture = capture;
+    const from = argument('drop', 'from');
+    this.drops = groupBy(
+      eventsOfKind(trace, 'drop'),
+      (drop) => `${trace.arg(drop, from)} ${trace.lanes[drop]}`,
+    );
+    const kinds = ['boot', 'pause', 'resume', 'crash', 'failed', 'stopped'] as const;
+    const events = kinds.flatMap((kind) => eventsOfKind(trace, kind)).sort((a, b) => a - b);
+    this.processEvents = groupBy(events, (event) => trace.lanes[event] as number);
+  }
+
+  /** Returns the leg of a packet, given its `send` event and the events that deliver or drop its copies. */
+  packetLeg(send: number, to: number, ends: readonly number[]): Omit<Leg, 'summary'> {
+    const { trace } = this.capture;
+    const sent = momentOf(trace, send);
+    const drops = ends.filter(
+      (end) => trace.kinds[end] === Kind.drop || trace.kinds[end] === Kind.requestDrop,
+    );
+    const deliveries = ends.filter((end) => !drops.includes(end)).sort((a, b) => a - b);
+    const [arrival] = deliveries.map((event) => momentOf(trace, event));
+    if (arrival === undefined && drops[0] !== undefined)
+      return { ...sent, deliveries, obstacle: this.describeDrop(drops[0]) };
+    return { ...sent, arrival, deliveries, obstacle: this.obstacleAtReceiver(to, sent, arrival) };
+  }
+
+  /**
+   * Finds what held up a write to a TCP connection: the drop of one of its segments, or else the receiver's
+   * state. TCP delivers in order, so a segment of an earlier write that is still `unread` counts too.
+   */
+  obstacleOnStream(
+    { from, to }: ByteStream,
+    sent: Moment,
+    arrival?: Moment,
+    unread?: Moment,
+  ): Leg['obstacle'] {
+    if (!isSlow(sent, arrival)) return undefined;
+    const drops = this.drops.get(`${from.machine} ${to.machine}`) ?? [];
+    const writes = unread === undefined ? [sent] : [sent, unread];
+    const drop = drops.find((event) => writes.some((write) => this.isDropOf(event, write)));
+    if (drop !== undefined && drop < (arrival?.order ?? Infinity)) return this.describeDrop(drop);
+    return this.obstacleAtReceiver(to.machine, sent, arrival);
+  }
+
+  /** Whether a dropped segment belongs to a write. Its `send` then follows the write, and has the same cause. */
+  private isDropOf(drop: number, write: Moment): boolean {
+    const { causes } = this.capture.trace;
+    const send = causes[drop] as number;
+    return send > write.order && causes[send] === write.cause;
+  }
+
+  /** Names the reason of a `drop` or `requestDrop` event. */
+  private describeDrop(drop: number): StructuredMessage {
+    const { trace, world } = this.capture;
+    const reason = dropReasons[trace.arg(drop, argument('drop', 'reason'))];
+    if (reason === 'partition') return msg('explain/by-partition', 'a partition');
+    if (reason === 'targetDown' || reason === 'restarted') {
+      const lane = trace.lanes[drop] as number;
+      const machine = world.nameOf(lane);
+      const hasStarted = this.processEvents.get(lane)?.some((event) => event < drop);
+      if (hasStarted) return msg('explain/by-down', '{machine} was down', { machine });
+      return msg('explain/by-unstarted', '{machine} had not started yet', { machine });
+    }
+    if (reason === 'senderDown') return msg('explain/by-sender-down', 'its sender lost power');
+    if (reason === 'stall') return msg('explain/by-stalled-connection', 'the connection is stalled');
+    if (reason === 'forgotten') return msg('explain/by-forgotten', 'a NAT has forgotten the connection');
+    if (reason === 'blackhole') return msg('explain/by-blackhole', 'the connection is blackholed');
+    return reason === 'reset' ? msg('explain/by-reset', 'a reset') : msg('explain/by-loss', 'packet loss');
+  }
+
+  /** Finds whether the receiver of a late or lost message was paused or down when the message was due. */
+  private obstacleAtReceiver(lane: number, sent: Moment, arrival: Moment | undefined): Leg['obstacle'] {
+    if (!isSlow(sent, arrival)) return undefined;
+    const { trace, world } = this.capture;
+    const dueNs = sent.atNs + slowNs;
+    const last = this.processEvents.get(lane)?.findLast((event) => (trace.timesNs[event] as number) < dueNs);
+    const kind = last === undefined ? undefined : trace.kinds[last];
+    const machine = world.nameOf(lane);
+    if (kind === Kind.pause) return msg('explain/by-pause', '{machine} was paused', { machine });
+    const isDown = kind === Kind.crash || kind === Kind.failed || kind === Kind.stopped;
+    return isDown && !arrival ? msg('explain/by-down', '{machine} was down', { machine }) : undefined;
+  }
+}

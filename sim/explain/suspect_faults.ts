@@ -1,0 +1,93 @@
+/** Estimates which faults have caused a failure. Replays without them then test the likeliest ones. */
+import { nsPerMs } from '../../core/limits.ts';
+import { ordinaryOutageMsMax } from '../faults/outage_length.ts';
+import type { FaultGroup } from '../trace/fault_groups.ts';
+import { type Action, isDisrupted, lanesOf, momentOf, slowNs } from './action.ts';
+import type { Failure } from './failure.ts';
+
+const faultsMax = 4;
+/** This many faults are shown even without a sign that they matter. */
+const faultsMin = 2;
+
+/** The weights of the signs that a fault matters. A fault's score is their sum. */
+const Weight = { decisive: 8, strong: 4, sameTime: 2, samePlace: 1 } as const;
+
+/** Whether a fault stops a process in the middle of what it is doing. */
+export const interruptsProcess = ({ kind }: FaultGroup): boolean =>
+  ['crash', 'kill', 'stop', 'pause', 'upgrade'].includes(kind);
+
+/** Whether the diagnosis traces the failure to this fault. */
+const isBlamed = ({ diagnosis }: Failure, { event }: FaultGroup): boolean =>
+  diagnosis?.findings.some(({ fault }) => fault === event) === true;
+
+/** Returns the few faults up to `endNs` that most likely led to these actions, the likeliest first. */
+export function suspectFaults(failure: Failure, actions: readonly Action[], endNs: number): FaultGroup[] {
+  const faults = failure.faultGroups.filter(({ atNs }) => atNs <= endNs);
+  const blamedNs = faults.find((fault) => isBlamed(failure, fault))?.atNs ?? Infinity;
+  const ranked = faults
+    .map((fault) => ({ fault, score: scoreOf(fault, failure, actions, endNs) }))
+    .sort((a, b) => b.score - a.score || b.fault.event - a.fault.event);
+  const relevant = ranked.filter(({ fault, score }, position) => {
+    if (score >= Weight.decisive) return true;
+    if (failure.passing !== undefined && missesDiagnosedLanes(fault, failure)) return false;
+    if (faults.length <= faultsMax) return true;
+    // A fault after the one that killed a connection cannot be the cause of the hang.
+    if (fault.atNs > blamedNs) return false;
+    return score >= Weight.sameTime + Weight.samePlace || position < faultsMin;
+  });
+  return relevant.slice(0, faultsMax).map(({ fault }) => fault);
+}
+
+/** Adds up the weights of the signs that a fault has led to these actions. */
+function scoreOf(fault: FaultGroup, failure: Failure, actions: readonly Action[], endNs: number): number {
+  const { run, passing, accounts, faultGroups } = failure;
+  const startNs = Math.min(endNs, ...actions.map(({ atNs }) => atNs));
+  const firings = accounts.firings.filter((firing) => firing.fault === fault.event);
+  const isCauseKnown = passing !== undefined || faultGroups.some((each) => isBlamed(failure, each));
+  let score = 0;
+  if (fault === passing?.faultGroup) score += Weight.decisive;
+  if (isBlamed(failure, fault)) score += Weight.decisive;
+  if (actions.some((action) => disrupts(fault, action))) score += Weight.strong;
+  if (accounts.steps.some(({ cause }) => cause === fault.event)) score += Weight.strong;
+  if (firings.some(({ event }) => momentOf(run.capture.trace, event).atNs >= startNs)) score += Weight.strong;
+  if (!isCauseKnown && isLongOutage(fault)) score += Weight.strong;
+  if ((fault.endNs ?? fault.atNs) >= startNs) score += Weight.sameTime;
+  if (actions.flatMap(lanesOf).some((lane) => fault.targets.includes(lane))) score += Weight.samePlace;
+  return score;
+}
+
+/** Whether a fault makes a machine unreachable for long enough to outlast the usual timeouts. */
+function isLongOutage(fault: FaultGroup): boolean {
+  const { kind, atNs, endNs = atNs } = fault;
+  return (kind === 'partition' || interruptsProcess(fault)) && endNs - atNs > ordinaryOutageMsMax * nsPerMs;
+}
+
+/** Whether a fault affects neither a machine of the diagnosis nor a link between two of them. */
+function missesDiagnosedLanes({ lanes, isOnLinks }: FaultGroup, { diagnosis }: Failure): boolean {
+  // A fault without lanes affects the whole network.
+  if (diagnosis?.lanes === undefined || lanes.length === 0) return false;
+  const diagnosed = lanes.filter((lane) => diagnosis.lanes?.has(lane));
+  return diagnosed.length < (isOnLinks ? 2 : 1);
+}
+
+/** Whether something went wrong with an action while a fault was active on its machines or their link. */
+export function disrupts(fault: FaultGroup, action: Action): boolean {
+  if (!isDisrupted(action)) return false;
+  if (action.atNs > (fault.endNs ?? Infinity)) return false;
+  if (action.kind !== 'message') {
+    if (action.disruptedBy !== undefined) return action.disruptedBy === fault.event;
+    return fault.targets.includes(action.lane) && action.atNs >= fault.atNs;
+  }
+  const lastLeg = action.response ?? action.request;
+  // A message that never arrived counts as on its way for as long as an ordinary one could be.
+  const doneNs = (action.failure ?? lastLeg.arrival)?.atNs ?? lastLeg.atNs + slowNs;
+  return doneNs >= fault.atNs && affectsPath(fault, lanesOf(action));
+}
+
+/** Whether a fault affects the messages between these endpoints. */
+function affectsPath({ lanes, targets, isOnLinks }: FaultGroup, endpoints: readonly number[]): boolean {
+  const hasTarget = endpoints.some((lane) => targets.includes(lane));
+  if (!isOnLinks) return hasTarget;
+  const isWholeNetwork = lanes.length === 0;
+  return isWholeNetwork || (hasTarget && endpoints.every((lane) => lanes.includes(lane)));
+}
