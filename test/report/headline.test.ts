@@ -5,7 +5,6 @@ import { abridge, type Leg } from '../../sim/explain/action.ts';
 import { abridgeApart, distinctSummaries } from '../../sim/explain/distinguish.ts';
 import { shrunkValueLines } from '../../sim/report/violation_text.ts';
 import { invariantGuarantees } from '../../sim/services/etcd/invariants/invariants.ts';
-import type { Explanation, Step } from '../../sim/trace/explanation.ts';
 import { headlineOf } from '../../sim/trace/headline.ts';
 import { operationLabel } from '../../sim/trace/operation_label.ts';
 import { createViolation, type Violation } from '../../sim/trace/violation.ts';
