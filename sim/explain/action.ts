@@ -2,7 +2,7 @@
  * An action is something that a reader would call one step of a run: a call with its response, a log line, a
  * write to a file. It may span many trace events. An explanation shows a selection of a run's actions.
  *
- * A lane is the number of a machine or a client in the trace. An order is a position among the trace's events.
+ * A lane is the number of a machine or a client. An order is a position among the trace's events.
  */
 import { type ByteString, printable, toText } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
@@ -130,7 +130,7 @@ export function actionAt({ trace, recorder }: Capture, event: number): ActionBas
   return { ...momentOf(trace, event), lane, events: [event], source: recorder.sources.get(event) };
 }
 
-/** Returns a row for something that has no trace event, such as a wait. By default it links to the last event. */
+/** Returns a row for something without a trace event, such as a wait. It links to the event before it. */
 export function noteAt(
   place: Moment & Pick<ActionBase, 'lane'> & Partial<ActionBase>,
   shownAs: LocalStep['kind'],

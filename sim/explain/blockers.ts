@@ -111,7 +111,7 @@ export class HangState {
     return sortByPreference(dead, isOutgoing, hasPendingRequest)[0];
   }
 
-  /** Whether a client has moved on to a newer connection that works, and nothing can still wait on this one. */
+  /** Whether a client uses a newer connection instead of this one, and nothing can still wait on it. */
   private isAbandoned(connection: Connection): boolean {
     const { lane, address, opened } = connection;
     const isReplaced = this.connectionsOf(lane)

@@ -74,7 +74,7 @@ export function firstDifference(
 }
 
 /**
- * Returns the passing run's actions to show. Up to the first difference, and for what a fault disrupted, these
+ * Returns the passing run's actions to show. Up to the first difference, and for disrupted actions, these
  * are the same occurrences of the same actions. Evidence that has no such counterpart gets the next action of
  * its kind, such as the next line of the same topic, with the message that caused it.
  */
@@ -140,7 +140,7 @@ function deliveryKey({ framing, arrival, torn, obstacle }: Leg): string {
   return [framing?.kind, arrival && 'arrived', torn && 'torn', obstacle && 'obstructed'].join();
 }
 
-/** Returns a function that gives the length of the longest common subsequence of `a.slice(i)` and `b.slice(j)`. */
+/** Tabulates the length of the longest common subsequence of each `a.slice(i)` and `b.slice(j)`. */
 function commonSubsequenceLengths(
   a: readonly string[],
   b: readonly string[],

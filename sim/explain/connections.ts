@@ -60,7 +60,7 @@ export function connectionsOf(
 /** Whether this end is the client, which has opened the connection. */
 export const isOutgoing = ({ state }: Connection): boolean => !state.isAccepted;
 
-/** Returns the requests without a response at a moment. In an unknown protocol, any later read counts as one. */
+/** Returns the requests without a response at a moment. In an unknown protocol, any later read is one. */
 export function unansweredOn({ sent, lastRead }: Connection, moment: Moment): MessageAction[] {
   return sent.filter(({ isUnpaired, order, response }) => {
     if (isUnpaired) return lastRead === undefined || lastRead.order < order;

@@ -20,7 +20,7 @@ type Change = StateChange & Moment;
 const stepsMax = 8;
 /** The most restarts, or elections, that come before less important steps. */
 const examplesMax = 2;
-/** Changes between the same two trace events are spread over this fraction of an order, to keep their sequence. */
+/** Changes between two trace events are spread over this fraction of an order, to stay in sequence. */
 const orderSpread = 0.25;
 
 /** Returns the accounts of the groups that publish their state, by the group's name. */
@@ -33,7 +33,7 @@ export function consensusAccounts(world: World, violation: Violation): (ServiceA
   }));
 }
 
-/** Returns the grid of a group's logs, and the steps that led to the violation if the group's checks found it. */
+/** Returns the grid of a group's logs, and the steps to the violation if the group's checks found it. */
 function accountOf(world: World, group: GroupConsensus, violation: Violation) {
   const [, report] =
     [...group.violations].find(([each]) => violationKey(each) === violationKey(violation)) ?? [];
@@ -55,7 +55,7 @@ function accountOf(world: World, group: GroupConsensus, violation: Violation) {
   return { steps, figures: [logGrid(world, group, changes, violation.atNs, subjectOf(violation).index)] };
 }
 
-/** Returns the log index, the election's term and the member that a consensus check names in its violation. */
+/** Returns the log index, the election's term and the member that a consensus violation names. */
 function subjectOf({ fields: { index, term, leaderTerm = term, member } }: Violation) {
   return { index: typeof index === 'number' ? index : undefined, term: leaderTerm, member };
 }
@@ -75,7 +75,7 @@ function findCause(world: World, violation: Violation, changes: readonly Change[
   return { flaw: changes.findLast(({ member }) => member === reporter), history };
 }
 
-/** Returns the changes that matter for a term's election, by importance: wins, voters' restarts, and votes. */
+/** Returns the changes behind a term's election, by importance: wins, voters' restarts, and votes. */
 function electionHistory(changes: readonly Change[], term: unknown): Change[] {
   const wins = changes.filter((each) => each.kind === 'lead' && each.term === term);
   const votes = changes.filter((each) => each.kind === 'vote' && each.term === term);
@@ -250,7 +250,7 @@ function columnGroup(atNs: number, columns: readonly FigureCell[]): TableFigure[
 /** Returns a cell whose text is not translated. */
 const textCell = (text: string | number): FigureCell => ({ text: verbatim(String(text)) });
 
-/** Returns the cell of a member's entry: its term, in parentheses if uncommitted, or S if it is in a snapshot. */
+/** Returns the cell of a member's entry: its term, in parentheses if uncommitted, or S if in a snapshot. */
 function entryCell({ terms, snapshotIndex, commitIndex }: MemberState, index: number): FigureCell {
   const term = terms[index];
   if (index <= snapshotIndex) return textCell('S');

@@ -60,8 +60,8 @@ const hasJustFailed = ({ state }: Connection, { atNs }: Crash): boolean =>
 /** Finds the connection whose failure or close the process was handling when it crashed. */
 function findEndedConnection(run: RunActions, crash: Crash): Connection | undefined {
   const own = connectionsOf(run, { ...crash, processes: [] }).filter(({ lane }) => lane === crash.lane);
-  const isJustBefore = (atNs: number | null = null): boolean =>
-    atNs !== null && atNs <= crash.atNs && crash.atNs - atNs < wakeNs;
+  const isJustBefore = (atNs: number | null | undefined): boolean =>
+    typeof atNs === 'number' && atNs <= crash.atNs && crash.atNs - atNs < wakeNs;
   // It is routine that a client closes its connection, or a server right after its response.
   const isJustClosed = (each: Connection): boolean =>
     isOutgoing(each) && isJustBefore(each.state.finNs) && !isJustBefore(each.lastRead?.atNs);
@@ -95,7 +95,7 @@ function isWarning(trace: Trace, action: Action): boolean {
   return level === 'warning' || level === 'error' || warningLine.test(text);
 }
 
-/** Returns, among a process's actions, the last change to each file that it changed right after a log line. */
+/** Returns, among a process's actions, its last change to each file right after a log line. */
 function changesAfter(line: Action, actions: readonly Action[]): Action[] {
   const changes = actions
     .filter(({ order, atNs }) => order > line.order && atNs < line.atNs + rightAfterNs)

@@ -72,9 +72,9 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const budget = new ReplayBudget(options.earlier ?? new Replays(request, file), file, options);
   const capture = budget.recordFailing();
   if (capture?.info.digest !== info.digest) return file;
-  const suspected = analyze(capture, violation, faultGroupsOf(file, faultsOf(request.scenario)));
+  const analysis = analyze(capture, violation, faultGroupsOf(file, faultsOf(request.scenario)));
   const schedule = withoutRecovery(info.faultSchedule);
-  const failure = { ...suspected, passing: findPassing(suspected, schedule, budget) };
+  const failure = { ...analysis, passing: findPassing(analysis, schedule, budget) };
   const window = findFaultWindow(failure, schedule, budget);
   const selection = select(failure);
   const excerptOf = cachedExcerpts(options.readSource);
@@ -95,7 +95,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   return { ...file, info: { ...info, explanation, detail } };
 }
 
-/** Gathers what the recording alone reveals. A service's account of its own violation replaces the diagnosis. */
+/** Analyzes the recorded run. A service's account of its own violation replaces the diagnosis. */
 function analyze(capture: Capture, violation: Violation, allFaults: readonly FaultGroup[]): Failure {
   const run = new RunActions(capture);
   const faultGroups = allFaults.filter(({ inRecovery, atNs }) => !inRecovery || atNs < violation.atNs);
@@ -153,7 +153,7 @@ function findFaultWindow(
   });
 }
 
-/** Classifies a replay in which a fault was moved to `faultNs`. Only the same violation counts as a failure. */
+/** Classifies a replay in which a fault was moved to `faultNs`. Only the same violation is a failure. */
 function trialResultOf(
   { verdict, faultSchedule }: Outcome,
   violation: Violation,
@@ -310,7 +310,7 @@ function detailOf(run: RunActions, endNs: number, excerptOf: Layout['excerptOf']
   return { events, sources, serviceEvents };
 }
 
-/** Returns the actions with a source line or a receiver, by main event. Of too many, it keeps those before `endNs`. */
+/** Returns the actions around `endNs` that have a source line or a receiver, by their main event. */
 function detailedActions({ all, capture: { trace } }: RunActions, endNs: number): Map<number, Action> {
   const candidates = all.filter((each) => each.source || (each.kind === 'message' && each.to !== each.lane));
   const countBeforeEnd = candidates.findLastIndex(({ atNs }) => atNs <= endNs) + 1;

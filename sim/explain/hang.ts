@@ -77,7 +77,7 @@ function snapshotOf({ capture: { recorder } }: RunActions, violation: Violation)
   return violation.kind === 'liveness' || snapshot?.atNs === violation.atNs ? snapshot : undefined;
 }
 
-/** Returns the latest start of a wait that counts as stuck: halfway from the end of the faults to the snapshot. */
+/** Returns the latest start of a stuck wait: halfway from the end of the faults to the snapshot. */
 function cutoffNsOf({ capture: { world } }: RunActions, { atNs }: Snapshot, violation: Violation): number {
   // Go has itself detected a deadlock, so every wait counts.
   if (violation.id === noFailure.id) return atNs;
@@ -114,7 +114,7 @@ function analyzeWaits(hang: HangState, violation: Violation): HangAnalysis {
   return { facts: facts.slice(0, findingsMax), lanes: hasDefiniteCause() ? [...visited] : undefined };
 }
 
-/** Returns the programs that the violation is about, or else those that should log what its property reads. */
+/** Returns the programs that the violation names, or else those that should log what its property reads. */
 function suspectsOf(hang: HangState, violation: Violation): number[] {
   const programs = hang.programs();
   const { clients, machine } = violation.fields;
@@ -134,7 +134,7 @@ function hasStoppedLogging(hang: HangState, lane: number, topic: string): boolea
   return last !== undefined && last.atNs < hang.cutoffNs;
 }
 
-/** Whether a string literal in a lane's code starts with one of the log topics, so that it probably logs it. */
+/** Whether a string literal in a lane's code starts with a log topic, so that it probably logs it. */
 function hasTopicInSource(hang: HangState, lane: number, topics: readonly string[]): boolean {
   const sources = [...hang.stuckUserTasksOf(lane), ...hang.actionsOf(lane)].flatMap(
     ({ source }) => source ?? [],
@@ -219,7 +219,7 @@ class FactCollector {
     if (last.kind === 'call') this.addWhyUnanswered(last.call);
   }
 
-  /** Whether a call is clearly older than every wait in the user's code, so that it may block none of them. */
+  /** Whether a call is clearly older than every wait in the user's code, and so may block none of them. */
   private mayBeLongPoll({ lane, atNs }: MessageAction): boolean {
     return this.hang.stuckUserTasksOf(lane).every((task) => waitStartNs(task) > atNs + waitNsMin);
   }

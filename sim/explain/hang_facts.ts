@@ -1,4 +1,4 @@
-/** The facts that the diagnosis of a hang can state. hang.ts chooses among them, and hang_text.ts renders them. */
+/** The facts about a hang. hang.ts chooses among them, and hang_text.ts renders them. */
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { ArmedTimer } from '../run/world/snapshot.ts';
@@ -142,7 +142,7 @@ export function findFullBuffer(hang: HangState, lane: number): HangFact | undefi
   return connection && { kind: 'bufferFull', connection };
 }
 
-/** Finds, for each of a lane's last servers, whether it keeps reconnecting, stays quiet or is disconnected. */
+/** Finds, for each of a lane's last servers, whether it keeps reconnecting, is quiet or is disconnected. */
 export function findConnectionProblems(hang: HangState, lane: number): HangFact[] {
   const byServer = groupBy(hang.connectionsOf(lane).filter(isOutgoing), ({ address }) => address);
   return [...byServer.values()].slice(-serversMax).flatMap((toServer) => {
@@ -183,7 +183,7 @@ function findOmittedRequest(current: Connection, toServer: readonly Connection[]
     .find(({ request }) => !sentAgain.has(withoutNumbers(request.summary)));
 }
 
-/** Whether a connection closed without an error, and the program sent more messages after its last response. */
+/** Whether a connection closed without an error, and the program sent messages after its last response. */
 function hasEndedNormally(hang: HangState, { lane, sent, state }: Connection): boolean {
   const answered = sent.at(-1)?.response?.arrival;
   if (state.failure !== null || answered === undefined) return false;

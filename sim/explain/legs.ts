@@ -1,4 +1,4 @@
-/** Builds the legs of messages: their payloads, their arrivals, and the obstacles that lost or delayed them. */
+/** Builds the legs of messages: payloads, arrivals, and the obstacles that lost or delayed them. */
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ByteStream, Moment } from '../run/world/recorder.ts';
@@ -78,7 +78,7 @@ export class Deliveries {
     return this.obstacleAtReceiver(to.machine, sent, arrival);
   }
 
-  /** Whether a dropped segment belongs to a write. Its `send` then follows the write, and has the same cause. */
+  /** Whether a dropped segment belongs to a write. Its `send` then comes later, with the same cause. */
   private isDropOf(drop: number, write: Moment): boolean {
     const { causes } = this.capture.trace;
     const send = causes[drop] as number;

@@ -91,7 +91,7 @@ export function tracedMessages(capture: Capture, sends: readonly ServiceStep[]):
   });
 }
 
-/** The tokens of JSON that matter for finding a tag: a field such as `"type": "put"`, a string, or a bracket. */
+/** The tokens of JSON that `extractTag` needs: a field such as `"type": "put"`, a string, or a bracket. */
 const jsonToken = /"(?:type|kind|op|f)": "([\w-]+)"(?:, )?|"(?:\\.|[^"\\])*"|[{}[\]]/g;
 const quotedKey = /"([A-Za-z_]\w*)": /g;
 
@@ -161,7 +161,7 @@ function operationsOf({ trace, recorder }: Capture, invokes: readonly number[]):
   });
 }
 
-/** Formats an operation by its workload's description, or else as one on a register: `cas x = 2, if it is 1`. */
+/** Formats an operation by its description, or else as one on a register: `cas x = 2, if it is 1`. */
 function formatCall({ description, kind, key, value, expected }: EventJson): string {
   if (typeof description === 'string') return compactJson(operationLabel(description));
   const written = value === undefined ? '' : ` = ${value as string}`;

@@ -70,7 +70,7 @@ export class RunActions {
     return action.kind !== 'service' && action.kind !== 'process';
   }
 
-  /** Fills `byInput` with the events by which a process learns of each action, such as a message's delivery. */
+  /** Fills `byInput` with the events by which a process learns of each action, such as a delivery. */
   private indexInputs(): void {
     const { trace } = this.capture;
     const returnByInvoke = new Map(
@@ -170,7 +170,7 @@ function logActions(capture: Capture): LocalAction[] {
   }));
 }
 
-/** Returns a line's summary, text and fields. The summary of `{"msg":"paid","id":7,"pid":1}` is `paid id=7`. */
+/** Returns a line's summary, text and fields. The summary of `{"msg":"paid","id":7}` is `paid id=7`. */
 function summarizeLog({ text, fields: json }: LogLine) {
   const { message, fields } = parseLogLine(text, json, () => []);
   const asText = (value: unknown): string => (typeof value === 'string' ? value : dataText(value));
@@ -189,7 +189,7 @@ function summarizeLog({ text, fields: json }: LogLine) {
 
 // --- Processes and services
 
-/** Returns an action for each start and each end of a process. A kill is left out, as it is shown as a fault. */
+/** Returns an action for each start and each end of a process. A kill is shown as a fault instead. */
 function processActions(capture: Capture): LocalAction[] {
   const { trace } = capture;
   const changes = new Map<number, ProcessChange>();

@@ -174,7 +174,7 @@ class Selector {
     return this.isInTime(action) && !isProcessChange(action, 'start') && !isHousekeeping(action);
   }
 
-  /** Makes an action a candidate for a row, unless the diagnosis rules out its machines. Its best score counts. */
+  /** Proposes an action for a row, unless the diagnosis rules out its machines. Its best score counts. */
   private nominate(action: Action | undefined, score: number): void {
     if (action === undefined || !this.isEligible(action)) return;
     const allowed = this.failure.diagnosis?.lanes;
@@ -182,7 +182,7 @@ class Selector {
     this.scores.set(action, Math.max(score, this.scores.get(action) ?? 0));
   }
 
-  /** Nominates the first action with `score`, and each further one with `penalty` less than the one before. */
+  /** Nominates the first action with `score`, and each next one with `penalty` less than the one before. */
   private nominateEach(actions: readonly (Action | undefined)[], score: number, penalty = 0): void {
     for (const [position, action] of actions.entries()) this.nominate(action, score - position * penalty);
   }
@@ -244,7 +244,7 @@ class Selector {
         this.nominate(action, score - age * Penalty.perOlderChange);
   }
 
-  /** Nominates the chain of causes of an action or event. It ends where it repeats itself, as polling does. */
+  /** Nominates the chain of causes of an action or event. It ends where it repeats, as polling does. */
   private addCauses(effect: Action | Pick<Action, 'cause' | 'order'>, firstScore: number): void {
     const shapes = new Set('kind' in effect ? [shapeOf(effect)] : []);
     for (const [distance, cause] of this.run.ancestorsOf(effect, chainMax).entries()) {
@@ -256,7 +256,7 @@ class Selector {
     }
   }
 
-  /** Returns the messages that the receiver got in the same read as this one, if TCP has split or joined it. */
+  /** Returns the messages received in the same read as this one, if TCP has split or joined it. */
   private readTogetherWith(action: Action): Action[] {
     if (action.kind !== 'message' || action.request.framing === undefined) return [];
     const { arrival } = action.request;
@@ -322,7 +322,7 @@ class Selector {
       this.addCauses({ cause: lastEvent, order: report }, Score.cited - Penalty.perStep);
   }
 
-  /** Nominates the SQL transactions behind the violation. `mentions` are the actions that mention its values. */
+  /** Nominates the SQL transactions behind the violation. `mentions` are the actions with its values. */
   private addTransactions(mentions: readonly Action[]): void {
     const { queries } = this.run.readsOf(this.failure.violation);
     const transactions = new Transactions(this.run, this.actions);
@@ -355,7 +355,7 @@ class Selector {
     }
   }
 
-  /** Whether a program does nothing for a long time after this action, although it goes on in the passing run. */
+  /** Whether a program does nothing for a long time after this action, but goes on in the passing run. */
   private fallsSilentAfter({ lane, atNs }: Action): boolean {
     const { passing } = this.failure;
     if (passing === undefined || this.end.atNs - atNs <= silenceNsMin) return false;
@@ -371,7 +371,7 @@ class Selector {
     );
   }
 
-  /** Nominates a row, just before the violation, which says that a program has done nothing since this action. */
+  /** Nominates a final row which says that a program has done nothing since this action. */
   private addSilence({ lane, atNs, events, cause }: Action): void {
     const since = formatShortTime(atNs);
     const label = msg('explain/silent', 'has sent, logged and written nothing since {since}', { since });
@@ -391,7 +391,7 @@ class Selector {
     if (interruptsProcess(fault)) for (const lane of programs) this.addInterruption(fault, lane, penalty);
   }
 
-  /** Nominates the most relevant message among the `disrupted` actions, its retry, and the effects of both. */
+  /** Nominates the most relevant `disrupted` message, its retry, and the effects of both. */
   private addDisruptedMessage(disrupted: readonly Action[], penalty: number): void {
     const involved = this.involvedLanes();
     const [message] = sortByPreference(
@@ -411,7 +411,7 @@ class Selector {
     }
   }
 
-  /** Returns the calls that a faulty server confirmed before its service reacted. A failover may lose them. */
+  /** Returns the calls that a faulty server confirmed before a failover, which may lose them. */
   private callsBeforeFailover({ event, targets }: FaultGroup): Action[] {
     const failover = this.actions.find((action) => isServiceEvent(action) && action.order > event);
     if (failover === undefined) return [];
@@ -430,7 +430,7 @@ class Selector {
     this.nominateEach(after.slice(0, chainMax), Score.afterFault - penalty, Penalty.perStep);
   }
 
-  /** Nominates the services' events after these faults, above all those that share an id with a nominated action. */
+  /** Nominates the services' events after these faults, above all those with an id of a nominated action. */
   private addServiceEvents(faults: readonly FaultGroup[]): void {
     const important = [...this.scores].filter(([, score]) => score >= Score.effect).map(([action]) => action);
     const ids = new Set(important.flatMap(idsOfAction).filter((id) => id.length >= idLengthMin));
@@ -450,7 +450,7 @@ class Selector {
     this.nominateEach(this.actions.filter(({ isStall }) => isStall).slice(-examplesMax), Score.relatedEvent);
   }
 
-  /** Returns the best actions that fit the rows, in time order. Of two with one score, the later is better. */
+  /** Returns the best actions that fit the rows, in time order. A tie goes to the later action. */
   private fillRows(rows: number): Action[] {
     const candidates = [...this.scores].map(([action, score]) => ({ action, score }));
     candidates.sort((a, b) => b.score - a.score || b.action.order - a.action.order);
@@ -517,7 +517,7 @@ function likelyEvidence(read: readonly Action[], { violation, passing, faultGrou
   return [...new Set(guesses)].filter((action) => action !== undefined).slice(0, evidenceMax);
 }
 
-/** Returns the first action from `fromNs` on that repeats an earlier one, after that one, if repeats are rare. */
+/** Finds the first duplicate from `fromNs` on. Returns it with its original, unless duplicates are common. */
 function findDuplicate(actions: readonly Action[], fromNs: number): Action[] {
   const originals = new Map<string, Action>();
   for (const action of actions) {
@@ -544,7 +544,7 @@ function actionsMentioning(ids: readonly string[], among: readonly Action[]): Ac
     .flatMap((actions) => (actions.length <= rareMentionsMax ? actions : actions.slice(0, 1)));
 }
 
-/** Returns the distinct words that may identify something: those with a digit, such as `order-17` or `2.5`. */
+/** Returns the words that may identify something: those with a digit, such as `order-17` or `2.5`. */
 function idsIn(texts: readonly string[]): string[] {
   return [...new Set(texts.join(' ').match(/[\w-]+(?:\.\d+)?/g))].filter((word) => /\d/.test(word));
 }

@@ -142,7 +142,7 @@ export function layOut(
   const waitsAndFaults = [...actions.filter(({ lockWait }) => lockWait), ...faults].map(({ order }) => order);
   const names = nameTransactions(actions);
   const steps = actions.flatMap((action) => {
-    // Statements overlap all the time. A result is easier to read in its statement's row, unless it had to wait.
+    // Statements overlap all the time. A result is easier to read in its statement's row, unless it waited.
     const separators = action.sql === undefined ? starts : waitsAndFaults;
     return stepsOf(layout, action, separators).map((placed) => withTransactionName(placed, names));
   });
@@ -152,7 +152,7 @@ export function layOut(
   return rows.filter(({ isRoutine, order }) => !isRoutine || (hasRoom && order < Math.max(...starts)));
 }
 
-/** Returns the step of a fault. One that only arms something, such as a failpoint, is shown when that fires. */
+/** Returns the step of a fault. One that only arms a failpoint is shown when that fires. */
 function faultStep({ columns, faultGroups, firings, capture }: Layout, faultGroup: FaultGroup): PlacedStep {
   const { atNs, label, event, targets } = faultGroup;
   const affected = new Set(targets.map((lane) => columns.indexOf(lane)).filter((column) => column >= 0));
@@ -186,7 +186,10 @@ function withTransactionName(placed: PlacedStep, names: ReadonlyMap<number, stri
   return { ...placed, step: { ...placed.step, label } };
 }
 
-/** Returns an action's steps. `separators` are the orders of the rows that may part a response from its request. */
+/**
+ * Returns an action's steps. A call's response gets its own row if one of the orders in `separators` lies
+ * between it and its request.
+ */
 function stepsOf(layout: Layout, action: Action, separators: readonly number[]): PlacedStep[] {
   if (action.kind !== 'message') return [localStep(layout, action)];
   if (action.to === action.lane) return [localCallStep(layout, action)];

@@ -48,7 +48,7 @@ export function tcpMessages(capture: Capture, deliveries: Deliveries): MessageAc
   return [...messages, ...[...unmatched].flatMap((call) => unsentAction(trace, call) ?? [])];
 }
 
-/** Returns the timeouts of operations, by `invoke` event. Only the trace has that of a script's HTTP request. */
+/** Returns the timeouts of operations, by `invoke` event. Only the trace has those of a script's requests. */
 function timeoutsOf(trace: Trace): Map<number, MessageAction['failure']> {
   const status = argument('return', 'status');
   const returns = eventsOfKind(trace, 'return').filter(
@@ -74,7 +74,7 @@ function exchangesOf({ recorder }: Capture): CallExchange[] {
   });
 }
 
-/** Decodes one connection, and matches its exchanges with its calls: by stream in HTTP/2, otherwise in order. */
+/** Decodes one connection, and matches its exchanges with its calls: by stream in HTTP/2, or in order. */
 function exchangesOn({ client, server }: Streams, calls: readonly RecordedCall[]): CallExchange[] {
   const byStream = new Map(calls.map((call) => [call.facts.stream, call]));
   const isGrpc = (stream: number): boolean =>
@@ -141,7 +141,7 @@ function actionOfLegs(trace: Trace, stream: ByteStream, request: Leg, response?:
 const distinctEvents = (events: readonly number[]): number[] =>
   [...new Set(events)].filter((event) => event >= 0);
 
-/** Adds the caller's view to a message: when and where the call began, and its error if no response came first. */
+/** Adds the caller's view to a message: the call's start, and its error if no response came first. */
 function withCall(
   trace: Trace,
   message: MessageAction,
@@ -167,7 +167,7 @@ function operationOf(trace: Trace, { event }: RecordedCall): number | undefined 
   return event < 0 ? undefined : trace.arg(event, argument('invoke', 'operation'));
 }
 
-/** Returns the action of a call that never got a connection. It has no receiver, so it goes to its own lane. */
+/** Returns the action of a call that never got a connection. Its own lane stands for the receiver. */
 function unsentAction(trace: Trace, call: RecordedCall): MessageAction | undefined {
   const { atNs, order, cause, lane, event, source, facts } = call;
   const failure = failureOf(call);
@@ -243,7 +243,7 @@ function grpcContents({ services }: Capture, exchange: CallExchange): Contents {
   };
 }
 
-/** Returns the error of a gRPC response without a message. Its headers are known only if the caller got them. */
+/** Returns the error of a gRPC response without a message. `headers` is empty if it never arrived. */
 function grpcErrorOf(response: WireMessage | undefined, headers: HeaderList): string | undefined {
   const isKnownOk = headers.length > 0 && (headerOf(headers, 'grpc-status') ?? grpcOk) === grpcOk;
   if (response?.body !== '' || isKnownOk) return undefined;
@@ -279,7 +279,7 @@ function transitOf(deliveries: Deliveries, stream: ByteStream, message: WireMess
   };
 }
 
-/** Returns the oldest write before the byte `offset` that the receiver had not fully read at the time of `write`. */
+/** Returns the oldest write before the byte `offset` that was not yet fully read at the time of `write`. */
 function oldestUnreadWrite(
   { writes, reads }: ByteStream,
   write: Transfer,
@@ -290,7 +290,7 @@ function oldestUnreadWrite(
   return bytesRead < offset ? transferOfByte(writes, bytesRead) : undefined;
 }
 
-/** Finds whether a read ended in the middle of one of a message's writes, or included a neighbouring message. */
+/** Finds whether a read ended within one of a message's writes, or included a neighbouring message. */
 function framingOf(stream: ByteStream, message: WireMessage, protocol: Exchange['protocol']): Leg['framing'] {
   const { start, end } = message;
   const pieces = readsOf(stream, message);

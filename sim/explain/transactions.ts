@@ -111,7 +111,7 @@ export class Transactions {
     return guesses.find(({ length }) => length > 0) ?? writers.slice(-1);
   }
 
-  /** Builds a transaction from its statements. A lone write includes the read that led to it, as both can race. */
+  /** Builds a transaction from its statements. An autocommitted write includes the read that led to it. */
   private transactionOf(number: number, own: readonly Statement[]): Transaction {
     const first = own[0] as Statement;
     const last = own.at(-1) as Statement;

@@ -28,7 +28,7 @@ type LockWaitAction = Action & { readonly lockWait: LockWait };
 /** The resource of a session that another node waits for. */
 type Resource = 'lock' | 'pooledConnection';
 
-/** The state of a node. A holder has its `last` completed statement, and `earlier` ones of its transaction. */
+/** The state of a node. A holder has its `last` statement, and `earlier` ones of its transaction. */
 export type WaitFact = { readonly lane: number } & Readonly<
   | { kind: 'pendingCall'; call: MessageAction; wait: LockWaitAction | undefined }
   | { kind: 'poolWait'; task: BlockedTask; openCount: number }
@@ -47,7 +47,7 @@ const isInPoolOf = (lane: number, connection: Connection): boolean =>
   connection.lane === lane && connection.isOpen && connection.opened.isPooled;
 
 /**
- * Returns a process's tasks that wait for a connection from a pool. `pool.query` still waits inside the pool's
+ * Returns a process's tasks that wait for a pooled connection. `pool.query` still waits inside the pool's
  * code after it has sent its statement, so each pending call from a line rules out one task at that line.
  */
 function tasksQueuedForPool(tasks: readonly BlockedTask[], pendingCalls: readonly Action[]): BlockedTask[] {
@@ -58,7 +58,7 @@ function tasksQueuedForPool(tasks: readonly BlockedTask[], pendingCalls: readonl
   });
 }
 
-/** Returns the nodes of the graph: all SQL sessions, and the calls and pools that have waited since `cutoffNs`. */
+/** Returns the nodes: all SQL sessions, and the calls and pools that have waited since `cutoffNs`. */
 function findWaiters(snapshot: Snapshot, connections: readonly Connection[], cutoffNs: number): Waiter[] {
   const outgoing = connections.filter(isOutgoing);
   const calls = outgoing
@@ -79,7 +79,7 @@ function findWaiters(snapshot: Snapshot, connections: readonly Connection[], cut
   ];
 }
 
-/** Whether one of the statements releases a lock, by unlocking it or by ending a transaction that holds it. */
+/** Whether one of the statements releases a lock, by unlocking it or ending a transaction that holds it. */
 function releasesLock(statements: readonly Action[], { lock, holders }: LockWait): boolean {
   return statements.some(({ sql }) => {
     if (sql === undefined) return false;
@@ -174,7 +174,7 @@ export class WaitGraph {
     return { kind: 'holder', lane, holds, isInTransaction, last, earlier };
   }
 
-  /** Whether a task holds a connection of a pool, to judge by its having sent that connection's last statement. */
+  /** Whether a task holds a pooled connection: its wait follows from that connection's last statement. */
   private holdsConnection({ since }: BlockedTask, pool: Waiter): boolean {
     const statement = since && this.statementBefore(pool.lane, since);
     const sessions = this.dependenciesOf(pool).filter((each) => each.kind === 'session');
@@ -260,7 +260,7 @@ export class WaitGraph {
     return this.ancestorsOf(lane, moment).find(({ sql }) => sql !== undefined);
   }
 
-  /** Returns the causes of a moment, nearest first, back to the request or operation that started its task. */
+  /** Returns the causes of a moment, nearest first, back to the request or operation that began its task. */
   private ancestorsOf(lane: number, moment: Moment): Action[] {
     const ancestors = this.run.ancestorsOf(moment, hopsMax);
     const startAt = ancestors.findIndex((action) => action.lane !== lane || action.kind === 'operation');

@@ -74,7 +74,7 @@ export function decodeConnection(
 /** A TLS record's header has its type, two bytes of version, and the content's length as two bytes. */
 const tlsHeader = { handshakeStart: '\x16\x03', lengthAt: 3, bytes: 5 };
 
-/** Returns the length of a stream's simulated TLS handshake, or 0. It is one record, and plain text follows. */
+/** Returns the length of a stream's simulated TLS handshake, or 0. Plain text follows its one record. */
 function handshakeLength(bytes: string): number {
   const { handshakeStart, lengthAt } = tlsHeader;
   if (!bytes.startsWith(handshakeStart) || bytes.length < tlsHeader.bytes) return 0;
@@ -141,7 +141,7 @@ export function sqlExchanges(statements: readonly SqlFacts[], serverBytes: numbe
 /** A status of 1xx, other than 101 Switching Protocols. */
 const interimStatus = /^1(?!01)/;
 
-/** Decodes HTTP/1 requests and their responses. After an upgrade, as to WebSocket, each write is a message. */
+/** Decodes HTTP/1 requests and responses. After an upgrade, as to WebSocket, each write is a message. */
 function decodeHttp(client: WireInput, server: WireInput): Exchange[] {
   const decoderOf = (kind: 'request' | 'response', { bytes }: WireInput): HttpDecoder =>
     new HttpDecoder(kind, handshakeLength(bytes)).push(afterHandshake(bytes)).close();
