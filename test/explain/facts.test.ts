@@ -66,6 +66,22 @@ it("shows a program's own line that reads like the report of a crash", { tags: '
   expect(lines.filter((line) => line.includes('Uncaught'))).toEqual(['app: Uncaught fish: 3']);
 });
 
+it('leaves out the report of a crash that has triggered a fault', { tags: 'slow' }, () => {
+  const scenario = scenarioOf(
+    { 'app.cjs': 'setTimeout(() => null.weight, 500);' },
+    {
+      durationMs: 2000,
+      *nemesis(nemesis) {
+        yield* nemesis.untilBoundary({ machine: 'app', kind: 'log' });
+        nemesis.crash('app');
+      },
+    },
+  );
+  const lines = outline(explain({ scenario }, { replays: 0 }).explanation);
+  expect(lines).toContain('fault');
+  expect(lines.filter((line) => line.includes('Uncaught'))).toEqual([]);
+});
+
 it.each(['/names', '/a; b'])('names the file %s, whose data a power loss drops', { tags: 'slow' }, (path) => {
   const source = `const fs = require('fs'); ${idle}
     if (fs.existsSync('${path}')) null.lost;

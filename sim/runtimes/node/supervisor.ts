@@ -70,10 +70,7 @@ export class NodeRuntime implements Runtime {
     const supervisor: Supervisor = {
       exit: (given, thrown, bySignal = false) => {
         const code = task.isThread ? given : given & 255;
-        const logEvent = host.world.trace.length;
-        if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
-        // A child's stderr may be a pipe, and then nothing is logged.
-        if (host.world.trace.length > logEvent) host.world.recorder?.crashLines.add(logEvent);
+        if (thrown !== undefined) logUncaught(host, thrown, (text) => calls.log('error', text));
         if (code !== 0 && !host.isTerminating)
           this.supervision.noteFailure(host, thrown === undefined ? [] : [thrown.message, ...thrown.causes]);
         const failure = thrown && describeError(task, thrown);
@@ -98,6 +95,16 @@ export class NodeRuntime implements Runtime {
     };
     return { ...calls, ...supervisor };
   }
+}
+
+/** Prints an uncaught error, and records that the line is the runtime's and not the program's. */
+function logUncaught({ world }: ProcessHost, thrown: ThrownError, print: (text: string) => void): void {
+  const event = world.trace.length;
+  // This comes first, because `print` does not return if the line triggers a fault that ends the process.
+  world.recorder?.crashLines.add(event);
+  print(`Uncaught ${thrown.stack ?? thrown.message}`);
+  // A child's stderr may be a pipe, and then nothing was logged.
+  if (world.trace.length === event) world.recorder?.crashLines.delete(event);
 }
 
 function describeError(task: Task, thrown: ThrownError): ProgramFailure {
