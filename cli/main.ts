@@ -25,8 +25,7 @@ function onEarlyExit(code: number): void {
 }
 
 if (!followsEtcd) process.on('uncaughtException', abort);
-// The lab reports a solution's exit itself.
-if (!followsEtcd && command !== 'lab') process.on('exit', onEarlyExit);
+if (!followsEtcd) process.on('exit', onEarlyExit);
 const childCode = followsEtcd ? undefined : await runWithCleanStdout(args);
 if (childCode === undefined) warnOfUntestedNode();
 process.exitCode = childCode ?? (await runCommandLine(args));

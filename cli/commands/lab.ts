@@ -5,6 +5,7 @@ import { Option } from 'commander';
 import { shellQuote } from '../../core/host/printing.ts';
 import {
   guideOf,
+  membersOfSeed,
   scenarioFileOf,
   type StageName,
   stageNames,
@@ -13,15 +14,24 @@ import {
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { buildIfMissing } from '../../sim/files/build_on_demand.ts';
 import { claimDirectory } from '../../sim/files/run_files.ts';
-import type { FailedSeed } from '../../sim/pool/local_runner.ts';
+import { usableCores } from '../../sim/pool/core_share.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { formatElapsed, plural, styleFor } from '../../sim/report/format.ts';
 import { explainFailure } from '../../sim/report/test_failure.ts';
 import { formatVerdict, noteLines } from '../../sim/report/verdict.ts';
-import type { RunFile } from '../../sim/trace/codec.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { BundleResult } from '../../sim/runtimes/node/bundler.ts';
+import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import { createLab, solutionFile } from '../lab/folder.ts';
-import { childCommand, gradeSubmission, reportStage } from '../lab/grading.ts';
-import { searchStage, type SeedRange, type StageResult } from '../lab/search.ts';
+import {
+  bundleSolution,
+  gradeStage,
+  gradeSubmission,
+  loadStage,
+  type StageOptions,
+  type StageResult,
+} from '../lab/grading.ts';
+import { endlessLoopId } from '../lab/sandbox.ts';
 import { type CliCommand, print } from '../shared/command.ts';
 import { integer, parseDurationMs } from '../shared/flags.ts';
 import { StepProgress } from '../shared/step_progress.ts';
@@ -36,6 +46,9 @@ function seedOptions(): Option[] {
   return [
     new Option('--seeds <N>', 'seeds for each stage').argParser(integer(1)).default(50),
     new Option('--from <N>', 'the first seed').argParser(integer(0, 1e15)).default(1),
+    new Option('--jobs <J>', 'seeds to run in parallel; they do not change the result')
+      .argParser(integer(1, jobsMax))
+      .default(usableCores()),
   ];
 }
 
@@ -59,7 +72,7 @@ export function defineLab(command: CliCommand): void {
   command
     .command('grade')
     .description(
-      "print one line of JSON for each submission, with the result of each stage. It runs the students' code without a sandbox",
+      'print one line of JSON for each submission, with the result of each stage. SECURITY.md describes its sandbox',
     )
     .argument('<DIR...>', `the folders that have a ${solutionFile}`)
     .option('--stage <STAGES>', 'only these comma-separated stages (default: all)', (text) =>
@@ -72,11 +85,6 @@ export function defineLab(command: CliCommand): void {
       parseDurationMs,
     )
     .runs(grade);
-  command
-    .command(childCommand, { hidden: true })
-    .argument('<STAGE>', '', parseStage)
-    .addOptions(seedOptions())
-    .runs(reportStage);
 }
 
 function parseStage(text: string): StageName {
@@ -101,15 +109,16 @@ function init(path: string): number {
 
 const titleOf = (stage: StageName): string => `stage ${stageNumber(stage)} (${stage})`;
 
-async function test(only: StageName | undefined, range: SeedRange): Promise<number> {
+async function test(only: StageName | undefined, options: StageOptions): Promise<number> {
   const stages = only === undefined ? stageNames : [only];
   const missing = stages.map(scenarioFileOf).find((path) => !existsSync(path));
   if (missing !== undefined)
     throw new UsageError(
       `${missing}: no such file. Run this command in the folder of a lab, which \`detcd lab init\` creates.`,
     );
+  const solution = bundleSolution('.');
   for (const stage of stages) {
-    const code = await testStage(stage, range); // oxlint-disable-line no-await-in-loop
+    const code = await testStage(solution, stage, options); // oxlint-disable-line no-await-in-loop
     if (code !== exitCodes.passed) return code;
   }
   const next = only === undefined ? undefined : stageNames[stageNumber(only)];
@@ -117,24 +126,25 @@ async function test(only: StageName | undefined, range: SeedRange): Promise<numb
   return exitCodes.passed;
 }
 
-async function testStage(stage: StageName, range: SeedRange): Promise<number> {
+async function testStage(solution: BundleResult, stage: StageName, options: StageOptions): Promise<number> {
   const progress = new StepProgress(titleOf(stage));
-  const { result, failure, notes } = await searchStage(scenarioFileOf(stage), range, {
-    onSeed: (seed) => progress.show(`seed ${seed - range.from + 1} of ${range.seeds}`),
-    onAbort(aborted) {
-      printFailure(stage, aborted, describeProblem(aborted));
-      process.exit(exitCodes.failed);
-    },
+  const result = await gradeStage(solution, stage, {
+    ...options,
+    onProgress: (count) => progress.show(`seed ${count} of ${options.seeds}`),
   });
   progress.clear();
   if (result.status === 'passed') {
     const summary = `${titleOf(stage)}: ${plural(result.seeds, 'seed')} in ${formatElapsed(progress.elapsedMs)}`;
     print(formatVerdict('passed', summary, styleFor(process.stdout)));
-    for (const line of notes ? noteLines(notes) : []) print(`  ${line}`);
+    for (const line of result.notes ? noteLines(result.notes) : []) print(`  ${line}`);
     return exitCodes.passed;
   }
-  const lines =
-    failure?.problem === null ? explain(stage, result, failure, progress) : describeProblem(result);
+  const hasTrace =
+    'code' in solution &&
+    result.seed !== undefined &&
+    result.status !== 'error' &&
+    result.id !== endlessLoopId;
+  const lines = hasTrace ? explain(solution.code, stage, result, progress) : describeProblem(result);
   printFailure(stage, result, lines);
   return exitCodes[outcomeOfStages([result])];
 }
@@ -154,18 +164,16 @@ function commandFor(verb: 'run' | 'shrink', stage: StageName, { seed, members }:
   return `npx detcd ${verb} ./${scenarioFileOf(stage)} --seed ${seed} --members ${members}`;
 }
 
-function explain(
-  stage: StageName,
-  result: StageResult,
-  { request, file }: FailedSeed & { readonly file: RunFile },
-  progress: StepProgress,
-): string[] {
+/** Repeats the failing seed in this process, to shrink it and to write its report. */
+function explain(code: string, stage: StageName, result: StageResult, progress: StepProgress): string[] {
+  const { seed = 0 } = result;
+  const request = { scenario: loadStage(code, stage), seed: String(seed), members: membersOfSeed(seed) };
   // The command that reproduces the seed writes a report of its own.
   const name = [request.scenario.name, request.seed, 'shrunk'];
   // Every run with a storm is slow.
   const attempts = result.id === 'process/no-storm' ? shrinkAttempts / 10 : shrinkAttempts;
   try {
-    return explainFailure(request, file, {
+    return explainFailure(request, runScenario(request), {
       directory: claimDirectory(join('runs', name.join('-')), [name, resolve(scenarioFileOf(stage))]),
       reproduce: commandFor('run', stage, result),
       shrinkFurther: `\`${commandFor('shrink', stage, result)}\``,
@@ -193,16 +201,14 @@ async function grade(
   submissions: readonly string[],
   {
     stage: stages = stageNames,
-    from,
-    seeds,
     time,
-  }: SeedRange & { stage?: readonly StageName[]; time?: number },
+    ...options
+  }: StageOptions & { stage?: readonly StageName[]; time?: number },
 ): Promise<number> {
-  // Node's timers cannot wait for more than 24 days.
-  const timeMs = time ?? Math.min(Math.max(60_000, 6000 * seeds), 2 ** 31 - 1);
+  const timeMs = time ?? Math.max(60_000, 6000 * options.seeds);
   const results: StageResult[] = [];
   for (const submission of submissions) {
-    const result = await gradeSubmission(submission, { stages, from, seeds, timeMs }); // oxlint-disable-line no-await-in-loop
+    const result = await gradeSubmission(submission, stages, { ...options, timeMs }); // oxlint-disable-line no-await-in-loop
     print(JSON.stringify(result));
     results.push(...result.stages);
   }

@@ -78,12 +78,12 @@ function linkPackage(folder: string): void {
   mkdirSync(bin, { recursive: true });
   symlinkSync(ownRoot, join(folder, 'node_modules', 'detcd'), 'junction');
   if (process.platform === 'win32')
-    writeFileSync(join(bin, 'detcd.cmd'), '@node "%~dp0\\..\\detcd\\bin\\detcd.mjs" %*\r\n');
+    writeFileSync(join(bin, 'detcd.cmd'), '@node "%~dp0\\..\\detcd\\cli\\detcd.mjs" %*\r\n');
   else symlinkSync('../detcd/cli/detcd.mjs', join(bin, 'detcd'));
 }
 
 /** Writes everything but the solution and the guides into an existing folder. */
-export function writeHarness(path: string): void {
+function writeHarness(path: string): void {
   const folder = realpathSync(path);
   for (const [name, text] of Object.entries(harnessOf(folder))) {
     mkdirSync(dirname(join(folder, name)), { recursive: true });

@@ -16,6 +16,11 @@ export function includesStage(stage: StageName, earlier: StageName): boolean {
   return stageNumber(stage) >= stageNumber(earlier);
 }
 
+/** Returns the size of a seed's cluster. Some bugs need five members, and others show sooner with three. */
+export function membersOfSeed(seed: number): number {
+  return seed % 2 === 1 ? 3 : 5;
+}
+
 /** Returns the path of a stage's guide within a lab's folder. */
 export function guideOf(stage: StageName): string {
   return `guides/${stageNumber(stage)}-${stage}.md`;

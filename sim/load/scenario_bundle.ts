@@ -18,19 +18,6 @@ import { UsageError } from '../base/input.ts';
 import { bundle } from '../runtimes/node/bundler.ts';
 import { contentHash } from '../runtimes/node/disk_cache.ts';
 import { ignoringErrors, isRunning } from '../files/leftovers.ts';
-import { nameProjectFile } from '../runtimes/node/project_paths.ts';
-import type { SourceLocation } from '../trace/violation.ts';
-
-/** A user's file could not be compiled. */
-export class CompileError extends UsageError {
-  /** The line that caused it, if that is known. */
-  readonly location: SourceLocation | undefined;
-
-  constructor(message: string, location: SourceLocation | undefined) {
-    super(message);
-    this.location = location;
-  }
-}
 
 const abandonedMs = 24 * 3_600_000;
 let folder: string | undefined;
@@ -42,9 +29,7 @@ let folder: string | undefined;
 export function writeBundle(path: string, absolute: string, target: 'node' | 'test' = 'node'): string {
   const result = bundle({ file: absolute, target });
   if ('code' in result) return writeBundleFile(result.code);
-  const { error, place } = result;
-  const location = place && { ...nameProjectFile(place.path), line: place.line };
-  throw new CompileError(`${path}: can't compile it:\n${error}`, location);
+  throw new UsageError(`${path}: can't compile it:\n${result.error}`);
 }
 
 /** Writes a module into the directory of the bundles, and returns its path. */

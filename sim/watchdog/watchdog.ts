@@ -8,7 +8,6 @@ import { runInThisContext } from 'node:vm';
 import { isMainThread, threadId } from 'node:worker_threads';
 import { startThread } from '../../core/host/threads.ts';
 import { locate } from '../run/world/location.ts';
-import type { SourceLocation } from '../trace/violation.ts';
 import { CallField, type CallKind, limitSeconds, openCall } from '../world/open_call.ts';
 import { claimCallState, releaseCallState, sharedCallTable } from './watchdog_table.ts';
 
@@ -21,23 +20,10 @@ const problems: Readonly<Record<CallKind, (seconds: number) => string>> = {
     `a property or a model has not returned for ${seconds} s. No time passes within one, so it cannot wait.`,
   check: (seconds) =>
     `\`check\` has not returned for ${seconds} s. No time passes within it: to wait, use \`eventually\`. If it is only slow, wrap its body in withoutWatchdog from detcd/extend.`,
-  module: (seconds) =>
-    `the code at the top level of a module has not finished for ${seconds} s. Is it in an endless loop?`,
 };
 
 const hookName = Symbol.for('detcd: describe the loop');
-const watching: { hasStarted: boolean; file: string; loop?: EndlessLoop } = { hasStarted: false, file: '' };
-
-/** A call that did not return. */
-export interface EndlessLoop {
-  readonly message: string;
-  readonly location?: SourceLocation;
-}
-
-/** Returns the loop because of which the watchdog ends the process, if any. Call it in an `exit` listener. */
-export function foundLoop(): EndlessLoop | undefined {
-  return watching.loop;
-}
+const watching = { hasStarted: false, file: '' };
 
 /**
  * Starts watching this thread, unless it is under a debugger, where a breakpoint looks like a loop. `file` is
@@ -90,7 +76,5 @@ function describeLoop(id: number, number: number): string | null {
   if (openCall.describeLoop !== null) return openCall.describeLoop(stack);
   const { location } = locate(stack);
   const place = location === undefined ? watching.file : `${location.file}:${location.line}`;
-  const message = problems[kind](limitSeconds[kind]);
-  watching.loop = { message, ...(location && { location }) };
-  return `${place}: ${message}`;
+  return `${place}: ${problems[kind](limitSeconds[kind])}`;
 }

@@ -79,8 +79,9 @@ export function deterministic<Result>(work: () => Result): Result {
       args.length === 0 && !isSuspended ? refuse() : (Reflect.construct(target, args) as object);
     const apply = (target: typeof original, self: unknown, args: unknown[]): unknown =>
       isSuspended ? Reflect.apply(target, self, args) : refuse();
-    holder[name] = new Proxy(original, { apply, construct });
-    replaced.push(() => (holder[name] = original));
+    // An assignment would throw under Node's `--frozen-intrinsics`.
+    Reflect.set(holder, name, new Proxy(original, { apply, construct }));
+    replaced.push(() => Reflect.set(holder, name, original));
   }
   try {
     return work();

@@ -5,9 +5,9 @@
 
 /**
  * The kind of user code that was called. A `property` is any function of `always`, `eventually`, `sometimes`
- * or `model`. A `module` is the evaluation of a file and its imports.
+ * or `model`.
  */
-export type CallKind = 'callback' | 'script' | 'property' | 'check' | 'module';
+export type CallKind = 'callback' | 'script' | 'property' | 'check';
 
 /**
  * How long each kind of call may run, in wall time. A `check` gets longer, because it may search a whole
@@ -18,7 +18,6 @@ export const limitSeconds: Readonly<Record<CallKind, number>> = {
   script: 5,
   property: 5,
   check: 10,
-  module: 10,
 };
 
 /**

@@ -1,9 +1,8 @@
 /** Runs the source of a solution in this process, which saves the start of a process and of the bundler. */
 import { runInThisContext } from 'node:vm';
 import { transformSync } from 'rolldown/utils';
-import { membersOfSeed } from '../../cli/lab/search.ts';
 import { labStage } from '../../scenarios/lab/api.ts';
-import type { StageName } from '../../scenarios/lab/stages.ts';
+import { membersOfSeed, type StageName } from '../../scenarios/lab/stages.ts';
 import { type Machine, openRecordLog, type Program, refused } from '../../sim/api/browser.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';

@@ -27,14 +27,17 @@ export function userFrames(stack = ''): string[] {
     .map((line) => line.trim());
 }
 
-let nameFile = (path: string): SourceFile => ({ file: path.replace(/.*[\\/]/, '') });
+/** Names the file of a frame. The result also has a `line` if it comes from a source map. */
+type FileNamer = (path: string, line: number, column: number) => SourceFile & { readonly line?: number };
+
+let nameFile: FileNamer = (path) => ({ file: path.replace(/.*[\\/]/, '') });
 let readFile = (_file: SourceFile): string | undefined => undefined;
 
 /**
  * Sets how the path or URL in a frame becomes a relative path, and how the file of that path is read. Both
  * need a filesystem, which this layer does not have. The default keeps only the base name, and reads nothing.
  */
-export function setSourceFiles(naming: typeof nameFile, reading: typeof readFile): void {
+export function setSourceFiles(naming: FileNamer, reading: typeof readFile): void {
   [nameFile, readFile] = [naming, reading];
 }
 
@@ -63,19 +66,23 @@ const asyncMark = 'async ';
 function parseUserFrame(text: string): StackFrame | undefined {
   const call = text.trim().slice('at '.length);
   const isAsync = call.startsWith(asyncMark);
-  const match = /^(?:(.*?) \((?=.*\)$))?(.*):(\d+):\d+\)?$/.exec(call.slice(isAsync ? asyncMark.length : 0));
+  const match = /^(?:(.*?) \((?=.*\)$))?(.*):(\d+):(\d+)\)?$/.exec(
+    call.slice(isAsync ? asyncMark.length : 0),
+  );
   if (match === null || !isUserFrame(text)) return undefined;
-  const [, functionName = '', path = '', line] = match;
+  const [, functionName = '', path = '', line, column] = match;
   const dependency = /.*node_modules[\\/](.*)/.exec(path)?.[1]?.replaceAll('\\', '/');
   // V8 writes `Store.get [as read]`, `new Store` or `Server.<anonymous>`. Only the name is the source's own.
   const name = functionName.replaceAll(/^new | \[as .*\]$/g, '').replace(/.*\./, '');
+  const named =
+    dependency === undefined ? nameFile(path, Number(line), Number(column)) : { file: dependency };
   return {
     functionName,
     isAsync,
     isDependency: dependency !== undefined,
     source: {
-      ...(dependency === undefined ? nameFile(path) : { file: dependency }),
-      line: Number(line),
+      ...named,
+      line: named.line ?? Number(line),
       ...(name !== '' && name !== '<anonymous>' && { function: name }),
     },
   };

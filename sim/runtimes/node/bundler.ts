@@ -23,8 +23,9 @@ export interface BundleRequest {
    * - `node`: an ES module whose default export evaluates a scenario's file (bundler_scenario.ts).
    * - `test`: the same for a test file, with substitutes for its test runner's modules.
    * - `browser`: CommonJS. The viewer's worker supplies `detcd` and `detcd/*`.
+   * - `confined`: CommonJS from untrusted sources (bundler_confined.ts).
    */
-  readonly target: 'node' | 'test' | 'browser';
+  readonly target: 'node' | 'test' | 'browser' | 'confined';
 }
 
 /** The code with its inline source map, or a message with the location of the first error. */
@@ -36,7 +37,11 @@ export type BundleResult =
       /** Whether one of them was saved during the build, so that the code may be out of date. */
       readonly isStale: boolean;
     }
-  | { readonly error: string; readonly place?: { readonly path: string; readonly line: number } };
+  | {
+      readonly error: string;
+      /** Set only for `confined`. The path is relative to the entry module's folder. */
+      readonly place?: { readonly path: string; readonly line: number };
+    };
 
 const main = fileURLToPath(new URL('dist/program/bundler.js', packageRoot));
 
@@ -84,11 +89,13 @@ function hashOfInputs(result: BundleResult): string {
 
 const settingsFiles = ['package.json', 'tsconfig.json', 'package-lock.json', 'pnpm-lock.yaml', 'yarn.lock'];
 
-function runBundler(request: BundleRequest): BundleResult {
+/** Like `bundle`, without the cache. It fails after `timeoutMs` (default: never). */
+export function runBundler(request: BundleRequest, timeoutMs?: number): BundleResult {
   // `--liftoff-only` turns off V8's optimizing WebAssembly compiler. Optimizing esbuild takes seconds of CPU
   // time, which is more than a single build would save.
   const { stdout, stderr, status, signal, error } = spawnSync(execPath, ['--liftoff-only', main], {
     encoding: 'utf8',
+    timeout: timeoutMs,
     maxBuffer: Infinity,
     input: JSON.stringify(request),
   });

@@ -5,6 +5,7 @@ import path from 'node:path';
 import { json } from 'node:stream/consumers';
 import type * as Esbuild from 'esbuild-wasm';
 import type { BundleRequest, BundleResult } from './bundler.ts';
+import { confinedNamespace, confinedOptions } from './bundler_confined.ts';
 import { hoistImports, runnerNamespace, scenarioOptions } from './bundler_scenario.ts';
 
 declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
@@ -44,6 +45,7 @@ async function startEsbuild(): Promise<typeof Esbuild> {
 }
 
 function targetOptions({ file, target }: BundleRequest): Esbuild.BuildOptions {
+  if (target === 'confined') return confinedOptions(file);
   if (target === 'browser')
     return { entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'] };
   return scenarioOptions(file, target === 'test');
@@ -53,13 +55,16 @@ function targetOptions({ file, target }: BundleRequest): Esbuild.BuildOptions {
 function describeError({ text, location }: Esbuild.Message, folder: string): BundleResult {
   if (location === null) return { error: text };
   const { line, column, lineText } = location;
-  const place = { path: path.resolve(folder, location.file), line };
-  const nearby = path.relative('.', place.path);
+  if (location.file.startsWith(`${confinedNamespace}:`)) {
+    const place = { path: location.file.slice(confinedNamespace.length + 1), line };
+    return { error: `${place.path}:${line}:${column + 1}: ${text}`, place };
+  }
+  const nearby = path.relative('.', path.resolve(folder, location.file));
   const file = nearby.startsWith('..') ? location.file : nearby;
   // The bundler adds generated code at the start of a module's first line, which makes column numbers on that
   // line wrong. Omit the column and the source text there.
-  if (lineText.includes('__detcd.')) return { error: `${file}:${line}: ${text}`, place };
-  return { error: `${file}:${line}:${column + 1}: ${text}\n${lineText.slice(0, 200)}`, place };
+  if (lineText.includes('__detcd.')) return { error: `${file}:${line}: ${text}` };
+  return { error: `${file}:${line}:${column + 1}: ${text}\n${lineText.slice(0, 200)}` };
 }
 
 async function build(request: BundleRequest): Promise<BundleResult> {
@@ -80,6 +85,7 @@ async function build(request: BundleRequest): Promise<BundleResult> {
       write: false,
     });
     const code = outputFiles.map(({ text }) => text).join('');
+    if (request.target === 'confined') return { code, inputs: [], isStale: false };
     const adapt = request.target === 'browser' ? String : hoistImports;
     const inputs = Object.keys(metafile.inputs)
       .filter((name) => !name.startsWith(`${runnerNamespace}:`))

@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'rolldown/utils';
-import { membersOfSeed } from '../../../../cli/lab/search.ts';
+import { membersOfSeed } from '../../../../scenarios/lab/stages.ts';
 import { newPath } from '../../../../tools/verdict/measure.mjs';
 import { mutants } from '../../../lab/mutants.ts';
 import { edited, referenceSource } from '../../../lab/reference.ts';

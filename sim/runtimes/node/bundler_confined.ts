@@ -1,0 +1,53 @@
+/**
+ * Bundles untrusted code, which may import only `detcd` and the sources in its own folder. esbuild reads no
+ * file itself, so no package.json, tsconfig.json, source map or glob import can lead it elsewhere.
+ */
+import { readFileSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, extname, join, relative, sep } from 'node:path';
+import type { BuildOptions, Loader, PluginBuild } from 'esbuild-wasm';
+
+/** esbuild's namespace for the sources. Their paths are relative to the folder. */
+export const confinedNamespace = 'confined';
+
+const sourceBytesMax = 2 ** 20;
+
+/** Returns esbuild's options for the entry module `file`, whose directory must be a real path. */
+export function confinedOptions(file: string): BuildOptions {
+  const folder = dirname(file);
+  const setup = (build: PluginBuild): void => {
+    build.onResolve({ filter: /^/ }, ({ path: request, importer }) => {
+      if (request === 'detcd' || request === 'detcd/lab') return { external: true };
+      const path = request.startsWith('.') && findSource(folder, join(folder, dirname(importer), request));
+      if (path) return { path, namespace: confinedNamespace };
+      const text = `can't import "${request}": use only detcd, and source files of up to 1 MB in the solution's folder`;
+      return { errors: [{ text }] };
+    });
+    build.onLoad({ filter: /^/, namespace: confinedNamespace }, ({ path }) => ({
+      contents: readFileSync(join(folder, path)),
+      loader: extname(path).replace(/^\.[cm]?/, '') as Loader,
+    }));
+  };
+  return {
+    entryPoints: [`./${basename(file)}`],
+    format: 'cjs',
+    // The result must not depend on the version of Node.
+    target: 'es2023',
+    tsconfigRaw: {},
+    // Node would reject an `import()` with an error of its own realm.
+    supported: { 'dynamic-import': false },
+    plugins: [{ name: confinedNamespace, setup }],
+  };
+}
+
+/** Returns the source that an import of `path` means, relative to `folder`, unless it is outside of that. */
+function findSource(folder: string, path: string): string | undefined {
+  const suffixes = ['', '.ts', '.js', '/index.ts', '/index.js'];
+  const found = [...suffixes.map((suffix) => path + suffix), path.replace(/js$/, 'ts')].find((each) =>
+    statSync(each, { throwIfNoEntry: false })?.isFile(),
+  );
+  if (found === undefined || statSync(found).size > sourceBytesMax) return undefined;
+  const real = realpathSync(found);
+  const names = relative(folder, real).split(sep);
+  const isOwn = real.startsWith(folder + sep) && !names.includes('node_modules');
+  return isOwn && /\.(?:[cm]?[jt]s|json)$/.test(real) ? names.join('/') : undefined;
+}
