@@ -13,7 +13,7 @@ import { type DiskImage, imageAfterCrash } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import { parseTimeNs, type TraceFlags, traceOptions } from '../shared/flags.ts';
+import { parseTimeNs, etcdOption, type TraceFlags, traceOptions } from '../shared/flags.ts';
 import { requestOf } from '../shared/run_selection.ts';
 import { plural, seconds, styleFor } from '../../sim/report/format.ts';
 import { importsFor } from '../data_directory/import_directory.ts';
@@ -54,7 +54,7 @@ export function defineExport(command: CliCommand): void {
     .addOption(
       new Option('--clean', 'no power loss: the member exits as it does after SIGTERM').conflicts('crash'),
     )
-    .addOptions(traceOptions())
+    .addOptions([...traceOptions(), etcdOption()])
     .json()
     .exitCodes(
       "0 written, 1 this build does not reproduce the recorded run or the member can't stop cleanly,\n2 a usage error",
@@ -67,7 +67,7 @@ function exportMember(runPath: string, directory: string, flags: ExportFlags): n
   const mode = flags.clean ? 'clean' : flags.crash;
   mustBeFree(directory);
   const imports = importsFor(name, runPath, recorded.info.options, flags.import);
-  const run = openRun(requestOf(recorded.info, runPath, imports, flags.scenario));
+  const run = openRun(requestOf(recorded.info, runPath, imports, flags));
   const member = memberNumber(flags.member, clusterOf(run).members.length);
   advance(run, flags.at, recorded);
   if (!matchesRecording(run, recorded, runPath)) return exitCodes.failed;

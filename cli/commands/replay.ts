@@ -5,7 +5,13 @@ import { describeNames } from '../../sim/trace/fingerprint.ts';
 import { asRecorded } from '../../sim/run/verdict/as_recorded.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import { type TraceFlags, traceOptions, type VerboseFlags, verboseOption } from '../shared/flags.ts';
+import {
+  etcdOption,
+  type TraceFlags,
+  traceOptions,
+  type VerboseFlags,
+  verboseOption,
+} from '../shared/flags.ts';
 import { requestOf } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
@@ -27,7 +33,7 @@ export function defineReplay(command: CliCommand): void {
       'Reruns a trace from its seed and fault schedule, and compares the result with it event by event.',
     )
     .argument('<TRACE>')
-    .addOptions([...traceOptions(), verboseOption()])
+    .addOptions([...traceOptions(), etcdOption(), verboseOption()])
     .option('--inspect', 'for Node programs: wait for a debugger on port 9229 (or DETCD_INSPECT)')
     .json()
     .exitCodes(
@@ -40,7 +46,7 @@ function replay(path: string, flags: TraceFlags & VerboseFlags & { readonly insp
   const recorded = readRunFile(path);
   const { info } = recorded;
   const imports = importsFor('replay', path, info.options, flags.import);
-  const request = requestOf(info, path, imports, flags.scenario);
+  const request = requestOf(info, path, imports, flags);
   if (flags.inspect === true) {
     if (!info.lanes.some(({ service }) => service === 'node'))
       throw new UsageError(

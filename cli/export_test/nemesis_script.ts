@@ -95,10 +95,7 @@ class ScriptWriter {
       kind,
       target: target !== undefined && targetsPeer(kind) && isAnyPeer ? this.peerPattern(target) : target,
       // A message's type must match as a whole, or `append` would select `appended`, too.
-      text:
-        text === undefined || kind === 'log'
-          ? text
-          : new Expression(`/^${text.replaceAll(/[^\w\s-]/g, '\\$&')}$/`),
+      text: text === undefined || kind === 'log' ? text : new Expression(`/^${escapePattern(text)}$/`),
     };
     const wait = `yield* nemesis.untilBoundary(${literal(filter)}, ${timeoutMs});`;
     const lines =
@@ -111,7 +108,7 @@ class ScriptWriter {
 
   private peerPattern(name: string): string | Expression {
     const stem = stemOf(name);
-    return stem === name ? name : new Expression(`/^${stem.replaceAll('.', '\\.')}\\d/`);
+    return stem === name ? name : new Expression(`/^${escapePattern(stem)}\\d/`);
   }
 
   private addFault(action: NamedAction): void {
@@ -125,7 +122,9 @@ class ScriptWriter {
       ...replaceMachines(withLists, faults, (name: string) => this.machine(name)),
       ...Object.fromEntries(lists.map(([name, value]) => [name, this.list(value)])),
     } as AnyAction;
-    const call = faults.find(action)?.line?.(named, literal) ?? `inject(${literal(named)})`;
+    // `line` does not quote a field that should be a number, and a stored step may have anything there.
+    const type = hasValidFields(action, faults) ? faults.find(action) : undefined;
+    const call = type?.line?.(named, literal) ?? `inject(${literal(named)})`;
     if (call.startsWith('inject(') && call.length > widthMax)
       this.lines.push('nemesis.inject({', ...fieldsOf(named).map((field) => `  ${field},`), '});');
     else this.addCall(call);
@@ -180,6 +179,16 @@ class ScriptWriter {
     this.lines.push(`const ${variable} = ${value};`);
     return variable;
   }
+}
+
+/** Escapes text for a regular expression literal. `source` escapes the line breaks. */
+function escapePattern(text: string): string {
+  return new RegExp(text.replaceAll(/[^\w\s-]/g, '\\$&')).source;
+}
+
+/** Whether a fault matches its schema, whichever machines it names. */
+function hasValidFields(action: NamedAction, faults: FaultRegistry): boolean {
+  return faults.actionIn(JSON.stringify(replaceMachines(action, faults, () => 1))) !== null;
 }
 
 /** Whether two steps are the two directions of one partition. */

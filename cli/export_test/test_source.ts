@@ -68,7 +68,8 @@ export function testCall(
       : ['*nemesis(nemesis) {', ...parts.script.map((line) => `  ${line}`), '},'];
   const fields = [...[...inherited, ...parts.fields].map((field) => `${field},`), ...script];
   return [
-    ...parts.comment.map((line) => `// ${line}`),
+    // The comment quotes a stored failure, in which a line break must not start code.
+    ...parts.comment.flatMap((text) => text.split(/[\n\r\u2028\u2029]/)).map((line) => `// ${line}`),
     `${callee}(${literal(parts.name)}, {`,
     ...fields.map((line) => `  ${line}`),
     '});',

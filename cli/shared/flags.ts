@@ -121,7 +121,7 @@ export function runOptions(...except: readonly (keyof RunFlags)[]): Option[] {
 }
 
 /** `--etcd`, which selects upstream etcd. */
-function etcdOption(): Option {
+export function etcdOption(): Option {
   return new Option(
     '--etcd <VERSION>',
     "run upstream etcd, which needs Go: a release such as v3.6.18 or 3.7, or the path of a checkout (default: detcd's own etcd)",
@@ -160,7 +160,7 @@ export function runArguments(flags: RunFlags): string[] {
 }
 
 /** The values of `traceOptions`. */
-export interface TraceFlags extends JsonFlags {
+export interface TraceFlags extends JsonFlags, Pick<RunFlags, 'etcd'> {
   readonly import?: readonly string[];
   readonly scenario?: string;
 }

@@ -128,13 +128,15 @@ export function resolveRun(command: string, name: string, flags: RunFlags & Trac
       );
     return scenarioRequest(name, flags);
   }
-  const given = flags.knownFailures ? 'known-failures' : runFlagNames.find((flag) => flag in flags);
+  const given = flags.knownFailures
+    ? 'known-failures'
+    : runFlagNames.find((flag) => flag !== 'etcd' && flag in flags);
   if (given !== undefined)
     throw new UsageError(
       `detcd ${command}: --${given}: ${name} is a trace, which already fixes the run's parameters. Remove the flag.`,
     );
   const { info } = readRunFile(name);
-  return requestOf(info, name, importsFor(command, name, info.options, flags.import), flags.scenario);
+  return requestOf(info, name, importsFor(command, name, info.options, flags.import), flags);
 }
 
 /** Returns the scenario file and data directories as the user wrote them, for the reproduce command. */
@@ -150,18 +152,18 @@ function namesTrace(name: string): boolean {
 
 /**
  * Returns the request that reproduces a trace. `imports` are the data directories that it was recorded on
- * (see `importsFor`). `scenarioFile` is needed if the scenario is not built in. Throws UsageError if this
+ * (see `importsFor`). `--scenario` is needed if the scenario is not built in. Throws UsageError if this
  * build cannot reproduce the trace.
  */
 export function requestOf(
   info: RunInfo,
   path: string,
   imports: readonly ImportedMember[],
-  scenarioFile?: string,
+  flags: TraceFlags,
 ): LoadedRequest {
   return {
-    ...recordedRequest(info),
-    scenario: recordedScenario(loader, info, path, scenarioFile),
+    ...recordedRequest(info, flags.etcd),
+    scenario: recordedScenario(loader, info, path, flags.scenario),
     ...(imports.length === 0 ? {} : { imported: imports.map(({ directory }) => directory) }),
   };
 }
@@ -171,5 +173,5 @@ export function prepareRuns(scenarios: readonly CompleteScenario[], etcd: string
   if (etcd !== undefined) buildEtcd(etcd);
   for (const { machines } of scenarios)
     for (const service of withoutCombinations(machines))
-      if (etcd === undefined || service.kind !== 'etcd') service.prepare?.();
+      service.prepare?.(etcd === undefined ? {} : { etcd });
 }

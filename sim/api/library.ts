@@ -393,7 +393,7 @@ function resultOf<More extends object>(
   };
   recordings.set(result, {
     file,
-    request: { scenario: request.scenario, ...recordedRequest(file.info) },
+    request: { scenario: request.scenario, ...recordedRequest(file.info, request.etcd) },
   });
   return result;
 }

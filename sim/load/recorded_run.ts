@@ -1,25 +1,30 @@
-/** Finds the scenario and the parameters with which a trace was recorded. */
+/**
+ * Finds the scenario and the parameters with which a trace was recorded. A trace is untrusted, so no path in
+ * it is ever followed: the user names the scenario's file, and a checkout of etcd. That holds for a path
+ * inside the project too, because a trace may arrive in a directory with other files.
+ */
 import { UsageError } from '../base/usage_error.ts';
 import type { RunRequest } from '../run/run.ts';
 import { FingerprintUnion } from '../trace/fingerprint.ts';
-import type { RunInfo } from '../trace/run_info.ts';
+import { checkoutOf, type RunInfo } from '../trace/run_info.ts';
 import { type LoadedScenario, namesFile, type ScenarioLoader } from './loader.ts';
 import { namesTestFile } from './test_file.ts';
 import { withoutRecovery } from '../faults/schedule.ts';
 
-/** The request that replays a trace, without its scenario and imported directories. */
-export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
-  const {
-    members,
-    clients,
-    durationMs,
-    bugs,
-    etcd,
-    load,
-    inputPath,
-    knownFailures,
-    knobs = {},
-  } = info.options;
+/**
+ * The request that replays a trace, without its scenario and imported directories. `namedEtcd` is the value
+ * of `--etcd`. Throws UsageError if the trace needs that flag and lacks it, or contradicts it.
+ */
+export function recordedRequest(info: RunInfo, namedEtcd?: string): Omit<RunRequest, 'scenario'> {
+  const { members, clients, durationMs, bugs, load, inputPath, knownFailures, knobs = {} } = info.options;
+  const checkout = checkoutOf(info.options);
+  const etcd = namedEtcd ?? info.options.etcd;
+  if (checkout !== undefined && namedEtcd === undefined)
+    throw new UsageError(
+      `the trace was recorded on the etcd in "${checkout}", and a replay would compile and run that code. If you trust it, name it on the command line with --etcd DIR.`,
+    );
+  if (checkout === undefined && etcd !== info.options.etcd)
+    throw new UsageError('--etcd: the trace was not recorded on a checkout of etcd. Remove the flag.');
   return {
     seed: info.seed,
     members,

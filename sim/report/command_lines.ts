@@ -1,6 +1,6 @@
 /** The shell commands that reproduce a run. */
 import { shellQuote } from '../../core/host/printing.ts';
-import type { RunInfo } from '../trace/run_info.ts';
+import { checkoutOf, type RunInfo } from '../trace/run_info.ts';
 import { durationText } from '../base/format_values.ts';
 
 /** The paths that a command needs but a trace does not record, as the user wrote them. */
@@ -20,15 +20,15 @@ export function reproduceCommand(
 ): string {
   const { seed, options } = info;
   const scenario = shellQuote(paths.scenario ?? info.scenario);
-  const bug = options.bugs.length > 0 ? ` --bug ${options.bugs.join(',')}` : '';
+  const bug = options.bugs.length > 0 ? ` --bug ${shellQuote(options.bugs.join(','))}` : '';
   const clients = options.clients > 0 ? `--clients ${options.clients} ` : '';
   const etcd = options.etcd === undefined ? '' : ` --etcd ${shellQuote(options.etcd)}`;
   const known =
     paths.knownFailures === undefined ? '' : ` --known-failures ${shellQuote(paths.knownFailures)}`;
   const sizes = `${clients}--duration ${durationText(options.durationMs)}${bug}${etcd}${known}`;
   if (options.imported === undefined)
-    return `npx detcd run ${scenario} --seed ${seed} --members ${options.members} ${sizes}`;
-  return `npx detcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${seed} ${sizes}`;
+    return `npx detcd run ${scenario} --seed ${shellQuote(seed)} --members ${options.members} ${sizes}`;
+  return `npx detcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${shellQuote(seed)} ${sizes}`;
 }
 
 /**
@@ -40,7 +40,9 @@ export function replayCommand(
   { options }: Pick<RunInfo, 'options'>,
   paths: CommandPaths = {},
 ): string {
-  const line = `npx detcd replay ${shellQuote(trace)}`;
+  const checkout = checkoutOf(options);
+  const etcd = checkout === undefined ? '' : ` --etcd ${shellQuote(checkout)}`;
+  const line = `npx detcd replay ${shellQuote(trace)}${etcd}`;
   // A trace records the name of the scenario's file, but not its path.
   const scenario =
     options.source === undefined ? '' : ` --scenario ${shellQuote(paths.scenario ?? options.source.file)}`;

@@ -164,7 +164,7 @@ class RunningTest {
             modules: context.modules ?? readTestModules(testPath),
           })
         : loader.load(loadedFile);
-    for (const service of withoutCombinations(this.scenario.machines)) service.prepare?.();
+    for (const service of withoutCombinations(this.scenario.machines)) service.prepare?.(this.settings);
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const isSingle = options.jobs === 1 || isDebugging();
     this.progress = new TestProgress({ name, seeds: this.seedCount, timeMs });

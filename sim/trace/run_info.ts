@@ -155,6 +155,11 @@ export interface RunOptions {
   readonly source?: ScenarioSource;
 }
 
+/** Returns a run's `etcd`, unless that is the number of an official release, such as `3.6` or `v3.7.0-rc.1`. */
+export function checkoutOf({ etcd }: RunOptions): string | undefined {
+  return /^v?\d+\.\d+(?:\.\d+(?:-(?:alpha|beta|rc)\.\d+)?)?$/.test(etcd ?? '') ? undefined : etcd;
+}
+
 /** The knobs that differ from their defaults, by name. etcd's are in sim/services/etcd/state/knobs.ts. */
 export type Knobs = Readonly<Record<string, number>>;
 

@@ -73,7 +73,7 @@ describe('detcd lab test', () => {
 
   it.for([
     ['an endless loop', after(handler, 'while (term > 0);'), 'lab/endless-loop', handler],
-    ['process.exit(0)', after(handler, 'process.exit(0);'), 'lab/exit', handler],
+    ['process.exit(0)', after(handler, 'process.exit(0);'), 'process/no-failure', handler],
     ['a storm', storm, 'process/no-storm', 'machine.send(to, message)'],
   ] as const)('ends %s with its line', ([, edit, id, text]) => {
     const { code, out } = detcdIn(createLab(id.replace('/', '-'), edited([edit])), 'lab', 'test');
@@ -140,13 +140,24 @@ describe('detcd lab grade', () => {
     ['a loop at the top level', after(topLevel, 'for (;;);'), 'failed', 'lab/endless-loop', topLevel],
     ['a loop in a handler', after(handler, 'while (term > 0);'), 'failed', 'lab/endless-loop', handler],
     ['an error in a handler', after(handler, 'missing();'), 'failed', 'process/no-failure', handler],
-    ['process.exit(0)', after(handler, 'process.exit(0);'), 'error', 'lab/exit', handler],
+    ['process.exit(0)', after(handler, 'process.exit(0);'), 'failed', 'process/no-failure', handler],
     ['a storm', storm, 'failed', 'process/no-storm', 'machine.send(to, message)'],
   ] as const)('reports %s with its line', ([, edit, status, id, text]) => {
     write('broken', { 'raft.ts': edited([edit]) });
     expect(grade('broken', '--stage', '1').grades[0]?.stages).toMatchObject([
       { status, id, location: { file: 'raft.ts', line: lineOf(text) } },
     ]);
+  });
+
+  it('reports the same seed for any number of jobs, as `lab test` does', () => {
+    // Seed 1 fails late, and seed 2 at once.
+    const failing = 'machine.after(peers.length > 2 ? 0 : 14_000, () => missing());';
+    const folder = createLab('late', edited([['machine.show(', `${failing} machine.show(`]]));
+    for (const jobs of ['1', '2'])
+      expect(grade('late', '--stage', '2', '--jobs', jobs).grades[0]?.stages).toMatchObject([
+        { seed: 1, seeds: 0, id: 'process/no-failure' },
+      ]);
+    expect(detcdIn(folder, 'lab', 'test', '2').out).toMatch(/seed 1 with 3 members[^]*process\/no-failure/);
   });
 
   it('aborts a stage at its time limit', () => {

@@ -95,7 +95,7 @@ async function runnable(files: readonly string[]): Promise<string[]> {
   for (const file of files) {
     const { default: scenario } = (await import(pathToFileURL(file).href)) as { default: Scenario };
     try {
-      for (const service of Object.values(scenario.machines ?? {})) service.prepare?.();
+      for (const service of Object.values(scenario.machines ?? {})) service.prepare?.({});
       kept.push(file);
     } catch (error) {
       // The scenario uses the bundle, which has its own copy of the class.

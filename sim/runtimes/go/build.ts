@@ -103,8 +103,10 @@ const buildFlags = ['-trimpath', '-buildvcs=false', '-ldflags=-s -buildid='];
 const tieringBudget = 200_000_000;
 const errorLinesMax = 20;
 const builds = new HostCache<GoBuild>();
+/** The programs that this thread has been asked to build. */
+const requestedPrograms = new Set<string>();
 
-defineBuilds('go', (program) => buildGo(program).hash);
+defineBuilds('go', currentBuildHash);
 
 const kindOf = (patch: GoPatch | undefined) => (patch === undefined ? 'go' : 'patched');
 
@@ -119,8 +121,17 @@ export function isReleased(program: string): boolean {
  * built.
  */
 export function buildGo(program: string, patch?: GoPatch): GoBuild {
+  requestedPrograms.add(program);
   lookAgain();
   return builds.get(`${kindOf(patch)} ${program}`, () => withoutWatchdog(() => load(program, patch)));
+}
+
+/**
+ * Returns the hash that a program's build has now, if a scenario or a flag has named that program. Any other
+ * name comes from the fingerprint in a results file, which must not choose code to compile.
+ */
+export function currentBuildHash(program: string, patch?: GoPatch): string {
+  return requestedPrograms.has(program) ? buildGo(program, patch).hash : 'missing';
 }
 
 function load(program: string, patch: GoPatch | undefined): GoBuild {

@@ -76,8 +76,8 @@ export function withUpstream<Given extends AnyService>(service: Given): Given {
   return {
     ...service,
     bugs: [...(service.bugs ?? []), ...issueIds],
-    prepare() {
-      const { initial, upgrades } = versionsOf(service.options);
+    prepare({ etcd }) {
+      const { initial, upgrades } = versionsOf(service.options, etcd);
       for (const each of [...initial, ...upgrades]) buildEtcd(each);
     },
     create(context: ServiceContext) {

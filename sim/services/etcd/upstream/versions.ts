@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { UsageError } from '../../../base/usage_error.ts';
-import { buildGo, type GoBuild } from '../../../runtimes/go/build.ts';
+import { buildGo, currentBuildHash, type GoBuild } from '../../../runtimes/go/build.ts';
 import { defineBuilds } from '../../../runtimes/node/host/inputs.ts';
 import { etcdHooks } from './hooks.ts';
 import { testedReleases } from './releases.ts';
@@ -20,7 +20,7 @@ export interface EtcdVersion {
 const serverModule = 'go.etcd.io/etcd/server/v3';
 const oldestMinor = 5;
 
-defineBuilds('patched', (program) => buildGo(program, etcdHooks).hash);
+defineBuilds('patched', (program) => currentBuildHash(program, etcdHooks));
 
 /** Resolves a release, a minor version or the path of a checkout. Throws UsageError. */
 export function findVersion(given: string): EtcdVersion {

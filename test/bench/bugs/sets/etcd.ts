@@ -40,7 +40,7 @@ export const upstream: BugSet = {
         const { etcd }: typeof Library = await import(
           pathToFileURL(join(checkout, 'dist/program/library.js')).href
         );
-        for (const each of [version, fixed ?? version]) etcd({ version: each }).prepare?.();
+        for (const each of [version, fixed ?? version]) etcd({ version: each }).prepare?.({});
         return {
           buggy: simulate({ etcd: version, bugs }),
           ...(fixed !== null && { fixed: simulate({ etcd: fixed, bugs }) }),
