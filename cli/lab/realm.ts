@@ -5,7 +5,7 @@
  * Only strings and numbers cross the boundary (codec.ts), because any object leads to the prototypes of its
  * realm. That includes errors, in both directions.
  */
-import { SourceMap, type SourceMapPayload } from 'node:module';
+import { SourceMap, type SourceMapPayload, type SourceOrigin } from 'node:module';
 import { constants, createContext, Script } from 'node:vm';
 import type { LogEntry } from '../../sim/checkers/consensus/published_log.ts';
 import { ProgramError } from '../../sim/run/machines/datagrams.ts';
@@ -152,8 +152,8 @@ export function useSourcesOf(code: string): void {
   const map = new SourceMap({ ...payload, sources });
   setSourceFiles(
     (path, line, column) => {
-      const origin = path === bundleName ? map.findOrigin(line, column) : {};
-      return 'fileName' in origin ? { file: origin.fileName, line: origin.lineNumber } : { file: path };
+      const origin: Partial<SourceOrigin> = path === bundleName ? map.findOrigin(line, column) : {};
+      return { file: origin.fileName ?? path, line: origin.lineNumber ?? line };
     },
     ({ file }) => payload.sourcesContent[sources.indexOf(file)],
   );

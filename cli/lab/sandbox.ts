@@ -112,9 +112,9 @@ export class Sandbox implements Runner {
     if (this.cpuSeconds === 0 && !killed) throw new Error(`the lab's sandbox did not start: ${this.stderr}`);
     if (this.isLooping) {
       const message = `the solution has not returned for ${loopSeconds} s. No time passes until it does: to wait, use machine.after.`;
-      return createViolation(endlessLoopId, verbatim(message), 0, locate(this.stderr));
+      return createViolation({ id: endlessLoopId }, verbatim(message), 0, locate(this.stderr));
     }
     const message = `the process ended with ${signalCode ?? exitCode}. It may have run out of memory`;
-    return createViolation('lab/exit', verbatim(message), 0);
+    return createViolation({ id: 'lab/exit' }, verbatim(message), 0);
   }
 }

@@ -52,7 +52,12 @@ function runSeed(seed: string): RunOutcome {
     const file = runScenario({ scenario, seed, members: membersOfSeed(Number(seed)) });
     return { kind: 'result', result: resultOf(file, false, { wallMs: 0, endedMs: 0 }) };
   } catch (error) {
-    const violation = createViolation(errorId, verbatim(String(error)), 0, locate((error as Error).stack));
+    const violation = createViolation(
+      { id: errorId },
+      verbatim(String(error)),
+      0,
+      locate((error as Error).stack),
+    );
     return { kind: 'lost', violation, wallMs: 0 };
   }
 }

@@ -159,7 +159,7 @@ export function requestOf(
   info: RunInfo,
   path: string,
   imports: readonly ImportedMember[],
-  flags: TraceFlags,
+  flags: TraceFlags = {},
 ): LoadedRequest {
   return {
     ...recordedRequest(info, flags.etcd),

@@ -155,7 +155,7 @@ export interface RunOptions {
   readonly source?: ScenarioSource;
 }
 
-/** Returns a run's `etcd`, unless that is the number of an official release, such as `3.6` or `v3.7.0-rc.1`. */
+/** Returns a run's `etcd`, unless it names an official release, such as `3.6` or `v3.7.0-rc.1`. */
 export function checkoutOf({ etcd }: RunOptions): string | undefined {
   return /^v?\d+\.\d+(?:\.\d+(?:-(?:alpha|beta|rc)\.\d+)?)?$/.test(etcd ?? '') ? undefined : etcd;
 }

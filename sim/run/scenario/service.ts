@@ -80,6 +80,7 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
   /**
    * Does the slow work that all runs share, such as compiling a program. A swarm or a test calls it before
    * its first run, so that a UsageError is reported once, not as a failed seed. `create` must not rely on it.
+   * `parameters` are those of the runs.
    */
   prepare?(parameters: Pick<RunParameters, 'etcd'>): void;
   /** Creates the machines of one run, usually with `context.spawn`. */
