@@ -68,7 +68,7 @@ const groups: Readonly<Record<string, readonly CommandEntry[]>> = {
     },
     {
       name: 'explore',
-      summary: 'search systematically: all event orders of a small cluster, or coverage-guided runs',
+      summary: 'check all event orders of a small Raft cluster',
       load: async () => (await import('./commands/explore.ts')).defineExplore,
     },
     {

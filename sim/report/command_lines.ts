@@ -32,7 +32,7 @@ export function reproduceCommand(
 }
 
 /**
- * Returns the command that replays a trace. Shrunk, forked and guided runs need it, because the scenario and
+ * Returns the command that replays a trace. Shrunk and forked runs need it, because the scenario and
  * seed do not determine their faults.
  */
 export function replayCommand(

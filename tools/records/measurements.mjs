@@ -96,10 +96,6 @@ export const measurements = {
     command: 'npm run soak -- --time 2h',
     lines: [/^(?:PASSED|\S+ +[\d,]+ runs? from seed) .*/gm],
   },
-  guided: {
-    command: 'npx detcd explore --guided everything-at-once --runs 150 --members 3 --clients 2 --duration 6s',
-    lines: [/^ *guided .*/gm, /^ *new seeds .*/gm],
-  },
   capacity: { command: 'npx detcd compare capacity', lines: [/^ +one group.*(?:\n.+)+/gm] },
   detection: { command: 'npx detcd compare detection', lines: [/^ +machines .*(?:\n.+)+/gm] },
   failover: { command: 'npx detcd compare failover', lines: [/^ +acknowledged .*(?:\n.+)+/gm] },

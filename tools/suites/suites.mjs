@@ -217,7 +217,7 @@ export const suites = {
     cpuMinutes: 8,
     tests: [
       ...below('test', 'viz/ cli/view cli/convert cli/report report/statements'),
-      ...below('test/search', 'explore/guided shrink/schedule_validation'),
+      ...below('test/search', 'shrink/schedule_validation'),
     ],
     inputs: [...usual, 'viewer', 'lab', 'pictures'],
   },

@@ -14,12 +14,11 @@ it.each(['run', 'swarm --jobs 6'])(
   },
 );
 
-it('supports guided exploration, and checks sequential consistency if the scenario selects it', () => {
+it('checks sequential consistency if the scenario selects it', () => {
   const { folder, file } = exampleStore("name: 'my-store',", "consistency: 'sequential',");
   expect(detcdIn(folder, 'run', file).out).toMatch(
     /history\/sequential-consistency: [^]*A contradiction has[^]*FAILED/,
   );
-  expect(detcdIn(folder, 'explore', '--guided', file, '--runs', '6').out).toContain('FAILED');
 });
 
 it('reports an invariant that throws as a violation, with its line', () => {

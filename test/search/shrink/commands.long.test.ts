@@ -189,8 +189,7 @@ it.each([
   [['explore', 'split-vote'], 'too many arguments'],
   [['explore', '--members', '9'], '--members: expected a whole number from 1 to 4, got "9"'],
   [['explore', '--bug', 'gremlin'], 'there is no injectable bug "gremlin"'],
-  [['explore', '--runs', '3'], '--runs applies only with --guided SCENARIO'],
-  [['explore', '--guided', 'split-vote', '--depth', '3'], "cannot be used with option '--depth <N>'"],
+  [['explore', '--seed', '3'], "unknown option '--seed'"],
 ])('rejects %j with a message and exit code 2', (args, message) => {
   const { code, out, err } = detcdHere(...args);
   expect(err).toContain(message);
@@ -219,18 +218,5 @@ describe('detcd explore', () => {
       detcdHere('explore', '--depth', '4', '--bug', `${name},respond-before-fsync`).out;
     expect(explored('local-reads')).toContain('not reached local-reads: ');
     expect(explored('commit-earlier-term')).not.toContain('not reached');
-  });
-
-  it('compares guided runs with runs of new seeds', () => {
-    const args = ['explore', '--guided', 'crash-storm', '--runs', '3', ...small];
-    const { code, out } = detcdHere(...args, '--json');
-    expect(code).toBe(0);
-    const { parts } = JSON.parse(out) as { parts: { part: string; runs: number; states: number }[] };
-    expect(parts.map(({ part, runs }) => [part, runs])).toEqual([
-      ['guided', 3],
-      ['new seeds', 3],
-    ]);
-    for (const { states } of parts) expect(states).toBeGreaterThan(10);
-    expect(detcdHere(...args, '--json').out).toBe(out);
   });
 });
