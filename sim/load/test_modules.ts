@@ -4,10 +4,10 @@
  *
  *     vitest       workers get the very code that vitest has produced (vitest_modules.ts)
  *     node:test    workers get a bundle of the files, unless a flag of Node changes what an import loads
- *     Jest         the same, unless Jest's configuration does
+ *     Jest         the same, but only with the `file` option, because a test cannot read Jest's configuration
  */
 import { createRequire } from 'node:module';
-import { basename, dirname, join, relative } from 'node:path';
+import { basename, join } from 'node:path';
 import thread from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { UsageError } from '../base/usage_error.ts';
@@ -28,28 +28,29 @@ export interface TestModules {
 }
 
 /** Reads the files of a test that Node or Jest has just loaded. */
-export function readTestModules(file: string, isJest = false): TestModules {
-  const settings = isJest ? jestSettingsOf(file) : [];
+export function readTestModules(file: string, { isJestWithoutFile = false } = {}): TestModules {
   const flags = loadingFlags();
   const preloads = flags.flatMap(preloadOf);
-  const sources = readSources(file, ...preloads, ...settings.flatMap(filesNamedBy));
+  const sources = readSources(file, ...preloads);
   const conditions = flags.flatMap(({ name, value }) => (/^-C|^--conditions/.test(name) ? value : []));
   return {
     sources,
     entries: { '<runner>': conditions.join() },
     bundle() {
+      if (isJestWithoutFile)
+        throw new UsageError(`Jest's configuration may change what the test imports. ${ownFileHint}`);
       const flag = flags.find((each) => changesImports(each, file));
-      const obstacle = flag
-        ? `Node's \`${flag.name} ${flag.value}\` may change what the test imports.`
-        : jestObstacle(settings);
-      if (obstacle !== undefined) throw new UsageError(isJest ? obstacle : `${obstacle} ${ownFileHint}`);
+      if (flag !== undefined)
+        throw new UsageError(
+          `Node's \`${flag.name} ${flag.value}\` may change what the test imports. ${ownFileHint}`,
+        );
       return fromSameSources(sources, () => bundleTestFile(file));
     },
   };
 }
 
 /** These only remove types, as the bundler does. */
-const typeStrippers = /^(?:.*[\\/])?(?:tsx|ts-node|ts-jest|babel-jest|@swc[\\/]jest)(?:[\\/].*)?$/;
+const typeStrippers = /^(?:.*[\\/])?(?:tsx|ts-node)(?:[\\/].*)?$/;
 const loadingFlag = /(?:^| )(-C|-r|--(?:conditions|require|import|(?:experimental-)?loader))[= ]+"?([^ "]+)/g;
 
 const moduleHook =
@@ -88,70 +89,4 @@ function textsOf(sources: readonly HostInput[]): [path: string, text: string][] 
   return sources
     .filter(({ kind, subject }) => kind === 'content' && !/[\\/]node_modules[\\/]/.test(subject))
     .map(({ subject }) => [subject, ignoringErrors(() => hostFiles.text(subject)) ?? '']);
-}
-
-// --- Jest. A test cannot ask it for its configuration, so the text of that is searched.
-
-interface Settings {
-  /** A file, or the command line. */
-  readonly name: string;
-  readonly folder: string;
-  readonly files: readonly string[];
-  readonly text: string;
-}
-
-const settingsName =
-  /^(?:(?:jest|babel)\..*config\.\w+|\.babelrc(?:\.\w+)?|\.swcrc|package\.json|__mocks__)$/;
-const jestOptions =
-  /\b(?:moduleNameMapper|modulePaths|moduleDirectories|resolver|setupFiles\w*|automock|__mocks__|globals|projects|plugins|customExportConditions|astTransformers|jsdom)\b/;
-
-function jestSettingsOf(file: string): Settings[] {
-  const cwd = thread.cwd();
-  const line = thread.argv
-    .slice(2)
-    .filter((each, at, all) => each.startsWith('-') || all[at - 1]?.startsWith('-') === true);
-  const [, config] = /(?:^| )(?:-c|--config)[= ](\S+)/.exec(line.join(' ')) ?? [];
-  const folders = new Set([cwd, hostFiles.packageOf(file), dirname(file)]);
-  const paths = [...folders].flatMap((folder) =>
-    (ignoringErrors(() => hostFiles.names(folder)) ?? [])
-      .filter((name) => settingsName.test(name))
-      .map((name) => join(folder, name)),
-  );
-  return [
-    { name: "Jest's command line", folder: cwd, files: [], text: line.join(' ') },
-    ...[...paths, ...(config === undefined ? [] : [config])].map((path) => {
-      const texts = textsOf(readSources(path)).map(([each, text]) => {
-        if (basename(each) !== 'package.json') return text;
-        const { jest, babel } = (ignoringErrors(() => JSON.parse(text)) ?? {}) as Record<string, unknown>;
-        return JSON.stringify([jest, babel]);
-      });
-      const text = [basename(path), ...texts].join('\n').replaceAll(/^\s*(?:\/\/|\/?\*).*/gm, '');
-      return { name: relative('.', path), folder: dirname(path), files: [path], text };
-    }),
-  ];
-}
-
-/** Returns a file of settings, and the modules that it may load in place of the test's imports. */
-function filesNamedBy({ folder, files, text }: Settings): string[] {
-  const paths = [...text.matchAll(/['"](?:<rootDir>|\.)\/([^'"$*]+)['"]/g)];
-  return [
-    ...files,
-    ...paths.map(([, path = '']) => join(folder, path)).filter((path) => /\.[cm]?[jt]sx?$/.test(path)),
-  ];
-}
-
-function jestObstacle(settings: readonly Settings[]): string | undefined {
-  for (const { name, text } of settings) {
-    const [, preset = 'ts-jest'] = /\bpreset['"]?\s*:\s*['"]([^'"]+)/.exec(text) ?? [];
-    const [, transforms = ''] = /\btransform['"]?\s*[:=]\s*(\{[^}]*|\w+)/.exec(text) ?? [];
-    const values = [...transforms.matchAll(/['"]\s*:\s*\[?\s*['"]?([^'",\s]+)/g)].map(
-      ([, each = '']) => each,
-    );
-    const hasTransform = /^\w/.test(transforms) || values.some((each) => !typeStrippers.test(each));
-    const option =
-      jestOptions.exec(text)?.[0] ??
-      (hasTransform ? 'transform' : typeStrippers.test(preset) ? null : 'preset');
-    if (option !== null) return `\`${option}\` in ${name} may change what the test imports.`;
-  }
-  return undefined;
 }

@@ -32,7 +32,7 @@ export interface SimTestOptions extends RunOverrides {
    * The file whose default export is the scenario, relative to the working directory or else to the test. The
    * test then loads it as the CLI does, with fresh module state for each run and each boot of a `callback`
    * program, and a failure also prints a `detcd run` command. The test fails with UsageError if its scenario
-   * is a modified copy. Jest cannot load the file again, so there it only adds the command.
+   * is a modified copy. Under Jest, worker threads need this option, and only they load the file again.
    */
   readonly file?: string;
   /**

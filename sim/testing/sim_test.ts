@@ -114,8 +114,9 @@ export function simTestOf(
     const { frame, file } = callerOf(simTest);
     const limitMs = isDebugging() ? neverMs : Math.min(timeoutMsOf(options, file), neverMs);
     const occurrence = increment(declarationCounts, JSON.stringify([file, name]));
+    const isJestWithoutFile = runner === 'jest' && options.file === undefined;
     // The files may be edited while earlier tests run.
-    const modules = readModules === undefined ? readTestModules(file, runner === 'jest') : undefined;
+    const modules = readModules === undefined ? readTestModules(file, { isJestWithoutFile }) : undefined;
     declare(name, limitMs, async (testPath = file, fullName = name) => {
       const record = (outcome: TestOutcome): void =>
         recordOutcome(
@@ -128,7 +129,7 @@ export function simTestOf(
       const onProgress = (progress: string): void =>
         record({ status: 'unfinished', summary: `${summary}: ${progress}` });
       try {
-        if (options.file !== undefined && runner !== 'jest')
+        if (options.file !== undefined)
           await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
         record(
           await runSimTest(loader, name, options, scenario, testPath, {

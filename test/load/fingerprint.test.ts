@@ -141,16 +141,10 @@ describe('workers get no bundle', () => {
     expect(() => modules.bundle()).toThrow('limits.mjs has changed since it was loaded');
   });
 
-  it.each([
-    ['moduleNameMapper', { 'package.json': '{"jest":{"moduleNameMapper":{}}}' }],
-    [
-      'setupFiles',
-      { 'jest.config.js': "module.exports = require('./base')", 'base.js': 'exports.setupFiles = []' },
-    ],
-    ['transform', { 'jest.config.json': '{"transform":{"js$":"./mine.js"}}' }],
-  ])('if `%s` may change an import', (option, given) => {
-    const path = join(project({ 'a.test.mjs': '', ...given }), 'a.test.mjs');
-    expect(() => readTestModules(path, true).bundle()).toThrow(`\`${option}`);
+  it('under Jest, unless the test has `file`', { tags: 'slow' }, () => {
+    const path = join(project({ 'a.test.mjs': '' }), 'a.test.mjs');
+    expect(() => readTestModules(path, { isJestWithoutFile: true }).bundle()).toThrow(/^Jest's .*`file`/);
+    expect(() => readTestModules(path).bundle()).not.toThrow();
   });
 
   it.each(['--conditions=strict', '--import=/hooked.mjs', '--require=/changing.cjs'])('with `%s`', (flag) => {
