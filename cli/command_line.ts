@@ -62,11 +62,6 @@ const groups: Readonly<Record<string, readonly CommandEntry[]>> = {
       load: async () => (await import('./commands/swarm.ts')).defineReport,
     },
     {
-      name: 'crash-points',
-      summary: 'try each fault at each I/O boundary of a short scenario',
-      load: async () => (await import('./commands/crash_points.ts')).defineCrashPoints,
-    },
-    {
       name: 'explore',
       summary: 'check all event orders of a small Raft cluster',
       load: async () => (await import('./commands/explore.ts')).defineExplore,

@@ -18,9 +18,9 @@ import {
   canaryRunsMin,
   fullLengthEvery,
   goalRunsDefault,
+  plannedSchedule,
   runKey,
   type Shard,
-  type SwarmPlan,
   type SwarmResult,
   swarmRuns,
 } from '../../sim/search/swarm.ts';
@@ -64,7 +64,13 @@ import {
 import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import type { RunSettings } from '../../sim/pool/worker_pool.ts';
 import { createExclusively, inFileName, writeRunFiles } from '../../sim/files/run_files.ts';
-import { type Campaign, type CampaignState, isRealFailure, runCampaign } from '../../sim/pool/campaign.ts';
+import {
+  type Campaign,
+  type CampaignState,
+  isRealFailure,
+  plannedRuns,
+  runCampaign,
+} from '../../sim/pool/campaign.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -74,8 +80,15 @@ import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { redactorOf } from '../../sim/report/redaction.ts';
+import {
+  type CrashPointPlan,
+  type CrashPointSelection,
+  planCrashPoints,
+} from '../../sim/search/crash_points.ts';
+import { type CrashPointFlags, crashPointOptions, crashPointSelection } from '../shared/crash_point_flags.ts';
 
-interface SwarmFlags extends RunFlags {
+interface SwarmFlags extends RunFlags, CrashPointFlags {
   readonly seeds?: number;
   readonly time?: number;
   readonly from: number;
@@ -128,6 +141,7 @@ export function defineSwarm(command: CliCommand): void {
     .option('--coverage <FILE>', 'write the line coverage of the Node programs, in the lcov format')
     .addOptions([...runOptions('seed'), knownFailuresOption()])
     .json()
+    .addOptions(crashPointOptions())
     .exitCodes(
       '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, the code changed meanwhile, or the runs checked nothing)',
     )
@@ -141,7 +155,7 @@ export function defineSwarm(command: CliCommand): void {
 
 async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
   const { interrupted, confirmed } = await runSession(options, !json);
-  const sharded = options.plan.shard.count > 1;
+  const sharded = options.shard.count > 1;
   // A goal is a situation that some run of a scenario must reach. A single shard cannot check the goals,
   // because another shard may have reached them.
   const collected = collect([readResults(options.file)], { checkGoals: !sharded });
@@ -163,8 +177,9 @@ async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
 }
 
 /** The directory for the trace and the report of a failed run, next to the results. */
-function directoryOf({ scenario, seed }: SwarmResult, options: SwarmOptions): string {
-  return join(dirname(options.file), inFileName(`${scenario}-${seed}`));
+function directoryOf({ scenario, seed, crashPoint }: SwarmResult, options: SwarmOptions): string {
+  const suffix = crashPoint?.fault === undefined ? '' : `-${crashPoint.fault}-${crashPoint.point}`;
+  return join(dirname(options.file), inFileName(`${scenario}-${seed}${suffix}`));
 }
 
 /** Explains a failed run, and writes its files. The run is repeated unless it is among the `confirmed`. */
@@ -177,14 +192,24 @@ function explainFailure(
   const chosen = options.scenarios.get(result?.scenario ?? '');
   if (result === undefined || result.digest === null || chosen === undefined) return undefined;
   const { scenario } = chosen;
-  const { seed, durationMs, digest } = result;
-  const request = { ...options.settings, scenario, seed, durationMs };
+  const { seed, durationMs, digest, crashPoint } = result;
+  const faultSchedule = plannedSchedule(
+    options.searches.flatMap(({ runs }) => runs),
+    result,
+  );
+  const request = {
+    ...options.settings,
+    scenario,
+    seed,
+    durationMs,
+    ...(faultSchedule && { faultSchedule }),
+  };
   const isSameRun = ({ info }: RunFile): boolean =>
     info.scenario === scenario.name && info.seed === seed && info.digest === digest;
   const repeated = confirmed.find(isSameRun) ?? runScenario(request);
   if (!isSameRun(repeated)) return undefined;
   const paths = { scenario: chosen.address, knownFailures: options.knownFailuresPath };
-  const reproduce = reproduceCommand(repeated.info, paths);
+  const reproduce = reproduceCommand({ ...repeated.info, crashPoint }, paths);
   const file = withExplainProgress((explaining) =>
     explained(request, repeated, { ...explaining, reproduce }),
   );
@@ -193,7 +218,11 @@ function explainFailure(
 }
 
 interface SwarmOptions {
-  readonly plan: SwarmPlan;
+  readonly plan: Campaign['plan'];
+  readonly shard: Shard;
+  readonly crashPoints: CrashPointSelection | undefined;
+  /** With `crashPoints`, the search of each scenario and seed. */
+  readonly searches: readonly CrashPointPlan[];
   readonly settings: RunSettings;
   readonly knownFailuresPath: string | undefined;
   /** The scenarios that the user chose, by name. The canary's need not be among them. */
@@ -218,6 +247,7 @@ interface ChosenScenario {
   readonly address: string;
 }
 
+const onlyShard: Shard = { number: 1, count: 1 };
 const seedsDefault = 200;
 const seedsMax = 1_000_000_000;
 const runLimitMsDefault = 600_000;
@@ -226,6 +256,9 @@ const noticesMax = 10;
 
 /** Applies the defaults to the flags and loads the scenarios. Throws UsageError. */
 function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions {
+  const crashPoints = crashPointSelection(flags);
+  if (crashPoints !== undefined && names.length === 0)
+    throw new UsageError('--crash-points needs a scenario, as in `detcd swarm ./app.ts --crash-points`.');
   const chosen = chosenScenarios(names, flags);
   const scenarios = [...chosen.values()].map(({ scenario }) => scenario);
   const { seed: _, bugs, ...sizes } = runChoice(flags, ...scenarios);
@@ -235,14 +268,9 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   // Fail now if the file cannot be written, and not after the last run.
   if (flags.coverage !== undefined) writeOutput('--coverage', flags.coverage, '');
   const timeMs = flags.time ?? Infinity;
-  const runs = flags.seeds ?? (timeMs === Infinity ? seedsDefault : Infinity);
-  const {
-    shard = { number: 1, count: 1 },
-    stopOnFailure = false,
-    resume = false,
-    from: firstSeed,
-    jobs,
-  } = flags;
+  const runsDefault = crashPoints === undefined ? seedsDefault : chosen.size;
+  const runs = flags.seeds ?? (timeMs === Infinity ? runsDefault : Infinity);
+  const { shard = onlyShard, stopOnFailure = false, resume = false, from: firstSeed, jobs } = flags;
   // Canary runs inject a known bug to prove that the checkers detect it. With --bug they are redundant, so
   // they are off by default. With --bug, coverage goals are not checked by default either, because an
   // injected bug can make a goal unreachable. A canary cannot be injected into upstream etcd.
@@ -253,8 +281,10 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   const hasShortRuns = names.length === 0 && flags.duration === undefined && flags.etcd === undefined;
   // A short run may end before it can reach a goal.
   const enoughRuns = goalRunsDefault * (hasShortRuns ? fullLengthEvery : 1);
-  // Some goals count events that upstream etcd does not reveal.
-  const { goalRuns = bugs.length > 0 || flags.etcd !== undefined ? 0 : enoughRuns } = flags;
+  // Some goals count events that upstream etcd does not reveal, or need the nemesis.
+  const {
+    goalRuns = bugs.length > 0 || flags.etcd !== undefined || crashPoints !== undefined ? 0 : enoughRuns,
+  } = flags;
   const canaryEvery = hasCanary ? canaryInterval : 0;
   const plan = {
     // Upstream is checked only through its API, so the scenario that uses all of it gets a third of the runs.
@@ -267,13 +297,25 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
     canaryEvery,
     hasShortRuns,
   };
+  // The shards divide the runs of each seed's crash points, so each of them needs all seeds.
+  const searches =
+    crashPoints === undefined
+      ? []
+      : Array.from(swarmRuns({ ...plan, shard: onlyShard, canaryEvery: 0 }), ({ scenario: name, seed }) => {
+          const { scenario } = chosen.get(name) as ChosenScenario;
+          return planCrashPoints({ ...settings, scenario, seed }, crashPoints, redactorOf);
+        });
+  const pointRuns = crashPoints && searches.flatMap((search) => search.runs);
   return {
-    plan,
+    plan: pointRuns?.filter((_run, at) => at % shard.count === shard.number - 1) ?? plan,
+    shard,
+    crashPoints,
+    searches,
     settings,
     knownFailuresPath: flags.knownFailures?.path,
     scenarios: chosen,
     isCatalogue: names.length === 0,
-    jobs: Math.min(jobs, Math.ceil(runs / shard.count)),
+    jobs: Math.min(jobs, Math.ceil((pointRuns?.length ?? runs) / shard.count)),
     timeMs,
     runLimitMs: flags.runLimit ?? runLimitMsDefault,
     stopOnFailure,
@@ -358,7 +400,10 @@ async function runSession(
     reportAtOnce({ scenario }, file, {
       directory: () => directoryOf(result, options),
       reproduce: () =>
-        reproduceCommand(file.info, { scenario: address, knownFailures: options.knownFailuresPath }),
+        reproduceCommand(
+          { ...file.info, crashPoint: result.crashPoint },
+          { scenario: address, knownFailures: options.knownFailuresPath },
+        ),
     });
   };
   const runners = Array.from({ length: options.jobs }, () => new ConfirmingRunner(onConfirmed));
@@ -404,13 +449,15 @@ async function runSession(
 }
 
 function sessionLine(options: SwarmOptions): SessionLine {
-  const { settings, knownFailuresPath, scenarios, goalRuns, jobs, plan, timeMs } = options;
+  const { settings, knownFailuresPath, scenarios, goalRuns, jobs, plan, timeMs, crashPoints, searches } =
+    options;
   const sources = [...scenarios].flatMap(([name, { scenario, address }]) =>
     isBuiltIn(scenario) ? [] : [[name, { path: address }] as const],
   );
-  const fingerprints = [...scenarios].map(
-    ([name, { scenario }]) => [name, scenario.origin.code.fingerprint] as const,
-  );
+  const fingerprints = [...scenarios].map(([name, { scenario }]) => {
+    const surveyedCode = searches.find(({ survey }) => survey.scenario === name)?.runs[0].surveyedCode;
+    return [name, { ...scenario.origin.code.fingerprint, ...surveyedCode }] as const;
+  });
   return {
     kind: 'detcd swarm',
     scenarios: [...scenarios.keys()],
@@ -422,11 +469,10 @@ function sessionLine(options: SwarmOptions): SessionLine {
     sources: Object.fromEntries(sources),
     goalRuns,
     jobs,
-    shard: plan.shard,
+    shard: options.shard,
+    ...(crashPoints && { crashPoints, surveys: searches.map(({ survey }) => survey) }),
     ...(options.isCatalogue && { isCatalogue: true }),
-    ...(plan.runs === Infinity || timeMs !== Infinity
-      ? { isTimed: true }
-      : { runs: countRemainingRuns(plan, []) }),
+    ...(timeMs !== Infinity ? { isTimed: true } : { runs: countRemainingRuns(plan, []) }),
   };
 }
 
@@ -443,7 +489,15 @@ function earlierResults({ file, resume, scenarios }: SwarmOptions, session: Sess
     );
   }
   const last = found.sessions.at(-1) as SessionLine;
-  for (const field of ['members', 'clients', 'durationMs', 'bugs', 'etcd', 'knownFailures'] as const) {
+  for (const field of [
+    'members',
+    'clients',
+    'durationMs',
+    'bugs',
+    'etcd',
+    'knownFailures',
+    'crashPoints',
+  ] as const) {
     const [was, is] = [JSON.stringify(last[field]), JSON.stringify(session[field])];
     if (was !== is) {
       throw new UsageError(
@@ -464,11 +518,11 @@ function earlierResults({ file, resume, scenarios }: SwarmOptions, session: Sess
 }
 
 /** Returns the number of planned runs that have no result yet. */
-function countRemainingRuns(plan: SwarmPlan, before: readonly SwarmResult[]): number {
-  if (plan.runs === Infinity) return Infinity;
+function countRemainingRuns(plan: Campaign['plan'], before: readonly SwarmResult[]): number {
+  if ('runs' in plan && plan.runs === Infinity) return Infinity;
   const done = new Set(before.map(runKey));
   let remaining = 0;
-  for (const run of swarmRuns(plan)) if (!done.has(runKey(run))) remaining++;
+  for (const run of plannedRuns(plan)) if (!done.has(runKey(run))) remaining++;
   return remaining;
 }
 

@@ -17,7 +17,12 @@ import { asRecorded } from '../run/verdict/as_recorded.ts';
 import { withVacuityCheck, verdictOf } from '../run/verdict/verdict.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario/scenario.ts';
-import { type CrashPointOptions, crashPointOptionsSchema, CrashPointSearch } from '../search/crash_points.ts';
+import {
+  type CrashPointOptions,
+  crashPointOptionsSchema,
+  firstTriggeredFault,
+  planCrashPoints,
+} from '../search/crash_points.ts';
 import { attemptsDefault, shrink as shrinkRequest } from '../search/shrink.ts';
 import { describeShrunkRun } from '../search/shrunk_steps.ts';
 import { withGateway } from '../services/etcd/gateway/gateway.ts';
@@ -27,12 +32,14 @@ import type { KnownFailureCount } from '../trace/known_failure.ts';
 import type { Listener, LoggedError, RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { Obstacle } from '../trace/obstacle.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
+import { summarizeRun } from '../pool/swarm_runs.ts';
+import { plannedSchedule, tally } from '../search/swarm.ts';
 import { explainModuleState } from '../pool/confirm.ts';
-import { describeFailingPoints, summarizeSearch, gapsOf } from '../report/crash_point_report.ts';
+import { describeFailingPoints, missingCrashPoints, summarizeSearch } from '../report/crash_point_report.ts';
 import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { redactedDifference, redactedInfo, redactorOf } from '../report/redaction.ts';
 import { readRunFile, writeRunFiles, type WrittenFiles } from '../files/run_files.ts';
-import { describeNames } from '../trace/fingerprint.ts';
+import { describeNames, differentCode, FingerprintUnion } from '../trace/fingerprint.ts';
 import { changesBetween, isOfBuiltIn, recordedRequest } from '../load/recorded_run.ts';
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
@@ -287,21 +294,33 @@ export function tryCrashPoints<
   const overrides = Object.fromEntries(
     Object.entries(options).filter(([key]) => key in overridesSchema.shape),
   );
-  const base = { scenario: load(scenario, callerOf(tryCrashPoints).file), ...overrides };
-  const search = new CrashPointSearch({ ...base, seed: String(options.seed ?? 1) }, options, (file) =>
-    redactedInfo(base.scenario, file),
-  );
-  while (search.advance());
-  const { outcome, reasons } = verdictOf(search.results, 'test', gapsOf(search));
+  const loaded = load(scenario, callerOf(tryCrashPoints).file);
+  const request = { scenario: loaded, ...overrides, seed: String(options.seed ?? 1) };
+  const runWith = (faultSchedule: readonly ScheduledFault[] = []) =>
+    runScenario({ ...request, faultSchedule });
+  const { survey, runs } = planCrashPoints(request, options, redactorOf);
+  const results = runs.map((each) => summarizeRun(each, loaded, runWith(each.faultSchedule)));
+  const { conflicts } = new FingerprintUnion([
+    runs[0].surveyedCode,
+    ...results.map((each) => each.fingerprint),
+  ]);
+  const gaps = missingCrashPoints([survey]);
+  if (conflicts.length > 0) gaps.push({ outcome: 'inconclusive', ...differentCode(conflicts) });
+  const { outcome, reasons } = verdictOf(results, 'test', gaps);
   return {
     passed: outcome === 'passed',
-    points: search.points,
-    runs: search.runs,
-    summary: summarizeSearch(search),
-    failures: search.failures.map((group) => ({
-      run: resultOf(group.file, { ...base, seed: group.file.info.seed }, {}),
-      ...redactorOf(base.scenario, group.file)({ faults: group.faults, lines: describeFailingPoints(group) }),
-    })),
+    points: survey.points,
+    runs: runs.length - 1,
+    summary: summarizeSearch([survey], results),
+    failures: tally(results).groups.map((group) => {
+      const schedules = group.runs.map((result) => plannedSchedule(runs, result));
+      const file = runWith(schedules[0]);
+      return {
+        run: resultOf(file, request, {}),
+        faults: redactorOf(loaded, file)(schedules.flatMap((each) => firstTriggeredFault(each) ?? [])),
+        lines: describeFailingPoints(group.runs, Infinity),
+      };
+    }),
     inconclusive: outcome === 'failed' ? [] : reasons.map(({ message }) => message),
   };
 }

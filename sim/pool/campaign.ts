@@ -1,4 +1,4 @@
-/** Distributes the runs of a plan over a pool of runners. Swarms and bug hunts are campaigns. */
+/** Distributes the runs of a plan over a pool of runners. It serves swarms, crash points and bug hunts. */
 import type { LoadedScenario } from '../load/loader.ts';
 import type { Coverage } from '../runtimes/node/code_coverage/counts.ts';
 import {
@@ -14,7 +14,8 @@ import { optionsFor } from './swarm_runs.ts';
 import { type Runner, type RunOutcome, type RunSettings, type SeedJob, terminatesId } from './worker_pool.ts';
 
 export interface Campaign {
-  readonly plan: SwarmPlan;
+  /** A rule that generates the runs, or a list of them. */
+  readonly plan: SwarmPlan | readonly SwarmRun[];
   readonly settings: RunSettings;
   /** Returns the scenario of a run. A canary's is built in, even if the plan has another of that name. */
   readonly scenarioOf: (run: SwarmRun) => LoadedScenario;
@@ -28,6 +29,11 @@ export interface Campaign {
   readonly stopsAfter?: (result: SwarmResult) => boolean;
   /** Called with the code coverage of each run (default: it is not collected). */
   readonly onCoverage?: ((coverage: Coverage) => void) | undefined;
+}
+
+/** Returns the runs of a plan, in order. */
+export function plannedRuns(plan: Campaign['plan']): IterableIterator<SwarmRun, void> {
+  return 'scenarios' in plan ? swarmRuns(plan) : plan.values();
 }
 
 /** Whether a run has failed that is not a canary, which is expected to. */
@@ -59,7 +65,7 @@ export async function runCampaign(
   const done = new Set(before.map(runKey));
   const results: SwarmResult[] = [];
   const startMs = performance.now();
-  const runs = swarmRuns(plan);
+  const runs = plannedRuns(plan);
   let isStopped = false;
   const next = (): SwarmRun | null => {
     if (stop.requested || isStopped || performance.now() - startMs >= timeMs) return null;

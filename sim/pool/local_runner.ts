@@ -5,8 +5,8 @@ import { UsageError } from '../base/usage_error.ts';
 import { verbatim } from '../base/message.ts';
 import type { LoadedRequest, LoadedScenario } from '../load/loader.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
-import { type CrashPointOptions, CrashPointSearch } from '../search/crash_points.ts';
-import { brokenResult, resultOf, type SwarmResult } from '../search/swarm.ts';
+import { type CrashPointOptions, type CrashPointPlan, planCrashPoints } from '../search/crash_points.ts';
+import { brokenResult, plannedSchedule, resultOf, type SwarmResult, tally } from '../search/swarm.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Verdict } from '../trace/run_info.ts';
 import { createViolation } from '../trace/violation.ts';
@@ -14,8 +14,11 @@ import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { findDivergence } from './confirm.ts';
 import { isDebugging } from '../report/test_failure.ts';
 import type { SeedCoverage } from './seed_coverage.ts';
-import { optionsFor } from './swarm_runs.ts';
-import type { RunSettings } from './worker_pool.ts';
+import { optionsFor, summarizeRun } from './swarm_runs.ts';
+import type { Runner, RunSettings } from './worker_pool.ts';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { FingerprintUnion } from '../trace/fingerprint.ts';
+import { runCampaign } from './campaign.ts';
 
 export interface LocalRunnerOptions {
   readonly scenario: LoadedScenario;
@@ -30,6 +33,13 @@ export interface LocalRunnerOptions {
   readonly coverage?: SeedCoverage | undefined;
   /** Called with the wall time of each run. */
   readonly onRun: (wallMs: number) => void;
+}
+
+/** The finished search of one seed's crash points. */
+interface CrashPointSearch extends CrashPointPlan {
+  readonly results: readonly SwarmResult[];
+  /** The code that its runs tested. */
+  readonly tested: FingerprintUnion;
 }
 
 /** A seed that did not pass. */
@@ -86,32 +96,56 @@ export class LocalRunner {
     const info = { ...redactedInfo(scenario, run.file), seed };
     search?.tested.add(run.file.info.fingerprint);
     const result = {
-      ...resultOf({ ...run.file, info }, false, timing),
+      ...resultOf({ ...run.file, info }, timing),
       ...(search && { fingerprint: search.tested.fingerprint }),
     };
     return result.passed ? { result } : { result, failure };
   }
 
+  /** Runs the campaign of a seed's crash points in this thread. An edit to the tested code ends it. */
   private async searchCrashPoints(
     request: RunRequest,
     options: CrashPointOptions,
     coverage: Coverage | undefined,
   ): Promise<CrashPointSearch> {
-    const search = withCoverage(
-      coverage,
-      () => new CrashPointSearch(request, options, (file) => redactedInfo(request.scenario, file)),
-    );
-    const advance = (): boolean => withCoverage(coverage, () => search.advance());
-    // oxlint-disable-next-line no-await-in-loop
-    while (advance()) await new Promise((resolve) => setImmediate(resolve));
+    const { scenario, settings } = this.options;
+    const plan = planCrashPoints(request, options, redactorOf);
+    const tested = new FingerprintUnion([plan.runs[0].surveyedCode]);
+    const thisThread: Runner = {
+      async run({ run }) {
+        // This lets the test runner enforce its timeout.
+        await yieldToEventLoop();
+        const { faultSchedule = [] } = run;
+        const file = withCoverage(coverage, () => runScenario({ ...request, faultSchedule }));
+        tested.add(file.info.fingerprint);
+        return { kind: 'result', result: summarizeRun(run, scenario, file) };
+      },
+      stop: () => Promise.resolve(),
+    };
+    const stopsAfter = (): boolean => tested.conflicts.length > 0;
+    const campaign = {
+      plan: plan.runs,
+      settings,
+      scenarioOf: () => scenario,
+      runLimitMs: Infinity,
+      stopsAfter,
+    };
+    const search = { ...plan, tested, results: await runCampaign(campaign, [thisThread]) };
     this.searches.push(search);
     return search;
   }
 
   /** Returns the request of a search's most relevant failure, or else of its run without faults. */
-  private runToReport({ failures }: CrashPointSearch, seeded: LoadedRequest): LoadedRequest {
-    const failure = failures.find(({ file }) => this.options.isSought(file.info.verdict)) ?? failures[0];
-    return { ...(failure?.request ?? { ...seeded, faultSchedule: [] }), scenario: seeded.scenario };
+  private runToReport({ runs, results }: CrashPointSearch, seeded: LoadedRequest): LoadedRequest {
+    const failing = tally(results).groups.map(({ runs: [first] }) => ({
+      ...seeded,
+      faultSchedule: plannedSchedule(runs, first) ?? [],
+    }));
+    // A result has only the first violations of its run, so choosing among several takes the runs themselves.
+    const isSought = (request: RunRequest): boolean =>
+      this.options.isSought(runScenario(request).info.verdict);
+    const sought = failing.length > 1 ? failing.find(isSought) : undefined;
+    return sought ?? failing[0] ?? { ...seeded, faultSchedule: [] };
   }
 }
 

@@ -28,6 +28,7 @@ import {
   type Runner,
   type SeedJob,
 } from './worker_pool.ts';
+import { checkFaultLanded } from '../search/crash_points.ts';
 
 /** Called with a failure that has recurred, unless its run threw. */
 type OnConfirmed = (result: SwarmResult, file: RunFile) => void;
@@ -107,9 +108,7 @@ export function runOne(
       withCoverage(coverage, () => runScenario(request)),
     );
     onFile?.(file);
-    // A canary runs none of the user's code.
-    const info = run.canary ? file.info : redactedInfo(scenario, file);
-    return resultOf({ ...file, info }, run.canary, timing());
+    return summarizeRun(run, scenario, file, timing());
   } catch (error) {
     const lines = error instanceof Error ? stackFrames(error) : [];
     // Only the user's code has lines that stay the same from one build of detcd to the next.
@@ -125,9 +124,26 @@ export function runOne(
   }
 }
 
+/** Returns the redacted result of a planned run. Throws UsageError if it missed its crash point. */
+export function summarizeRun(
+  run: SwarmRun,
+  scenario: CompleteScenario,
+  file: RunFile,
+  timing: Timing = { wallMs: 0, endedMs: 0 },
+): SwarmResult {
+  checkFaultLanded(run, file.info);
+  // A canary runs none of the user's code.
+  const info = run.canary ? file.info : redactedInfo(scenario, file);
+  return {
+    ...resultOf({ ...file, info }, timing),
+    canary: run.canary,
+    ...(run.crashPoint && { crashPoint: run.crashPoint }),
+  };
+}
+
 /** A canary ignores the campaign's settings, so that it is the same run in every swarm. */
 function requestFor(
-  { seed, canary: isCanary, isShort }: SwarmRun,
+  { seed, canary: isCanary, isShort, faultSchedule }: SwarmRun,
   scenario: CompleteScenario,
   settings: RunSettings,
 ): RunRequest {
@@ -136,6 +152,7 @@ function requestFor(
     scenario,
     seed,
     ...settings,
+    ...(faultSchedule && { faultSchedule }),
     ...(isShort && { durationMs: shortDurationMs(scenario.durationMs) }),
   };
 }

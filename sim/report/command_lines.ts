@@ -2,6 +2,7 @@
 import { shellQuote } from '../../core/host/printing.ts';
 import { checkoutOf, type RunInfo } from '../trace/run_info.ts';
 import { durationText } from '../base/format_values.ts';
+import type { CrashPointLabel } from '../search/crash_points.ts';
 
 /** The paths that a command needs but a trace does not record, as the user wrote them. */
 export interface CommandPaths {
@@ -15,7 +16,9 @@ export interface CommandPaths {
 
 /** Returns the command that reproduces a run from its scenario and seed. */
 export function reproduceCommand(
-  info: Pick<RunInfo, 'scenario' | 'seed' | 'options'>,
+  info: Pick<RunInfo, 'scenario' | 'seed' | 'options'> & {
+    readonly crashPoint?: CrashPointLabel | undefined;
+  },
   paths: CommandPaths = {},
 ): string {
   const { seed, options } = info;
@@ -26,6 +29,8 @@ export function reproduceCommand(
   const known =
     paths.knownFailures === undefined ? '' : ` --known-failures ${shellQuote(paths.knownFailures)}`;
   const sizes = `${clients}--duration ${durationText(options.durationMs)}${bug}${etcd}${known}`;
+  if (info.crashPoint !== undefined)
+    return `npx detcd swarm ${scenario} ${crashPointFlags(info.crashPoint)} --from ${seed} --members ${options.members} ${sizes}`;
   if (options.imported === undefined)
     return `npx detcd run ${scenario} --seed ${shellQuote(seed)} --members ${options.members} ${sizes}`;
   return `npx detcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${shellQuote(seed)} ${sizes}`;
@@ -49,4 +54,13 @@ export function replayCommand(
   if (options.imported === undefined) return line + scenario;
   const directories = paths.imported?.map(shellQuote) ?? ['DIR...'];
   return `${line}${scenario} --import ${directories.join(' ')}`;
+}
+
+/** Returns the flags that select one run of a search of crash points. */
+function crashPointFlags({ point, fault, machines, downMs }: CrashPointLabel): string {
+  const flags = ['--crash-points'];
+  if (fault !== undefined) flags.push(`--point ${point} --faults ${fault}`);
+  if (machines !== undefined) flags.push(`--machines ${shellQuote(machines.join(','))}`);
+  if (downMs !== undefined) flags.push(`--downtime ${durationText(downMs)}`);
+  return flags.join(' ');
 }

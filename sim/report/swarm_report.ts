@@ -31,12 +31,16 @@ import { lostSubject } from '../run/verdict/vacuity.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { Reason } from '../trace/outcome.ts';
 import { msg } from '../base/message.ts';
+import type { CrashPointSurvey } from '../search/crash_points.ts';
+import { describeFailingPoints, missingCrashPoints, summarizeSearch } from './crash_point_report.ts';
 
 /** The merged results of one campaign. */
 interface CampaignResults {
   readonly build: string;
   readonly counted: SwarmTally;
   readonly goalRuns: number;
+  /** Empty unless the campaign searches crash points. */
+  readonly surveys: readonly CrashPointSurvey[];
   readonly verdict: TestVerdict;
   /** The scenarios of a default swarm that lost their subject. Only their failures count. */
   readonly notApplicable: readonly {
@@ -93,7 +97,10 @@ export function collect(
     ([scenario, own]) => lostSubject(own).map((reason) => ({ ...reason, scenario, runs: own.length })),
   );
   const missing = missingParts(files, allShards);
+  // Each shard lists all points.
+  const surveys = files[0]?.sessions.at(-1)?.surveys ?? [];
   const gaps = [
+    ...missingCrashPoints(surveys),
     ...conflictsIn(files),
     ...(missing.length === 0 ? [] : [msg('verdict/missing', 'missing: {missing}', { missing })]),
     ...(files.some(({ isCutShort }) => isCutShort) ? [interrupted] : []),
@@ -103,6 +110,7 @@ export function collect(
     counted,
     notApplicable,
     goalRuns,
+    surveys,
     verdict: verdictOf(counted.results, checkGoals ? 'test' : 'sample', [
       ...failureReasons(counted, goalRuns),
       ...gaps,
@@ -132,13 +140,13 @@ function perMinute({ results, elapsedMs }: ResultsFile): number {
 
 /** Returns the command that reproduces a run. */
 function commandFor(
-  { scenario, seed, members, clients, durationMs, bugs, etcd }: SwarmResult,
+  { scenario, seed, members, clients, durationMs, bugs, etcd, crashPoint }: SwarmResult,
   { sources, knownFailuresPath }: CampaignResults,
 ): string {
   const options = { members, clients, durationMs, bugs, ...(etcd !== undefined && { etcd }) };
   const path = sources[scenario]?.path;
   return reproduceCommand(
-    { scenario, seed, options },
+    { scenario, seed, options, crashPoint },
     { scenario: path ?? scenario, knownFailures: knownFailuresPath },
   );
 }
@@ -185,11 +193,13 @@ export function reportJson(collected: CampaignResults) {
     goalRuns,
     canary: counted.canary,
     scenarios: counted.scenarios,
+    ...(collected.surveys.length > 0 && { crashPoints: collected.surveys }),
     failures: counted.groups.map(({ example, runs }) => ({
       ...example,
       runs: runs.map((run) => ({
         scenario: run.scenario,
         seed: run.seed,
+        ...(run.crashPoint && { crashPoint: run.crashPoint }),
         digest: run.digest,
         reproduce: commandFor(run, collected),
       })),
@@ -319,8 +329,9 @@ function groupLines(group: FailureGroup, collected: CampaignResults, style: Styl
     ...example.details.slice(0, linesShown).map((line) => style(wrapped(line.message, '      '), 'dim')),
     ...(example.details.length > linesShown ? [style('      ...', 'dim')] : []),
     ...otherMessages(group).map((message) => wrapped(`also: ${message}`, '    ')),
+    ...describeFailingPoints(runs).map((line) => wrapped(line, '    ')),
     ...shown,
-    ...(more > 0 ? [`    and ${plural(more, 'more seed')}: ${seedList(runs.slice(linesShown))}`] : []),
+    ...(more > 0 ? [`    and ${describeMore(runs.slice(linesShown))}`] : []),
     ...(example.pattern
       ? [style(printable(`    as a known failure: ${formatEntry(example.pattern)}`), 'dim')]
       : []),
@@ -329,9 +340,11 @@ function groupLines(group: FailureGroup, collected: CampaignResults, style: Styl
 
 const seedsShown = 12;
 
-function seedList(runs: FailureGroup['runs']): string {
+/** Counts and names the failed runs whose commands are not shown. */
+function describeMore(runs: readonly SwarmResult[]): string {
+  if (runs.some(({ crashPoint }) => crashPoint !== undefined)) return plural(runs.length, 'more run');
   const names = runs.slice(0, seedsShown).map(({ scenario, seed }) => `${scenario} ${seed}`);
-  return names.join(', ') + (runs.length > seedsShown ? ', ...' : '');
+  return `${plural(runs.length, 'more seed')}: ${names.join(', ')}${runs.length > seedsShown ? ', ...' : ''}`;
 }
 
 function goalLines({ counted, goalRuns }: CampaignResults, style: Style): string[] {
@@ -375,7 +388,7 @@ function neverArmed({ failpoints, results }: CampaignResults['counted']): string
   return failpointSites.filter((site) => failpoints[site] === undefined);
 }
 
-function numberLines({ counted, seedsPerMinute, elapsedMs }: CampaignResults): string[] {
+function numberLines({ counted, surveys, seedsPerMinute, elapsedMs }: CampaignResults): string[] {
   const { faults, failpoints, virtualNs } = counted;
   const speed = `${grouped(Math.round(seedsPerMinute))} seeds/min`;
   const out = [
@@ -383,6 +396,7 @@ function numberLines({ counted, seedsPerMinute, elapsedMs }: CampaignResults): s
   ];
   const kinds = Object.entries(faults).map(([kind, count]) => `${kind} ${grouped(count)}`);
   out.push(wrapped(`injected    ${kinds.join(', ') || 'none'}`, '  ').replaceAll('\n  ', '\n              '));
+  if (surveys.length > 0) out.push(printable(`  searched    ${summarizeSearch(surveys, counted.results)}`));
   const sites = Object.entries(failpoints);
   if (sites.length > 0) {
     const fired = sites.filter(([, count]) => count > 0).length;
@@ -487,7 +501,7 @@ function failure(group: FailureGroup, collected: CampaignResults): string {
       : `<pre>${escapeHtml(example.details.map(({ message }) => message).join('\n'))}</pre>`;
   return `<section><h3><span class="bad">${plural(runs.length, 'run')}</span> ${escapeHtml(example.id)}</h3>
 <p>${escapeHtml([...headlineLines(example, runs[0]?.failures), locatedMessage(example)].join(' '))}</p>${why}${others.join('')}
-<pre>${escapeHtml(lines.join('\n'))}${more > 0 ? `\nand ${plural(more, 'more seed')}` : ''}</pre>
+<pre>${escapeHtml(lines.join('\n'))}${more > 0 ? `\nand ${plural(more, 'more run')}` : ''}</pre>
 <p class="dim">${escapeHtml(signature)}</p></section>`;
 }
 

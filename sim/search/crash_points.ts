@@ -1,6 +1,6 @@
 /**
- * Exhaustive single faults. A run without faults lists the I/O boundaries that the programs pass. Each is a
- * crash point, and gets one run for each kind of fault:
+ * Plans a campaign of single faults. A run without faults lists the I/O boundaries that the programs pass.
+ * Each is a crash point, and gets one run for each kind of fault:
  *
  *     no fault   create | write | sync | rename | log |
  *     point 1    create X  ... restart, recovery, checks
@@ -13,16 +13,16 @@
 import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
 import { UsageError, wholeNumber } from '../base/input.ts';
-import { type NemesisOptions, targetsOf } from '../faults/default_nemesis.ts';
+import { targetsOf } from '../faults/default_nemesis.ts';
 import type { FaultAction, ScheduledFault } from '../faults/schedule.ts';
 import { type FaultTrigger, triggerAt } from '../faults/trigger.ts';
 import { originOf, withOrigin } from '../run/scenario/origin.ts';
-import { openRun, type RunRequest, runScenario } from '../run/run.ts';
+import { openRun, type Run, type RunRequest, runScenario } from '../run/run.ts';
 import type { AnyService } from '../run/scenario/service.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { FingerprintUnion } from '../trace/fingerprint.ts';
-import { violationKey } from '../trace/violation.ts';
-import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
+import { type Fingerprint, FingerprintUnion } from '../trace/fingerprint.ts';
+import { FaultRegistry } from '../faults/registry.ts';
+import type { RunInfo } from '../trace/run_info.ts';
 
 /** The names that `CrashPointOptions.faults` accepts. */
 export const crashPointFaults = ['kill', 'crash', 'tear', 'stop', 'pause', 'partition'] as const;
@@ -54,132 +54,175 @@ export interface CrashPointOptions {
   readonly pointsMax?: number;
 }
 
+const defaults = { faults: ['kill', 'crash', 'tear'], downMs: 100, pointsMax: 1000 } as const;
+
+/** The limit of `CrashPointOptions.downMs`: one hour. */
+export const downMsMax = 3_600_000;
+
 /** Validates `CrashPointOptions`. */
 export const crashPointOptionsSchema = z
   .strictObject({
     faults: z.array(z.enum(crashPointFaults)).min(1),
     machines: z.array(z.string()).min(1),
-    downMs: wholeNumber(1, 3_600_000),
+    downMs: wholeNumber(1, downMsMax),
     pointsMax: wholeNumber(1),
   })
   .partial();
 
-/** The runs that did not pass for the same reason. */
-export interface FailureGroup {
-  /** The first of the runs, and the request that repeats it. */
-  readonly file: RunFile;
-  readonly request: RunRequest;
-  /** The fault of each run. Empty if the run without faults failed. */
-  readonly faults: ScheduledFault[];
+/** The options of a swarm, which can also reproduce a single point. */
+export interface CrashPointSelection extends CrashPointOptions {
+  /** The only point to try, counted from 1 (default: all). */
+  readonly point?: number;
 }
 
-interface CrashPoint {
-  readonly atNs: number;
-  readonly trigger: FaultTrigger;
-  readonly hasUnsynced: boolean;
-}
-
-/** Tries each fault at each crash point of one run. It ignores the scenario's nemesis. */
-export class CrashPointSearch {
-  /** The run without faults. If it does not pass, it is the only failure, and no point is tried. */
-  readonly baseline: RunFile;
+/** The findings of one seed's run without faults. It is plain JSON. */
+export interface CrashPointSurvey {
+  readonly scenario: string;
+  /** Whether that run passed. Otherwise no point is tried. */
+  readonly passed: boolean;
   /** The names of the machines whose boundaries count. */
   readonly machines: readonly string[];
   readonly faults: readonly CrashPointFault[];
-  readonly failures: FailureGroup[] = [];
-  /** The result of each run, including the one without faults. */
-  readonly results: RunResult[] = [];
-  /** The code that the runs tested. */
-  readonly tested = new FingerprintUnion();
-  /** The number of points at which every fault has been tried. */
-  pointsTried = 0;
-  /** The number of runs with a fault. */
-  runs = 0;
-  private readonly request: RunRequest;
-  /** Removes the credentials from a run that goes into `results`. */
-  private readonly redact: (file: RunFile) => RunFile['info'];
-  private readonly downNs: number;
-  private readonly rollout: readonly ScheduledFault[];
-  private readonly list: readonly CrashPoint[];
+  readonly points: number;
+  /** The number of runs that it takes to try each fault at each point. */
+  readonly runs: number;
+}
 
-  /** Does the run without faults. Throws UsageError for an unknown machine or too many points. */
-  constructor(request: RunRequest, options: CrashPointOptions, redact = ({ info }: RunFile) => info) {
-    const { faults = ['kill', 'crash', 'tear'], downMs = 100, pointsMax = 1000 } = options;
-    this.rollout = rolloutOf(request);
-    const { baseline, points, machines } = survey(
-      { ...request, faultSchedule: this.rollout },
-      options.machines,
-    );
-    if (baseline.info.verdict.passed && points.length > pointsMax)
-      throw new UsageError(
-        `${request.scenario.name} has ${points.length} crash points, more than the limit of ${pointsMax}: shorten its duration, name fewer machines, or raise the limit.`,
-      );
-    this.request = request;
-    this.redact = redact;
-    this.baseline = baseline;
-    this.machines = machines;
-    this.faults = [...new Set(faults)];
-    this.downNs = downMs * nsPerMs;
-    this.list = points;
-    this.tested.add(baseline.info.fingerprint);
-    this.record(baseline, this.rollout);
-  }
+/** Identifies a run of a search in its result, with the options that are needed to reproduce it. */
+export interface CrashPointLabel {
+  /** Counted from 1. The run without faults has 0, and no other field. */
+  readonly point: number;
+  readonly fault?: CrashPointFault;
+  /** Equal for the points at one place in the program (see `siteOf`). */
+  readonly site?: number;
+  /** The fault and its boundary, without credentials. */
+  readonly description?: string;
+  readonly machines?: readonly string[] | undefined;
+  readonly downMs?: number | undefined;
+}
 
-  get points(): number {
-    return this.list.length;
-  }
+/** One planned run. */
+export interface CrashPointRun {
+  readonly scenario: string;
+  readonly seed: string;
+  readonly canary: false;
+  readonly crashPoint: CrashPointLabel;
+  readonly faultSchedule: readonly ScheduledFault[];
+  /** The code whose crash points were listed. */
+  readonly surveyedCode: Fingerprint | undefined;
+}
 
-  /**
-   * Tries the next point. Returns false if none is left. Throws UsageError if the run is not deterministic.
-   */
-  advance(): boolean {
-    const { request, faults, baseline } = this;
-    const point = this.list[this.pointsTried];
-    if (point === undefined || !baseline.info.verdict.passed) return false;
-    const { atNs, trigger, hasUnsynced } = point;
-    const endpoints = baseline.info.lanes.slice(1).map(({ id }) => id);
-    for (const name of faults) {
-      if (name === 'tear' && !hasUnsynced && faults.includes('crash')) continue;
-      const [actions, repair] = actionsOf(name, trigger.machine, endpoints);
-      const faultSchedule: ScheduledFault[] = [
-        ...this.rollout,
-        ...actions.map((action) => ({ atNs, ...action, trigger })),
-        { atNs: atNs + this.downNs, ...repair },
-      ].sort((a, b) => a.atNs - b.atNs);
-      const file = runScenario({ ...request, faultSchedule });
-      this.tested.add(file.info.fingerprint);
-      // The points are those of the old code.
-      if (this.tested.conflicts.length > 0) return false;
-      const landed = file.info.faultSchedule.find((each) => each.trigger !== undefined);
-      if (landed?.atNs !== atNs || JSON.stringify(landed.trigger) !== JSON.stringify(trigger))
-        throw new UsageError(
-          `${request.scenario.name} is not deterministic: a second run did not reach crash point ${this.pointsTried + 1}. Does the scenario keep state in a variable outside its programs?`,
-        );
-      this.runs++;
-      this.record(file, faultSchedule);
-    }
-    this.pointsTried++;
-    return true;
-  }
+/** The search of one seed. */
+export interface CrashPointPlan {
+  readonly survey: CrashPointSurvey;
+  /** The run without faults comes first. */
+  readonly runs: readonly [CrashPointRun, ...CrashPointRun[]];
+}
 
-  private record(file: RunFile, faultSchedule: readonly ScheduledFault[]): void {
-    this.results.push(runResultOf(this.redact(file)));
-    if (file.info.verdict.passed) return;
-    const faults = faultSchedule.filter(({ trigger }) => trigger !== undefined).slice(0, 1);
-    const group = this.failures.find((each) => reasonOf(each.file) === reasonOf(file));
-    if (group === undefined)
-      this.failures.push({ file, request: { ...this.request, faultSchedule }, faults });
-    else group.faults.push(...faults);
+interface CrashPoint {
+  readonly number: number;
+  readonly site: number;
+  readonly atNs: number;
+  readonly trigger: FaultTrigger;
+  /** Whether the machine's disk has writes that no fsync has covered. */
+  readonly hasUnsynced: boolean;
+}
+
+/**
+ * Runs the request without faults, and plans one run for each fault at each of its crash points. `redactorOf`
+ * removes credentials from their descriptions. Throws UsageError if the options do not fit the run.
+ */
+export function planCrashPoints(
+  request: RunRequest,
+  options: CrashPointSelection,
+  redactorOf: (scenario: RunRequest['scenario'], file: RunFile) => (text: string) => string,
+): CrashPointPlan {
+  const faults = [...new Set(options.faults ?? defaults.faults)];
+  const upgrades = automaticUpgrades(request);
+  const { file, points, machines } = listCrashPoints(
+    { ...request, faultSchedule: upgrades },
+    options.machines,
+  );
+  const { scenario, seed, lanes, fingerprint, verdict } = file.info;
+  const common = { scenario, seed, canary: false, surveyedCode: fingerprint } as const;
+  const redact = redactorOf(request.scenario, file);
+  const registry = new FaultRegistry();
+  const planRun = (point: CrashPoint, fault: CrashPointFault): CrashPointRun => {
+    const schedule = scheduleOf(fault, point, lanes, options.downMs ?? defaults.downMs);
+    const description = redact(registry.describeTimed(schedule[0], file.info).message);
+    return {
+      ...common,
+      crashPoint: {
+        point: point.number,
+        fault,
+        site: point.site,
+        description,
+        machines: options.machines,
+        downMs: options.downMs,
+      },
+      faultSchedule: [...upgrades, ...schedule].sort((a, b) => a.atNs - b.atNs),
+    };
+  };
+  const selected = verdict.passed ? selectPoints(scenario, points, options) : [];
+  const runCount = points.flatMap((point) => distinctFaultsAt(point, faults)).length;
+  return {
+    survey: { scenario, passed: verdict.passed, machines, faults, points: points.length, runs: runCount },
+    runs: [
+      { ...common, crashPoint: { point: 0 }, faultSchedule: upgrades },
+      ...selected.flatMap((point) => distinctFaultsAt(point, faults).map((fault) => planRun(point, fault))),
+    ],
+  };
+}
+
+/** Returns the points to try. Throws UsageError if they are too many, or the requested one does not exist. */
+function selectPoints(
+  scenario: string,
+  points: readonly CrashPoint[],
+  { point, pointsMax = defaults.pointsMax }: CrashPointSelection,
+): readonly CrashPoint[] {
+  const count = `${scenario} has ${points.length} crash points`;
+  if (point !== undefined) {
+    if (point <= points.length) return points.filter(({ number }) => number === point);
+    throw new UsageError(`--point ${point}: ${count}. Leave the flag out to try all of them.`);
   }
+  if (points.length <= pointsMax) return points;
+  throw new UsageError(
+    `${count}, more than the limit of ${pointsMax}: shorten its duration, name fewer machines, or raise the limit.`,
+  );
+}
+
+/** Returns the faults that are worth a run at a point. With no unsynced write, `tear` only repeats `crash`. */
+function distinctFaultsAt(point: CrashPoint, faults: readonly CrashPointFault[]): readonly CrashPointFault[] {
+  return !point.hasUnsynced && faults.includes('crash') ? faults.filter((each) => each !== 'tear') : faults;
+}
+
+/** Returns the first fault of a schedule that lands at an I/O boundary. */
+export function firstTriggeredFault(schedule: readonly ScheduledFault[] = []): ScheduledFault | undefined {
+  return schedule.find(({ trigger }) => trigger !== undefined);
+}
+
+/** Throws UsageError if a run was planned for a crash point, but its fault did not land exactly there. */
+export function checkFaultLanded(run: Partial<Omit<CrashPointRun, 'canary'>>, info: RunInfo): void {
+  const planned = firstTriggeredFault(run.faultSchedule);
+  if (planned === undefined) return;
+  const landed = firstTriggeredFault(info.faultSchedule);
+  if (landed?.atNs === planned.atNs && JSON.stringify(landed.trigger) === JSON.stringify(planned.trigger))
+    return;
+  // An edit during the search moves the points too. The verdict reports that as different code.
+  if (new FingerprintUnion([run.surveyedCode, info.fingerprint]).conflicts.length > 0) return;
+  throw new UsageError(
+    `${info.scenario} is not deterministic: a second run did not reach crash point ${run.crashPoint?.point}. Does the scenario keep state in a variable outside its programs?`,
+  );
 }
 
 /** Returns the upgrades that the scenario's `versions` make by themselves in a run without other faults. */
-function rolloutOf(given: RunRequest): ScheduledFault[] {
+function automaticUpgrades(given: RunRequest): ScheduledFault[] {
   const { faultSchedule: _, ...request } = given;
   const hasVersions = ({ kind, parts = {} }: AnyService): boolean =>
     kind === 'versions' || Object.values(parts).some(hasVersions);
   if (!Object.values(request.scenario.machines).some(hasVersions)) return [];
   const nemesis = { faults: [] };
+  // A scenario from a file is loaded again for each run, so that copy must lose its nemesis too.
   const reload = originOf(request.scenario)?.reload;
   const scenario = withOrigin(
     { ...request.scenario, nemesis },
@@ -188,65 +231,82 @@ function rolloutOf(given: RunRequest): ScheduledFault[] {
   return runScenario({ ...request, scenario }).info.faultSchedule.filter(({ kind }) => kind === 'upgrade');
 }
 
-/** Runs the request, and lists the crash points of its fault phase. */
-function survey(
+/** Runs the request, and lists the I/O boundaries that the named machines pass in its fault phase. */
+function listCrashPoints(
   request: RunRequest,
   names: readonly string[] | undefined,
-): { baseline: RunFile; points: CrashPoint[]; machines: string[] } {
+): { file: RunFile; points: CrashPoint[]; machines: string[] } {
   const run = openRun(request);
-  const { world, injector, services } = run;
-  const { nemesis: given } = request.scenario;
-  const options: NemesisOptions =
-    names === undefined ? (typeof given === 'object' ? given : {}) : { machines: names };
   const points: CrashPoint[] = [];
+  const siteNumbers = new Map<string, number>();
   try {
-    const nemesis = injector.createNemesis(services[0]?.name ?? '', 'crash points');
-    // Check the names here, because `targetsOf` would blame `nemesis.machines`.
-    nemesis.machines(names);
-    const targets = targetsOf(nemesis, options).generic;
-    const machines = targets.filter((each) => injector.machine(each).isInterruptible);
-    const other = targets.find((each) => !machines.includes(each));
-    if (other !== undefined && (names !== undefined || machines.length === 0))
-      throw new UsageError(
-        `${world.nameOf(other)} has no crash points, because it does not run a program that can be interrupted. For etcd, use failpoints.`,
-      );
-    const stopListening = world.boundaries.listen((boundary) => {
+    const machines = machinesToCrash(run, request, names);
+    const stopListening = run.world.boundaries.listen((boundary) => {
       if (run.isSettingUp || !machines.includes(boundary.machine)) return;
-      const hasUnsynced = injector.machine(boundary.machine).disk.hasUnsynced();
-      points.push({ atNs: run.nowNs, trigger: triggerAt(boundary), hasUnsynced });
+      const site = siteNumbers.get(boundary.site) ?? siteNumbers.size;
+      siteNumbers.set(boundary.site, site);
+      const hasUnsynced = run.injector.machine(boundary.machine).disk.hasUnsynced();
+      points.push({
+        number: points.length + 1,
+        site,
+        atNs: run.nowNs,
+        trigger: triggerAt(boundary),
+        hasUnsynced,
+      });
     });
     run.runUntil(Infinity);
     stopListening();
-    return { baseline: run.close(), points, machines: machines.map((each) => world.nameOf(each)) };
+    return { file: run.close(), points, machines: machines.map((each) => run.world.nameOf(each)) };
   } catch (error) {
     run.dispose();
     throw error;
   }
 }
 
-/** Returns the actions that start a fault on a machine, and the one that ends it. */
-function actionsOf(
-  name: CrashPointFault,
-  member: number,
-  endpoints: readonly number[],
-): [FaultAction[], FaultAction] {
-  if (name === 'pause') return [[{ kind: 'pause', member }], { kind: 'resume', member }];
-  if (name === 'partition') {
-    const others = endpoints.filter((each) => each !== member);
-    const directions = [
-      { from: [member], to: others },
-      { from: others, to: [member] },
-    ];
-    return [directions.map((each) => ({ kind: 'partition', ...each })), { kind: 'heal' }];
-  }
-  const action: FaultAction =
-    name === 'kill' || name === 'stop'
-      ? { kind: name, member }
-      : { kind: 'crash', member, mode: name === 'crash' ? 'drop' : 'tear' };
-  return [[action], { kind: 'restart', member }];
+/**
+ * Returns the named machines, or else those targets of the default nemesis that have crash points. Throws
+ * UsageError if a named machine has none, or if no target has any.
+ */
+function machinesToCrash(
+  { world, injector, services }: Run,
+  { scenario }: RunRequest,
+  names: readonly string[] | undefined,
+): number[] {
+  const nemesis = injector.createNemesis(services[0]?.name ?? '', 'crash points');
+  // Check the names here, because `targetsOf` would blame `nemesis.machines`.
+  nemesis.machines(names);
+  const scenarioOptions = typeof scenario.nemesis === 'object' ? scenario.nemesis : {};
+  const targets = targetsOf(nemesis, names === undefined ? scenarioOptions : { machines: names }).generic;
+  const machines = targets.filter((each) => injector.machine(each).isInterruptible);
+  const skipped = targets.find((each) => !machines.includes(each));
+  const maySkip = names === undefined && machines.length > 0;
+  if (skipped === undefined || maySkip) return machines;
+  throw new UsageError(
+    `${world.nameOf(skipped)} has no crash points, because it does not run a program that can be interrupted. For etcd, use failpoints.`,
+  );
 }
 
-function reasonOf({ info }: RunFile): string {
-  const [violation] = info.verdict.violations;
-  return violation === undefined ? 'inconclusive' : violationKey(violation);
+/** Returns the schedule that starts a fault at a point, on the machine that passes it, and later ends it. */
+function scheduleOf(
+  fault: CrashPointFault,
+  { atNs, trigger }: CrashPoint,
+  lanes: RunInfo['lanes'],
+  downMs: number,
+): [ScheduledFault, ...ScheduledFault[]] {
+  const member = trigger.machine;
+  const start = (action: FaultAction): ScheduledFault => ({ atNs, ...action, trigger });
+  const end = (action: FaultAction): ScheduledFault => ({ atNs: atNs + downMs * nsPerMs, ...action });
+  if (fault === 'partition') {
+    // The first lane is the simulator's own.
+    const others = lanes.slice(1).flatMap(({ id }) => (id === member ? [] : id));
+    return [
+      start({ kind: 'partition', from: [member], to: others }),
+      start({ kind: 'partition', from: others, to: [member] }),
+      end({ kind: 'heal' }),
+    ];
+  }
+  if (fault === 'pause') return [start({ kind: 'pause', member }), end({ kind: 'resume', member })];
+  const restart = end({ kind: 'restart', member });
+  if (fault === 'kill' || fault === 'stop') return [start({ kind: fault, member }), restart];
+  return [start({ kind: 'crash', member, mode: fault === 'crash' ? 'drop' : 'tear' }), restart];
 }

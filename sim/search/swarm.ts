@@ -16,6 +16,7 @@ import { patternOf } from '../run/verdict/known_failures.ts';
 import { groupBy } from '../base/group_by.ts';
 import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
 import type { Reason } from '../trace/outcome.ts';
+import type { CrashPointLabel, CrashPointRun } from './crash_points.ts';
 
 /** Determines a swarm's runs. The same plan gives the same runs in the same order on every machine. */
 export interface SwarmPlan {
@@ -37,7 +38,8 @@ export interface Shard {
   readonly count: number;
 }
 
-export interface SwarmRun {
+/** One planned run. Its faults come from the nemesis, unless it belongs to a search of crash points. */
+export interface SwarmRun extends Partial<Omit<CrashPointRun, 'canary'>> {
   readonly scenario: string;
   readonly seed: string;
   /** Whether the run has an injected bug that the checkers are expected to detect. */
@@ -107,6 +109,7 @@ export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined
 /** The summary of one run. It is plain JSON, and is one line of the results file. */
 export interface SwarmResult extends RunResult {
   readonly canary: boolean;
+  readonly crashPoint?: CrashPointLabel;
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
@@ -152,7 +155,7 @@ const failuresMax = 3;
 const linesMax = 12;
 
 /** Summarizes a run that finished. */
-export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): SwarmResult {
+export function resultOf(file: RunFile, timing: Timing): SwarmResult {
   const { info } = file;
   const { options, verdict, summary, sometimes } = info;
   const { ok, fail, unknown } = summary.operations;
@@ -161,7 +164,7 @@ export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): Swar
   return {
     ...sizesOf(options),
     ...runResultOf(info),
-    canary: isCanary,
+    canary: false,
     digest: info.digest,
     virtualNs: summary.virtualNs,
     traceEvents: summary.traceEvents,
@@ -184,7 +187,7 @@ export function withoutFingerprint(result: SwarmResult): SwarmResult {
 
 /** Summarizes a run that threw or timed out. `origin` separates unrelated exceptions. */
 export function brokenResult(
-  run: { readonly scenario: string; readonly seed: string; readonly canary: boolean },
+  run: SwarmRun,
   options: RunSizes,
   violation: Violation,
   timing: Timing,
@@ -195,6 +198,7 @@ export function brokenResult(
     scenario: run.scenario,
     seed: run.seed,
     canary: run.canary,
+    ...(run.crashPoint && { crashPoint: run.crashPoint }),
     passed: false,
     ...(outcome && { outcome }),
     digest: null,
@@ -294,7 +298,7 @@ export interface FailureGroup {
   readonly signature: string;
   /** The failure of the group's first run, ordered by scenario and seed. */
   readonly example: Failure;
-  readonly runs: readonly SwarmResult[];
+  readonly runs: readonly [SwarmResult, ...SwarmResult[]];
 }
 
 export interface CanaryTally {
@@ -395,8 +399,14 @@ export function unreachedGoals(
 }
 
 /** Identifies a run within a campaign. */
-export function runKey(result: Pick<SwarmResult, 'scenario' | 'seed' | 'canary'>): string {
-  return `${result.canary ? 'canary ' : ''}${result.scenario}/${result.seed}`;
+export function runKey({ scenario, seed, canary: isCanary, crashPoint }: SwarmRun): string {
+  const key = `${isCanary ? 'canary ' : ''}${scenario}/${seed}`;
+  return crashPoint === undefined ? key : `${key}/${crashPoint.point}/${crashPoint.fault}`;
+}
+
+/** Returns the fault schedule that was planned for a result's run, or undefined if it had the nemesis. */
+export function plannedSchedule(runs: readonly SwarmRun[], result: SwarmResult): SwarmRun['faultSchedule'] {
+  return runs.find((run) => runKey(run) === runKey(result))?.faultSchedule;
 }
 
 /** Identifies a run across campaigns, by all inputs that determine its digest. */
@@ -411,6 +421,8 @@ function compareResults(a: SwarmResult, b: SwarmResult): number {
     compareStrings(a.scenario, b.scenario) ||
     Number(a.canary) - Number(b.canary) ||
     Number(a.seed) - Number(b.seed) ||
+    (a.crashPoint?.point ?? 0) - (b.crashPoint?.point ?? 0) ||
+    compareStrings(a.crashPoint?.fault ?? '', b.crashPoint?.fault ?? '') ||
     compareStrings(a.digest ?? '', b.digest ?? '')
   );
 }

@@ -23,6 +23,12 @@ import {
   knownFailuresSchema,
 } from '../trace/known_failure.ts';
 import { precedence } from '../trace/outcome.ts';
+import {
+  crashPointFaults,
+  crashPointOptionsSchema,
+  type CrashPointSelection,
+  type CrashPointSurvey,
+} from './crash_points.ts';
 
 export const resultsVersion = 2;
 
@@ -58,6 +64,9 @@ export interface SessionLine {
   readonly isTimed?: true;
   /** Set if the user named no scenario. One that loses its subject is then only listed. */
   readonly isCatalogue?: true;
+  /** Set for a search of crash points: its options, and the points of each scenario and seed. */
+  readonly crashPoints?: CrashPointSelection;
+  readonly surveys?: readonly CrashPointSurvey[];
 }
 
 export interface SessionSource {
@@ -96,6 +105,21 @@ const sizes = z.object({ members: count, clients: count, durationMs: count });
 const fingerprint = z.record(z.string(), z.string());
 const versionSchema = z.object({ kind: z.literal('detcd swarm'), version: count });
 
+const surveySchema = z.object({
+  scenario: z.string(),
+  passed: z.boolean(),
+  machines: strings,
+  faults: strings,
+  points: count,
+  runs: count,
+});
+const crashPointSchema = crashPointOptionsSchema.pick({ machines: true, downMs: true }).extend({
+  point: count,
+  fault: z.enum(crashPointFaults).optional(),
+  site: count.optional(),
+  description: z.string().optional(),
+});
+
 const sessionSchema = versionSchema.extend({
   ...sizes.partial().shape,
   build: z.string(),
@@ -111,6 +135,8 @@ const sessionSchema = versionSchema.extend({
   scenarios: strings.optional(),
   runs: count.optional(),
   isCatalogue: z.literal(true).optional(),
+  crashPoints: crashPointOptionsSchema.extend({ point: count.optional() }).optional(),
+  surveys: arrayOf(surveySchema).optional(),
   isTimed: z.literal(true).optional(),
 });
 
@@ -119,6 +145,7 @@ const runSchema = z.object({
   scenario: z.string(),
   seed: z.string(),
   canary: z.boolean(),
+  crashPoint: crashPointSchema.optional(),
   ...sizes.shape,
   bugs: strings,
   etcd: z.string().optional(),

@@ -18,7 +18,7 @@ import type { ShrinkOptions } from '../search/shrink.ts';
 import type { SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { reproduceCommand } from '../report/command_lines.ts';
-import { describeFailures, summarizeSearch, gapsOf } from '../report/crash_point_report.ts';
+import { describeFailures, missingCrashPoints, summarizeSearch } from '../report/crash_point_report.ts';
 import { formatElapsed, formatViolation, plural, slugOf } from '../report/format.ts';
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { summarizePass } from '../report/pass_summary.ts';
@@ -217,7 +217,8 @@ class RunningTest {
       onDecided: (seed) => this.coverage?.count(seed),
     });
     if (this.coverage !== undefined) await this.context.reportCoverage?.(this.coverage.total);
-    const gaps = changed.length > 0 ? [differentCode(changed)] : [];
+    const edited = new Set([...changed, ...this.local.searches.flatMap(({ tested }) => tested.conflicts)]);
+    const gaps = edited.size > 0 ? [differentCode([...edited])] : [];
     const timeout = verbatim(
       `the test timed out after ${plural(this.finishedCount, 'seed')}: raise \`timeoutMs\`, or set \`timeMs\``,
     );
@@ -358,8 +359,7 @@ class RunningTest {
         ),
       );
     const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
-    if (search !== null)
-      lines.push(...redactorOf(scenario, ...(file ? [file] : []))(describeFailures(search)), '');
+    if (search !== null) lines.push(...describeFailures(search.survey, search.results), '');
     else if (request.faultSchedule !== undefined)
       lines.push(
         `The stored failure of seed ${seed} has recurred. These faults come from ${relative('.', stored.path)}, not from the nemesis.`,
@@ -405,13 +405,17 @@ class RunningTest {
   private confirmPass(passes: readonly SwarmResult[], gaps: readonly StructuredMessage[]): string {
     const { name, options } = this;
     const { searches } = this.local;
+    const surveys = searches.map(({ survey }) => survey);
+    const results = searches.length > 0 ? searches.flatMap((search) => search.results) : passes;
     const { number, count } = this.seeds.shard;
     const seeds = plural(passes.length, 'seed');
     const isWhole = seedOfEnvironment() === undefined && count === 1;
     const verdict = verdictOf(
-      searches.length > 0 ? searches.flatMap(({ results }) => results) : passes,
+      results,
       isWhole && options.seeds !== 0 ? 'test' : 'sample',
-      gaps.length > 0 ? gaps.map((gap) => ({ ...gap, outcome: 'inconclusive' })) : gapsOf(...searches),
+      gaps.length > 0
+        ? gaps.map((gap) => ({ ...gap, outcome: 'inconclusive' }))
+        : missingCrashPoints(surveys),
     );
     const notes = noteLines(verdict);
     if (verdict.outcome !== 'passed') {
@@ -437,7 +441,7 @@ class RunningTest {
     const summary = [
       `${seeds}${count > 1 ? ` of shard ${number}/${count}` : ''}${isOutOfTime ? ` in ${formatElapsed(this.progress.elapsedMs)}` : ''}`,
       ...(resumedCount > 0 ? [`${resumedCount} of them from an earlier run`] : []),
-      searches.length > 0 ? summarizeSearch(...searches) : summarizePass(passes),
+      searches.length > 0 ? summarizeSearch(surveys, results) : summarizePass(passes),
     ].join(', ');
     const lines = [
       ...new Set([...this.stored.describeReplays(), ...this.stored.describeOrphans(name)]),

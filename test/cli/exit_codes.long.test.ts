@@ -46,7 +46,7 @@ it.skipIf(process.platform !== 'linux').for([
 it.skipIf(process.platform === 'win32').for([
   ['SIGINT', 'true', 3, [...swarm, '--time=1h']],
   ['SIGTERM', "'wrong'", 1, [...swarm, '--time=1h', '--json']],
-  ['SIGTERM', 'true', 3, ['crash-points', './s.mjs']],
+  ['SIGTERM', 'true', 3, ['swarm', './s.mjs', '--crash-points']],
 ] as const)('%s with the check %s exits with %i: %j', async ([signal, check, code, args]) => {
   const cwd = projectWith(`(console.error('#'), ${check})`);
   const child = spawn(process.execPath, [bin, ...args], { cwd, stdio: ['ignore', 'ignore', 'pipe'] });
@@ -56,5 +56,5 @@ it.skipIf(process.platform === 'win32').for([
     if (marks > 20 && !child.killed) child.kill(signal);
   });
   expect(await once(child, 'close')).toEqual([code, null]);
-  if (args[0] === 'swarm') expect(detcdIn(cwd, 'report', 'runs/swarm').code).toBe(code);
+  expect(detcdIn(cwd, 'report', 'runs/swarm').code).toBe(code);
 });

@@ -38,7 +38,7 @@ it.for([
   {
     verdict: 'failing',
     check: "none(logs('sent'))",
-    commands: [...common, ['shrink', './s.ts', '--json'], ['crash-points', './s.ts', '--json', '--no-out']],
+    commands: [...common, ['shrink', './s.ts', '--json'], ['swarm', './s.ts', '--crash-points', '--json']],
   },
   { verdict: 'inconclusive', check: "logs('rejected').length === 0", commands: common },
   { verdict: 'passing', check: "none(logs('rejected'))", commands: common },

@@ -114,14 +114,20 @@ describe.skipIf(process.platform === 'win32')('after Ctrl+C', () => {
     expect(trace).toBe(path);
   });
 
-  it.each([
-    ['fork', ['--at', '100ms'], 'out/trace.detcd'],
-    ['crash-points', ['--max-points', '2'], 'out/1/trace.detcd'],
-  ])('`detcd %s` has shown the failure before its first replay', async (command, flags, path) => {
-    const args = [bin, command, 'fragile.mjs', '--seed', '1', ...flags, '--out', 'out'];
-    const { output } = await interrupt(project(), args, path);
-    expect(output).toContain(`reproduce: npx detcd replay ${path} --scenario fragile.mjs`);
+  it('a swarm of crash points has shown the failure before its first replay', async () => {
+    const args = [bin, 'swarm', 'fragile.mjs', '--crash-points', '--faults=kill', '--jobs=1', '--out', 'out'];
+    const { output } = await interrupt(project(), args, 'out/fragile-1-kill-2/trace.detcd');
+    expect(output).toContain('reproduce: npx detcd swarm fragile.mjs --crash-points --point 2 --faults kill');
   });
+
+  it.each([['fork', ['--at', '100ms'], 'out/trace.detcd']])(
+    '`detcd %s` has shown the failure before its first replay',
+    async (command, flags, path) => {
+      const args = [bin, command, 'fragile.mjs', '--seed', '1', ...flags, '--out', 'out'];
+      const { output } = await interrupt(project(), args, path);
+      expect(output).toContain(`reproduce: npx detcd replay ${path} --scenario fragile.mjs`);
+    },
+  );
 });
 
 it.each(['run', 'shrink', 'swarm'])(

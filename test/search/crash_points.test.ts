@@ -1,4 +1,4 @@
-/** Exhaustive single faults, from the library, `simTest` and the CLI. */
+/** Exhaustive single faults, from the library and `simTest`. */
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import {
@@ -105,6 +105,14 @@ it('tries nothing if the run fails without faults', () => {
 it('refuses a search that it would not complete', () => {
   expect(() => tryCrashPoints(logging(false), { pointsMax: 4 })).toThrow(/has 5 crash points/);
   expect(() => tryCrashPoints({ machines: { etcd: etcd() } })).toThrow(/has no crash points/);
+});
+
+it('rejects a scenario whose second run does not reach a point', () => {
+  let boots = 0;
+  const app = callback(({ log }: Machine) => (boots++ === 0 && log('first'), {}), { count: 1 });
+  expect(() => tryCrashPoints({ machines: { app }, durationMs: 1000 })).toThrow(
+    'did not reach crash point 2',
+  );
 });
 
 it('simTest searches each seed', { tags: 'slow' }, async () => {

@@ -22,8 +22,11 @@ export function swarmReport({ files }: SwarmRequest): SwarmReport {
       return {
         ...failure,
         runs: failure.runs.map(({ scenario, seed, reproduce: again }, of) => {
-          const { members = 0, clients = 0, durationMs = 0, bugs = [] } = results[of] ?? {};
-          const known = findScenario(scenario) !== undefined && !Object.hasOwn(collected.sources, scenario);
+          const { members = 0, clients = 0, durationMs = 0, bugs = [], crashPoint } = results[of] ?? {};
+          const isBuiltIn =
+            findScenario(scenario) !== undefined && !Object.hasOwn(collected.sources, scenario);
+          // A link has only the seed, which would run the nemesis.
+          const known = isBuiltIn && crashPoint === undefined;
           return { scenario, seed, members, clients, durationMs, bugs, again, known };
         }),
       };
