@@ -12,7 +12,6 @@ import { pathToFileURL } from 'node:url';
 import type * as Prettier from 'prettier';
 import { fieldsOf, literal } from '../../sim/base/literal.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { faultsOf } from '../../sim/faults/registry.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { createExclusively, inFileName } from '../../sim/files/run_files.ts';
 import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/load/test_file.ts';
@@ -20,12 +19,11 @@ import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { findObstacle, replayFailure } from '../../sim/search/neighbourhood.ts';
-import type { EtcdService } from '../../sim/services/etcd/service.ts';
+import { scriptedEtcd } from '../../sim/services/etcd/scripted_source.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import { fromNemesisStart } from '../export_test/boot_steps.ts';
 import { type FailureSource, findFailure } from '../export_test/failure_source.ts';
-import { nemesisScript } from '../export_test/nemesis_script.ts';
+import { scriptsFor } from '../../sim/search/nemesis_script.ts';
 import { testCall, type TestParts, withOnlyTest } from '../export_test/test_source.ts';
 import { type CliCommand, print } from '../shared/command.ts';
 import { type RunFlags, runOptions, type TraceFlags, traceOptions } from '../shared/flags.ts';
@@ -128,20 +126,7 @@ async function exportTest(name: string, flags: ExportTestFlags): Promise<number>
 }
 
 function draftsFor({ base, stored: { steps } }: FailureSource): [Draft, ...Draft[]] {
-  const { scenario } = base;
-  const faults = faultsOf(scenario);
-  const { primary, lanes } = layoutOf(scenario, base);
-  // A membership change names its members by number.
-  const hasRequests = steps.some((step) => 'inject' in step && faults.find(step.inject)?.isRequest === true);
-  const replicas = hasRequests ? null : lanes.filter(({ id }) => primary.members.includes(id));
-  const repeats = typeof scenario.nemesis !== 'function' && steps.length > 0;
-  const own = fromNemesisStart(base, steps);
-  const programs = lanes
-    .filter(({ service }) => service !== undefined && service !== 'etcd')
-    .map(({ name }) => name);
-  const options = { faults, programs, durationMs: base.durationMs ?? scenario.durationMs };
-  const general = nemesisScript(own, { ...options, replicas, repeats });
-  const exact = nemesisScript(own, { ...options, replicas: null, repeats: false });
+  const { general, exact } = scriptsFor(base, steps);
   return [
     { script: general, seeds: seedCount },
     { script: exact, seeds: seedCount },
@@ -218,7 +203,8 @@ function sourceOf(failure: FailureSource, path: string, script: readonly string[
     };
     return withOnlyTest(original, parts, tests.filter(({ name }) => name === test.name).indexOf(test));
   }
-  const machines = scriptedEtcd(failure);
+  const inherited = address === undefined ? `findScenario(${literal(scenario.name)})` : 'original';
+  const machines = scriptedEtcd(scenario, { knobs: stored.knobs, members: base.members }, inherited);
   const fromDetcd = [...(machines === undefined ? [] : ['etcd']), ...(usesVitest(path) ? [] : ['simTest'])];
   const imported =
     address &&
@@ -231,33 +217,9 @@ function sourceOf(failure: FailureSource, path: string, script: readonly string[
     ...(usesVitest(path) ? [`import { simTest } from 'detcd/vitest';`] : []),
     ...(imported === undefined ? [] : [`import original from ${literal(imported)};`]),
     '',
-    testCall(
-      [
-        imported === undefined ? `...findScenario(${literal(scenario.name)})` : '...original',
-        ...(machines ?? []),
-      ],
-      parts,
-    ),
+    testCall([`...${inherited}`, ...(machines === undefined ? [] : [machines])], parts),
     '',
   ].join('\n');
-}
-
-/**
- * Returns the field `machines` with an etcd that injects no faults of its own and has the failure's knobs, if
- * the scenario's etcd differs from that.
- */
-function scriptedEtcd({ address, base: { scenario }, stored }: FailureSource): string[] | undefined {
-  const entries = Object.entries(scenario.machines);
-  const [name, service] = entries.find(([, { kind }]) => kind === 'etcd') ?? [];
-  const {
-    triggeredFaults = false,
-    knobs = {},
-    ...options
-  } = (service as EtcdService | undefined)?.options ?? {};
-  if (name === undefined || (address === undefined && entries.length > 1)) return undefined;
-  if (!triggeredFaults && literal(knobs) === literal(stored.knobs ?? {})) return undefined;
-  const call = `${fieldsOf({ [name]: 0 })[0]?.slice(0, -1)}etcd(${literal({ ...options, knobs: stored.knobs })})`;
-  return [`machines: { ${entries.length > 1 ? '...original.machines, ' : ''}${call} }`];
 }
 
 /** Applies the project's Prettier, if it has one. The source is readable without it. */

@@ -7,6 +7,7 @@ import { literal } from '../../sim/base/literal.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { ownFileHint } from '../../sim/load/test_file.ts';
 import { babelParser } from '../../sim/runtimes/node/loader/babel_parser.ts';
+import { nemesisMethod } from '../../sim/search/nemesis_script.ts';
 
 /** The parts of an exported test that do not come from its scenario. */
 export interface TestParts {
@@ -62,11 +63,10 @@ export function testCall(
   indent = '',
   callee = 'simTest',
 ): string {
-  const script =
-    parts.script.length === 0
-      ? ['*nemesis() {},']
-      : ['*nemesis(nemesis) {', ...parts.script.map((line) => `  ${line}`), '},'];
-  const fields = [...[...inherited, ...parts.fields].map((field) => `${field},`), ...script];
+  const fields = [
+    ...[...inherited, ...parts.fields].map((field) => `${field},`),
+    ...nemesisMethod(parts.script),
+  ];
   return [
     // The comment quotes a stored failure, in which a line break must not start code.
     ...parts.comment.flatMap((text) => text.split(/[\n\r\u2028\u2029]/)).map((line) => `// ${line}`),

@@ -46,6 +46,8 @@ const recentNs = 1000 * nsPerMs;
 export interface AnchorOptions {
   /** Whether the scenario's nemesis is a script. No wait may then make one of its faults last longer. */
   readonly isScripted: boolean;
+  /** Whether notes and goals become steps too (default false). */
+  readonly keepsAnnotations?: boolean;
   /** Replaces the credentials in a log line or a path, for steps that get committed (default: none). */
   readonly redact?: (text: string) => string;
 }
@@ -72,7 +74,8 @@ export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
   run.runUntil(Infinity);
   stopListening();
   const writer = new StepWriter(run, sightings, options);
-  for (const [index, fault] of injector.record.entries()) if (!isAnnotation(fault)) writer.add(fault, index);
+  for (const [index, fault] of injector.record.entries())
+    if (options.keepsAnnotations === true || !isAnnotation(fault)) writer.add(fault, index);
   writer.addRepairs(injector.pendingRepairs());
   return writer.steps;
 }

@@ -87,7 +87,7 @@ describePage('live runs and forks', (stage) => {
       found: forked,
     });
     const scenario = readFileSync(await save(page, 'Save the fault schedule as a scenario'), 'utf8');
-    expect(scenario).toMatch(/nemesis\.partitionOneWay\(\[1\], \[2, 3\]\);/);
+    expect(scenario).toContain("nemesis.partition(['n1'], ['n2', 'n3']);");
     expect(readFileSync(await save(page, 'Save this exact run'), 'utf8')).toContain(`digest ${forked}`);
 
     // The fork and the original run are identical up to the fork point. Comparing them shows the first

@@ -29,7 +29,6 @@ import {
 import { callResultList, ClientCalls } from './client_calls.ts';
 import type { ForkDialog, ForksDialog, SavedForm } from './fork_dialogs.ts';
 import { type LiveRun, speeds, speedText } from './live_run.ts';
-import type { SavedText } from './scenario_file.ts';
 import { hasNearest, type Workspace } from './workspace.ts';
 import '../style/live.css';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
@@ -395,17 +394,12 @@ export class RunControls {
   private async save(what: SavedForm): Promise<void> {
     const { model, bytes } = await this.workspace.file();
     const { info } = model;
-    const branch = this.workspace.underway?.name ?? this.workspace.branches?.shown.name ?? '';
     if (what === 'trace') {
       const name = `${info.scenario}-${info.seed}-${info.digest.slice(0, 8)}.detcd`;
       download(name, new Blob([bytes as BlobPart], { type: 'application/octet-stream' }));
       return;
     }
-    const entry = (await this.workspace.catalogue()).find(({ name }) => name === info.scenario);
-    if (entry === undefined) throw new Error(t`this build of the viewer has no scenario "${info.scenario}"`);
-    const { scenarioFile, testFile } = await import('./scenario_file.ts');
-    const saved: SavedText = (what === 'scenario' ? scenarioFile : testFile)(info, entry, branch);
-    if (saved.kind === 'none') throw new Error(saved.why);
+    const saved = await this.workspace.export(info, what);
     download(saved.name, new Blob([saved.text], { type: 'text/typescript' }));
   }
 }

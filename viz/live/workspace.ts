@@ -19,7 +19,14 @@ import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { callWorker, liveScenarios, runLive, specOf } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
-import type { CatalogueEntry, ForkPoint, ForkRest, WorkerMessage } from '../model/worker_protocol.ts';
+import type {
+  CatalogueEntry,
+  ExportedFile,
+  ExportRequest,
+  ForkPoint,
+  ForkRest,
+  WorkerMessage,
+} from '../model/worker_protocol.ts';
 import type { LiveRun } from './live_run.ts';
 import { liveDurationMs, type LiveStart } from './live_start.ts';
 import { linkMismatch, runParams, whyNotRunnable } from '../model/run_link.ts';
@@ -295,6 +302,16 @@ export class Workspace {
     if (this.underway !== null) return loaded(await this.underway.live.finish());
     if (this.branches === null) throw new Error(t`There is no run.`);
     return this.branches.shown.run;
+  }
+
+  /** Writes a run as source code. Throws an Error with a user-facing message. */
+  async export(info: RunInfo, form: ExportRequest['form']): Promise<ExportedFile> {
+    const names = (await this.catalogue()).map(({ name }) => name);
+    const why = whyNotRunnable(info, names);
+    if (why !== null) throw new Error(why);
+    const response = await callWorker({ type: 'export', spec: specOf(info), form }, () => undefined);
+    if (response.type === 'error') throw new MessageError(response.error);
+    return response as ExportedFile;
   }
 }
 

@@ -105,6 +105,20 @@ interface FinishRequest {
   readonly type: 'finish';
 }
 
+/** Request: write a run as source code. */
+export interface ExportRequest {
+  readonly type: 'export';
+  readonly spec: RunSpec;
+  readonly form: 'scenario' | 'test';
+}
+
+/** Response to an `ExportRequest`. */
+export interface ExportedFile {
+  readonly type: 'export';
+  readonly name: string;
+  readonly text: string;
+}
+
 export type WorkerRequest =
   | RunRequest
   | CatalogueRequest
@@ -114,6 +128,7 @@ export type WorkerRequest =
   | StepRequest
   | ActRequest
   | FinishRequest
+  | ExportRequest
   | GalleryRequest
   | SwarmRequest
   | InspectRequest
@@ -192,13 +207,6 @@ export interface CatalogueEntry {
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
-  /** The scenario's `links` and `windDownMs`, if it sets them. */
-  readonly settings: Readonly<Record<string, unknown>>;
-  /**
-   * The options that the scenario passes to `etcd()`, or null if the scenario runs any other service. They
-   * are used to export a run as a scenario file.
-   */
-  readonly etcdOptions: Readonly<Record<string, unknown>> | null;
 }
 
 export interface Catalogue {
@@ -212,6 +220,7 @@ export type WorkerMessage =
   | RunProgress
   | RunResult
   | NearestResult
+  | ExportedFile
   | LiveState
   | RunFailure
   | Catalogue

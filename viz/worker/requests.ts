@@ -16,7 +16,6 @@ import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { ViewRecorder } from '../../sim/run/machines/view_recorder.ts';
 import type { ViewSample } from '../../sim/trace/machine_view.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
-import { isEtcdService } from '../../sim/services/etcd/service.ts';
 import { type ScheduledFault, isAnnotation } from '../../sim/faults/schedule.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type {
@@ -177,20 +176,10 @@ export function nearestPassing(
 }
 
 /** Returns a scenario's catalogue entry for the viewer. */
-export function entryOf(scenario: CompleteScenario): CatalogueEntry {
-  const { name, subject = null, description, clients, durationMs, links, windDownMs } = scenario;
-  const { primary, groups } = layoutOf(scenario);
-  const { service } = primary;
-  return {
-    name,
-    subject,
-    description,
-    members: primary.members.length,
-    clients,
-    durationMs,
-    settings: { ...(links && { links }), ...(windDownMs !== undefined && { windDownMs }) },
-    etcdOptions: groups.length === 1 && isEtcdService(service) ? { ...service.options } : null,
-  };
+function entryOf(scenario: CompleteScenario): CatalogueEntry {
+  const { name, subject = null, description, clients, durationMs } = scenario;
+  const members = layoutOf(scenario).primary.members.length;
+  return { name, subject, description, members, clients, durationMs };
 }
 
 /** Returns the user's own scenarios, followed by the built-in ones as `detcd list` lists them. */

@@ -20,6 +20,7 @@ import { recordMember } from './record_member.ts';
 import { runExperiment } from './run_experiment.ts';
 import { swarmReport } from './swarm_report.ts';
 import { msg, messageOfError, MessageError } from '../../sim/base/message.ts';
+import { exportRun } from './export_run.ts';
 
 /** The wall time limit for finding the nearest passing run. */
 const nearestMsMax = 15_000;
@@ -52,6 +53,9 @@ function handle(request: WorkerRequest): void {
       return;
     case 'swarm':
       post(swarmReport(request));
+      return;
+    case 'export':
+      post(exportRun(request));
       return;
     case 'run':
       run(request);

@@ -5,11 +5,8 @@ import { runScenario } from '../../sim/run/run.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { literal } from '../../sim/base/literal.ts';
-import { scenarioFile, nemesisLine, testFile } from '../../viz/live/scenario_file.ts';
-import { entryOf } from '../../viz/worker/requests.ts';
-import { known, savedRun, scenarioIn } from './scenario_file.ts';
-
-const calm = entryOf(known('calm-days'));
+import { essentialsOf, exported, known, runExported } from './export_run.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
 function infoWith(faultSchedule: readonly ScheduledFault[]): RunInfo {
   return runScenario({ scenario: known('calm-days'), seed: '4', durationMs: 1200, faultSchedule }).info;
@@ -17,10 +14,21 @@ function infoWith(faultSchedule: readonly ScheduledFault[]): RunInfo {
 
 describe('a run that is saved as a test', () => {
   it.each(['lossy-network', 'uneven-links'])('of %s has the digest of that run', { tags: 'slow' }, (name) => {
-    const saved = savedRun(name, '3', 1500);
-    expect(saved?.original.faultSchedule.length).toBeGreaterThan(0);
-    expect(saved?.again.faultSchedule).toEqual(saved?.original.faultSchedule);
-    expect(saved?.again.digest).toBe(saved?.original.digest);
+    const { info } = runScenario({ scenario: known(name), seed: '3', durationMs: 1500 });
+    expect(info.faultSchedule.length).toBeGreaterThan(0);
+    expect(essentialsOf(runExported(info))).toEqual(essentialsOf(info));
+  });
+
+  it('keeps its failure, with fewer members and an injected bug', { tags: 'slow' }, () => {
+    const request = { scenario: known('power-failure'), seed: '1', members: 3, durationMs: 6000 };
+    const { info } = runScenario({ ...request, bugs: ['respond-before-fsync'] });
+    expect(essentialsOf(runExported(info))).toEqual({ ...essentialsOf(info), outcome: 'failed' });
+  });
+
+  it('may be shorter and smaller than its scenario allows', () => {
+    const request = { scenario: known('minority-partition'), seed: '1', members: 1, durationMs: 300 };
+    const { info } = runScenario({ ...request, faultSchedule: [] });
+    expect(essentialsOf(runExported(info))).toEqual(essentialsOf(info));
   });
 
   it('writes the fault schedule as nemesis calls', { tags: 'slow' }, () => {
@@ -29,21 +37,14 @@ describe('a run that is saved as a test', () => {
       { atNs: 800_500_000, kind: 'note', text: "n2 isn't there" },
       { atNs: 1_100_000_000, kind: 'restart', member: 2 },
     ]);
-    const saved = scenarioFile(info, calm, 'Crash n2!');
-    if (saved.kind === 'none') throw new Error(saved.why);
-    expect(saved.name).toBe('calm-days-4-crash-n2.ts');
-    expect(saved.text).toContain(`  *nemesis(nemesis) {
-    yield* nemesis.sleep(800.5);
-    nemesis.crash(2, 'drop');
+    const { name, text } = exported(info, 'scenario');
+    expect(text).toContain(`    nemesis.crash('n2', 'drop');
     nemesis.note('n2 isn\\'t there');
     yield* nemesis.sleep(299.5);
-    nemesis.restart(2);
+    nemesis.restart('n2');
   },`);
-    expect(saved.text).toContain('npx detcd run ./calm-days-4-crash-n2.ts --seed 4');
-    // A different scenario name changes the random values, but not the fault schedule.
-    const own = runScenario({ scenario: scenarioIn(saved.text), seed: '4' }).info;
-    expect(own.scenario).toBe('calm-days-4-crash-n2');
-    expect(own.faultSchedule).toEqual(info.faultSchedule);
+    expect(text).toContain(`npx detcd run ./${name} --seed 4`);
+    expect(essentialsOf(runExported(info))).toEqual(essentialsOf(info));
   });
 
   it('includes manual client requests, even for a scenario without a workload', () => {
@@ -54,30 +55,14 @@ describe('a run that is saved as a test', () => {
       { atNs: 1_600_000_000, kind: 'call', client: 2, request: { kind: 'get', key: 'a', via: 2 } },
     ];
     const { info } = runScenario({ scenario, seed: '4', durationMs: 2000, faultSchedule });
-    const saved = testFile(info, entryOf(scenario), 'by hand');
-    if (saved.kind === 'none') throw new Error(saved.why);
-    expect(saved.text).toContain("nemesis.call(1, { kind: 'put', key: 'a', value: 'it\\'s' });");
-    expect(saved.text).toContain('  *workload() {},');
-    const again = runScenario({ scenario: scenarioIn(saved.text), seed: '4' }).info;
-    expect(again.faultSchedule).toEqual(info.faultSchedule);
-    expect(again.digest).toBe(info.digest);
+    expect(exported(info).text).toContain("nemesis.call('c1', { kind: 'put', key: 'a', value: 'it\\'s' });");
+    expect(essentialsOf(runExported(info))).toEqual({ ...essentialsOf(info), outcome: 'passed' });
   });
 
-  it('is refused with a reason if the run cannot be exported', () => {
+  it('is refused if its workload was shrunk', () => {
     const info = infoWith([]);
-    const why = (changed: RunInfo): string => {
-      const saved = testFile(changed, calm, 'x');
-      return saved.kind === 'none' ? saved.why : '';
-    };
-    expect(why(info)).toBe('');
-    expect(why({ ...info, scenario: 'recipe-lock' })).toMatch(
-      /the workload of recipe-lock cannot be exported/,
-    );
-    const rot = { atNs: 1, kind: 'diskRot', member: 1, file: 'a', bits: [1] } as const;
-    expect(why({ ...info, faultSchedule: [rot] })).toMatch(/the fault diskRot has no nemesis method/);
-    expect(why({ ...info, options: { ...info.options, load: [{ client: 1, operations: [] }] } })).toMatch(
-      /a shrunk workload cannot be exported/,
-    );
+    const options = { ...info.options, load: [{ client: 1, operations: [] }] };
+    expect(() => exported({ ...info, options })).toThrow('save the trace');
   });
 });
 
@@ -118,8 +103,8 @@ describe('generated nemesis calls', () => {
     ],
   ];
 
-  it.each(lines)('%s', (line, done) => {
-    expect(nemesisLine(done)).toBe(line);
+  it.each(lines)('%s', (line, { atNs: _, ...action }) => {
+    expect(`nemesis.${builtInFaults.find(action)?.line?.(action, literal)};`).toBe(line);
   });
 
   it('quote any string', () => {

@@ -6,10 +6,10 @@
  *     yield* nemesis.untilBoundary({ machine: leader, kind: 'sync', target: 'wal' }, 5000);
  *     nemesis.partition([leader], nemesis.peers(leader));
  */
-import type { Lane } from '../../sim/base/lane.ts';
-import { Expression, fieldsOf, literal } from '../../sim/base/literal.ts';
-import type { AnyAction } from '../../sim/faults/fault.ts';
-import type { FaultRegistry } from '../../sim/faults/registry.ts';
+import type { Lane } from '../base/lane.ts';
+import { Expression, fieldsOf, literal } from '../base/literal.ts';
+import type { AnyAction } from '../faults/fault.ts';
+import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 import {
   type Anchor,
   anchorTimeoutMs,
@@ -19,7 +19,10 @@ import {
   replaceMachines,
   stemOf,
   targetsPeer,
-} from '../../sim/faults/steps.ts';
+} from '../faults/steps.ts';
+import type { RunRequest } from '../run/run.ts';
+import { layoutOf } from '../run/scenario/layout.ts';
+import { fromNemesisStart } from './boot_steps.ts';
 
 /** Options of `nemesisScript`. */
 export interface ScriptOptions {
@@ -35,6 +38,40 @@ export interface ScriptOptions {
 
 /** A longer statement is broken at its object literal. It leaves room for the indentation. */
 const widthMax = 90;
+
+/**
+ * Writes two scripts for the steps of a run of `base`:
+ *
+ *     general    selects replicas by role, and repeats its faults if the scenario has the default nemesis
+ *     exact      names the machines, and injects each fault once
+ */
+export function scriptsFor(
+  base: RunRequest,
+  steps: readonly FaultStep[],
+): { general: string[]; exact: string[] } {
+  const { scenario } = base;
+  const faults = faultsOf(scenario);
+  const { primary, lanes } = layoutOf(scenario, base);
+  // A request such as a membership change names its members by number, so it cannot follow their roles.
+  const hasRequests = steps.some((step) => 'inject' in step && faults.find(step.inject)?.isRequest === true);
+  const replicas = hasRequests ? null : lanes.filter(({ id }) => primary.members.includes(id));
+  const repeats = typeof scenario.nemesis !== 'function' && steps.length > 0;
+  const programs = lanes
+    .filter(({ service }) => service !== undefined && service !== 'etcd')
+    .map(({ name }) => name);
+  const options = { faults, programs, durationMs: base.durationMs ?? scenario.durationMs };
+  const afterBoot = fromNemesisStart(base, steps);
+  return {
+    general: nemesisScript(afterBoot, { ...options, replicas, repeats }),
+    exact: nemesisScript(afterBoot, { ...options, replicas: null, repeats: false }),
+  };
+}
+
+/** Wraps the lines of a script in a scenario's `nemesis` method. */
+export function nemesisMethod(script: readonly string[]): string[] {
+  if (script.length === 0) return ['*nemesis() {},'];
+  return ['*nemesis(nemesis) {', ...script.map((line) => `  ${line}`), '},'];
+}
 
 /** Returns the script's lines, without the indentation of its function. */
 export function nemesisScript(steps: readonly FaultStep[], options: ScriptOptions): string[] {

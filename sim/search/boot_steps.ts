@@ -1,8 +1,8 @@
 /** Stored steps start with the run, but a script starts after the boot and setup phases. */
 import { nsPerMs } from '../../core/limits.ts';
-import { type Anchor, type FaultStep, hasKindAndText, targetsPeer } from '../../sim/faults/steps.ts';
-import { openRun, type RunRequest } from '../../sim/run/run.ts';
-import type { Boundary } from '../../sim/world/boundaries.ts';
+import { type Anchor, type FaultStep, hasKindAndText, targetsPeer } from '../faults/steps.ts';
+import { openRun, type RunRequest } from '../run/run.ts';
+import type { Boundary } from '../world/boundaries.ts';
 
 interface Sighting extends Boundary {
   readonly name: string;

@@ -1,6 +1,6 @@
 /** Fault steps in a run with a boot phase. */
 import { expect, it } from 'vitest';
-import { fromNemesisStart } from '../../cli/export_test/boot_steps.ts';
+import { fromNemesisStart } from '../../sim/search/boot_steps.ts';
 import type { FaultStep } from '../../sim/faults/steps.ts';
 import { replayFailure } from '../../sim/search/neighbourhood.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';

@@ -1,0 +1,54 @@
+/** Exports a run of a built-in scenario as a test or a scenario file, with the script of `detcd export`. */
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { literal } from '../../sim/base/literal.ts';
+import { MessageError, msg } from '../../sim/base/message.ts';
+import { openRun } from '../../sim/run/run.ts';
+import { anchorFaults } from '../../sim/search/anchors.ts';
+import { nemesisMethod, scriptsFor } from '../../sim/search/nemesis_script.ts';
+import { scriptedEtcd } from '../../sim/services/etcd/scripted_source.ts';
+import type { ExportedFile, ExportRequest } from '../model/worker_protocol.ts';
+import { requestOf } from './requests.ts';
+
+/** Returns a file that repeats the run. Throws MessageError if no file could import its workload. */
+export function exportRun({ spec, form }: ExportRequest): ExportedFile {
+  const request = requestOf(spec);
+  if (request.scenario !== findScenario(spec.scenario) || request.load !== undefined)
+    throw new MessageError(
+      msg(
+        'viewer/not-exportable',
+        'only a built-in scenario with its whole workload can be exported here: save the trace, and pass it to `detcd export`',
+      ),
+    );
+  const run = openRun(request);
+  const steps = anchorFaults(run, { isScripted: true, keepsAnnotations: true });
+  const { info } = run.close();
+  const { members, clients, durationMs, bugs } = info.options;
+  const machines = scriptedEtcd(request.scenario, info.options, 'original');
+  const isTest = form === 'test';
+  const name = `${info.scenario}-${info.seed}-${info.digest.slice(0, 8)}${isTest ? '.test' : ''}.ts`;
+  const testOptions = { seeds: 1, from: Number(info.seed), members, ...(bugs.length > 0 && { bugs }) };
+  const bugFlag = bugs.length > 0 ? ` --bug ${bugs.join(',')}` : '';
+  const lines = [
+    `import { ${machines === undefined ? '' : 'etcd, '}scenario } from 'detcd';`,
+    `import { findScenario } from 'detcd/etcd';`,
+    ...(isTest ? [`import { simTest } from 'detcd/vitest';`] : []),
+    '',
+    '// As in the viewer, a run may pass without any request or fault.',
+    `const original = { ...findScenario(${literal(info.scenario)}), expectsRequests: false, rejectsVacuousPass: false };`,
+    '',
+    `// The faults of the run with digest ${info.digest}, under build ${info.build}.`,
+    'const recorded = scenario({',
+    '  ...original,',
+    ...(machines === undefined ? [] : [`  ${machines},`]),
+    `  clients: ${clients},`,
+    `  durationMs: ${durationMs},`,
+    ...nemesisMethod(scriptsFor(request, steps).exact).map((line) => `  ${line}`),
+    '});',
+    '',
+    isTest
+      ? `simTest(${literal(`${info.scenario}, seed ${info.seed}`)}, ${literal(testOptions)}, recorded);`
+      : `// npx detcd run ./${name} --seed ${info.seed} --members ${members}${bugFlag}\nexport default recorded;`,
+    '',
+  ];
+  return { type: 'export', name, text: lines.join('\n') };
+}
