@@ -4,7 +4,7 @@ import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients } from '../../sim/search/candidates.ts';
 import type { RunCase } from '../../sim/search/replays.ts';
 import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
-import { describeShrunkRun, keptReasons, loadCalls } from '../../sim/search/shrunk_steps.ts';
+import { describeShrunkRun, keptReasons, workloadCalls } from '../../sim/search/shrunk_steps.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   directoryOfRun,
@@ -161,7 +161,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
     printJson({
       ...search,
       before: sizes(before),
-      after: { ...sizes(after), operations: loadCalls(file).length },
+      after: { ...sizes(after), operations: workloadCalls(file).length },
       left,
       violation,
       withoutFaults,
@@ -175,7 +175,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
   print('');
   print(`  before  ${sizeText(before, facts.scenario)}`);
   print(
-    `  after   ${sizeText(after, facts.scenario)}, ${plural(loadCalls(file).length, 'operation')}, ${plural(file.trace.length, 'event')}`,
+    `  after   ${sizeText(after, facts.scenario)}, ${plural(workloadCalls(file).length, 'operation')}, ${plural(file.trace.length, 'event')}`,
   );
   print(
     `  tried   ${plural(tried, 'run')} in ${(wallMs / 1000).toFixed(1)} s, ${grouped(accepted)} of them with the same violation`,

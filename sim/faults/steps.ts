@@ -76,6 +76,11 @@ export function hasKindAndText({ kind, text }: Anchor, boundary: Boundary): bool
   return text === undefined || (kind === 'log' ? boundary.text.includes(text) : boundary.text === text);
 }
 
+/** Whether a boundary has the anchor's target: the same peer, or a path with the same start. */
+export function hasTarget({ kind, target = '' }: Anchor, boundary: Boundary): boolean {
+  return targetsPeer(kind) ? boundary.target === target : boundary.target.startsWith(target);
+}
+
 /** Whether boundaries of this kind have a peer's name as their target. */
 export function targetsPeer(kind: string): boolean {
   return ['connect', 'accept', 'receive', 'send', 'close'].includes(kind);
@@ -103,7 +108,7 @@ export function victimsOf<Ref extends MachineRef>(action: AnyAction, faults: Fau
 
 /**
  * Returns a copy of a fault in which `replace` has translated each machine and client. A list loses those
- * for which it returns undefined. Returns null if a parameter has none left. `Ref` says whether the fault has
+ * for which it returns undefined. Returns null if a parameter loses them all. `Ref` says whether the fault has
  * names or numbers.
  */
 // oxlint-disable-next-line no-unnecessary-type-parameters
@@ -115,8 +120,9 @@ export function replaceMachines<Ref extends MachineRef>(
   return mapReferences(faults.find(action)?.fields ?? {}, action as NamedAction, (target) => {
     const one = (machine: MachineRef) => replace(machine as Ref, target === 'client') as number | undefined;
     const many = (machines: unknown): number[] | undefined => {
-      const left = ([machines].flat() as MachineRef[]).flatMap((machine) => one(machine) ?? []);
-      return left.length === 0 ? undefined : left;
+      const given = [machines].flat() as MachineRef[];
+      const left = given.flatMap((machine) => one(machine) ?? []);
+      return left.length === 0 && given.length > 0 ? undefined : left;
     };
     return { one, many };
   });

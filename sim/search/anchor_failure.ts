@@ -22,20 +22,20 @@ export const stepsBudget = { attempts: 100, eventsMax: 4_000_000 };
 
 /** Whether a shrunk run still has the machines, the workload and the input of the run that it came from. */
 export function hasSameWorkload({ options }: RunInfo, { options: original }: RunInfo): boolean {
-  const [one, other] = [options, original].map(({ members, clients, load, inputPath }) =>
-    JSON.stringify([members, clients, load, inputPath]),
-  );
-  return one === other;
+  const workloadKey = ({ members, clients, load, inputPath }: RunInfo['options']): string =>
+    JSON.stringify([members, clients, load, inputPath]);
+  return workloadKey(options) === workloadKey(original);
 }
 
-/** Returns a test for runs that have the same failure as this violation. */
+/** Returns a predicate that accepts the runs with the same failure as this violation. */
 export function hasViolation(violation: Violation): (info: RunInfo) => boolean {
   return ({ verdict }) => verdict.violations.some((each) => violationKey(each) === violationKey(violation));
 }
 
 /**
- * Returns steps whose stored run has the first violation of `smallest`, or null if there are none. `original`
- * is the run of `request`, and `smallest` is the same run or a shrunk one with the same workload.
+ * Converts a failing run to the shortest steps that are seen to reproduce its first violation, or returns
+ * null if none do. `original` is the run of `request`, and `smallest` is the same run or a shrunk one with
+ * the same workload.
  */
 export function shrinkToSteps(
   request: RunRequest,
@@ -43,19 +43,19 @@ export function shrinkToSteps(
   smallest: RunFile,
   { redact, onRun }: { readonly redact: Redact; readonly onRun?: ShrinkOptions['onRun'] },
 ): StoredFailure | null {
-  const isShort =
-    withoutRecovery(smallest.info.faultSchedule).filter((each) => !isAnnotation(each)).length <=
-    reviewableLength;
+  const faults = withoutRecovery(smallest.info.faultSchedule).filter((each) => !isAnnotation(each));
+  const isShort = faults.length <= reviewableLength;
   const options = { ...stepsBudget, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
   const shrunk = isShort ? smallest : shrink(requestOfCase(request, caseOf(smallest.info)), options).file;
   const isFailure = hasViolation(smallest.info.verdict.violations[0] as Violation);
-  // A violation may depend on the early end of the shrunk run.
+  const failsInFirstRun = (stored: StoredFailure): boolean =>
+    replayFailure(request, stored, { isFailure, last: 1 }).failing !== undefined;
+  // Steps get the full duration, but a shrunk run may fail only by ending early. So try larger ones too.
   for (const { info } of new Set([shrunk, smallest, original])) {
     const exact = anchoredFailure(request, info, redact);
-    const stored = [{ ...exact, steps: withRoundSleeps(exact.steps) }, exact].find(
-      (each) => replayFailure(request, each, { isFailure, last: 1 }).failing !== undefined,
-    );
-    if (stored !== undefined) return stored;
+    const rounded = { ...exact, steps: withRoundSleeps(exact.steps) };
+    if (failsInFirstRun(rounded)) return rounded;
+    if (failsInFirstRun(exact)) return exact;
   }
   return null;
 }

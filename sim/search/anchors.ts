@@ -16,6 +16,7 @@ import {
   anchorTimeoutMs,
   type FaultStep,
   hasKindAndText,
+  hasTarget,
   type NamedAction,
   replaceMachines,
   targetsPeer,
@@ -42,17 +43,24 @@ const nthMax = 3;
 /** An event that is older than this says little about a fault. */
 const recentNs = 1000 * nsPerMs;
 
+/** The end of a path, from its first random id, counter or credential on. It differs between runs. */
+const variableSuffix = /(?:[\da-f-]{8,}|\d|\[redacted).*/s;
+
 /** Options of `anchorFaults`. */
 export interface AnchorOptions {
   /** Whether the scenario's nemesis is a script. No wait may then make one of its faults last longer. */
   readonly isScripted: boolean;
-  /** Whether notes and goals become steps too (default false). */
-  readonly keepsAnnotations?: boolean;
+  /**
+   * Whether the steps must repeat this very run rather than survive edits (default false). They then include
+   * its notes and goals, and wait for a boundary only if that triggered the fault.
+   */
+  readonly keepsDigest?: boolean;
   /** Replaces the credentials in a log line or a path, for steps that get committed (default: none). */
   readonly redact?: (text: string) => string;
 }
 
-interface Sighting extends Boundary {
+/** An I/O boundary that the run passed, with the state of the run at that moment. */
+interface TimedBoundary extends Boundary {
   readonly atNs: number;
   /** The length of the fault schedule so far, including the faults that this boundary has triggered. */
   readonly faultCount: number;
@@ -66,62 +74,88 @@ interface Sighting extends Boundary {
 export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
   const { world, injector } = run;
   const primary = injector.groups.get(run.services.find(({ isPrimary }) => isPrimary)?.name ?? '');
-  const sightings: Sighting[] = [];
+  const boundaries: TimedBoundary[] = [];
   const stopListening = world.boundaries.listen(({ machine, kind, target, text }) => {
-    const [atNs, faultCount, leader] = [run.nowNs, injector.record.length, primary?.leader() ?? 0];
-    sightings.push({ machine, kind, target, text, atNs, faultCount, leader });
+    const leader = primary?.leader() ?? 0;
+    boundaries.push({
+      machine,
+      kind,
+      target,
+      text,
+      leader,
+      atNs: run.nowNs,
+      faultCount: injector.record.length,
+    });
   });
   run.runUntil(Infinity);
   stopListening();
-  const writer = new StepWriter(run, sightings, options);
+  const writer = new StepWriter(run, boundaries, options);
   for (const [index, fault] of injector.record.entries())
-    if (options.keepsAnnotations === true || !isAnnotation(fault)) writer.add(fault, index);
+    if (options.keepsDigest === true || !isAnnotation(fault)) writer.addFault(fault, index);
   writer.addRepairs(injector.pendingRepairs());
   return writer.steps;
 }
 
-/** Returns the steps with sleeps that a person would write. That moves the faults a little. */
+/**
+ * Rounds each sleep for readers: to whole milliseconds from 10 ms on, and else to hundredths, but never to
+ * zero. That moves the faults a little.
+ */
 export function withRoundSleeps(steps: readonly FaultStep[]): FaultStep[] {
   const round = (ms: number): number => (ms >= 10 ? Math.round(ms) : Math.max(1, Math.round(ms * 100)) / 100);
   return steps.map((step) => ('sleepMs' in step ? { sleepMs: round(step.sleepMs) } : step));
 }
 
+/** Builds the steps fault by fault. An `index` is a position in `boundaries`. */
 class StepWriter {
   readonly steps: FaultStep[] = [];
   private readonly run: Run;
   private readonly options: AnchorOptions;
-  private readonly sightings: readonly Sighting[];
-  /** The time at which the steps so far end, and the index of the first sighting after that. */
+  private readonly boundaries: readonly TimedBoundary[];
+  /** The time at which the steps so far end, and the index of the first boundary after that. */
   private nowNs = 0;
-  private next = 0;
+  private nextIndex = 0;
   private leader = 0;
   private hasActiveFault = false;
 
-  constructor(run: Run, sightings: readonly Sighting[], options: AnchorOptions) {
-    [this.run, this.sightings, this.options] = [run, sightings, options];
+  constructor(run: Run, boundaries: readonly TimedBoundary[], options: AnchorOptions) {
+    this.run = run;
+    this.boundaries = boundaries;
+    this.options = options;
   }
 
-  /** Adds the fault that has this index in the run's schedule. */
-  add(fault: ScheduledFault, index: number): void {
-    const { sightings, run } = this;
+  /** Adds the steps that wait for a fault's moment and inject it. `position` is its place in the schedule. */
+  addFault(fault: ScheduledFault, position: number): void {
     const { atNs, trigger, ...action } = fault;
-    const found = sightings.findIndex(({ faultCount }) => faultCount > index);
-    const after = found < 0 ? sightings.length : found;
-    const breaks = isFault(fault, run.injector.faults, run.world.links);
-    if (trigger !== undefined) {
-      if (after >= this.next) this.waitFor(after);
-    } else {
-      if (breaks && interruptions.has(familyOf(fault))) {
-        const victims = victimsOf<number>(action, run.injector.faults);
-        const anchor = this.lastRecent(after, atNs, ({ machine }) => victims.includes(machine));
-        if (anchor >= 0) this.waitFor(anchor);
-      }
-      this.sleepUntil(atNs);
-      this.next = Math.max(this.next, after);
+    const index = this.boundaryIndexOfFault(position);
+    const isHarmful = isFault(fault, this.run.injector.faults, this.run.world.links);
+    if (trigger === undefined) {
+      const dependsOnTiming = isHarmful && interruptions.has(familyOf(fault));
+      if (dependsOnTiming && this.options.keepsDigest !== true) this.addWaitForVictim(fault, index);
+      this.addSleepUntil(atNs);
+      this.nextIndex = Math.max(this.nextIndex, index);
+    } else if (index >= this.nextIndex) {
+      // Several faults may share a trigger, and only the first one waits for it.
+      this.addWait(index);
     }
-    if (breaks) this.noteLeader(after);
-    this.hasActiveFault = breaks;
-    this.inject(action);
+    if (isHarmful) this.noteLeader(index);
+    this.hasActiveFault = isHarmful;
+    this.addInjection(action);
+  }
+
+  /**
+   * Returns the index of the boundary that triggered the fault at this position of the schedule, or else of
+   * the first one after it. That is the number of boundaries if none follows.
+   */
+  private boundaryIndexOfFault(position: number): number {
+    const index = this.boundaries.findIndex(({ faultCount }) => faultCount > position);
+    return index < 0 ? this.boundaries.length : index;
+  }
+
+  /** Adds a wait for the last I/O of the fault's target before the boundary `end`, if it did any recently. */
+  private addWaitForVictim(fault: ScheduledFault, end: number): void {
+    const victims = victimsOf<number>(fault, this.run.injector.faults);
+    const index = this.findLastRecent(end, fault.atNs, ({ machine }) => victims.includes(machine));
+    if (index >= 0) this.addWait(index);
   }
 
   /** Adds repairs at the end of the fault phase. */
@@ -129,87 +163,109 @@ class StepWriter {
     if (repairs.length === 0 || this.steps.length === 0) return;
     // Not earlier than the end, so that a run of the same length leaves them to its recovery phase.
     this.steps.push({ sleepMs: Math.floor((this.run.nowNs - this.nowNs) / nsPerMs) + 1 });
-    for (const action of repairs) this.inject(action);
+    for (const action of repairs) this.addInjection(action);
   }
 
-  private inject(action: AnyAction): void {
+  /** Adds the step that injects a fault, with names in place of the numbers of its machines and clients. */
+  private addInjection(action: AnyAction): void {
     const { world, injector } = this.run;
     const nameOf = (number: number, isClient: boolean) => (isClient ? `c${number}` : world.nameOf(number));
     this.steps.push({ inject: replaceMachines(action, injector.faults, nameOf) as NamedAction });
   }
 
-  private sleepUntil(atNs: number): void {
+  /** Adds a sleep from the end of the steps so far until `atNs`, unless they end there already. */
+  private addSleepUntil(atNs: number): void {
     if (atNs > this.nowNs) this.steps.push({ sleepMs: (atNs - this.nowNs) / nsPerMs });
     this.nowNs = atNs;
   }
 
-  /** Adds the leader as of just before a sighting, if it has changed. */
+  /** Adds a `leader` step if the leader just before this boundary is not the one that was last noted. */
   private noteLeader(index: number): void {
-    const leader = this.sightings[index - 1]?.leader ?? 0;
+    const leader = this.boundaries[index - 1]?.leader ?? 0;
     if (leader === 0 || leader === this.leader) return;
     this.leader = leader;
     this.steps.push({ leader: this.run.world.nameOf(leader) });
   }
 
-  /** Returns the last unused sighting before `end` that is recent at `atNs` and is accepted, or -1. */
-  private lastRecent(end: number, atNs: number, accepts: (sighting: Sighting) => boolean): number {
-    for (let index = end - 1; index >= this.next; index--) {
-      const sighting = this.sightings[index] as Sighting;
-      if (atNs - sighting.atNs > recentNs) break;
-      if (accepts(sighting)) return index;
+  /**
+   * Returns the index of the last accepted boundary before `end`, or -1. It must come after the steps so far,
+   * and at most `recentNs` before `atNs`.
+   */
+  private findLastRecent(end: number, atNs: number, accepts: (boundary: TimedBoundary) => boolean): number {
+    for (let index = end - 1; index >= this.nextIndex; index--) {
+      const boundary = this.boundaries[index] as TimedBoundary;
+      if (atNs - boundary.atNs > recentNs) break;
+      if (accepts(boundary)) return index;
     }
     return -1;
   }
 
-  /** Bytes on a connection could be any message, so an event before them tells which one is meant. */
-  private waitFor(index: number): void {
-    const sighting = this.sightings[index] as Sighting;
-    if (isAnonymous(sighting)) {
-      const { machine, atNs } = sighting;
-      const landmark = this.lastRecent(index, atNs, (each) => each.machine === machine && !isAnonymous(each));
-      if (landmark >= 0 && this.occurrences(landmark + 1, index).length <= nthMax) this.addAnchor(landmark);
+  /**
+   * Adds the steps that wait for a boundary. Bytes on a connection could be any message, so the steps first
+   * wait for a recognizable event just before them: "until worker logs `charged`, then until it sends to db".
+   */
+  private addWait(index: number): void {
+    const boundary = this.boundaries[index] as TimedBoundary;
+    if (isUntypedTraffic(boundary)) {
+      const isRecognizable = (each: TimedBoundary): boolean =>
+        each.machine === boundary.machine && !isUntypedTraffic(each);
+      const earlier = this.findLastRecent(index, boundary.atNs, isRecognizable);
+      const isClose = earlier >= 0 && this.similarBoundaries(earlier + 1, index).length <= nthMax;
+      if (isClose) this.addUntil(earlier);
     }
-    this.addAnchor(index);
+    this.addUntil(index);
   }
 
-  private addAnchor(index: number): void {
-    const sighting = this.sightings[index] as Sighting;
-    let occurrences = this.occurrences(this.next, index);
-    const previous = occurrences.findLast(({ atNs }) => atNs < sighting.atNs);
-    if (occurrences.length > nthMax && previous !== undefined) {
-      this.sleepUntil(this.nowNs + roundestBetween(previous.atNs - this.nowNs, sighting.atNs - this.nowNs));
-      occurrences = occurrences.filter(({ atNs }) => atNs === sighting.atNs);
+  /**
+   * Adds an `until` step that ends at a boundary. It counts up to `nthMax` similar boundaries, as in "the
+   * second write to the log". If there are more, a sleep skips the earlier ones.
+   */
+  private addUntil(index: number): void {
+    const boundary = this.boundaries[index] as TimedBoundary;
+    let similar = this.similarBoundaries(this.nextIndex, index);
+    const previous = similar.findLast(({ atNs }) => atNs < boundary.atNs);
+    if (similar.length > nthMax && previous !== undefined) {
+      this.addSleepUntil(
+        this.nowNs + roundestBetween(previous.atNs - this.nowNs, boundary.atNs - this.nowNs),
+      );
+      similar = similar.filter(({ atNs }) => atNs === boundary.atNs);
     }
     this.noteLeader(index);
-    const waitMs = (sighting.atNs - this.nowNs) / nsPerMs;
-    const isTight = this.options.isScripted && this.hasActiveFault;
-    const timeoutMs = isTight ? Math.floor(waitMs) + 1 : Math.ceil(waitMs / 500) * 1000;
+    const timeoutMs = this.timeoutMsFor((boundary.atNs - this.nowNs) / nsPerMs);
     const until = {
-      ...this.anchorAt(sighting),
-      ...(occurrences.length > 1 && { nth: occurrences.length }),
-      ...((isTight || timeoutMs > anchorTimeoutMs) && { timeoutMs }),
+      ...this.anchorAt(boundary),
+      ...(similar.length > 1 && { nth: similar.length }),
+      ...(timeoutMs !== undefined && { timeoutMs }),
     };
     this.steps.push({ until });
-    [this.nowNs, this.next] = [sighting.atNs, index + 1];
+    this.nowNs = boundary.atNs;
+    this.nextIndex = index + 1;
   }
 
-  /** Returns the sightings from `first` to `last` that the anchor of the last one matches. */
-  private occurrences(first: number, last: number): Sighting[] {
-    const wanted = this.sightings[last] as Sighting;
+  /** Returns the timeout of a wait that took `waitMs` in this run, or undefined if the default is enough. */
+  private timeoutMsFor(waitMs: number): number | undefined {
+    // A longer wait would prolong the active fault beyond what the scenario's script allows.
+    if (this.options.isScripted && this.hasActiveFault) return Math.floor(waitMs) + 1;
+    // Otherwise allow twice the time, in whole seconds.
+    const timeoutMs = Math.ceil((2 * waitMs) / 1000) * 1000;
+    return timeoutMs > anchorTimeoutMs ? timeoutMs : undefined;
+  }
+
+  /** Returns the boundaries from `first` to `last` that a wait for `last` could not tell from it. */
+  private similarBoundaries(first: number, last: number): TimedBoundary[] {
+    const wanted = this.boundaries[last] as TimedBoundary;
     const anchor = this.anchorAt(wanted);
-    const { kind, target = '' } = anchor;
-    return this.sightings
+    return this.boundaries
       .slice(first, last + 1)
-      .filter((each) => each.machine === wanted.machine && hasKindAndText(anchor, each))
-      .filter((each) => (targetsPeer(kind) ? each.target === target : each.target.startsWith(target)));
+      .filter(
+        (each) => each.machine === wanted.machine && hasKindAndText(anchor, each) && hasTarget(anchor, each),
+      );
   }
 
+  /** Describes a boundary without the parts that vary: a write to `wal/0007.log` has the target `wal/`. */
   private anchorAt({ machine, kind, target, text }: Boundary): Anchor {
     const { redact = (each: string): string => each } = this.options;
-    // Counters and random names differ from one file to the next.
-    const stableTarget = targetsPeer(kind)
-      ? target
-      : redact(target).replace(/(?:[\da-f-]{8,}|\d|\[redacted).*/s, '');
+    const stableTarget = targetsPeer(kind) ? target : redact(target).replace(variableSuffix, '');
     const stableText = kind === 'log' ? topicOf(text, redact(text)) : text;
     return {
       machine: this.run.world.nameOf(machine),
@@ -220,23 +276,32 @@ class StepWriter {
   }
 }
 
-function isAnonymous({ kind, text }: Boundary): boolean {
+/** Whether a boundary sends or receives bytes whose type of message is unknown. */
+function isUntypedTraffic({ kind, text }: Boundary): boolean {
   return text === '' && (kind === 'send' || kind === 'receive');
 }
 
-/** Returns the first word of a log line's message, or the empty string. `safe` is the redacted line. */
-function topicOf(line: string, safe: string): string {
-  const message = /"(?:msg|message)":\s*"([^"]*)/.exec(safe)?.[1] ?? safe;
-  const words: readonly string[] = message.match(/(?<![\w-])[a-z][a-z_-]+(?![\w-])/gi) ?? [];
-  return (
-    words.find((word) => !/^(?:trace|debug|info|warn|warning)$/i.test(word) && line.includes(word)) ?? ''
-  );
+/**
+ * Returns the word that identifies a program's log line, or the empty string: `charged` for both
+ * `INFO charged invoice 7` and `{"level":30,"msg":"charged invoice 7"}`.
+ */
+function topicOf(line: string, redactedLine: string): string {
+  const jsonMessage = /"(?:msg|message)":\s*"([^"]*)/;
+  const wordWithoutDigits = /(?<![\w-])[a-z][a-z_-]+(?![\w-])/gi;
+  const logLevel = /^(?:trace|debug|info|warn|warning)$/i;
+  const message = jsonMessage.exec(redactedLine)?.[1] ?? redactedLine;
+  const words: readonly string[] = message.match(wordWithoutDigits) ?? [];
+  // The redaction adds words that the program never logs.
+  return words.find((word) => !logLevel.test(word) && line.includes(word)) ?? '';
 }
 
-/** Returns the number with the most trailing zeros that is above `low` and at most `high`. */
-function roundestBetween(low: number, high: number): number {
+/**
+ * Returns the roundest duration above `lowNs` and at most `highNs`, in units of at most a second: 7.4 s between
+ * 7.38 s and 7.41 s.
+ */
+function roundestBetween(lowNs: number, highNs: number): number {
   for (let unit = 1000 * nsPerMs; ; unit /= 10) {
-    const value = (Math.floor(low / unit) + 1) * unit;
-    if (value <= high) return value;
+    const value = (Math.floor(lowNs / unit) + 1) * unit;
+    if (value <= highNs) return value;
   }
 }

@@ -1,62 +1,92 @@
 /** Stored steps start with the run, but a script starts after the boot and setup phases. */
 import { nsPerMs } from '../../core/limits.ts';
-import { type Anchor, type FaultStep, hasKindAndText, targetsPeer } from '../faults/steps.ts';
+import { type Anchor, type FaultStep, hasKindAndText, hasTarget } from '../faults/steps.ts';
 import { openRun, type RunRequest } from '../run/run.ts';
 import type { Boundary } from '../world/boundaries.ts';
 
-interface Sighting extends Boundary {
+interface TimedBoundary extends Boundary {
   readonly name: string;
   readonly atNs: number;
 }
 
-/** Returns the steps without the waits, or the parts of a wait, that pass before a script starts. */
+/**
+ * Returns the steps without the waits, or the parts of a wait, that pass before a script starts. After a boot
+ * of 300 ms, "sleep 1000 ms, kill" becomes "sleep 700 ms, kill".
+ */
 export function fromNemesisStart(base: RunRequest, steps: readonly FaultStep[]): readonly FaultStep[] {
-  const { sightings, startNs } = observeBoot(base);
-  if (startNs === 0) return steps;
-  const leaders: FaultStep[] = [];
-  let [nowNs, ahead] = [0, sightings];
-  for (const [at, step] of steps.entries()) {
-    const startingWith = (first: FaultStep): FaultStep[] => [...leaders, first, ...steps.slice(at + 1)];
-    if ('inject' in step) return startingWith(step);
-    if ('leader' in step) leaders.push(step);
-    else if ('sleepMs' in step) {
-      const endNs = nowNs + Math.round(step.sleepMs * nsPerMs);
-      const leftMs = (endNs - startNs) / nsPerMs;
-      const sleepMs = Number.isInteger(step.sleepMs) ? Math.round(leftMs) : leftMs;
-      if (sleepMs > 0) return startingWith({ sleepMs });
-      [nowNs, ahead] = [endNs, ahead.filter(({ atNs }) => atNs >= endNs)];
-    } else {
-      const { nth = 1, ...anchor } = step.until;
-      const passed = ahead.filter((each) => matches(anchor, each));
-      const found = passed[nth - 1];
-      const left = nth - passed.length;
-      if (found === undefined) return startingWith({ until: { ...anchor, ...(left > 1 && { nth: left }) } });
-      [nowNs, ahead] = [found.atNs, ahead.slice(ahead.indexOf(found) + 1)];
+  const boot = observeBoot(base);
+  if (boot.endNs === 0) return steps;
+  const leaderSteps: FaultStep[] = [];
+  for (const [index, step] of steps.entries()) {
+    if ('leader' in step) {
+      leaderSteps.push(step);
+      continue;
     }
+    const remainder = boot.consume(step);
+    if (remainder !== null) return [...leaderSteps, remainder, ...steps.slice(index + 1)];
   }
-  return leaders;
+  return leaderSteps;
 }
 
-/** Returns the boundaries that the boot passes, and the time at which a script starts. */
-function observeBoot(base: RunRequest): { sightings: Sighting[]; startNs: number } {
+/** The part of a recorded boot that no step has waited for yet. */
+class RemainingBoot {
+  /** The time at which a script starts. */
+  readonly endNs: number;
+  private nowNs = 0;
+  private boundaries: readonly TimedBoundary[];
+
+  constructor(boundaries: readonly TimedBoundary[], endNs: number) {
+    this.boundaries = boundaries;
+    this.endNs = endNs;
+  }
+
+  /** Advances past a step that ends during the boot, and returns null. Else returns the rest of the step. */
+  consume(step: FaultStep): FaultStep | null {
+    if ('sleepMs' in step) return this.consumeSleep(step.sleepMs);
+    return 'until' in step ? this.consumeWait(step.until) : step;
+  }
+
+  /** Returns the part of a sleep that outlasts the boot. If none does, advances to the sleep's end. */
+  private consumeSleep(durationMs: number): FaultStep | null {
+    const wakeNs = this.nowNs + Math.round(durationMs * nsPerMs);
+    const leftMs = (wakeNs - this.endNs) / nsPerMs;
+    // A sleep that was rounded for readers stays round.
+    const sleepMs = Number.isInteger(durationMs) ? Math.round(leftMs) : leftMs;
+    if (sleepMs > 0) return { sleepMs };
+    this.nowNs = wakeNs;
+    this.boundaries = this.boundaries.filter(({ atNs }) => atNs >= wakeNs);
+    return null;
+  }
+
+  /** Returns a wait for the occurrences that the boot lacks. If it has all, advances to the `nth`. */
+  private consumeWait({ nth = 1, ...anchor }: Anchor): FaultStep | null {
+    const occurrences = this.boundaries.filter((each) => matchesAnchor(anchor, each));
+    const awaited = occurrences[nth - 1];
+    const missing = nth - occurrences.length;
+    if (awaited === undefined) return { until: { ...anchor, ...(missing > 1 && { nth: missing }) } };
+    this.nowNs = awaited.atNs;
+    this.boundaries = this.boundaries.slice(this.boundaries.indexOf(awaited) + 1);
+    return null;
+  }
+}
+
+/** Runs the boot without faults, and records the I/O boundaries that it passes. */
+function observeBoot(base: RunRequest): RemainingBoot {
   const run = openRun({ ...base, faultSchedule: [] });
-  const sightings: Sighting[] = [];
+  const boundaries: TimedBoundary[] = [];
   run.world.boundaries.listen(({ machine, kind, target, text }) => {
-    sightings.push({ machine, kind, target, text, name: run.world.nameOf(machine), atNs: run.nowNs });
+    boundaries.push({ machine, kind, target, text, name: run.world.nameOf(machine), atNs: run.nowNs });
   });
   while (run.isBooting && run.nextNs < run.world.faultsEndNs)
     run.runUntil(Math.max(run.nextNs, run.nowNs + 1));
-  // See `startNemesis` in sim/run/run.ts.
+  // A script starts 1 ns after a boot that takes any time (`startNemesis` in sim/run/run.ts).
   const startNs = run.nowNs === 0 ? 0 : run.nowNs + 1;
   run.dispose();
-  return { sightings, startNs };
+  return new RemainingBoot(boundaries, startNs);
 }
 
-function matches(anchor: Anchor, sighting: Sighting): boolean {
-  const { machine, kind, target } = anchor;
-  if (sighting.name !== machine || !hasKindAndText(anchor, sighting)) return false;
-  return (
-    target === undefined ||
-    (targetsPeer(kind) ? sighting.target === target : sighting.target.startsWith(target))
-  );
+/** Whether a wait for the anchor would count this boundary. */
+function matchesAnchor(anchor: Anchor, boundary: TimedBoundary): boolean {
+  if (boundary.name !== anchor.machine || !hasKindAndText(anchor, boundary)) return false;
+  return anchor.target === undefined || hasTarget(anchor, boundary);
 }

@@ -10,37 +10,53 @@ import { isAnnotation, withoutRecovery } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { ClientLoad, RunInfo } from '../trace/run_info.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
-import { caseOf, eventsOf, keyOf, type Outcome, type Replay, type Replays, type RunCase } from './replays.ts';
 import { verbatimText } from '../base/message.ts';
+import {
+  caseOf,
+  eventsOf,
+  caseKey,
+  type Outcome,
+  type Replay,
+  type Replays,
+  type RunCase,
+} from './replays.ts';
 
 /** Returns the client's kept operation ranges, or null if it runs its whole script. */
-export function loadOf({ load }: RunCase, client: number): ClientLoad['operations'] | null {
+export function operationRangesOf({ load }: RunCase, client: number): ClientLoad['operations'] | null {
   return load.find((each) => each.client === client)?.operations ?? null;
 }
 
-export function withLoad(from: RunCase, client: number, operations: ClientLoad['operations']): RunCase {
-  const others = from.load.filter((each) => each.client !== client);
+/** Returns a copy of the case in which the client runs only these operations. */
+export function withOperations(
+  runCase: RunCase,
+  client: number,
+  operations: ClientLoad['operations'],
+): RunCase {
+  const others = runCase.load.filter((each) => each.client !== client);
   const load = [...others, { client, operations }].sort((a, b) => a.client - b.client);
-  return { ...from, load };
+  return { ...runCase, load };
 }
 
 /** Whether the client has any operations left. */
-export function isActive(from: RunCase, client: number): boolean {
-  return loadOf(from, client)?.length !== 0;
+export function isActive(runCase: RunCase, client: number): boolean {
+  return operationRangesOf(runCase, client)?.length !== 0;
 }
 
-export function activeClients(from: RunCase): number[] {
-  return Array.from({ length: from.clients }, (_, i) => i + 1).filter((client) => isActive(from, client));
+/** Returns the numbers of the clients that have operations left. */
+export function activeClients(runCase: RunCase): number[] {
+  return Array.from({ length: runCase.clients }, (_, i) => i + 1).filter((client) =>
+    isActive(runCase, client),
+  );
 }
 
 /** A client operation's number and start time. */
-export interface PlacedOperation {
+export interface TimedOperation {
   readonly number: number;
   readonly atNs: number;
 }
 
 /** Merges consecutively numbered operations into ranges. */
-export function rangesOf(operations: readonly PlacedOperation[]): ClientLoad['operations'] {
+export function rangesOf(operations: readonly TimedOperation[]): ClientLoad['operations'] {
   const ranges: { first: number; last: number; atNs: number }[] = [];
   for (const { number, atNs } of operations) {
     const range = ranges.at(-1);
@@ -50,21 +66,22 @@ export function rangesOf(operations: readonly PlacedOperation[]): ClientLoad['op
   return ranges;
 }
 
+/** Expands ranges into the numbers of their operations: 1-3 and 7-7 give 1, 2, 3, 7. */
 export function numbersIn(ranges: ClientLoad['operations']): number[] {
   return ranges.flatMap(({ first, last }) => Array.from({ length: last - first + 1 }, (_, i) => first + i));
 }
 
 /**
- * The violation whose `violationKey` is `target`; undefined if that run does not have it. It does not count
- * if the same property first failed at another source line: one bug's crash could then replace the fault
- * that exposes the other, and the shrunk run would report the wrong bug first.
+ * Returns the run's violation whose `violationKey` is `target`, if any. It does not count if the same
+ * property failed earlier at another source line, because the shrunk run would then report that other bug
+ * first.
  */
 export function findViolation({ verdict }: Pick<Outcome, 'verdict'>, target: string): Violation | undefined {
   const violations = verdict?.violations ?? [];
   const found = violations.find((violation) => violationKey(violation) === target);
-  return found?.location === undefined || found === violations.find(({ id }) => id === found.id)
-    ? found
-    : undefined;
+  if (found?.location === undefined) return found;
+  const isFirstOfProperty = found === violations.find(({ id }) => id === found.id);
+  return isFirstOfProperty ? found : undefined;
 }
 
 /**
@@ -122,12 +139,15 @@ export interface ParallelRunner {
   take(candidate: RunCase): CandidateResult | undefined;
 }
 
+const attemptBudget = { originalRuns: 3, eventsMin: 50_000, eventsMax: 500_000 };
+
 /**
  * The events that one attempt adds to the budget: enough for a candidate and its control run, which is often
  * the longer one. The upper limit keeps a storm in the original run from being repeated for every attempt.
  */
 function eventsPerAttempt(original: RunInfo): number {
-  return Math.min(Math.max(3 * eventsOf(original), 50_000), 500_000);
+  const { originalRuns, eventsMin, eventsMax } = attemptBudget;
+  return Math.min(Math.max(originalRuns * eventsOf(original), eventsMin), eventsMax);
 }
 
 /** Holds the smallest failing run so far, and tries candidates to replace it. */
@@ -160,7 +180,7 @@ export class Search {
     this.original = { case: this.current, violation };
     this.options = options;
     this.eventsLeft = Math.min(options.attempts * eventsPerAttempt(file.info), options.eventsMax ?? Infinity);
-    this.noteControl(this.current);
+    this.cacheIfFaultless(this.current);
   }
 
   /** The smallest run so far. The target comes first, because reports lead with the first violation. */
@@ -171,7 +191,7 @@ export class Search {
   }
 
   /** Whether the budget of attempts or of events is used up. */
-  get over(): boolean {
+  get isOutOfBudget(): boolean {
     return this.tried >= this.options.attempts || this.eventsLeft <= 0;
   }
 
@@ -190,96 +210,107 @@ export class Search {
   attemptFirst(candidates: Iterable<RunCase>, allows: RunFilter = () => true): number {
     const untried = this.untried(candidates);
     const queue: Candidate[] = [];
-    while (!this.over) {
+    while (!this.isOutOfBudget) {
       this.parallel ??= this.options.parallel?.(this);
-      const wanted = Math.min(1 + (this.parallel?.width ?? 0), this.options.attempts - this.tried);
-      for (let next; queue.length < wanted && (next = untried.next()).done !== true;) queue.push(next.value);
-      const first = queue.shift();
-      if (first === undefined) break;
-      const { candidate, key, position } = first;
-      const known = this.replays.known(candidate);
-      const isHopeless = known !== undefined && findViolation(known, this.target) === undefined;
-      // A thread that is left over starts the control run, which is needed if the candidate reproduces.
-      const control = candidate.faultSchedule.every(isAnnotation) ? [] : [withoutFaults(candidate)];
-      const ahead = [...queue.map((each) => each.candidate), ...control];
-      const file = isHopeless ? null : this.run(candidate, ahead).file;
-      this.tried++;
-      const isAccepted = file !== null && allows(file) && this.isSameFailure(candidate, file);
-      if (isAccepted) this.accept(candidate, file);
-      else this.rejected.add(key);
+      // Look ahead by one candidate for each other thread, within the budget.
+      const queueLength = Math.min(1 + (this.parallel?.width ?? 0), this.options.attempts - this.tried);
+      queue.push(...take(untried, queueLength - queue.length));
+      const next = queue.shift();
+      if (next === undefined) break;
+      const isAccepted = this.acceptOrReject(next, queue, allows);
       this.options.onRun?.(this);
-      if (isAccepted) return position;
+      if (isAccepted) return next.position;
     }
     return -1;
   }
 
+  /** Spends one attempt on a candidate, and returns whether it is accepted. Other threads start `upcoming`. */
+  private acceptOrReject(
+    { candidate, key }: Candidate,
+    upcoming: readonly Candidate[],
+    allows: RunFilter,
+  ): boolean {
+    const known = this.replays.known(candidate);
+    const isKnownToMiss = known !== undefined && findViolation(known, this.target) === undefined;
+    // A thread that is left over starts the control run, which is needed if the candidate reproduces.
+    const control = candidate.faultSchedule.every(isAnnotation) ? [] : [withoutFaults(candidate)];
+    const ahead = [...upcoming.map((each) => each.candidate), ...control];
+    const file = isKnownToMiss ? null : this.run(candidate, ahead).file;
+    this.tried++;
+    const isAccepted = file !== null && allows(file) && this.isSameFailure(candidate, file);
+    if (isAccepted) this.accept(candidate, file);
+    else this.rejected.add(key);
+    return isAccepted;
+  }
+
+  /** Yields the candidates with their positions, but not duplicates, rejected ones or the current case. */
   private *untried(candidates: Iterable<RunCase>): Generator<Candidate, void, undefined> {
-    const seen = new Set([keyOf(this.current)]);
+    const seen = new Set([caseKey(this.current)]);
     let position = -1;
     for (const candidate of candidates) {
       position++;
-      const key = keyOf(candidate);
+      const key = caseKey(candidate);
       if (seen.has(key) || this.rejected.has(key)) continue;
       seen.add(key);
       yield { candidate, key, position };
     }
   }
 
-  /**
-   * Returns a candidate's result. While this thread runs it, the other threads run those that are `ahead`.
-   */
+  /** Returns a candidate's result, from another thread if one has started it, and charges it to the budget. */
   private run(candidate: RunCase, ahead: readonly RunCase[] = []): CandidateResult {
-    const { replays, parallel } = this;
-    // If one fault remains, the last run without faults is the explanation's passing run.
-    const isRecorded = this.options.isExplained === true && candidate.faultSchedule.length === 0;
-    let result = parallel?.take(candidate);
-    if (result === undefined) {
-      parallel?.start(ahead.filter((each) => replays.known(each) === undefined));
-      result = candidateResultOf(
-        replays.run(candidate, isRecorded ? { capture: 'messages' } : {}),
-        this.target,
-      );
-    }
-    replays.remember(candidate, result.outcome);
+    const result = this.parallel?.take(candidate) ?? this.runInThisThread(candidate, ahead);
+    this.replays.remember(candidate, result.outcome);
     const { verdict, events } = result.outcome;
-    if (verdict === null && events > replays.eventsMaxOf(candidate)) this.abandoned++;
+    if (verdict === null && events > this.replays.eventsMaxOf(candidate)) this.abandoned++;
     this.eventsLeft -= events;
     return result;
   }
 
+  /** Simulates a candidate, while the other threads start on the cases that are `ahead`. */
+  private runInThisThread(candidate: RunCase, ahead: readonly RunCase[]): CandidateResult {
+    const { replays } = this;
+    this.parallel?.start(ahead.filter((each) => replays.known(each) === undefined));
+    // The explanation compares the failure with a run without faults, and can reuse this one's messages.
+    const isRecorded = this.options.isExplained === true && candidate.faultSchedule.length === 0;
+    return candidateResultOf(replays.run(candidate, isRecorded ? { capture: 'messages' } : {}), this.target);
+  }
+
   /**
-   * A property can fail for a new reason in a smaller run: "all 3 nodes finish" fails with 2 nodes. The
-   * candidate's control run then fails too, in a way that the original's control run does not.
+   * Whether a candidate's run shows the original bug. The same violation is not enough, because a smaller run
+   * can have it for a new reason: "all 3 nodes finish" fails with 2 nodes. So without its faults, the
+   * candidate may have only the violations that the original has without its faults.
    */
   private isSameFailure(candidate: RunCase, { info }: RunFile): boolean {
     const { original } = this;
     const found = findViolation(info, this.target);
     if (found === undefined || !isSameViolation(found, original.violation)) return false;
-    this.noteControl(candidate);
-    const isKnown = (violation: Violation): boolean =>
-      this.controlOf(original.case)?.some((other) => isSameViolation(violation, other)) === true;
-    return this.controlOf(candidate)?.every(isKnown) ?? false;
+    this.cacheIfFaultless(candidate);
+    const isInOriginalControl = (violation: Violation): boolean =>
+      this.violationsWithoutFaults(original.case)?.some((other) => isSameViolation(violation, other)) ===
+      true;
+    return this.violationsWithoutFaults(candidate)?.every(isInOriginalControl) ?? false;
   }
 
-  /** If no fault was injected in a case's run, records it as its own control run. */
-  private noteControl(from: RunCase): void {
-    const outcome = this.replays.known(from);
+  /** If no fault took effect in a case's run, caches its outcome for the same case without faults too. */
+  private cacheIfFaultless(runCase: RunCase): void {
+    const outcome = this.replays.known(runCase);
     if (outcome?.faultSchedule.every(isAnnotation) === true)
-      this.replays.remember(withoutFaults(from), outcome);
+      this.replays.remember(withoutFaults(runCase), outcome);
   }
 
   /** Returns the violations that a case has without its faults, or null if that run has no verdict. */
-  controlOf(from: RunCase): readonly Violation[] | null {
-    const control = withoutFaults(from);
+  violationsWithoutFaults(runCase: RunCase): readonly Violation[] | null {
+    const control = withoutFaults(runCase);
     const { verdict } = this.replays.known(control) ?? this.run(control).outcome;
     return verdict?.violations ?? null;
   }
 
+  /** Makes a candidate that has reproduced the violation the smallest run so far. */
   private accept(candidate: RunCase, file: RunFile): void {
     const violation = findViolation(file.info, this.target);
     assert(violation !== undefined, 'an accepted run must have the target violation');
     // Use the recorded fault schedule, not the candidate's, because it omits faults that had no effect.
-    this.current = effective(candidate, file.info);
+    this.current = { ...candidate, faultSchedule: withoutRecovery(file.info.faultSchedule) };
     this.file = file;
     this.violation = violation;
     this.accepted++;
@@ -287,7 +318,7 @@ export class Search {
   }
 }
 
-const withoutFaults = (from: RunCase): RunCase => ({ ...from, faultSchedule: [] });
+const withoutFaults = (runCase: RunCase): RunCase => ({ ...runCase, faultSchedule: [] });
 
 type RunFilter = (file: RunFile) => boolean;
 
@@ -304,6 +335,13 @@ export function candidateResultOf({ outcome, file }: Replay, target: string): Ca
   return { outcome, file: isKept ? { info: file.info, trace: file.trace } : null };
 }
 
-function effective(candidate: RunCase, info: RunInfo): RunCase {
-  return { ...candidate, faultSchedule: withoutRecovery(info.faultSchedule) };
+/** Consumes and returns the next items of an iterator, up to `count`. */
+function take<Item>(iterator: Iterator<Item, void>, count: number): Item[] {
+  const items: Item[] = [];
+  while (items.length < count) {
+    const next = iterator.next();
+    if (next.done === true) break;
+    items.push(next.value);
+  }
+  return items;
 }

@@ -3,11 +3,11 @@
  * luck. The same faults are therefore also tried in a fixed list of neighbouring runs:
  *
  *     stored run    the stored seed, machines and waits
- *     neighbours    other seeds and waits. A machine of the same group may take a stored machine's part, and
+ *     neighbours    other seeds and waits. A machine of the same group may stand in for a stored one, and
  *                   the steps may repeat until the fault phase ends
  *
  * A neighbour must stay within the faults that the scenario's nemesis allows. What a script allows is
- * unknown, so its steps are neither repeated nor stretched, and only replicas with a leader exchange parts.
+ * unknown, so its steps are neither repeated nor stretched, and only replicas with a leader are exchanged.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { UsageError } from '../base/input.ts';
@@ -17,7 +17,7 @@ import { hintFor } from '../base/near_name.ts';
 import type { NemesisOptions } from '../faults/default_nemesis.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
 import { ordinaryOutageMsMax } from '../faults/outage_length.ts';
-import { faultsOf } from '../faults/registry.ts';
+import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import {
   type Anchor,
@@ -84,6 +84,9 @@ interface Variation {
   readonly startsAsStored: boolean;
 }
 
+/** The stored run has no variation. */
+const storedRun = null;
+
 /** Far from the seeds that a test runs anyway. */
 const seedStride = 1_000_000;
 
@@ -111,15 +114,19 @@ export function replayFailure(
   const obstacle = findObstacle(base, stored);
   if (obstacle !== undefined) return { runs: 0, unexercised: obstacle };
   const unseen = new Set(stored.steps.flatMap((step) => ('until' in step ? step.until : [])));
-  let [runs, isComplete] = [0, false];
+  let runs = 0;
+  let isComplete = false;
   let input: string | undefined;
-  for (const variation of [null, ...neighbours].slice(first - 1, last)) {
-    // Another seed would draw another input.
-    const offset = stored.input === undefined ? (variation?.seedOffset ?? 0) : 0;
-    const seed = offset === 0 ? stored.seed : String(BigInt(stored.seed) + BigInt(offset * seedStride));
-    const request = { ...base, seed, knobs: stored.knobs ?? {}, faultSchedule: [] };
+  for (const variation of [storedRun, ...neighbours].slice(first - 1, last)) {
+    const request = {
+      ...base,
+      seed: seedOf(stored, variation),
+      knobs: stored.knobs ?? {},
+      faultSchedule: [],
+    };
     const run = openRun(request);
-    const player = new StepPlayer(run, base.scenario.nemesis, variation, `stored/${first + runs++}`);
+    const player = new StepPlayer(run, base.scenario.nemesis, variation, `stored/${first + runs}`);
+    runs++;
     player.start(stored.steps, unseen);
     const failing = (): FailureReplay => ({
       failing: { ...request, faultSchedule: run.faultSchedule },
@@ -130,6 +137,7 @@ export function replayFailure(
       if (isFailure(info)) return failing();
       input = info.input;
     } catch (error) {
+      // The caller repeats a run that threw, and reports its error.
       if (!(error instanceof InvalidFault)) return failing();
       return { runs, unexercised: invalidFault(error) };
     }
@@ -176,58 +184,78 @@ function findGap(
   };
 }
 
+/** Returns the seed of the stored run or a neighbour. With an input it stays, or it would draw another. */
+function seedOf({ seed, input }: StoredFailure, variation: Variation | null): string {
+  const offset = variation?.seedOffset ?? 0;
+  return offset === 0 || input !== undefined ? seed : String(BigInt(seed) + BigInt(offset * seedStride));
+}
+
 /** Returns the reason why the scenario no longer allows one of the stored faults, if there is one. */
 export function findObstacle(
   base: RunRequest,
   { steps }: Pick<StoredFailure, 'steps'>,
 ): StructuredMessage | undefined {
   const { scenario } = base;
-  const { nemesis = {} } = scenario;
-  const [faults, { lanes }] = [faultsOf(scenario), layoutOf(scenario, base)];
-  const boundaries = steps.flatMap((step) => ('until' in step ? step.until : []));
-  const { machine } = boundaries.find((each) => laneNamed(lanes, each.machine) === undefined) ?? {};
+  const { lanes } = layoutOf(scenario, base);
+  const faults = faultsOf(scenario);
+  const awaited = steps.flatMap((step) => ('until' in step ? step.until.machine : []));
+  const machine = awaited.find((name) => laneNamed(lanes, name) === undefined);
   if (machine !== undefined)
     return msg('stored/no-anchor-machine', 'the scenario has no machine {machine}', { machine });
   for (const action of steps.flatMap((step) => ('inject' in step ? step.inject : []))) {
     const { kind } = action;
-    const named: Lane[] = [];
-    const resolve = (name: string): number | undefined => {
-      const lane = laneNamed(lanes, name);
-      return lane && (named.push(lane), lane.id);
-    };
-    if (replaceMachines(action, faults, resolve) === null)
+    const named = lanesNamedBy(action, faults, lanes);
+    if (named === null)
       return msg('stored/no-machine', 'the scenario no longer has the machines of its {kind}', { kind });
     const fault = action as unknown as ScheduledFault;
-    // `versions` upgrades its machines whatever the nemesis does.
+    // `versions` upgrades its machines whatever the nemesis does. The run itself rejects an unknown kind.
     if (kind === 'upgrade' || faults.find(action) === undefined) continue;
-    if (!isFault(fault, faults, { ...defaultLinks, ...scenario.links })) continue;
-    const isAllowed =
-      typeof nemesis === 'function' ? injectsFaults(scenario) : allows(nemesis, fault, named, lanes);
-    if (!isAllowed) return msg('stored/ruled-out', '`nemesis` now rules out its {kind}', { kind });
+    const isHarmful = isFault(fault, faults, { ...defaultLinks, ...scenario.links });
+    if (isHarmful && !nemesisAllows(scenario, fault, named, lanes))
+      return msg('stored/ruled-out', '`nemesis` now rules out its {kind}', { kind });
   }
   return undefined;
 }
 
-function allows(
-  options: NemesisOptions,
-  fault: ScheduledFault,
-  named: Lane[],
-  lanes: readonly Lane[],
-): boolean {
-  if (options.faults?.some((family) => family === familyOf(fault)) === false) return false;
-  // This kind changes the links of all machines.
-  if (fault.kind === 'links')
-    return lanes.slice(1).every((each) => each.kind === 'client' || isTarget(options, each));
-  // One target is enough, because a partition also names the machines on the other side.
-  return named.every(({ kind }) => kind === 'client') || named.some((each) => isTarget(options, each));
+/** Returns the machines and clients that a fault names, or null if one of its parameters has none left. */
+function lanesNamedBy(action: NamedAction, faults: FaultRegistry, lanes: readonly Lane[]): Lane[] | null {
+  const named: Lane[] = [];
+  const resolved = replaceMachines(action, faults, (name: string) => {
+    const lane = laneNamed(lanes, name);
+    if (lane !== undefined) named.push(lane);
+    return lane?.id;
+  });
+  return resolved === null ? null : named;
 }
 
+/** Whether the scenario's nemesis could inject this fault, which involves the `named` ones of all `lanes`. */
+function nemesisAllows(
+  scenario: RunRequest['scenario'],
+  fault: ScheduledFault,
+  named: readonly Lane[],
+  lanes: readonly Lane[],
+): boolean {
+  const { nemesis = {} } = scenario;
+  if (typeof nemesis === 'function') return injectsFaults(scenario);
+  const hasFamily = nemesis.faults?.some((family) => family === familyOf(fault)) ?? true;
+  if (!hasFamily) return false;
+  // This kind changes the links of all machines. The first lane is the simulator's own.
+  if (fault.kind === 'links')
+    return lanes.slice(1).every((each) => each.kind === 'client' || isTarget(nemesis, each));
+  // One target is enough, because a partition also names the machines on the other side.
+  return named.every(({ kind }) => kind === 'client') || named.some((each) => isTarget(nemesis, each));
+}
+
+/** Whether the default nemesis may inject faults into a machine. By default it spares only clients. */
 function isTarget({ machines, exempt = [] }: NemesisOptions, { name, group = name, kind }: Lane): boolean {
   const isIn = (names: readonly string[]): boolean => names.includes(name) || names.includes(group);
   return !isIn(exempt) && (machines === undefined ? kind !== 'client' : isIn(machines));
 }
 
-/** Also finds `worker-1` for `worker`, and the reverse, because a group's size decides how it is named. */
+/**
+ * Finds a machine or a client by its stored name. `worker` also finds `worker-1`, and the reverse, because a
+ * group's size decides how its machines are named.
+ */
 function laneNamed(lanes: readonly Lane[], name: string): Lane | undefined {
   return (
     lanes.find((lane) => lane.name === name) ??
@@ -235,12 +263,19 @@ function laneNamed(lanes: readonly Lane[], name: string): Lane | undefined {
   );
 }
 
+/** Machines are numbered from 1. */
+const noMachine = 0;
+
 class InvalidFault extends Error {}
 
 /** The factors by which a neighbour changes a sleep. */
 const stretchPercents = [25, 50, 75, 150, 200, 300];
 /** The limits that a neighbour may put on a sleep, so that a long fault leaves time to repeat it. */
 const sleepLimitsMs = [300, 1500, 4000, ordinaryOutageMsMax];
+/** The limits of the random pause before a repetition. The longest is drawn twice as often. */
+const pauseLimitsMs = [20, 300, 1000, 1000];
+/** How much later than the stored run a neighbour may start its steps. */
+const startDelayMsMax = 1000;
 
 /** Runs fault steps as the nemesis of one run. */
 class StepPlayer {
@@ -249,15 +284,17 @@ class StepPlayer {
   private readonly run: Run;
   private readonly nemesis: Nemesis;
   private readonly primary: string;
-  /** Null for a script. */
+  /** The options of the scenario's default nemesis. Null if it has a script. */
   private readonly options: NemesisOptions | null;
   /** Null for the stored run. */
   private readonly variation: Variation | null;
-  /** By stored machine: the machine that has its part in this repetition. */
-  private parts: number[] = [];
-  /** The stored machines whose part is settled, because a step has singled them out. */
+  /** By stored machine: the machine that stands in for it in this repetition. */
+  private standIns: number[] = [];
+  /** The stored machines whose stand-in is settled, because a step has singled them out. */
   private readonly settled = new Set<number>();
+  /** Whether the steps name a leader, so that the replicas differ only in their roles. */
   private hasRoles = false;
+  /** The anchors that no run of this failure has passed so far. */
   private unseen: ReadonlySet<Anchor> = new Set();
 
   constructor(
@@ -280,158 +317,228 @@ class StepPlayer {
     this.hasRoles = steps.some((step) => 'leader' in step);
     if (unseen.size > 0)
       world.boundaries.listen((boundary) => {
-        for (const anchor of unseen) if (this.resembles(anchor, boundary)) unseen.delete(anchor);
+        for (const anchor of unseen) if (this.matchesWithinGroups(anchor, boundary)) unseen.delete(anchor);
       });
     world.startNemesis(this.script(steps));
   }
 
+  /** The nemesis script: plays the steps as stored, at a random time, or repeatedly, as the variation says. */
   private *script(steps: readonly FaultStep[]): Script {
-    const { variation, options, nemesis } = this;
-    const kinds = [...boundaryKinds, ...this.run.injector.serviceBoundaryKinds];
-    const { kind } = [...this.unseen].find((anchor) => !kinds.includes(anchor.kind)) ?? {};
-    if (kind !== undefined)
-      throw new InvalidFault(
-        `\`until\` has no kind "${kind}". ${hintFor(kind, kinds, `Use ${kinds.join(', ')}.`)}`,
-      );
-    if (variation?.startsAsStored !== false) yield* this.play(steps, false);
-    if (variation === null || steps.length === 0) return void (this.isComplete ||= steps.length === 0);
-    const repeats = variation.repeats && options !== null;
-    // The scenario's own nemesis starts only then, too.
-    while (this.run.isBooting) yield* sleep(conditionPollMs);
-    const [lead] = steps;
-    const leadMs = lead !== undefined && 'sleepMs' in lead ? lead.sleepMs : 0;
-    if (!repeats) {
-      if (variation.startsAsStored) return;
-      yield* nemesis.sleepBetween(Math.ceil(leadMs / 2), Math.ceil(leadMs) + 1000);
+    const { variation } = this;
+    this.checkAnchorKinds();
+    if (steps.length === 0) {
+      this.isComplete = true;
+      return;
     }
-    // A long outage is sized by a timeout, so another length would miss it.
-    const mayVary =
-      options !== null && !steps.some((step) => 'inject' in step && step.inject.kind === 'extendFaults');
+    if (variation === storedRun || variation.startsAsStored) yield* this.play(steps, { variesWaits: false });
+    if (variation === storedRun) return;
+    // The scenario's own nemesis starts only after the boot, too.
+    while (this.run.isBooting) yield* sleep(conditionPollMs);
+    const hasDefaultNemesis = this.options !== null;
+    if (variation.repeats && hasDefaultNemesis) yield* this.playRepeatedly(steps);
+    else if (!variation.startsAsStored) yield* this.playAtRandomTime(steps);
+  }
+
+  /** Throws InvalidFault if a step waits for a kind of boundary that does not exist, as after a typo. */
+  private checkAnchorKinds(): void {
+    const kinds = [...boundaryKinds, ...this.run.injector.serviceBoundaryKinds];
+    for (const { kind } of this.unseen)
+      if (!kinds.includes(kind))
+        throw new InvalidFault(
+          `\`until\` has no kind "${kind}". ${hintFor(kind, kinds, `Use ${kinds.join(', ')}.`)}`,
+        );
+  }
+
+  /** Plays the steps until the fault phase ends, with a random pause in place of their initial sleep. */
+  private *playRepeatedly(steps: readonly FaultStep[]): Script {
+    const { rest } = splitInitialSleep(steps);
     for (;;) {
-      if (repeats) yield* nemesis.sleepBetween(1, nemesis.random.pick([20, 300, 1000, 1000]));
-      yield* this.play(leadMs > 0 ? steps.slice(1) : steps, mayVary && nemesis.random.chance(2, 3));
-      if (!repeats) return;
+      yield* this.nemesis.sleepBetween(1, this.nemesis.random.pick(pauseLimitsMs));
+      yield* this.playVaried(rest);
     }
   }
 
-  /** Runs the steps once. */
-  private *play(steps: readonly FaultStep[], variesWaits: boolean): Script {
+  /** Plays the steps once, after a random time from half of their initial sleep to a little more than it. */
+  private *playAtRandomTime(steps: readonly FaultStep[]): Script {
+    const { sleepMs, rest } = splitInitialSleep(steps);
+    yield* this.nemesis.sleepBetween(Math.ceil(sleepMs / 2), Math.ceil(sleepMs) + startDelayMsMax);
+    yield* this.playVaried(rest);
+  }
+
+  /** Plays the steps once. Under the default nemesis, it varies their waits two times out of three. */
+  private *playVaried(steps: readonly FaultStep[]): Script {
+    // A long outage is sized by a timeout, so another length would miss it.
+    const hasLongOutage = steps.some((step) => 'inject' in step && step.inject.kind === 'extendFaults');
+    const mayVary = this.options !== null && !hasLongOutage;
+    yield* this.play(steps, { variesWaits: mayVary && this.nemesis.random.chance(2, 3) });
+  }
+
+  /** Plays the steps once. With `variesWaits`, each wait is changed at random with a probability of 1/2. */
+  private *play(steps: readonly FaultStep[], { variesWaits }: { variesWaits: boolean }): Script {
     const { random } = this.nemesis;
-    this.parts = this.run.world.lanes.map(({ id }) => id);
+    // At first, each machine stands for itself.
+    this.standIns = this.run.world.lanes.map(({ id }) => id);
     this.settled.clear();
     const limitMs = variesWaits && this.variation?.repeats === true ? random.pick(sleepLimitsMs) : Infinity;
-    const lastFault = steps.findLast((step) => 'inject' in step && this.breaks(step.inject));
+    const lastFault = steps.findLast((step) => 'inject' in step && this.isHarmful(step.inject));
     for (const step of steps) {
       const varies = variesWaits && random.chance(1, 2);
       if ('sleepMs' in step) {
-        const stretchedMs = (step.sleepMs * (varies ? random.pick(stretchPercents) : 100)) / 100;
-        yield* sleep(Math.min(limitMs, stretchedMs, Math.max(step.sleepMs, ordinaryOutageMsMax)));
+        const percent = varies ? random.pick(stretchPercents) : 100;
+        yield* sleep(Math.min(limitMs, stretchedMs(step.sleepMs, percent)));
       } else if ('until' in step) {
         const { nth = 1 } = step.until;
-        yield* this.untilAnchor(this.substituteFor(step.until), varies ? random.between(1, nth + 1) : nth);
-      } else if ('leader' in step) yield* this.followLeader(step.leader);
+        yield* this.untilAnchor(this.widenIfUnseen(step.until), varies ? random.between(1, nth + 1) : nth);
+      } else if ('leader' in step) yield* this.assignLeader(step.leader);
       else {
         while (this.run.isSettingUp) yield* sleep(conditionPollMs);
         this.inject(step.inject);
-        this.isComplete ||= step === (lastFault ?? step);
+        // The repairs after the last fault may be left to the recovery phase.
+        if (lastFault === undefined || step === lastFault) this.isComplete = true;
       }
     }
   }
 
-  /** Widens an anchor that no run has passed, because a log line or a file may only have been renamed. */
-  private substituteFor(anchor: Anchor): Anchor {
-    if (this.variation === null || !this.unseen.has(anchor)) return anchor;
+  /**
+   * Returns the anchor to wait for. If no run has passed the stored one, its log line or file may have been
+   * renamed. A neighbour then waits briefly for any boundary of that kind on that machine.
+   */
+  private widenIfUnseen(anchor: Anchor): Anchor {
+    if (this.variation === storedRun || !this.unseen.has(anchor)) return anchor;
     const { machine, kind, timeoutMs = anchorTimeoutMs } = anchor;
     const durationMs = this.run.world.faultsEndNs / nsPerMs;
     return { machine, kind, timeoutMs: Math.min(timeoutMs, repeatedTimeoutMs(durationMs)) };
   }
 
-  private breaks(action: NamedAction): boolean {
+  /** Whether a step's action harms the system, unlike a repair or a note. */
+  private isHarmful(action: NamedAction): boolean {
     const { injector, world } = this.run;
     return isFault(action as unknown as ScheduledFault, injector.faults, world.links);
   }
 
+  /**
+   * Waits until the anchor's machine, or one that may stand in for it, passes the anchor for the `nth` time.
+   * That machine and its peer then stand in for the stored ones in the later steps.
+   */
   private *untilAnchor(anchor: Anchor, nth: number): Script {
     const { kind, target = '', timeoutMs = anchorTimeoutMs } = anchor;
-    const [stored, peer] = [this.numberOf(anchor.machine), targetsPeer(kind) ? this.numberOf(target) : 0];
-    const { world } = this.run;
-    const isPeer = (name: string): boolean => peer === 0 || this.mayTakePart(this.numberOf(name), peer);
-    // Each machine counts its own occurrences.
-    const counts = new Map<number, number>();
+    const stored = this.numberOf(anchor.machine);
+    const storedPeer = targetsPeer(kind) ? this.numberOf(target) : noMachine;
+    const fitsPeer = (name: string): boolean =>
+      storedPeer === noMachine || this.mayStandIn(this.numberOf(name), storedPeer);
+    const countByMachine = new Map<number, number>();
     const boundary = yield* untilBoundary((each) => {
-      if (!this.resembles(anchor, each) || !this.mayTakePart(each.machine, stored) || !isPeer(each.target))
-        return false;
-      counts.set(each.machine, (counts.get(each.machine) ?? 0) + 1);
-      return counts.get(each.machine) === nth;
+      const isMatch =
+        this.matchesWithinGroups(anchor, each) &&
+        this.mayStandIn(each.machine, stored) &&
+        fitsPeer(each.target);
+      if (!isMatch) return false;
+      const count = (countByMachine.get(each.machine) ?? 0) + 1;
+      countByMachine.set(each.machine, count);
+      return count === nth;
     }, timeoutMs);
     if (boundary === null) return;
-    this.assign(boundary.machine, stored);
-    if (world.lanes[peer]?.kind !== 'client') this.assign(this.numberOf(boundary.target), peer);
+    this.assignStandIn(boundary.machine, stored);
+    const isPeerClient = this.run.world.lanes[storedPeer]?.kind === 'client';
+    if (!isPeerClient) this.assignStandIn(this.numberOf(boundary.target), storedPeer);
   }
 
-  /** Whether a boundary matches an anchor, whichever machines of their groups take part in it. */
-  private resembles(anchor: Anchor, boundary: Boundary): boolean {
+  /** Whether a boundary matches an anchor if the machines of one group, such as n1 and n2, count as equal. */
+  private matchesWithinGroups(anchor: Anchor, boundary: Boundary): boolean {
     const { kind, target = '' } = anchor;
     if (!hasKindAndText(anchor, boundary)) return false;
     const isSameGroup = (name: string, stored: string): boolean =>
       stemOf(name) === stemOf(this.run.world.lanes[this.numberOf(stored)]?.name ?? stored);
     if (!isSameGroup(this.run.world.nameOf(boundary.machine), anchor.machine)) return false;
-    return targetsPeer(kind) && this.numberOf(target) > 0
-      ? isSameGroup(boundary.target, target)
-      : boundary.target.startsWith(target);
+    const isTargetMachine = targetsPeer(kind) && this.numberOf(target) !== noMachine;
+    return isTargetMachine ? isSameGroup(boundary.target, target) : boundary.target.startsWith(target);
   }
 
-  private *followLeader(name: string): Script {
+  /** In a neighbour, waits for a leader, and makes it the stand-in for the stored run's leader `name`. */
+  private *assignLeader(name: string): Script {
     const { nemesis } = this;
     const stored = this.numberOf(name);
-    if (this.variation === null || this.settled.has(stored)) return;
-    const hasLeader = (): boolean => nemesis.leader() !== 0 && this.mayTakePart(nemesis.leader(), stored);
+    if (this.variation === storedRun || this.settled.has(stored)) return;
+    const hasLeader = (): boolean =>
+      nemesis.leader() !== noMachine && this.mayStandIn(nemesis.leader(), stored);
     if (hasLeader() || (yield* nemesis.until(hasLeader, anchorTimeoutMs)))
-      this.assign(nemesis.leader(), stored);
+      this.assignStandIn(nemesis.leader(), stored);
   }
 
+  /**
+   * Injects a stored fault into the stand-ins of its machines, which are settled from then on. Throws
+   * InvalidFault if the run rejects it.
+   */
   private inject(action: NamedAction): void {
     const { faults } = this.run.injector;
-    const partOf = (name: string, isClient: boolean) =>
-      isClient ? name : this.parts[this.numberOf(name)] || undefined;
+    const standInFor = (name: string, isClient: boolean) =>
+      isClient ? name : this.standIns[this.numberOf(name)] || undefined;
     for (const name of victimsOf<string>(action, faults)) this.settled.add(this.numberOf(name));
-    const placed = replaceMachines(action, faults, partOf) ?? action;
+    const retargeted = replaceMachines(action, faults, standInFor) ?? action;
     try {
-      if (!this.revivesFinishedJob(placed)) this.nemesis.inject(placed);
+      if (!this.revivesFinishedJob(retargeted)) this.nemesis.inject(retargeted);
     } catch (error) {
       throw error instanceof UsageError ? new InvalidFault(error.message) : error;
     }
   }
 
-  /** A job that finishes earlier than in the stored run must not run again, which would be a new fault. */
+  /**
+   * Whether an action would restart a job that has finished earlier than in the stored run. Running it twice
+   * would be a new fault.
+   */
   private revivesFinishedJob({ kind, member }: NamedAction): boolean {
     if (kind !== 'restart' || typeof member !== 'number') return false;
-    return (this.options !== null || this.variation !== null) && this.run.injector.machine(member).isFinished;
+    // The scenario's own script may have restarted a finished job on purpose.
+    const repeatsScript = this.options === null && this.variation === storedRun;
+    return !repeatsScript && this.run.injector.machine(member).isFinished;
   }
 
-  /** Returns 0 if the run has no such machine. */
+  /** Returns the number of the machine or client with this name, or `noMachine`. */
   private numberOf(name: string): number {
-    return laneNamed(this.run.world.lanes, name)?.id ?? 0;
+    return laneNamed(this.run.world.lanes, name)?.id ?? noMachine;
   }
 
-  private mayTakePart(machine: number, stored: number): boolean {
-    const { options, parts, settled } = this;
-    if (parts[stored] === machine) return true;
-    if (this.variation === null || settled.has(stored) || settled.has(parts.indexOf(machine))) return false;
-    const [one, other] = [machine, stored].map((each) => this.run.world.lanes[each]) as [Lane, Lane];
+  /** Whether a machine stands in for a stored one already, or still can. Only neighbours swap machines. */
+  private mayStandIn(machine: number, stored: number): boolean {
+    const { standIns, settled } = this;
+    if (standIns[stored] === machine) return true;
+    const isEitherTaken = settled.has(stored) || settled.has(standIns.indexOf(machine));
+    if (this.variation === storedRun || isEitherTaken) return false;
+    const { lanes } = this.run.world;
+    return this.areInterchangeable(lanes[machine] as Lane, lanes[stored] as Lane);
+  }
+
+  /** Whether two machines are of one group, and the scenario's nemesis would treat them alike. */
+  private areInterchangeable(one: Lane, other: Lane): boolean {
+    const { options } = this;
     if (one.kind !== other.kind || one.group !== other.group) return false;
     if (one.kind === 'client') return true;
-    return options === null
-      ? this.hasRoles && one.group === this.primary
-      : isTarget(options, one) === isTarget(options, other);
+    // A script may single out any machine, so only replicas that elect a leader count as equal.
+    if (options === null) return this.hasRoles && one.group === this.primary;
+    return isTarget(options, one) === isTarget(options, other);
   }
 
-  /** Gives a machine the part of a stored one, which takes over that machine's part in return. */
-  private assign(machine: number, stored: number): void {
-    const { parts } = this;
-    if (stored === 0 || !this.mayTakePart(machine, stored)) return;
-    parts[parts.indexOf(machine)] = parts[stored] as number;
-    parts[stored] = machine;
+  /**
+   * Makes a machine the settled stand-in for a stored one, if it may be. It swaps places with the previous
+   * stand-in: if n3 stands in for n1, then n1 stands in for n3.
+   */
+  private assignStandIn(machine: number, stored: number): void {
+    const { standIns } = this;
+    if (stored === noMachine || !this.mayStandIn(machine, stored)) return;
+    standIns[standIns.indexOf(machine)] = standIns[stored] as number;
+    standIns[stored] = machine;
     this.settled.add(stored);
   }
+}
+
+/** Separates the sleep with which the steps start, if any, from the others. */
+function splitInitialSleep(steps: readonly FaultStep[]): { sleepMs: number; rest: readonly FaultStep[] } {
+  const [first] = steps;
+  const sleepMs = first !== undefined && 'sleepMs' in first ? first.sleepMs : 0;
+  return { sleepMs, rest: sleepMs > 0 ? steps.slice(1) : steps };
+}
+
+/** Scales a sleep, but does not lengthen it beyond the longest ordinary outage of the default nemesis. */
+function stretchedMs(sleepMs: number, percent: number): number {
+  return Math.min((sleepMs * percent) / 100, Math.max(sleepMs, ordinaryOutageMsMax));
 }

@@ -76,8 +76,10 @@ export function nemesisMethod(script: readonly string[]): string[] {
 /** Returns the script's lines, without the indentation of its function. */
 export function nemesisScript(steps: readonly FaultStep[], options: ScriptOptions): string[] {
   const writer = new ScriptWriter(options);
-  const [lead] = steps;
-  const body = options.repeats && lead !== undefined && 'sleepMs' in lead ? steps.slice(1) : steps;
+  const [first] = steps;
+  // The first sleep only leads up to the faults, so a loop would waste its time on it.
+  const skipsFirst = options.repeats && first !== undefined && 'sleepMs' in first;
+  const body = skipsFirst ? steps.slice(1) : steps;
   for (const [index, step] of body.entries()) writer.add(step, body[index - 1], body[index + 1]);
   if (!options.repeats) return writer.lines;
   return [
@@ -93,46 +95,46 @@ class ScriptWriter {
   private readonly options: ScriptOptions;
   /** By machine name: the variable that holds the replica in its role. */
   private readonly variables = new Map<string, string>();
+  /** The programs that the script has ended and not yet restarted. */
   private readonly down = new Set<string>();
+  /** The variable that holds the latest leader. */
   private leader: string | undefined;
 
   constructor(options: ScriptOptions) {
     this.options = options;
   }
 
+  /** Writes a step. The two directions of a partition are adjacent steps, and become a single call. */
   add(step: FaultStep, previous: FaultStep | undefined, next: FaultStep | undefined): void {
     if ('sleepMs' in step) this.lines.push(`yield* nemesis.sleep(${step.sleepMs});`);
     else if ('until' in step) this.addWait(step.until);
     else if ('leader' in step) this.addLeader(step.leader);
     else if (areOppositePartitions(step, next))
-      this.addCall(`partition(${['from', 'to'].map((side) => this.list(step.inject[side])).join(', ')})`);
+      this.addCall(
+        `partition(${String(this.referToAll(step.inject['from']))}, ${String(this.referToAll(step.inject['to']))})`,
+      );
     else if (!areOppositePartitions(step, previous)) this.addFault(step.inject);
   }
 
+  /** Writes a wait for a leader, whose variable stands for the machine `name` from here on. */
   private addLeader(name: string): void {
     if (this.options.replicas === null || this.variables.has(name)) return;
-    const call = `nemesis.untilLeader(${this.leader === undefined ? '' : `10_000, ${this.leader}`})`;
-    this.leader = this.declare(name, 'leader', `yield* ${call}`);
+    // After a change of leader, wait up to 10 s for another one than the last.
+    const parameters = this.leader === undefined ? '' : `10_000, ${this.leader}`;
+    this.leader = this.declareVariable(name, 'leader', `yield* nemesis.untilLeader(${parameters})`);
     this.lines.push(`if (${this.leader} === 0) return;`);
   }
 
-  private addWait({
-    machine,
-    kind,
-    target,
-    text,
-    nth = 1,
-    timeoutMs: storedMs = anchorTimeoutMs,
-  }: Anchor): void {
+  /** Writes a call of `untilBoundary`, in a loop if the anchor is a later occurrence than the first. */
+  private addWait(anchor: Anchor): void {
+    const { nth = 1, timeoutMs: storedMs = anchorTimeoutMs } = anchor;
     const { repeats, durationMs } = this.options;
     const timeoutMs = repeats ? Math.min(storedMs, repeatedTimeoutMs(durationMs)) : storedMs;
-    const isAnyPeer = repeats || this.options.replicas !== null;
     const filter = {
-      machine: this.machine(machine),
-      kind,
-      target: target !== undefined && targetsPeer(kind) && isAnyPeer ? this.peerPattern(target) : target,
-      // A message's type must match as a whole, or `append` would select `appended`, too.
-      text: text === undefined || kind === 'log' ? text : new Expression(`/^${escapePattern(text)}$/`),
+      machine: this.referTo(anchor.machine),
+      kind: anchor.kind,
+      target: this.targetFilter(anchor),
+      text: textFilter(anchor),
     };
     const wait = `yield* nemesis.untilBoundary(${literal(filter)}, ${timeoutMs});`;
     const lines =
@@ -143,37 +145,49 @@ class ScriptWriter {
     else this.lines.push(`for (let i = 0; i < ${nth}; i++) {`, ...lines.map((line) => `  ${line}`), '}');
   }
 
-  private peerPattern(name: string): string | Expression {
-    const stem = stemOf(name);
-    return stem === name ? name : new Expression(`/^${escapePattern(stem)}\\d/`);
+  /** Returns the target of a wait. A general script accepts any peer of the same group: `/^n\d/` for `n2`. */
+  private targetFilter({ kind, target }: Anchor): string | Expression | undefined {
+    const isGeneral = this.options.repeats || this.options.replicas !== null;
+    if (target === undefined || !targetsPeer(kind) || !isGeneral) return target;
+    const stem = stemOf(target);
+    return stem === target ? target : new Expression(`/^${escapePattern(stem)}\\d/`);
   }
 
+  /** Writes a fault as a call of its own method of the nemesis, or of `inject` if it has none. */
   private addFault(action: NamedAction): void {
+    this.addExitGuard(action);
+    const source = this.withMachineExpressions(action);
     const { faults } = this.options;
-    this.addCheckIsUp(action);
-    const lists = Object.entries(action).filter(
-      ([name, value]) => Array.isArray(value) && ['from', 'to'].includes(name),
-    );
-    const withLists = { ...action, ...Object.fromEntries(lists.map(([name]) => [name, undefined])) };
-    const named = {
-      ...replaceMachines(withLists, faults, (name: string) => this.machine(name)),
-      ...Object.fromEntries(lists.map(([name, value]) => [name, this.list(value)])),
-    } as AnyAction;
     // `line` does not quote a field that should be a number, and a stored step may have anything there.
     const type = hasValidFields(action, faults) ? faults.find(action) : undefined;
-    const call = type?.line?.(named, literal) ?? `inject(${literal(named)})`;
-    if (call.startsWith('inject(') && call.length > widthMax)
-      this.lines.push('nemesis.inject({', ...fieldsOf(named).map((field) => `  ${field},`), '});');
-    else this.addCall(call);
+    const ownCall = type?.line?.(source, literal) ?? null;
+    const call = ownCall ?? `inject(${literal(source)})`;
+    if (ownCall !== null || call.length <= widthMax) this.addCall(call);
+    else this.lines.push('nemesis.inject({', ...fieldsOf(source).map((field) => `  ${field},`), '});');
   }
 
-  /** Without this check, the restart that follows would run a finished job again. */
-  private addCheckIsUp({ kind, member }: NamedAction): void {
+  /** Returns a copy of a fault in which expressions, such as `leader`, replace the names of machines. */
+  private withMachineExpressions(action: NamedAction): AnyAction {
+    // Each side of a network fault becomes one expression, so hide the sides from `replaceMachines`.
+    const sides = ['from', 'to'].filter((side) => Array.isArray(action[side]));
+    const withoutSides = { ...action, ...Object.fromEntries(sides.map((side) => [side, undefined])) };
+    return {
+      ...replaceMachines(withoutSides, this.options.faults, (name: string) => this.referTo(name)),
+      ...Object.fromEntries(sides.map((side) => [side, this.referToAll(action[side])])),
+    } as AnyAction;
+  }
+
+  /**
+   * Before a fault that ends a program, writes a guard that ends the script if the program has exited by
+   * itself. Otherwise the restart that follows would run a finished job again. A program that the script has
+   * already ended needs no guard, so this also keeps `down` up to date.
+   */
+  private addExitGuard({ kind, member }: NamedAction): void {
     if (typeof member !== 'string' || !this.options.programs.includes(member)) return;
     if (kind === 'restart') this.down.delete(member);
     if (!['crash', 'kill', 'stop'].includes(kind) || this.down.has(member)) return;
     this.down.add(member);
-    const machine = String(this.machine(member));
+    const machine = String(this.referTo(member));
     this.lines.push(`if (!nemesis.isUp(${machine})) return;`);
   }
 
@@ -181,35 +195,43 @@ class ScriptWriter {
     this.lines.push(`nemesis.${call};`);
   }
 
-  private isReplica(name: string): boolean {
+  /** Whether the script refers to a machine by its role. Replicas have roles once a leader is known. */
+  private hasRole(name: string): boolean {
     return this.leader !== undefined && this.options.replicas?.some((each) => each.name === name) === true;
   }
 
-  /** Returns the expression for a machine. A replica that has no role yet is drawn from the followers. */
-  private machine(name: string): Expression {
-    if (!this.isReplica(name)) return new Expression(literal(name));
+  /**
+   * Returns the expression for a machine: its quoted name, or the variable of its role. At a replica's first
+   * use, it writes the declaration of that variable, which picks a random follower.
+   */
+  private referTo(name: string): Expression {
+    if (!this.hasRole(name)) return new Expression(literal(name));
     const taken = [...this.variables.values()].join(', ');
     return new Expression(
       this.variables.get(name) ??
-        this.declare(name, 'follower', `nemesis.random.pick(nemesis.peers(${taken}))`),
+        this.declareVariable(name, 'follower', `nemesis.random.pick(nemesis.peers(${taken}))`),
     );
   }
 
-  /** Returns the expression for a list. One with several remaining replicas becomes a complement. */
-  private list(given: unknown): Expression {
+  /**
+   * Returns the expression for a list of machine names. "All replicas but the leader, and c1" becomes
+   * `[...nemesis.peers(leader), 'c1']`. Other lists name each machine.
+   */
+  private referToAll(given: unknown): Expression {
     const names = given as readonly string[];
     const absent = (this.options.replicas ?? [])
       .map(({ name }) => name)
       .filter((name) => !names.includes(name));
-    const replicas = names.filter((name) => this.isReplica(name));
-    if (replicas.length < 2 || !absent.every((name) => this.variables.has(name)))
-      return new Expression(literal(names.map((name) => this.machine(name))));
+    const replicas = names.filter((name) => this.hasRole(name));
+    const isComplement = replicas.length > 1 && absent.every((name) => this.variables.has(name));
+    if (!isComplement) return new Expression(literal(names.map((name) => this.referTo(name))));
     const peers = `nemesis.peers(${absent.map((name) => this.variables.get(name)).join(', ')})`;
     const others = names.filter((name) => !replicas.includes(name)).map(literal);
     return new Expression(others.length === 0 ? peers : `[...${[peers, ...others].join(', ')}]`);
   }
 
-  private declare(machine: string, role: string, value: string): string {
+  /** Writes the declaration of a machine's variable, and returns its name: `follower`, `follower2`, ... */
+  private declareVariable(machine: string, role: string, value: string): string {
     const count = [...this.variables.values()].filter((each) => each.startsWith(role)).length;
     const variable = count === 0 ? role : `${role}${count + 1}`;
     this.variables.set(machine, variable);
@@ -231,6 +253,17 @@ function hasValidFields(action: NamedAction, faults: FaultRegistry): boolean {
 /** Whether two steps are the two directions of one partition. */
 function areOppositePartitions({ inject }: { inject: NamedAction }, other: FaultStep | undefined): boolean {
   const reverse = { kind: 'partition', from: inject['to'], to: inject['from'] };
-  const isPlain = inject.kind === 'partition' && inject['only'] === undefined;
-  return isPlain && other !== undefined && 'inject' in other && literal(other.inject) === literal(reverse);
+  const blocksAllMessages = inject.kind === 'partition' && inject['only'] === undefined;
+  return (
+    blocksAllMessages &&
+    other !== undefined &&
+    'inject' in other &&
+    literal(other.inject) === literal(reverse)
+  );
+}
+
+/** Returns the text of a wait. A message's type must match as a whole, or `append` would select `appended`. */
+function textFilter({ kind, text }: Anchor): string | Expression | undefined {
+  if (text === undefined || kind === 'log') return text;
+  return new Expression(`/^${escapePattern(text)}$/`);
 }

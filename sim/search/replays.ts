@@ -38,6 +38,7 @@ export interface RunCase {
   readonly inputPath?: readonly number[];
 }
 
+/** Returns the inputs that repeat a finished run. The recovery phase adds its own faults again. */
 export function caseOf({ options, faultSchedule, bootMs }: RunInfo): RunCase {
   const { members, clients, durationMs, load, knobs, inputPath } = options;
   return {
@@ -53,20 +54,22 @@ export function caseOf({ options, faultSchedule, bootMs }: RunInfo): RunCase {
 }
 
 /** Builds the request that runs a case, with the scenario and seed of `base`. */
-export function requestOfCase(base: RunRequest, from: RunCase): RunRequest {
-  const { load, bootMs: _, ...sizes } = from;
-  const { load: before, ...rest } = base;
-  const left = load.length === 0 ? {} : { load };
-  return before === undefined && load.length === 0 ? { ...rest, ...sizes } : { ...rest, ...sizes, ...left };
+export function requestOfCase(base: RunRequest, runCase: RunCase): RunRequest {
+  const { load: _baseLoad, ...fixed } = base;
+  const { load, bootMs: _bootMs, ...edited } = runCase;
+  return { ...fixed, ...edited, ...(load.length > 0 && { load }) };
 }
 
 /** Identifies a case, whatever the order of its fields is. */
-export function keyOf(from: RunCase): string {
-  const { members, clients, durationMs, faultSchedule, load, knobs, inputPath = [] } = from;
+export function caseKey(runCase: RunCase): string {
+  const { members, clients, durationMs, faultSchedule, load, knobs, inputPath = [] } = runCase;
   return JSON.stringify([members, clients, durationMs, faultSchedule, load, knobs, inputPath]);
 }
 
-/** The work of a run: the events of its scheduler and of its trace. A storm may show in only one of them. */
+/**
+ * Measures the work of a run as its scheduler events plus its trace events. A runaway loop may show in only
+ * one of the two counts.
+ */
 export function eventsOf({ summary }: RunInfo): number {
   return summary.schedulerEvents + summary.traceEvents;
 }
@@ -132,14 +135,14 @@ export class Replays {
     return Math.max(floor, growthMax * this.originalEvents);
   }
 
-  /** Returns the outcome of a case that has run. */
-  known(from: RunCase): Outcome | undefined {
-    return this.outcomes.get(keyOf(from));
+  /** Returns the cached outcome of a case, or undefined if it has not run. */
+  known(runCase: RunCase): Outcome | undefined {
+    return this.outcomes.get(caseKey(runCase));
   }
 
-  /** Records the outcome of a case that ran elsewhere. */
-  remember(from: RunCase, outcome: Outcome): void {
-    this.outcomes.set(keyOf(from), outcome);
+  /** Caches the outcome of a case, which may have run in another thread. */
+  remember(runCase: RunCase, outcome: Outcome): void {
+    this.outcomes.set(caseKey(runCase), outcome);
   }
 
   /** Repeats a run with a recorder for its explanation. A very long run is recorded without source lines. */
@@ -149,20 +152,28 @@ export class Replays {
     });
   }
 
-  /** Simulates a case, unless the recording that is asked for was kept. Throws DeterminismError. */
-  run(from: RunCase, options: ReplayOptions = {}): Replay {
-    const [key, { capture, isDecided }] = [keyOf(from), options];
+  /**
+   * Simulates a case and caches its outcome. If the last replay with this `capture` was of the same case,
+   * returns that one instead. Throws DeterminismError.
+   */
+  run(runCase: RunCase, options: ReplayOptions = {}): Replay {
+    const { capture, isDecided } = options;
+    const key = caseKey(runCase);
     const kept = this.recordings.get(capture);
     if (kept?.key === key) return kept.replay;
-    const replay = simulate(this.request, from, this.eventsMaxOf(from), options);
+    const replay = simulate(this.request, runCase, this.eventsMaxOf(runCase), options);
     this.tested.add(replay.file?.info.fingerprint);
+    // A run of code that was edited meanwhile says nothing about the failure.
     if (this.tested.conflicts.length > 0) return { outcome: { ...replay.outcome, verdict: null } };
-    if (replay.file !== undefined || isDecided === undefined) this.remember(from, replay.outcome);
+    // A run that was stopped early lacks its later violations, which another caller may need.
+    const mayBePartial = replay.file === undefined && isDecided !== undefined;
+    if (!mayBePartial) this.remember(runCase, replay.outcome);
     if (replay.file !== undefined && capture !== undefined) this.recordings.set(capture, { key, replay });
     return replay;
   }
 }
 
+/** Reduces a finished run to the part that is cached. */
 function outcomeOf(info: RunInfo): Outcome {
   const { passed, violations } = info.verdict;
   return {
@@ -181,24 +192,22 @@ class RunStopped extends Error {}
  */
 export function simulate(
   base: RunRequest,
-  from: RunCase,
+  runCase: RunCase,
   eventsMax: number,
   { capture, isDecided }: ReplayOptions = {},
 ): Replay {
   let outcome: Outcome | undefined;
   let events = 0;
   try {
-    const run = openRun({ ...requestOfCase(base, from), ...(capture && { capture }) });
+    const run = openRun({ ...requestOfCase(base, runCase), ...(capture && { capture }) });
     const { world, trace, services } = run;
-    let scanned = 0;
+    const pollFailure = watchViolations(run);
     world.observe(() => {
       events = world.scheduler.processed + trace.length;
       if (events > eventsMax) throw new RunStopped();
       if (isDecided === undefined) return;
-      let isViolated = false;
-      while (scanned < trace.length) if (trace.kinds[scanned++] === Kind.violation) isViolated = true;
-      const soFar = isViolated ? outcomeOf(run.infoSoFar()) : undefined;
-      if (soFar?.verdict?.passed !== false || !isDecided(soFar)) return;
+      const soFar = pollFailure();
+      if (soFar === undefined || !isDecided(soFar)) return;
       outcome = soFar;
       throw new RunStopped();
     });
@@ -209,4 +218,18 @@ export function simulate(
     outcome ??= { verdict: null, faultSchedule: [], events };
     return error instanceof RunStopped ? { outcome } : { outcome, error };
   }
+}
+
+/** Returns a function to poll. It gives the outcome so far if a new violation has failed the run. */
+function watchViolations(run: Run): () => Outcome | undefined {
+  const { trace } = run;
+  let row = 0;
+  return () => {
+    let hasNewViolation = false;
+    for (; row < trace.length; row++) hasNewViolation ||= trace.kinds[row] === Kind.violation;
+    if (!hasNewViolation) return undefined;
+    const info = run.infoSoFar();
+    // The run still passes if the violation is a known failure.
+    return info.verdict.passed ? undefined : outcomeOf(info);
+  };
 }

@@ -22,7 +22,7 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { type ScheduledFault, type FaultAction, faultsEndNsOf, isAnnotation } from '../faults/schedule.ts';
-import { type Layout, layoutOf } from '../run/scenario/layout.ts';
+import { layoutOf } from '../run/scenario/layout.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { differentCode } from '../trace/fingerprint.ts';
@@ -30,13 +30,13 @@ import { argument, Kind } from '../trace/kinds.ts';
 import {
   activeClients,
   isActive,
-  loadOf,
+  operationRangesOf,
   numbersIn,
-  type PlacedOperation,
+  type TimedOperation,
   rangesOf,
   Search,
   type SearchOptions,
-  withLoad,
+  withOperations,
 } from './candidates.ts';
 import { mayDependOnOutcomes } from './outcomes.ts';
 import { type Replay, Replays, type RunCase } from './replays.ts';
@@ -104,41 +104,15 @@ const pairsMax = 16;
  * ShrinkError if the original run has no violation, or if the result does not reproduce.
  */
 export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResult {
-  const original = selectViolation(options.original ?? runScenario(request), options.check);
-  const replays = new Replays(request, original.file);
-  const search = new Search(replays, original.file, original.violation, options);
+  const original = options.original ?? runScenario(request);
+  const replays = new Replays(request, original);
+  const search = new Search(replays, original, selectViolation(original, options.check), options);
   options.onStart?.(search.best);
   const before = search.current;
-  const faults = faultsOf(request.scenario);
-  const kept = new Set<KeptPart>();
-  if (mayDependOnOutcomes(original.violation, original.file, request.scenario)) kept.add('earlierOperations');
-  const { onlyFaults = false } = options;
-  const passes = passesFor(request, faults, layoutOf(request.scenario, request)).filter(
-    ({ name }) => !onlyFaults || !workloadPassNames.has(name),
-  );
-  if (onlyFaults) endAtViolation(search);
-  const exhausted = mayBeLackOfProgress(original.violation, request.scenario, endMsOf(before))
-    ? shrinkFaultsKeepingTime(search, request, faults, kept) &&
-      (onlyFaults || shrinkWorkloadKeepingTime(search, request, kept))
-    : shrinkEverything(search, passes, kept);
-  const { tried, accepted, current: after, violation } = search;
-  // Report only what the run still has.
-  const counts = activeClients(after).map((client) => keptOperations(search, client).length);
-  if (kept.has('operations') || counts.every((count) => count <= 1)) kept.delete('earlierOperations');
-  if (counts.every((count) => count === 0)) kept.delete('operations');
-  const file = search.best;
-  // A recording that was kept may be the very run that is being checked.
-  const repeats = ({ file: other }: Replay): boolean =>
-    other?.info.digest === file.info.digest && other.trace !== file.trace;
-  // The explanation's recording doubles as the check of determinism.
-  const isRecorded = options.isExplained === true && repeats(replays.record(file));
-  if (!isRecorded && !repeats(replays.run(after)))
-    throw new ShrinkError(
-      replays.tested.conflicts.length > 0
-        ? differentCode(replays.tested.conflicts).message
-        : 'the run is not deterministic: does the scenario keep state in a variable outside its programs?',
-    );
-  const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : search.controlOf(after);
+  const { exhausted, kept } = runSoundPasses(search, request, options);
+  checkDeterminism(search, options);
+  const { best: file, current: after, violation, tried, accepted } = search;
+  const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : search.violationsWithoutFaults(after);
   return {
     file,
     violation,
@@ -149,13 +123,65 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
     accepted,
     exhausted,
     abandoned: search.abandoned,
-    kept: [...kept],
+    kept: partsToReport(search, kept),
     replays,
   };
 }
 
-function selectViolation(first: RunFile, check: string | undefined): { file: RunFile; violation: Violation } {
-  const { violations, passed } = first.info.verdict;
+/** Whether the passes finished within the budget, and the parts that they left alone. */
+type PassesResult = Pick<ShrinkResult, 'exhausted' | 'kept'>;
+
+/** Runs the passes that cannot make a correct system have this violation (recovery.ts and outcomes.ts). */
+function runSoundPasses(
+  search: Search,
+  request: RunRequest,
+  { onlyFaults = false }: ShrinkOptions,
+): PassesResult {
+  const { scenario } = request;
+  const { violation, file, current } = search;
+  const needsEarlierOperations = mayDependOnOutcomes(violation, file, scenario);
+  const needsTime = mayBeLackOfProgress(violation, scenario, faultPhaseEndMs(current));
+  const kept: KeptPart[] = needsEarlierOperations ? ['earlierOperations'] : [];
+  if (onlyFaults) endAtViolation(search);
+  if (!needsTime) {
+    const passes = passesFor(request).filter(({ name }) => !onlyFaults || !workloadPassNames.has(name));
+    return { exhausted: runPassesAndRoundTimes(search, passes, kept), kept };
+  }
+  kept.push('time');
+  const exhausted = shrinkFaultsKeepingTime(search, request);
+  if (!exhausted || onlyFaults) return { exhausted, kept };
+  return shrinkWorkloadKeepingTime(search, request, kept);
+}
+
+/** Returns the kept parts that are worth a mention: those of which the shrunk run still has something. */
+function partsToReport(search: Search, kept: readonly KeptPart[]): KeptPart[] {
+  const parts = new Set(kept);
+  const counts = activeClients(search.current).map((client) => startedOperations(search, client).length);
+  const hasEarlierOperations = counts.some((count) => count > 1);
+  // "All operations" includes the earlier ones.
+  if (parts.has('operations') || !hasEarlierOperations) parts.delete('earlierOperations');
+  if (counts.every((count) => count === 0)) parts.delete('operations');
+  return [...parts];
+}
+
+/** Runs the smallest case again, and throws ShrinkError unless that gives the same digest. */
+function checkDeterminism({ best, current, replays }: Search, { isExplained = false }: ShrinkOptions): void {
+  // A cached replay may be the very run that is being checked, which would prove nothing.
+  const repeatsBest = ({ file }: Replay): boolean =>
+    file?.info.digest === best.info.digest && file.trace !== best.trace;
+  // The explanation needs a recording anyway, so that can serve as the second run.
+  if (isExplained && repeatsBest(replays.record(best))) return;
+  if (repeatsBest(replays.run(current))) return;
+  throw new ShrinkError(
+    replays.tested.conflicts.length > 0
+      ? differentCode(replays.tested.conflicts).message
+      : 'the run is not deterministic: does the scenario keep state in a variable outside its programs?',
+  );
+}
+
+/** Returns the first violation of the property `check`, or of any. Throws ShrinkError if there is none. */
+function selectViolation({ info }: RunFile, check: string | undefined): Violation {
+  const { violations, passed } = info.verdict;
   if (violations.length === 0)
     throw new ShrinkError(
       `the run ${passed ? 'passes' : 'is inconclusive'}: there is no violation to shrink`,
@@ -165,7 +191,7 @@ function selectViolation(first: RunFile, check: string | undefined): { file: Run
     const names = [...new Set(violations.map((each) => each.id))].join(', ');
     throw new ShrinkError(`the run has no violation of "${String(check)}"; it has: ${names}`);
   }
-  return { file: first, violation };
+  return violation;
 }
 
 interface Pass {
@@ -177,31 +203,30 @@ interface Pass {
 
 const workloadPassNames = new Set(['members', 'input', 'clients', 'operations']);
 
-function passesFor(
-  request: RunRequest,
-  faults: FaultRegistry,
-  { groups, primary, sizes }: Layout,
-): readonly Pass[] {
-  const machines = { faults, others: sizes.machines - primary.members.length };
+/** Returns all passes that apply to the scenario, in the order of one round. */
+function passesFor(request: RunRequest): readonly Pass[] {
+  const faults = faultsOf(request.scenario);
+  const { groups, primary, sizes } = layoutOf(request.scenario, request);
+  const numbering = { faults, otherMachines: sizes.machines - primary.members.length };
   const passes: Pass[] = [
     { name: 'time', run: shortenRun },
     { name: 'annotations', run: removeAnnotations },
     { name: 'knobs', run: resetKnobs },
     // Remove members early, while the run has enough activity for the violation to recur at another time.
-    { name: 'members', run: (search) => removeMembers(search, machines) },
+    { name: 'members', run: (search) => removeMembers(search, numbering) },
     { name: 'faultSchedule', run: (search) => keepOneTriggered(search, request, faults) },
     { name: 'faultSchedule', run: (search) => removeEntries(search, () => true, { mayExtend: true }) },
     { name: 'lines', run: removeStalledLines },
-    { name: 'input', run: (search) => shrinkInput(search, request, true) },
-    { name: 'clients', run: removeClients },
-    { name: 'members', run: (search) => removeMembers(search, machines) },
+    { name: 'input', run: (search) => shrinkInput(search, request, { movesFaults: true }) },
+    { name: 'clients', run: makeClientsIdle },
+    { name: 'members', run: (search) => removeMembers(search, numbering) },
     { name: 'waits', run: closeGaps },
     { name: 'operations', run: endClientsEarly },
     { name: 'time', run: shortenRun },
     { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
     { name: 'pairs', run: removeFaultPairs },
-    { name: 'parameters', run: (search) => simplifyActions(search, faults) },
-    { name: 'clients', run: (search) => removeIdleClients(search, machines) },
+    { name: 'parameters', run: (search) => simplifyFaults(search, faults) },
+    { name: 'clients', run: (search) => removeIdleClients(search, numbering) },
   ];
   // Other services may refer to members by name, and imported directories belong to particular members.
   const isResizable =
@@ -213,34 +238,29 @@ function passesFor(
  * Runs all passes. Times are rounded last, because rounding may make them later. Returns false if the budget
  * ran out.
  */
-function shrinkEverything(search: Search, passes: readonly Pass[], kept: ReadonlySet<KeptPart>): boolean {
+function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: readonly KeptPart[]): boolean {
   if (!runPasses(search, passes, kept)) return false;
   const { current } = search;
-  const isLate = ({ atNs }: PlacedOperation): boolean => atNs >= current.durationMs * nsPerMs;
-  const hasLateOperations = activeClients(current).some((each) => keptOperations(search, each).some(isLate));
+  const isLate = ({ atNs }: TimedOperation): boolean => atNs >= current.durationMs * nsPerMs;
+  const hasLateOperations = activeClients(current).some((each) =>
+    startedOperations(search, each).some(isLate),
+  );
   search.pass = 'times';
   roundTimes(search);
-  // The recovery phase stops a client once it is served, so a removal could have cut off its last operation.
-  if (hasLateOperations && search.current.durationMs > current.durationMs)
-    runPasses(
-      search,
-      passes.filter(({ run }) => run === removeOperations),
-      kept,
-    );
-  return !search.over;
+  // An operation after the fault phase runs only until its client is served, so it may have blocked the
+  // removal of others. If rounding has made the phase longer, those removals get another try.
+  const isLonger = search.current.durationMs > current.durationMs;
+  const removals = passes.filter(({ run }) => run === removeOperations);
+  if (hasLateOperations && isLonger) runPasses(search, removals, kept);
+  return !search.isOutOfBudget;
 }
 
 /**
  * Shrinks a run's faults without changing its length, moving a fault or making one last longer. Returns false
  * if the budget ran out.
  */
-function shrinkFaultsKeepingTime(
-  search: Search,
-  request: RunRequest,
-  faults: FaultRegistry,
-  kept: Set<KeptPart>,
-): boolean {
-  kept.add('time');
+function shrinkFaultsKeepingTime(search: Search, request: RunRequest): boolean {
+  const faults = faultsOf(request.scenario);
   const repairs: EntryFilter = (entry) => isRepair(entry, faults, request.scenario);
   const isFault: EntryFilter = (entry) => !repairs(entry);
   const faultPasses: Pass[] = [
@@ -255,53 +275,59 @@ function shrinkFaultsKeepingTime(
         removeEntries(search, repairs, { allows: ({ trace }) => isSameBehaviour(trace, search.file.trace) }),
     },
     { name: 'lines', run: removeStalledLines },
-    { name: 'parameters', run: () => simplifyActions(search, faults, isFault) },
+    { name: 'parameters', run: () => simplifyFaults(search, faults, isFault) },
   ];
-  return runPasses(search, faultPasses, kept);
+  return runPasses(search, faultPasses, []);
 }
 
 /**
  * Shrinks the workload, after the faults. Otherwise a run that fails from too little work could make a fault
- * look unnecessary. Adds the parts that it leaves alone to `kept`. Returns false if the budget ran out.
+ * look unnecessary.
  */
-function shrinkWorkloadKeepingTime(search: Search, request: RunRequest, kept: Set<KeptPart>): boolean {
+function shrinkWorkloadKeepingTime(
+  search: Search,
+  request: RunRequest,
+  keptSoFar: readonly KeptPart[],
+): PassesResult {
   const { current } = search;
-  const holdsWithoutFaults = (from: RunCase): boolean =>
-    search.controlOf(from)?.some((each) => violationKey(each) === search.target) === false;
-  const idle = activeClients(current).reduce((from, client) => withLoad(from, client, []), current);
-  // Leave the operations alone if idle clients violate the property even without faults. A smaller workload
-  // could then fail only because it does too little, whatever the bug is.
-  if (idle === current || !holdsWithoutFaults(idle)) {
-    kept.add('operations').add('earlierOperations');
+  const kept = [...keptSoFar];
+  const holdsWithoutFaults = (runCase: RunCase): boolean =>
+    search.violationsWithoutFaults(runCase)?.some((each) => violationKey(each) === search.target) === false;
+  const clients = activeClients(current);
+  // If idle clients violate the property even without faults, a smaller workload could fail only because it
+  // does too little, whatever the bug is.
+  const mayRemoveOperations = clients.length > 0 && holdsWithoutFaults(withIdleClients(current, clients));
+  if (!mayRemoveOperations) {
+    kept.push('operations', 'earlierOperations');
     // The property may demand only the work that the input describes. It then holds for the simplest input.
     const simplest = withSimplestInput(current, request);
-    if (simplest === null) return true;
-    if (!holdsWithoutFaults(simplest)) kept.add('input');
+    if (simplest === null) return { exhausted: true, kept };
+    if (!holdsWithoutFaults(simplest)) kept.push('input');
   }
   const workloadPasses: Pass[] = [
-    { name: 'input', run: () => shrinkInput(search, request, false), reduces: 'input' },
-    { name: 'clients', run: removeClients, reduces: 'operations' },
+    { name: 'input', run: () => shrinkInput(search, request, { movesFaults: false }), reduces: 'input' },
+    { name: 'clients', run: makeClientsIdle, reduces: 'operations' },
     { name: 'operations', run: endClientsEarly, reduces: 'operations' },
     { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
   ];
-  return runPasses(search, workloadPasses, kept);
+  return { exhausted: runPasses(search, workloadPasses, kept), kept };
 }
 
 /**
  * Repeats the passes until a round makes no progress, because one pass can enable another. Returns false if
  * the budget ran out.
  */
-function runPasses(search: Search, passes: readonly Pass[], kept: ReadonlySet<KeptPart>): boolean {
-  for (let accepted = -1; accepted !== search.accepted;) {
-    accepted = search.accepted;
+function runPasses(search: Search, passes: readonly Pass[], kept: readonly KeptPart[]): boolean {
+  for (;;) {
+    const acceptedBefore = search.accepted;
     for (const { name, run, reduces } of passes) {
-      if (reduces !== undefined && kept.has(reduces)) continue;
+      if (reduces !== undefined && kept.includes(reduces)) continue;
       search.pass = name;
       run(search);
-      if (search.over) return false;
+      if (search.isOutOfBudget) return false;
     }
+    if (search.accepted === acceptedBefore) return true;
   }
-  return true;
 }
 
 /** Removes all notes and goals at once. They have no effect on the run. */
@@ -312,8 +338,8 @@ function removeAnnotations(search: Search): void {
 
 /** Resets knobs to their defaults: all at once, then in chunks, then individually. */
 function resetKnobs(search: Search): void {
-  removeChunks(Object.entries(search.current.knobs), (rests) =>
-    tryCases(search, rests, (rest) => ({ ...search.current, knobs: Object.fromEntries(rest) })),
+  removeChunks(Object.entries(search.current.knobs), (subsets) =>
+    attemptSubsets(search, subsets, (subset) => ({ ...search.current, knobs: Object.fromEntries(subset) })),
   );
 }
 
@@ -335,37 +361,44 @@ function removeEntries(
   selects: EntryFilter,
   { allows, mayExtend = false }: RemovalOptions = {},
 ): void {
-  removeChunks(search.current.faultSchedule.filter(selects), (rests) => {
+  removeChunks(search.current.faultSchedule.filter(selects), (subsets) => {
     const { current } = search;
-    const candidates = mapped(rests, (rest) => {
-      const kept = new Set(rest);
+    const candidates = mapLazily(subsets, (subset) => {
+      const kept = new Set(subset);
       const faultSchedule = current.faultSchedule.filter((each) => kept.has(each) || !selects(each));
-      const last = mayExtend ? faultSchedule.findLast(({ trigger }) => trigger !== undefined) : undefined;
-      const { bootMs = 0 } = current;
-      // A fault after `durationMs` has the time that its `extendFaults` provides.
-      const isPlanned = last !== undefined && last.atNs <= (bootMs + current.durationMs) * nsPerMs;
-      const neededMs = isPlanned ? Math.ceil(last.atNs / nsPerMs) + triggerSlackMs - bootMs : 0;
-      return { ...current, faultSchedule, durationMs: Math.max(current.durationMs, neededMs) };
+      const candidate = { ...current, faultSchedule };
+      return mayExtend ? withTimeForLastTrigger(candidate) : candidate;
     });
     const position = search.attemptFirst(candidates, allows);
     return position < 0 ? null : { position, left: search.current.faultSchedule.filter(selects) };
   });
 }
 
-/** `keepOneTriggered` tries at most this many faults. */
+/** Extends the fault phase, if necessary, to `triggerSlackMs` after the last triggered fault. */
+function withTimeForLastTrigger(runCase: RunCase): RunCase {
+  const { faultSchedule, durationMs, bootMs = 0 } = runCase;
+  const last = faultSchedule.findLast(({ trigger }) => trigger !== undefined);
+  // A fault after `durationMs` has the time that its `extendFaults` provides.
+  if (last === undefined || last.atNs > (bootMs + durationMs) * nsPerMs) return runCase;
+  const neededMs = Math.ceil(last.atNs / nsPerMs) + triggerSlackMs - bootMs;
+  return { ...runCase, durationMs: Math.max(durationMs, neededMs) };
+}
+
+/** The number of faults that `keepOneTriggered` tries. With fewer, removing chunks is just as fast. */
+const triggeredTriedMin = 3;
 const triggeredTriedMax = 8;
 
 /**
- * Tries the last triggered faults alone, each with the repairs that follow it. If a violation needs luck
- * after its fault, every removal of an earlier fault draws that luck again. It is then faster to remove them
- * all.
+ * Tries each of the last triggered faults alone, with the repairs that follow it. If a violation depends on
+ * random timing after its fault, the removal of any earlier fault may lose it. Removing them all at once
+ * takes that risk only once.
  */
 function keepOneTriggered(search: Search, { scenario }: RunRequest, faults: FaultRegistry): void {
   const { current } = search;
   const { faultSchedule: all } = current;
   const triggered = all.filter((each) => each.trigger !== undefined && !isRepair(each, faults, scenario));
   const times = [...new Set(triggered.map(({ atNs }) => atNs))].slice(-triggeredTriedMax).reverse();
-  if (times.length < 3) return;
+  if (times.length < triggeredTriedMin) return;
   search.attemptFirst(
     times.map((timeNs) => {
       const repairNs = all.find((each) => each.atNs > timeNs && isRepair(each, faults, scenario))?.atNs;
@@ -374,23 +407,17 @@ function keepOneTriggered(search: Search, { scenario }: RunRequest, faults: Faul
   );
 }
 
+/** Removes two entries of a short schedule at a time, such as a crash and its restart. */
 function removeFaultPairs(search: Search): void {
-  const list = search.current.faultSchedule;
-  if (list.length > pairsMax) return;
-  removePairs(list, (rests) => trySchedules(search, rests));
-}
-
-/**
- * Tries each schedule in order. The result may be shorter than the accepted candidate, because faults that no
- * longer have an effect are not recorded.
- */
-function trySchedules(
-  search: Search,
-  rests: Iterable<readonly ScheduledFault[]>,
-): AcceptedRemoval<ScheduledFault> | null {
-  const { current } = search;
-  const position = search.attemptFirst(mapped(rests, (faultSchedule) => ({ ...current, faultSchedule })));
-  return position < 0 ? null : { position, left: search.current.faultSchedule };
+  if (search.current.faultSchedule.length > pairsMax) return;
+  removePairs(search.current.faultSchedule, (subsets) => {
+    const { current } = search;
+    const position = search.attemptFirst(
+      mapLazily(subsets, (faultSchedule) => ({ ...current, faultSchedule })),
+    );
+    // The new schedule also lacks the faults that no longer have an effect.
+    return position < 0 ? null : { position, left: search.current.faultSchedule };
+  });
 }
 
 // --- removal
@@ -402,60 +429,69 @@ interface AcceptedRemoval<Item> {
 }
 
 /** Tries the candidate lists in order until one reproduces the violation. Returns null if none does. */
-export type KeepFirst<Item> = (rests: Iterable<readonly Item[]>) => AcceptedRemoval<Item> | null;
+export type TrySubsets<Item> = (subsets: Iterable<readonly Item[]>) => AcceptedRemoval<Item> | null;
 
 /**
  * Delta debugging by removal (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input"). It
  * removes chunks of half the list, then smaller chunks, until no single item can be removed. It works
  * backwards, because later items depend on earlier ones.
  */
-export function removeChunks<Item>(items: readonly Item[], keepFirst: KeepFirst<Item>): readonly Item[] {
+export function removeChunks<Item>(items: readonly Item[], trySubsets: TrySubsets<Item>): readonly Item[] {
+  const needsNone = items.length === 0 || trySubsets([[]]) !== null;
+  if (needsNone) return [];
   let left = items;
-  if (left.length > 0 && keepFirst([[]]) !== null) return [];
-  let size = left.length;
-  while (size >= 1) {
-    let removed = false;
-    for (let end = left.length; end > 0;) {
-      const ends = chunkEnds(left.length, end, size);
-      const kept = keepFirst(ends.map((each) => withoutChunk(left, each, size)));
-      if (kept === null) break;
-      left = kept.left;
-      removed = true;
-      end = Math.min((ends[kept.position] as number) - size, left.length);
-    }
-    if (size === 1 && !removed) break;
-    if (size > 1) size = Math.ceil(size / 2);
+  for (let size = items.length; size > 1; size = Math.ceil(size / 2))
+    left = removeChunksOfSize(left, size, trySubsets);
+  // The removal of one item can make another one unnecessary.
+  for (;;) {
+    const before = left;
+    left = removeChunksOfSize(left, 1, trySubsets);
+    if (left === before) return left;
+  }
+}
+
+/** Tries to remove each chunk of `size` items once, from the last. Returns `items` itself if none can go. */
+function removeChunksOfSize<Item>(
+  items: readonly Item[],
+  size: number,
+  trySubsets: TrySubsets<Item>,
+): readonly Item[] {
+  let left = items;
+  let untriedCount = items.length;
+  while (untriedCount > 0) {
+    const chunks = chunksBefore(untriedCount, size).filter(({ length }) => length < left.length);
+    const accepted = trySubsets(chunks.map(({ start, length }) => left.toSpliced(start, length)));
+    if (accepted === null) break;
+    left = accepted.left;
+    untriedCount = Math.min(chunks[accepted.position]?.start ?? 0, left.length);
   }
   return left;
 }
 
-/** Returns the end offsets of the chunks, from `from` backwards. Omits a chunk that is the whole list. */
-function chunkEnds(length: number, from: number, size: number): number[] {
-  const ends: number[] = [];
-  for (let end = from; end > 0; end -= size) if (end - size > 0 || end < length) ends.push(end);
-  return ends;
-}
-
-function withoutChunk<Item>(items: readonly Item[], end: number, size: number): readonly Item[] {
-  return [...items.slice(0, Math.max(0, end - size)), ...items.slice(end)];
+/** Divides the indexes below `count` into chunks, last first. For 5 and a size of 2: 3-4, 1-2 and 0. */
+function chunksBefore(count: number, size: number): { start: number; length: number }[] {
+  const chunks = [];
+  for (let end = count; end > 0; end -= size)
+    chunks.push({ start: Math.max(0, end - size), length: Math.min(size, end) });
+  return chunks;
 }
 
 /** Removes pairs of items that cannot be removed singly, such as a crash and its restart. */
-export function removePairs<Item>(items: readonly Item[], keepFirst: KeepFirst<Item>): readonly Item[] {
+export function removePairs<Item>(items: readonly Item[], trySubsets: TrySubsets<Item>): readonly Item[] {
   let left = items;
   for (let first = left.length - 2; first >= 0; first--) {
-    const seconds = Array.from(
-      { length: Math.max(0, left.length - 1 - first) },
-      (_, i) => left.length - 1 - i,
-    );
-    const kept = keepFirst(seconds.map((second) => left.filter((_, i) => i !== first && i !== second)));
-    if (kept !== null) left = kept.left;
+    const partners = [...left.keys()].slice(first + 1).reverse();
+    const accepted = trySubsets(partners.map((second) => left.filter((_, i) => i !== first && i !== second)));
+    if (accepted !== null) left = accepted.left;
   }
   return left;
 }
 
 /** Maps an iterable lazily. */
-function* mapped<From, To>(items: Iterable<From>, map: (item: From) => To): Generator<To, void, undefined> {
+function* mapLazily<From, To>(
+  items: Iterable<From>,
+  map: (item: From) => To,
+): Generator<To, void, undefined> {
   for (const item of items) yield map(item);
 }
 
@@ -474,90 +510,88 @@ export function bisect(low: number, high: number, holds: (value: number) => bool
   return good;
 }
 
+/** Tries to end the fault phase at the time of the violation. */
 function endAtViolation(search: Search): void {
   const { current, violation } = search;
   const seenMs = Math.ceil(violation.atNs / nsPerMs);
-  if (seenMs > 0 && seenMs < endMsOf(current)) search.attempt(endingAt(current, seenMs));
+  if (seenMs > 0 && seenMs < faultPhaseEndMs(current)) search.attempt(endingAt(current, seenMs));
 }
+
+/** The fractions of the fault phase to try keeping. All are exact in floating point. */
+const durationFractions = [1 / 4, 1 / 2, 3 / 4, 7 / 8];
 
 /** Shortens the fault phase as far as the violation allows. */
 function shortenRun(search: Search): void {
   endAtViolation(search);
-  for (const [numerator, denominator] of [
-    [1, 4],
-    [1, 2],
-    [3, 4],
-    [7, 8],
-  ] as const) {
+  for (const fraction of durationFractions) {
     // Repeat this fraction for as long as the violation reproduces.
     for (;;) {
       const { bootMs = 0 } = search.current;
-      const endMs = bootMs + Math.floor(((endMsOf(search.current) - bootMs) * numerator) / denominator);
+      const endMs = bootMs + Math.floor((faultPhaseEndMs(search.current) - bootMs) * fraction);
       if (endMs <= bootMs || !search.attempt(endingAt(search.current, endMs))) break;
     }
   }
 }
 
-function endMsOf({ bootMs = 0, durationMs, faultSchedule }: RunCase): number {
+/** Returns the time at which the fault phase ends, including its extensions for long outages. */
+function faultPhaseEndMs({ bootMs = 0, durationMs, faultSchedule }: RunCase): number {
   return faultsEndNsOf(bootMs + durationMs, faultSchedule) / nsPerMs;
 }
 
-function endingAt(from: RunCase, endMs: number): RunCase {
+/** Returns the case with its fault phase cut off at `endMs`: later faults go, and extensions end there. */
+function endingAt(runCase: RunCase, endMs: number): RunCase {
   const endNs = endMs * nsPerMs;
-  const faultSchedule = from.faultSchedule
+  const faultSchedule = runCase.faultSchedule
     .filter(({ atNs }) => atNs <= endNs)
     .map((each) =>
       each.kind === 'extendFaults' ? { ...each, forNs: Math.min(each.forNs, endNs - each.atNs) } : each,
     );
-  const durationMs = Math.min(from.durationMs, Math.max(1, endMs - (from.bootMs ?? 0)));
-  return { ...from, durationMs, faultSchedule };
+  const durationMs = Math.min(runCase.durationMs, Math.max(1, endMs - (runCase.bootMs ?? 0)));
+  return { ...runCase, durationMs, faultSchedule };
 }
 
 /** Shortens the gaps between faults and operations, including the gap before the first one. */
 function closeGaps(search: Search): void {
-  for (let i = 0; i < timesOf(search.current).length; i++) {
-    if (search.over) return;
+  for (let i = 0; i < startTimesOf(search.current).length; i++) {
+    if (search.isOutOfBudget) return;
     const { current } = search;
-    const times = timesOf(current);
-    const here = times[i] as number;
-    const gapNs = here - (times[i - 1] ?? 0);
-    const shifts = gapsLeft
-      .map(([numerator, denominator]) => gapNs - Math.floor((gapNs * numerator) / denominator))
+    const times = startTimesOf(current);
+    const timeNs = times[i] as number;
+    const gapNs = timeNs - (times[i - 1] ?? 0);
+    const shifts = gapFractions
+      .map((fraction) => gapNs - Math.floor(gapNs * fraction))
       .filter((byNs) => byNs >= gapMinNs);
-    search.attemptFirst(shifts.map((byNs) => earlierFrom(current, here, byNs)));
+    search.attemptFirst(shifts.map((byNs) => shiftedEarlier(current, timeNs, byNs)));
   }
 }
 
 /** The fractions of a gap to try keeping: none, a quarter and a half. */
-const gapsLeft = [
-  [0, 1],
-  [1, 4],
-  [1, 2],
-] as const;
+const gapFractions = [0, 1 / 4, 1 / 2];
 
 /** A shorter shift than this is not worth a run. */
 const gapMinNs = 20 * nsPerMs;
 
 /** Returns the distinct start times of a case's faults and operation ranges, in ascending order. */
-function timesOf({ faultSchedule, load }: RunCase): number[] {
+function startTimesOf({ faultSchedule, load }: RunCase): number[] {
   const times = new Set(faultSchedule.map(({ atNs }) => atNs));
   for (const { operations } of load) for (const { atNs } of operations) times.add(atNs);
   return [...times].sort((a, b) => a - b);
 }
 
 /** Moves everything at or after `fromNs`, and the end of the run, earlier by `byNs`. */
-function earlierFrom(from: RunCase, fromNs: number, byNs: number): RunCase {
-  const moved = movedTimes(from, (atNs) => (atNs < fromNs ? atNs : atNs - byNs));
-  return endingAt(moved, Math.max(1, Math.ceil(endMsOf(from)) - Math.floor(byNs / nsPerMs)));
+function shiftedEarlier(runCase: RunCase, fromNs: number, byNs: number): RunCase {
+  const moved = withMovedTimes(runCase, (atNs) => (atNs < fromNs ? atNs : atNs - byNs));
+  return endingAt(moved, Math.max(1, Math.ceil(faultPhaseEndMs(runCase)) - Math.floor(byNs / nsPerMs)));
 }
 
-function movedTimes(from: RunCase, move: (atNs: number) => number): RunCase {
-  const load = from.load.map(({ client, operations }) => ({
+/** Returns the case with `move` applied to the start time of each fault and each range of operations. */
+function withMovedTimes(runCase: RunCase, move: (atNs: number) => number): RunCase {
+  const load = runCase.load.map(({ client, operations }) => ({
     client,
     operations: operations.map((range) => ({ ...range, atNs: move(range.atNs) })),
   }));
-  const faultSchedule = from.faultSchedule.map((each) => ({ ...each, atNs: move(each.atNs) }));
-  return { ...from, faultSchedule, load };
+  const faultSchedule = runCase.faultSchedule.map((each) => ({ ...each, atNs: move(each.atNs) }));
+  return { ...runCase, faultSchedule, load };
 }
 
 const unitsMs = [1000, 500, 100, 50, 10, 5, 1];
@@ -565,26 +599,28 @@ const unitsMs = [1000, 500, 100, 50, 10, 5, 1];
 /** Rounds times to the coarsest unit that still reproduces: all times together, then each one separately. */
 function roundTimes(search: Search): void {
   for (const unitMs of unitsMs) {
-    if (search.over) return;
-    if (search.attempt(movedTimes(search.current, (atNs) => roundNs(atNs, unitMs * nsPerMs)))) break;
+    if (search.isOutOfBudget) return;
+    if (search.attempt(withMovedTimes(search.current, (atNs) => roundNs(atNs, unitMs * nsPerMs)))) break;
   }
-  for (let i = 0; i < timesOf(search.current).length; i++) roundTime(search, i);
+  for (let i = 0; i < startTimesOf(search.current).length; i++) roundTime(search, i);
+  // The duration is rounded up, so that no fault is cut off.
   for (const unitMs of unitsMs) {
     const durationMs = Math.ceil(search.current.durationMs / unitMs) * unitMs;
-    if (search.over || search.attempt({ ...search.current, durationMs })) return;
+    if (search.isOutOfBudget || search.attempt({ ...search.current, durationMs })) return;
   }
 }
 
-/** Rounds one time, without moving it past its neighbours. */
+/** Rounds one of `startTimesOf` to the coarsest unit that still reproduces, keeping the order of all times. */
 function roundTime(search: Search, index: number): void {
   for (const unitMs of unitsMs) {
-    const times = timesOf(search.current);
-    const here = times[index];
-    if (search.over || here === undefined) return;
-    const to = roundNs(here, unitMs * nsPerMs);
-    if (to === here) return;
-    if (to <= (times[index - 1] ?? 0) || to >= (times[index + 1] ?? Infinity)) continue;
-    if (search.attempt(movedTimes(search.current, (atNs) => (atNs === here ? to : atNs)))) return;
+    const times = startTimesOf(search.current);
+    const timeNs = times[index];
+    if (search.isOutOfBudget || timeNs === undefined) return;
+    const roundedNs = roundNs(timeNs, unitMs * nsPerMs);
+    if (roundedNs === timeNs) return;
+    const keepsOrder = roundedNs > (times[index - 1] ?? 0) && roundedNs < (times[index + 1] ?? Infinity);
+    const rounded = withMovedTimes(search.current, (atNs) => (atNs === timeNs ? roundedNs : atNs));
+    if (keepsOrder && search.attempt(rounded)) return;
   }
 }
 
@@ -593,34 +629,42 @@ function roundNs(ns: number, unitNs: number): number {
 }
 
 /** Removes all operations of as many clients as possible. */
-function removeClients(search: Search): void {
-  removeChunks(activeClients(search.current), (rests) => {
+function makeClientsIdle(search: Search): void {
+  removeChunks(activeClients(search.current), (subsets) => {
     const { current } = search;
-    return tryCases(search, rests, (rest) => {
-      const gone = activeClients(current).filter((client) => !rest.includes(client));
-      return gone.reduce((from, client) => withLoad(from, client, []), current);
+    return attemptSubsets(search, subsets, (subset) => {
+      const gone = activeClients(current).filter((client) => !subset.includes(client));
+      return withIdleClients(current, gone);
     });
   });
 }
 
-/** Tries each list in order. `caseWith` builds the case that keeps only the items of a list. */
-function tryCases<Item>(
+/** Returns a copy of the case in which these clients run no operation. */
+function withIdleClients(runCase: RunCase, clients: readonly number[]): RunCase {
+  return clients.reduce((edited, client) => withOperations(edited, client, []), runCase);
+}
+
+/**
+ * Tries subsets of some items in order, and returns the first that reproduces the violation, or null.
+ * `caseWith` builds the case that has only the items of a subset.
+ */
+function attemptSubsets<Item>(
   search: Search,
-  rests: Iterable<readonly Item[]>,
-  caseWith: (rest: readonly Item[]) => RunCase,
+  subsets: Iterable<readonly Item[]>,
+  caseWith: (subset: readonly Item[]) => RunCase,
 ): AcceptedRemoval<Item> | null {
-  const all = [...rests];
-  const position = search.attemptFirst(mapped(all, caseWith));
+  const all = [...subsets];
+  const position = search.attemptFirst(mapLazily(all, caseWith));
   return position < 0 ? null : { position, left: all[position] as readonly Item[] };
 }
 
 /** Finds the shortest prefix of each client's operations that reproduces the violation. */
 function endClientsEarly(search: Search): void {
   for (let client = 1; client <= search.current.clients; client++) {
-    if (search.over) return;
-    const operations = keptOperations(search, client);
+    if (search.isOutOfBudget) return;
+    const operations = startedOperations(search, client);
     bisect(0, operations.length, (count) =>
-      search.attempt(withLoad(search.current, client, rangesOf(operations.slice(0, count)))),
+      search.attempt(withOperations(search.current, client, rangesOf(operations.slice(0, count)))),
     );
   }
 }
@@ -628,19 +672,21 @@ function endClientsEarly(search: Search): void {
 /** Removes individual operations. */
 function removeOperations(search: Search): void {
   for (let client = 1; client <= search.current.clients; client++) {
-    if (search.over) return;
-    removeChunks(keptOperations(search, client), (rests) => {
+    if (search.isOutOfBudget) return;
+    removeChunks(startedOperations(search, client), (subsets) => {
       const { current } = search;
-      return tryCases(search, rests, (rest) => withLoad(current, client, rangesOf(rest)));
+      return attemptSubsets(search, subsets, (subset) => withOperations(current, client, rangesOf(subset)));
     });
   }
 }
 
 /** Returns the operations that the client started in the current run. */
-function keptOperations({ current, file }: Search, client: number): PlacedOperation[] {
+function startedOperations({ current, file }: Search, client: number): TimedOperation[] {
   if (!isActive(current, client)) return [];
-  const times = invocationTimes(file, file.info.lanes.length - 1 - current.clients + client);
-  const ranges = loadOf(current, client);
+  // The clients have the last lanes of the trace.
+  const lastMachineLane = file.info.lanes.length - 1 - current.clients;
+  const times = invocationTimes(file, lastMachineLane + client);
+  const ranges = operationRangesOf(current, client);
   const numbers = ranges === null ? times.map((_, i) => i + 1) : numbersIn(ranges);
   return numbers.slice(0, times.length).map((number, i) => ({ number, atNs: times[i] as number }));
 }
@@ -659,63 +705,59 @@ function invocationTimes({ info, trace }: RunFile, lane: number): number[] {
   return times;
 }
 
-/** The number of machines besides the primary service's members. The clients are numbered after them. */
-interface Machines {
+/** The facts for renumbering a schedule. Its endpoints are the members, other machines and then clients. */
+interface Numbering {
   readonly faults: FaultRegistry;
-  readonly others: number;
+  readonly otherMachines: number;
 }
 
 /** Tries to remove each member. Its faults are dropped, and later members are renumbered. */
-function removeMembers(search: Search, machines: Machines): void {
+function removeMembers(search: Search, numbering: Numbering): void {
   // Go below three members too. Such a cluster tolerates no failure, but the violation is still the same.
   for (let member = search.current.members; member >= 1 && search.current.members > 1; member--) {
-    if (search.over) return;
-    search.attempt(withoutMember(search.current, member, machines));
+    if (search.isOutOfBudget) return;
+    search.attempt(withoutMember(search.current, member, numbering));
   }
 }
 
-function withoutMember(from: RunCase, member: number, { others, faults }: Machines): RunCase {
-  const gone = new Map<number, number>();
-  const endpoints = from.members + others + from.clients;
-  for (let endpoint = 1; endpoint <= endpoints; endpoint++) {
-    if (endpoint !== member) gone.set(endpoint, endpoint > member ? endpoint - 1 : endpoint);
-  }
-  return { ...from, members: from.members - 1, faultSchedule: faults.renumbered(from.faultSchedule, gone) };
+/** Returns the case without a member and its faults. */
+function withoutMember(runCase: RunCase, member: number, { otherMachines, faults }: Numbering): RunCase {
+  const endpoints = renumberWithout(member, runCase.members + otherMachines + runCase.clients);
+  return {
+    ...runCase,
+    members: runCase.members - 1,
+    faultSchedule: faults.renumbered(runCase.faultSchedule, endpoints),
+  };
+}
+
+/** Maps the numbers from 1 to `count` to those after a removal. Without 2, 1 stays 1 and 3 becomes 2. */
+function renumberWithout(removed: number, count: number): Map<number, number> {
+  const remaining = Array.from({ length: count }, (_, i) => i + 1).filter((each) => each !== removed);
+  return new Map(remaining.map((number, index) => [number, index + 1]));
 }
 
 /** Removes idle clients and renumbers the rest. A renumbered client draws from a different random stream. */
-function removeIdleClients(search: Search, machines: Machines): void {
+function removeIdleClients(search: Search, numbering: Numbering): void {
   // One client always stays, because the first client performs the final availability check.
   for (let client = search.current.clients; client >= 1; client--) {
     const { current } = search;
-    if (search.over || current.clients === 1) return;
+    if (search.isOutOfBudget || current.clients === 1) return;
     if (activeClients(current).includes(client)) continue;
-    search.attempt(withoutClient(current, client, machines));
+    search.attempt(withoutClient(current, client, numbering));
   }
 }
 
-function withoutClient(from: RunCase, client: number, { others, faults }: Machines): RunCase {
-  const endpoint = from.members + others + client;
-  const moved = new Map<number, number>();
-  for (let each = 1; each <= from.members + others + from.clients; each++) {
-    if (each !== endpoint) moved.set(each, each > endpoint ? each - 1 : each);
-  }
-  const clients = new Map<number, number>();
-  for (let each = 1; each <= from.clients; each++) {
-    if (each !== client) clients.set(each, each > client ? each - 1 : each);
-  }
-  let next: RunCase = {
-    ...from,
-    clients: from.clients - 1,
-    faultSchedule: faults.renumbered(from.faultSchedule, moved, clients),
-    load: [],
-  };
-  for (let each = 1; each <= from.clients; each++) {
-    const operations = loadOf(from, each);
-    if (each !== client && operations !== null)
-      next = withLoad(next, each > client ? each - 1 : each, operations);
-  }
-  return next;
+/** Returns the case without a client and its faults. A fault may number it as an endpoint or as a client. */
+function withoutClient(runCase: RunCase, removed: number, { otherMachines, faults }: Numbering): RunCase {
+  const machineCount = runCase.members + otherMachines;
+  const endpoints = renumberWithout(machineCount + removed, machineCount + runCase.clients);
+  const clients = renumberWithout(removed, runCase.clients);
+  const load = [...clients].flatMap(([oldNumber, client]) => {
+    const operations = operationRangesOf(runCase, oldNumber);
+    return operations === null ? [] : { client, operations };
+  });
+  const faultSchedule = faults.renumbered(runCase.faultSchedule, endpoints, clients);
+  return { ...runCase, clients: runCase.clients - 1, faultSchedule, load };
 }
 
 /**
@@ -725,49 +767,59 @@ function withoutClient(from: RunCase, client: number, { others, faults }: Machin
 const lineMissesMax = 24;
 
 /**
- * Restricts each `preempt` fault to as few lines as possible. Fewer stalls shift the rest of the run, which
- * may then miss the bug by chance. So each set of lines gets a second try, in which they stall more often.
- * The last fault comes first, because it shifts the least.
+ * Restricts each `preempt` fault to as few source lines as possible. The last fault comes first, because a
+ * change to it shifts the least of the run.
  */
 function removeStalledLines(search: Search): void {
-  let misses = 0;
-  for (let i = search.current.faultSchedule.length - 1; i >= 0 && !search.over; i--) {
-    const fault = search.current.faultSchedule[i];
+  let missesInRow = 0;
+  for (let index = search.current.faultSchedule.length - 1; index >= 0 && !search.isOutOfBudget; index--) {
+    const fault = search.current.faultSchedule[index];
     if (fault?.kind !== 'preempt') continue;
-    const all = fault.lines ?? search.file.info.stalledLines ?? [];
-    let { oneIn } = fault;
-    const keep = (lines: readonly string[]): boolean =>
-      [oneIn, Math.ceil(oneIn / 2)].some((rarity) => {
-        const isKept = replaceAt(search, i, { ...fault, lines, oneIn: rarity });
-        if (isKept) oneIn = rarity;
-        return isKept;
-      });
+    const allLines = fault.lines ?? search.file.info.stalledLines ?? [];
     // Naming the lines changes nothing in the run, but it lets the report name them.
-    if (fault.lines === undefined && !keep(all)) continue;
-    removeChunks(all, (rests) => {
-      const lists = [...rests];
-      const position = lists.findIndex((lines) => {
-        if (lines.length === 0 || misses >= lineMissesMax) return false;
-        misses = keep(lines) ? 0 : misses + 1;
-        return misses === 0;
-      });
-      return position < 0 ? null : { position, left: lists[position] as readonly string[] };
+    if (fault.lines === undefined && !attemptStallingAt(search, index, allLines)) continue;
+    removeChunks(allLines, (subsets) => {
+      for (const [position, lines] of [...subsets].entries()) {
+        if (lines.length === 0 || missesInRow >= lineMissesMax) continue;
+        const isAccepted = attemptStallingAt(search, index, lines);
+        missesInRow = isAccepted ? 0 : missesInRow + 1;
+        if (isAccepted) return { position, left: lines };
+      }
+      return null;
     });
   }
 }
 
+/**
+ * Tries the `preempt` fault at `index` with only these lines, and returns whether that is accepted. Fewer
+ * stalls shift the run, which may then miss the bug by chance. So a second try stalls twice as often.
+ */
+function attemptStallingAt(search: Search, index: number, lines: readonly string[]): boolean {
+  const fault = search.current.faultSchedule[index];
+  if (fault?.kind !== 'preempt') return false;
+  return (
+    attemptReplacement(search, index, { ...fault, lines }) ||
+    attemptReplacement(search, index, { ...fault, lines, oneIn: Math.ceil(fault.oneIn / 2) })
+  );
+}
+
 /** Replaces each fault with its simplest shrink candidate that still reproduces the violation. */
-function simplifyActions(search: Search, faults: FaultRegistry, selects: EntryFilter = () => true): void {
+function simplifyFaults(search: Search, faults: FaultRegistry, selects: EntryFilter = () => true): void {
   for (let i = 0; i < search.current.faultSchedule.length; i++) {
-    for (let changed = true; changed && !search.over;) {
-      const each = search.current.faultSchedule[i];
-      if (each === undefined) return;
-      changed = selects(each) && faults.shrinkCandidates(each).some((action) => replaceAt(search, i, action));
+    // A simpler fault has shrink candidates of its own.
+    let changed = true;
+    while (changed && !search.isOutOfBudget) {
+      const fault = search.current.faultSchedule[i];
+      if (fault === undefined) return;
+      changed =
+        selects(fault) &&
+        faults.shrinkCandidates(fault).some((action) => attemptReplacement(search, i, action));
     }
   }
 }
 
-function replaceAt(search: Search, index: number, action: FaultAction): boolean {
+/** Tries another fault at the time and trigger of the one at `index`. Returns whether that is accepted. */
+function attemptReplacement(search: Search, index: number, action: FaultAction): boolean {
   const faultSchedule = search.current.faultSchedule.map((each, i): ScheduledFault =>
     i === index ? { ...action, atNs: each.atNs, ...(each.trigger && { trigger: each.trigger }) } : each,
   );

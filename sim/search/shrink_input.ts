@@ -12,20 +12,26 @@ import { type RunRequest, worldSeedOf } from '../run/run.ts';
 import { rootStream } from '../run/world/world.ts';
 import type { Search } from './candidates.ts';
 import type { RunCase } from './replays.ts';
-import { loadCalls } from './shrunk_steps.ts';
+import { workloadCalls } from './shrunk_steps.ts';
 
 /**
  * Simplifies the input. Run it before single operations are removed: the remaining operations are identified
  * by number, and another input renumbers them. With `movesFaults`, it also tries each shorter input with the
  * faults moved earlier.
  */
-export function shrinkInput(search: Search, request: RunRequest, movesFaults: boolean): void {
+export function shrinkInput(
+  search: Search,
+  request: RunRequest,
+  { movesFaults }: { movesFaults: boolean },
+): void {
   const { input: arbitrary } = request.scenario;
   if (arbitrary === undefined) return;
   const root = rootStream(worldSeedOf(request));
-  for (let position = 0; position >= 0;) {
+  let hasShrunk = true;
+  while (hasShrunk) {
     const input = DrawnInput.draw(arbitrary, root, search.current.inputPath);
-    position = search.attemptFirst(casesFrom(search.current, input, movesFaults ? shiftsOf(search) : []));
+    const shiftsNs = movesFaults ? faultShiftsNs(search) : [];
+    hasShrunk = search.attemptFirst(casesWithSimplerInput(search.current, input, shiftsNs)) >= 0;
   }
 }
 
@@ -33,7 +39,7 @@ export function shrinkInput(search: Search, request: RunRequest, movesFaults: bo
 const depthMax = 1000;
 
 /** Returns the case with the simplest input, or null if it has no input or there is no simpler one. */
-export function withSimplestInput(from: RunCase, request: RunRequest): RunCase | null {
+export function withSimplestInput(runCase: RunCase, request: RunRequest): RunCase | null {
   const { input: arbitrary } = request.scenario;
   if (arbitrary === undefined) return null;
   const root = rootStream(worldSeedOf(request));
@@ -44,11 +50,19 @@ export function withSimplestInput(from: RunCase, request: RunRequest): RunCase |
     if (simpler === undefined) break;
     input = simpler;
   }
-  const isSame = input.text === DrawnInput.draw(arbitrary, root, from.inputPath).text;
-  return isSame ? null : { ...from, inputPath: input.path };
+  const isSame = input.text === DrawnInput.draw(arbitrary, root, runCase.inputPath).text;
+  return isSame ? null : { ...runCase, inputPath: input.path };
 }
 
-function* casesFrom(current: RunCase, input: DrawnInput, shiftsNs: readonly number[]): Generator<RunCase> {
+/**
+ * Yields a case for each simpler input. An input with fewer values takes less time, so it is also tried with
+ * the faults moved earlier by each of `shiftsNs`.
+ */
+function* casesWithSimplerInput(
+  current: RunCase,
+  input: DrawnInput,
+  shiftsNs: readonly number[],
+): Generator<RunCase> {
   const size = countValues(input.copy());
   for (const candidate of input.candidates()) {
     const simpler = { ...current, inputPath: candidate.path };
@@ -65,22 +79,20 @@ function* casesFrom(current: RunCase, input: DrawnInput, shiftsNs: readonly numb
 }
 
 /**
- * Returns up to two distances by which to move the faults earlier. Each assumes that an operation next to the
- * first fault, just after it or just before it, becomes the run's first operation.
+ * Returns how much earlier the faults must land if the operation just after, or just before, the first fault
+ * becomes the run's first. With operations at 1, 4 and 6 s and a fault at 5 s, the shifts are 5 s and 3 s.
  */
-function shiftsOf({
-  current: {
-    faultSchedule: [fault],
-  },
-  file,
-}: Search): number[] {
+function faultShiftsNs({ current, file }: Search): number[] {
+  const [fault] = current.faultSchedule;
   if (fault === undefined) return [];
-  const times = loadCalls(file).map(({ atNs }) => atNs);
-  return [times.find((atNs) => atNs >= fault.atNs), times.findLast((atNs) => atNs < fault.atNs)]
-    .map((atNs = 0) => atNs - (times[0] ?? 0))
-    .filter((byNs) => byNs > 0);
+  const times = workloadCalls(file).map(({ atNs }) => atNs);
+  const [firstNs = 0] = times;
+  const afterNs = times.find((atNs) => atNs >= fault.atNs) ?? firstNs;
+  const beforeNs = times.findLast((atNs) => atNs < fault.atNs) ?? firstNs;
+  return [afterNs - firstNs, beforeNs - firstNs].filter((byNs) => byNs > 0);
 }
 
+/** Measures the size of nested data: each container and each primitive counts as one. */
 function countValues(data: unknown): number {
   if (typeof data !== 'object' || data === null) return 1;
   const parts = data instanceof Map || data instanceof Set ? [...data.values()] : Object.values(data);

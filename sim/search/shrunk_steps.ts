@@ -10,16 +10,42 @@ import { formatKnobs } from '../base/format_values.ts';
 import type { RunCase } from './replays.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { FaultRegistry } from '../faults/registry.ts';
+import { compareStrings } from '../../core/base/bytes.ts';
+import { groupBy } from '../base/group_by.ts';
 
 /** With more calls than this, the description shows only per-client counts. */
 const callsShownMax = 12;
 
-/** `violation` is the one that the shrinker preserved (default: the run's first). */
+/**
+ * Returns a line for the input, the knobs, each fault and each client call. `violation` is the one that the
+ * shrinker preserved (default: the run's first).
+ */
 export function describeShrunkRun(
   file: RunFile,
   { faultSchedule, knobs }: RunCase,
   violation: Violation | undefined = file.info.verdict.violations[0],
 ): string[] {
+  const calls = [...workloadCalls(file), ...watchesOpened(file)];
+  const listsCalls = calls.length <= callsShownMax;
+  const callLines = listsCalls ? calls.map((call) => ({ atNs: call.atNs, line: formatCallLine(call) })) : [];
+  const timed = [...describeFaults(file, faultSchedule, violation), ...callLines].sort(
+    (a, b) => a.atNs - b.atNs,
+  );
+  const knobSettings = formatKnobs(knobs);
+  return [
+    ...(file.info.input === undefined ? [] : [`input  ${file.info.input}`]),
+    ...(knobSettings === '' ? [] : [`throughout  ${knobSettings}`]),
+    ...timed.map(({ line }) => line),
+    ...(listsCalls ? [] : summarizeByClient(calls)),
+  ];
+}
+
+/** Describes the scheduled faults, and what the recovery phase injected or healed before the violation. */
+function describeFaults(
+  file: RunFile,
+  faultSchedule: RunCase['faultSchedule'],
+  violation: Violation | undefined,
+): { atNs: number; line: string }[] {
   const registry = new FaultRegistry();
   const ofRecovery = file.info.faultSchedule.filter(
     ({ inRecovery, atNs }) => inRecovery === true && atNs < (violation?.atNs ?? 0),
@@ -31,14 +57,7 @@ export function describeShrunkRun(
   const healedNs = healingTimeNs(file);
   if (healedNs !== null && violation !== undefined && healedNs <= violation.atNs)
     faults.push({ atNs: healedNs, line: `at ${formatShortTime(healedNs)}  all faults are healed` });
-  const calls = [...loadCalls(file), ...watchesOpened(file)];
-  const listsCalls = calls.length <= callsShownMax;
-  const shown = listsCalls ? calls.map((call) => ({ ...call, line: formatCallLine(call) })) : [];
-  const timed = [...faults, ...shown].sort((a, b) => a.atNs - b.atNs).map(({ line }) => line);
-  const knobSettings = formatKnobs(knobs);
-  const lines = knobSettings === '' ? timed : [`throughout  ${knobSettings}`, ...timed];
-  if (file.info.input !== undefined) lines.unshift(`input  ${file.info.input}`);
-  return listsCalls ? lines : [...lines, ...countedByClient(calls)];
+  return faults;
 }
 
 /**
@@ -89,34 +108,37 @@ export const keptReasons: Readonly<Record<KeptPart, string>> = {
     'Kept the input: the property also fails with the simplest input and no faults, so with a smaller input a correct system could fail too.',
 };
 
-interface LoadCall {
+interface WorkloadCall {
   readonly atNs: number;
   readonly client: string;
   readonly kind: string;
   readonly description: string;
 }
 
-function formatCallLine({ atNs, client, description }: LoadCall): string {
+function formatCallLine({ atNs, client, description }: WorkloadCall): string {
   return `at ${formatShortTime(atNs)}  ${client}: ${description}`;
 }
 
-/**
- * Returns the kind under which an invocation is counted. One without a `kind` has no arguments, so its
- * description is its name.
- */
-function kindOf(json: string): string {
-  const { kind, description = '' } = JSON.parse(json) as {
-    readonly kind?: string;
-    readonly description?: string;
-  };
+/** The JSON of an `invoke` event. It has a ready description, or the fields of a call on a single key. */
+interface Invocation {
+  readonly description?: string;
+  readonly kind?: string;
+  readonly key?: string;
+  readonly value?: string;
+  readonly expected?: string | null;
+}
+
+/** The fields in which a workload's own request may name its kind. `f` is Jepsen's. */
+const kindFields = ['f', 'op', 'type', 'kind'];
+
+/** Returns the name under which a call is counted, such as `put`. */
+function kindOf({ kind, description = '' }: Invocation): string {
+  // A call without a kind has no arguments, so its description is its name.
   if (kind !== 'other') return kind ?? description;
-  // For `client.request`, this field holds the serialized request, which may name its own kind.
+  // `client.request` records the serialized request in this field.
   try {
     const request = Object(JSON.parse(description)) as Readonly<Record<string, unknown>>;
-    return (
-      ['f', 'op', 'type', 'kind'].map((name) => request[name]).find((value) => typeof value === 'string') ??
-      'request'
-    );
+    return kindFields.map((name) => request[name]).find((value) => typeof value === 'string') ?? 'request';
   } catch {
     // It has a value that JSON lacks, such as a Set.
     return 'request';
@@ -124,40 +146,30 @@ function kindOf(json: string): string {
 }
 
 /** Summarizes calls per client: `throughout  c2: put 20 times, watch 3 times`. */
-function countedByClient(calls: readonly LoadCall[]): string[] {
-  const byClient = new Map<string, Map<string, number>>();
-  for (const { client, kind } of calls) {
-    const counts = byClient.get(client) ?? new Map<string, number>();
-    byClient.set(client, counts.set(kind, (counts.get(kind) ?? 0) + 1));
-  }
-  return [...byClient]
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([client, counts]) => {
-      const each = [...counts]
-        .sort(([, a], [, b]) => b - a)
-        .map(([what, count]) => `${what} ${timesText(count)}`);
-      return `throughout  ${client}: ${each.join(', ')}`;
-    });
+function summarizeByClient(calls: readonly WorkloadCall[]): string[] {
+  const byClient = [...groupBy(calls, ({ client }) => client)].sort(([a], [b]) => compareStrings(a, b));
+  return byClient.map(([client, ownCalls]) => {
+    const byKind = [...groupBy(ownCalls, ({ kind }) => kind).values()].sort((a, b) => b.length - a.length);
+    const counts = byKind.map((group) => `${group[0].kind} ${timesText(group.length)}`);
+    return `throughout  ${client}: ${counts.join(', ')}`;
+  });
 }
 
 /** Returns the workload's calls, which end at the final availability check (the write to `finalKey`). */
-export function loadCalls(file: RunFile): readonly LoadCall[] {
-  const calls: LoadCall[] = [];
-  for (const call of clientEvents(file, 'invoke')) {
-    if (call.json.includes(`"${finalKey}"`)) break;
-    calls.push({
-      atNs: call.atNs,
-      client: call.client,
-      kind: kindOf(call.json),
-      description: formatCall(call.json),
-    });
+export function workloadCalls(file: RunFile): readonly WorkloadCall[] {
+  const calls: WorkloadCall[] = [];
+  for (const { atNs, client, json } of clientEvents(file, 'invoke')) {
+    const invocation = JSON.parse(json) as Invocation;
+    if (invocation.key === finalKey) break;
+    calls.push({ atNs, client, kind: kindOf(invocation), description: formatCall(invocation) });
   }
   return calls;
 }
 
-function watchesOpened(file: RunFile): readonly LoadCall[] {
+/** Returns a call for each watch that a client opened before the end of the fault phase. */
+function watchesOpened(file: RunFile): readonly WorkloadCall[] {
   const endNs = ((file.info.bootMs ?? 0) + file.info.options.durationMs) * nsPerMs;
-  const watches: LoadCall[] = [];
+  const watches: WorkloadCall[] = [];
   for (const { atNs, client, json } of clientEvents(file, 'watched')) {
     const { kind, key, rangeEnd, startRevision } = JSON.parse(json) as WatchText;
     if (kind !== 'opened' || atNs > endNs) continue;
@@ -175,6 +187,7 @@ interface WatchText {
   readonly startRevision?: number;
 }
 
+/** Yields the trace events of one kind that the workload's clients caused, each with its JSON. */
 function* clientEvents(
   { trace, info }: RunFile,
   kind: Extract<KindName, 'invoke' | 'watched'>,
@@ -189,16 +202,10 @@ function* clientEvents(
   }
 }
 
-/** Describes an invocation. Its JSON has either a ready description or the fields of a single-key call. */
-function formatCall(json: string): string {
-  const { description, kind, key, value, expected } = JSON.parse(json) as {
-    readonly description?: string;
-    readonly kind?: string;
-    readonly key?: string;
-    readonly value?: string;
-    readonly expected?: string | null;
-  };
+/** Describes a call, such as `cas key0 = b, if it is a`. */
+function formatCall({ description, kind, key, value, expected }: Invocation): string {
   if (description !== undefined) return description;
-  const what = value === undefined ? '' : ` = ${value}`;
-  return `${kind} ${key}${what}${expected === undefined ? '' : `, if it is ${expected ?? 'absent'}`}`;
+  const assignment = value === undefined ? '' : ` = ${value}`;
+  const condition = expected === undefined ? '' : `, if it is ${expected ?? 'absent'}`;
+  return `${kind} ${key}${assignment}${condition}`;
 }

@@ -57,7 +57,8 @@ export const fullLengthEvery = 3;
 
 /** Returns the duration of a short run: a third of the scenario's, in whole seconds. */
 export function shortDurationMs(durationMs: number): number {
-  return Math.min(durationMs, Math.ceil(durationMs / 3000) * 1000);
+  const seconds = Math.ceil(durationMs / 3 / 1000);
+  return Math.min(durationMs, seconds * 1000);
 }
 
 /**
@@ -78,32 +79,40 @@ export const canaryRunsMin = 200;
  * scenarios. Canaries are also distributed. Together, the shards perform each run exactly once.
  */
 export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined> {
-  const { scenarios, firstSeed, shard, canaryEvery, hasShortRuns = false } = plan;
+  const { scenarios, firstSeed, shard, canaryEvery } = plan;
   assert(scenarios.length > 0, 'a swarm needs at least one scenario');
   assert(
     shard.number >= 1 && shard.number <= shard.count,
     'the shard number must be between 1 and the shard count',
   );
-  const placesOf = scenarios.map((name) => scenarios.flatMap((each, at) => (each === name ? at : [])));
+  const isInShard = (turn: number): boolean => turn % shard.count === shard.number - 1;
   for (let run = 0; run < plan.runs; run++) {
     const position = run % scenarios.length;
-    const round = (run - position) / scenarios.length;
-    const places = placesOf[position] as number[];
-    const seed = firstSeed + round * places.length + places.indexOf(position);
-    const isShort = hasShortRuns && seed % fullLengthEvery !== 0;
-    if ((round + position) % shard.count === shard.number - 1)
-      yield {
-        scenario: scenarios[position] as string,
-        seed: String(seed),
-        canary: false,
-        ...(isShort && { isShort }),
-      };
+    const round = Math.floor(run / scenarios.length);
+    if (isInShard(round + position)) yield ordinaryRun(plan, round, position);
+    if (canaryEvery === 0) continue;
     // Place the canary in the middle of each interval, so that a time-limited swarm runs one early.
-    if (canaryEvery === 0 || (run + 1) % canaryEvery !== canaryEvery >> 1) continue;
-    const number = Math.floor(run / canaryEvery);
-    if (number % shard.count === shard.number - 1)
-      yield { scenario: canary.scenario, seed: String(firstSeed + number), canary: true };
+    const interval = Math.floor(run / canaryEvery);
+    const isMiddle = (run + 1) % canaryEvery === Math.floor(canaryEvery / 2);
+    if (isMiddle && isInShard(interval))
+      yield { scenario: canary.scenario, seed: String(firstSeed + interval), canary: true };
   }
+}
+
+/**
+ * Returns a round's run of the scenario at this position of the plan. Each scenario counts its own seeds, so
+ * the list a, b, a gives a1, b1, a2 in the first round, and a3, b2, a4 in the second.
+ */
+function ordinaryRun(
+  { scenarios, firstSeed, hasShortRuns = false }: SwarmPlan,
+  round: number,
+  position: number,
+): SwarmRun {
+  const scenario = scenarios[position] as string;
+  const countIn = (names: readonly string[]): number => names.filter((name) => name === scenario).length;
+  const seed = firstSeed + round * countIn(scenarios) + countIn(scenarios.slice(0, position));
+  const isShort = hasShortRuns && seed % fullLengthEvery !== 0;
+  return { scenario, seed: String(seed), canary: false, ...(isShort && { isShort }) };
 }
 
 /** The summary of one run. It is plain JSON, and is one line of the results file. */
@@ -159,10 +168,8 @@ export function resultOf(file: RunFile, timing: Timing): SwarmResult {
   const { info } = file;
   const { options, verdict, summary, sometimes } = info;
   const { ok, fail, unknown } = summary.operations;
-  const goals = (reached: boolean): string[] =>
-    sometimes.filter((mark) => mark.reached === reached).map(({ goal }) => goal);
   return {
-    ...sizesOf(options),
+    ...settingsOf(options),
     ...runResultOf(info),
     canary: false,
     digest: info.digest,
@@ -170,31 +177,34 @@ export function resultOf(file: RunFile, timing: Timing): SwarmResult {
     traceEvents: summary.traceEvents,
     operations: ok + fail + unknown,
     ...timing,
-    reached: goals(true),
-    missed: goals(false),
+    reached: sometimes.filter(({ reached }) => reached).map(({ goal }) => goal),
+    missed: sometimes.filter(({ reached }) => !reached).map(({ goal }) => goal),
     faults: info.activity?.faults ?? {},
-    ...failpointsOf(info),
+    ...countFailpoints(info),
     ...(info.fingerprint && { fingerprint: info.fingerprint }),
     failures: verdict.passed ? [] : failuresOf(info),
   };
 }
 
-/** Returns the part of a result that is small enough to keep for every seed. */
+/** Drops the hashes of the tested code, which are too large to keep in memory for every seed. */
 export function withoutFingerprint(result: SwarmResult): SwarmResult {
   const { fingerprint: _, ...rest } = result;
   return rest;
 }
 
-/** Summarizes a run that threw or timed out. `origin` separates unrelated exceptions. */
+/**
+ * Summarizes a run that threw or timed out. `origin` is the function that threw, which keeps unrelated
+ * exceptions in separate groups.
+ */
 export function brokenResult(
   run: SwarmRun,
-  options: RunSizes,
+  options: ResultSettings,
   violation: Violation,
   timing: Timing,
   { origin, outcome }: Pick<RunResult, 'outcome'> & { readonly origin?: string | undefined } = {},
 ): SwarmResult {
   return {
-    ...sizesOf(options),
+    ...settingsOf(options),
     scenario: run.scenario,
     seed: run.seed,
     canary: run.canary,
@@ -213,13 +223,15 @@ export function brokenResult(
   };
 }
 
-type RunSizes = Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs' | 'etcd'>;
+type ResultSettings = Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs' | 'etcd'>;
 
-function sizesOf({ members, clients, durationMs, bugs, etcd }: RunSizes) {
+/** Picks the options that a result needs for its reproduce command. */
+function settingsOf({ members, clients, durationMs, bugs, etcd }: ResultSettings) {
   return { members, clients, durationMs, bugs: [...bugs], ...(etcd !== undefined && { etcd }) };
 }
 
-function failpointsOf(info: RunInfo): Pick<SwarmResult, 'failpoints'> {
+/** Counts how often each armed failpoint fired. Returns no field if the run armed none. */
+function countFailpoints(info: RunInfo): Pick<SwarmResult, 'failpoints'> {
   const counts = new Map<string, number>();
   for (const action of info.faultSchedule) if (action.kind === 'failpoint') counts.set(action.site, 0);
   if (counts.size === 0) return {};
@@ -232,6 +244,7 @@ function sortedRecord(counts: ReadonlyMap<string, number>): Record<string, numbe
   return Object.fromEntries([...counts].sort(([a], [b]) => compareStrings(a, b)));
 }
 
+/** Returns the first few reasons why a run did not pass: its violations, or else its undecided checks. */
 function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
   if (verdict.violations.length > 0)
     return verdict.violations.slice(0, failuresMax).map((each) => {
@@ -250,6 +263,10 @@ function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
     );
 }
 
+/**
+ * Prepares a violation for a result: adds the key that groups it, and shortens its details. `origin` is the
+ * function that threw, if any.
+ */
 function failure(scenario: string, violation: Violation, origin?: string): Failure {
   const key = failureSignature(scenario, violation);
   const signature = origin === undefined ? key : `${key} ${origin}`;
@@ -315,7 +332,9 @@ export interface Disagreement {
 
 /** Aggregates results given in any order. A repeated run counts once. */
 export function tally(results: readonly SwarmResult[]): SwarmTally {
-  const { once, disagreements } = withoutRepeats([...results].sort(compareResults));
+  const byRun = [...groupBy(results.toSorted(compareResults), runKeyWithSettings).values()];
+  // If a repeated run both passed and failed, keep the failure.
+  const once = byRun.map((repetitions) => repetitions.find(({ passed }) => !passed) ?? repetitions[0]);
   const canaries = once.filter((result) => result.canary);
   const runs = once.filter((result) => !result.canary);
   return {
@@ -325,17 +344,17 @@ export function tally(results: readonly SwarmResult[]): SwarmTally {
     virtualNs: sum(runs, ({ virtualNs }) => virtualNs),
     traceEvents: sum(runs, ({ traceEvents }) => traceEvents),
     wallMs: sum(runs, ({ wallMs }) => wallMs),
-    scenarios: scenariosOf(runs),
-    groups: groupsOf(runs),
-    faults: totals(runs.map(({ faults }) => faults)),
-    failpoints: totals(runs.map(({ failpoints }) => failpoints ?? {})),
+    scenarios: tallyScenarios(runs),
+    groups: groupFailures(runs),
+    faults: sumCounts(runs.map(({ faults }) => faults)),
+    failpoints: sumCounts(runs.map(({ failpoints }) => failpoints ?? {})),
     canary: {
       bug: canary.bug,
       runs: canaries.length,
       // A canary that threw has not detected the bug.
       found: canaries.filter(({ passed, digest }) => !passed && digest !== null).length,
     },
-    disagreements,
+    disagreements: byRun.flatMap((repetitions) => findDisagreement(repetitions) ?? []),
   };
 }
 
@@ -410,12 +429,12 @@ export function plannedSchedule(runs: readonly SwarmRun[], result: SwarmResult):
 }
 
 /** Identifies a run across campaigns, by all inputs that determine its digest. */
-function wholeKey(result: SwarmResult): string {
+function runKeyWithSettings(result: SwarmResult): string {
   const { members, clients, durationMs, bugs, etcd = [] } = result;
   return [runKey(result), members, clients, durationMs, bugs, etcd].flat().join(' ');
 }
 
-/** Orders results. A swarm's seeds are numeric. */
+/** Orders results by scenario, seed and crash point, whichever thread finished first. */
 function compareResults(a: SwarmResult, b: SwarmResult): number {
   return (
     compareStrings(a.scenario, b.scenario) ||
@@ -427,34 +446,19 @@ function compareResults(a: SwarmResult, b: SwarmResult): number {
   );
 }
 
-function withoutRepeats(sorted: readonly SwarmResult[]): {
-  readonly once: SwarmResult[];
-  readonly disagreements: Disagreement[];
-} {
-  const seen = new Map<string, { readonly first: SwarmResult; readonly digests: Set<string> }>();
-  for (const result of sorted) {
-    const key = wholeKey(result);
-    const known = seen.get(key);
-    const digests = known?.digests ?? new Set<string>();
-    if (result.digest !== null) digests.add(result.digest);
-    // If a repeated run both passed and failed, keep the failure.
-    if (known === undefined || (known.first.passed && !result.passed))
-      seen.set(key, { first: result, digests });
-  }
-  const all = [...seen.values()];
-  return {
-    once: all.map(({ first }) => first),
-    disagreements: all
-      .filter(({ digests }) => digests.size > 1)
-      .map(({ first: { scenario, seed }, digests }) => ({ scenario, seed, digests: [...digests] })),
-  };
+/** Returns the digests of a run's repetitions if they differ, which shows nondeterminism. */
+function findDisagreement(repetitions: readonly [SwarmResult, ...SwarmResult[]]): Disagreement | undefined {
+  const [{ scenario, seed }] = repetitions;
+  const digests = [...new Set(repetitions.flatMap(({ digest }) => digest ?? []))];
+  return digests.length > 1 ? { scenario, seed, digests } : undefined;
 }
 
 function sum(results: readonly SwarmResult[], of: (result: SwarmResult) => number): number {
   return results.reduce((total, result) => total + of(result), 0);
 }
 
-function scenariosOf(runs: readonly SwarmResult[]): ScenarioTally[] {
+/** Sums up the runs of each scenario. */
+function tallyScenarios(runs: readonly SwarmResult[]): ScenarioTally[] {
   const byName = groupBy(runs, ({ scenario }) => scenario);
   return [...byName].map(([scenario, own]) => ({
     scenario,
@@ -463,27 +467,22 @@ function scenariosOf(runs: readonly SwarmResult[]): ScenarioTally[] {
     virtualNs: sum(own, ({ virtualNs }) => virtualNs),
     traceEvents: sum(own, ({ traceEvents }) => traceEvents),
     wallMs: sum(own, ({ wallMs }) => wallMs),
-    goals: goalsOf(own),
+    goals: tallyGoals(own),
   }));
 }
 
-function goalsOf(runs: readonly SwarmResult[]): GoalTally[] {
-  const counts = new Map<string, { reached: number; of: number }>();
-  const count = (goal: string, reached: number): void => {
-    const known = counts.get(goal) ?? { reached: 0, of: 0 };
-    counts.set(goal, { reached: known.reached + reached, of: known.of + 1 });
-  };
-  for (const { reached, missed } of runs) {
-    for (const goal of reached) count(goal, 1);
-    for (const goal of missed) count(goal, 0);
-  }
-  return [...counts]
-    .map(([goal, both]) => ({ goal, ...both }))
-    .sort((a, b) => compareStrings(a.goal, b.goal));
+/** Counts, for each coverage goal, the runs that reached it and the runs that had it. Sorts them by name. */
+function tallyGoals(runs: readonly SwarmResult[]): GoalTally[] {
+  const goals = new Set(runs.flatMap(({ reached, missed }) => [...reached, ...missed]));
+  return [...goals].sort(compareStrings).map((goal) => {
+    const reached = runs.filter((run) => run.reached.includes(goal)).length;
+    const missed = runs.filter((run) => run.missed.includes(goal)).length;
+    return { goal, reached, of: reached + missed };
+  });
 }
 
 /** Groups failed runs by signature, largest group first. */
-function groupsOf(runs: readonly SwarmResult[]): FailureGroup[] {
+function groupFailures(runs: readonly SwarmResult[]): FailureGroup[] {
   const failed = runs.filter(({ failures }) => failures.length > 0);
   const bySignature = groupBy(failed, ({ failures }) => (failures[0] as Failure).signature);
   return [...bySignature]
@@ -491,7 +490,8 @@ function groupsOf(runs: readonly SwarmResult[]): FailureGroup[] {
     .sort((a, b) => b.runs.length - a.runs.length || compareStrings(a.signature, b.signature));
 }
 
-function totals(each: readonly Readonly<Record<string, number>>[]): Record<string, number> {
+/** Adds up counts by name: `{ a: 1 }` and `{ a: 2, b: 1 }` give `{ a: 3, b: 1 }`. */
+function sumCounts(each: readonly Readonly<Record<string, number>>[]): Record<string, number> {
   const counts = new Map<string, number>();
   for (const record of each) {
     for (const [name, count] of Object.entries(record)) counts.set(name, (counts.get(name) ?? 0) + count);

@@ -200,7 +200,10 @@ export function fingerprintsIn(
 export function parseResults(path: string, text: string): ResultsFile {
   const sessions: SessionLine[] = [];
   const results: SwarmResult[] = [];
-  let [elapsedMs, sessionMs, wholeBytes, isCutShort] = [0, 0, 0, false];
+  let earlierSessionsMs = 0;
+  let sessionMs = 0;
+  let wholeBytes = 0;
+  let isCutShort = false;
   for (const [index, json] of text.split('\n').slice(0, -1).entries()) {
     const line = parseLine(path, index + 1, json);
     wholeBytes += fromText(json).length + 1;
@@ -210,8 +213,9 @@ export function parseResults(path: string, text: string): ResultsFile {
       results.push(result);
     } else if (line.kind === 'end') isCutShort = false;
     else {
+      // A new session starts its clock at 0. A timed one is incomplete until its `end` line.
       isCutShort = line.isTimed === true;
-      elapsedMs += sessionMs;
+      earlierSessionsMs += sessionMs;
       sessionMs = 0;
       sessions.push(line);
     }
@@ -220,9 +224,10 @@ export function parseResults(path: string, text: string): ResultsFile {
     throw new ResultsError(
       msg('results/empty', '{path}: expected the results of `detcd swarm`, found none', { path }),
     );
-  return { path, sessions, results, elapsedMs: elapsedMs + sessionMs, isCutShort, wholeBytes };
+  return { path, sessions, results, elapsedMs: earlierSessionsMs + sessionMs, isCutShort, wholeBytes };
 }
 
+/** Parses and validates the line with this number. The first must start a session. Throws ResultsError. */
 function parseLine(path: string, line: number, json: string): ResultsLine {
   let value: unknown;
   try {

@@ -103,25 +103,25 @@ export class Timeline {
   readonly request: RunRequest;
   private readonly keyframesMax: number;
   /** The minimum work between keyframes: milliseconds with a clock, else events. */
-  private readonly apart: number;
+  private readonly spacingMin: number;
   private readonly clock: (() => number) | undefined;
   private readonly bytesMax: number;
   /** In ascending order, starting at time 0. Empty until the survey is complete. */
-  private slots: readonly Keyframe[] = [];
+  private keyframes: readonly Keyframe[] = [];
   private survey: Survey | null;
   /** The survey's completed run. Every keyframe is a prefix of it, so they all share its records. */
-  private whole: Run | null = null;
+  private finishedRun: Run | null = null;
   /** The run that the last seek returned. */
-  private visited: AdvancingRun | null = null;
-  private filling: (AdvancingRun & { readonly keyframe: Keyframe }) | null = null;
+  private lastSeek: AdvancingRun | null = null;
+  private rebuilding: (AdvancingRun & { readonly keyframe: Keyframe }) | null = null;
   private endNs: number;
 
   constructor(request: RunRequest, options: TimelineOptions = {}) {
     const { keyframesMax = defaultKeyframes, eventsApart = defaultEventsApart, clock } = options;
     const { msApart = defaultMsApart, megabytes = defaultMegabytes } = options;
-    this.apart = clock === undefined ? eventsApart : msApart;
+    this.spacingMin = clock === undefined ? eventsApart : msApart;
     assert(
-      keyframesMax >= 1 && this.apart > 0,
+      keyframesMax >= 1 && this.spacingMin > 0,
       'a timeline needs at least one keyframe and a positive keyframe spacing',
     );
     this.request = request;
@@ -134,15 +134,15 @@ export class Timeline {
   }
 
   /** The number of copies of the run in memory. */
-  get worlds(): number {
-    const paused = this.slots.filter(({ run }) => run !== null).length;
-    const advancing = [this.visited, this.filling, this.survey].filter((world) => world !== null).length;
+  get copyCount(): number {
+    const paused = this.keyframes.filter(({ run }) => run !== null).length;
+    const advancing = [this.lastSeek, this.rebuilding, this.survey].filter((world) => world !== null).length;
     return paused + advancing;
   }
 
   /** The keyframes' times in ascending order. Empty until the survey is complete. */
   get keyframeTimesNs(): readonly number[] {
-    return this.slots.map(({ atNs }) => atNs);
+    return this.keyframes.map(({ atNs }) => atNs);
   }
 
   /**
@@ -150,69 +150,79 @@ export class Timeline {
    * forward, or a new run if there is none.
    */
   seek(atNs: number): SeekResult {
-    const world = this.take(atNs);
+    const world = this.takeNearestRun(atNs);
     const { trace } = world.run;
-    const [fromNs, fromEvents] = [world.nowNs, trace.length];
+    const fromNs = world.nowNs;
+    const fromEvents = trace.length;
     world.nowNs = world.run.runUntil(atNs);
-    this.visited = world;
+    this.lastSeek = world;
     const ranEvents = trace.length - fromEvents;
     return { run: world.run, nowNs: world.nowNs, ranNs: world.nowNs - fromNs, ranEvents };
   }
 
   /**
-   * Spends `sliceNs` of virtual time on the survey or on a missing keyframe. Returns false if none is
-   * missing.
+   * Does a slice of background work: `sliceNs` of virtual time of the first run, which decides where the
+   * keyframes go, or else of a missing keyframe. Returns false if no work is left.
    */
   refill(sliceNs = 1000 * nsPerMs): boolean {
     if (this.survey !== null) {
       this.advanceSurvey(this.survey, sliceNs);
       return true;
     }
-    this.filling ??= this.nextFilling();
-    const { filling } = this;
-    if (filling === null) return false;
-    const { keyframe } = filling;
-    filling.nowNs = filling.run.runUntil(Math.min(keyframe.atNs, filling.nowNs + sliceNs));
-    if (filling.nowNs >= keyframe.atNs) {
-      if (this.whole !== null) filling.run.shareWith(this.whole);
-      for (const disk of filling.run.disks) disk.settle();
-      keyframe.run = filling.run;
-      this.filling = null;
+    this.rebuilding ??= this.startRebuilding();
+    if (this.rebuilding === null) return false;
+    const { run, keyframe, nowNs } = this.rebuilding;
+    this.rebuilding.nowNs = run.runUntil(Math.min(keyframe.atNs, nowNs + sliceNs));
+    if (this.rebuilding.nowNs >= keyframe.atNs) {
+      // The run now stays paused, so reduce its memory.
+      if (this.finishedRun !== null) run.shareWith(this.finishedRun);
+      for (const disk of run.disks) disk.settle();
+      keyframe.run = run;
+      this.rebuilding = null;
     }
     return true;
   }
 
+  /** Continues the first run by `sliceNs`, measuring each step. At its end, places the keyframes. */
   private advanceSurvey(survey: Survey, sliceNs: number): void {
     const stepNs = Math.ceil(this.endNs / surveySteps);
     const towardsNs = Math.min(this.endNs, survey.nowNs + sliceNs);
-    const { trace, disks } = survey.run;
     while (survey.nowNs < towardsNs) {
       const nextNs = Math.min(this.endNs, survey.nowNs + stepNs);
-      const beganMs = this.clock?.() ?? 0;
-      survey.nowNs = survey.run.runUntil(nextNs);
-      survey.work += this.clock === undefined ? workIn(trace, survey.eventsCounted) : this.clock() - beganMs;
-      survey.eventsCounted = trace.length;
-      survey.workAt.push(survey.work);
-      for (const disk of disks) survey.diskBytes += disk.usedSpaceBytes;
+      this.measureStep(survey, nextNs);
       // A violation ends the fault phase early, so no later keyframes are needed.
       if (survey.nowNs < nextNs) this.endNs = survey.nowNs;
       if (survey.nowNs >= this.endNs) {
-        this.slots = this.placeKeyframes(survey, stepNs);
-        this.whole = survey.run;
+        this.keyframes = this.placeKeyframes(survey, stepNs);
+        this.finishedRun = survey.run;
         this.survey = null;
         return;
       }
     }
   }
 
+  /** Runs the survey until `nextNs`, and adds that step's work and disk usage to it. */
+  private measureStep(survey: Survey, nextNs: number): void {
+    const { trace, disks } = survey.run;
+    const beganMs = this.clock?.() ?? 0;
+    survey.nowNs = survey.run.runUntil(nextNs);
+    survey.work +=
+      this.clock === undefined ? estimateWork(trace, survey.eventsCounted) : this.clock() - beganMs;
+    survey.eventsCounted = trace.length;
+    survey.workAt.push(survey.work);
+    for (const disk of disks) survey.diskBytes += disk.usedSpaceBytes;
+  }
+
   /** Spaces the keyframes evenly by work, within the memory budget. */
   private placeKeyframes({ workAt, work: total, diskBytes }: Survey, stepNs: number): Keyframe[] {
-    const eachBytes = worldBytes + (bytesPerDiskByte * diskBytes) / workAt.length;
-    const most = Math.min(this.keyframesMax, Math.floor(this.bytesMax / eachBytes));
-    const count = Math.max(1, Math.min(most, Math.floor(total / this.apart)));
+    const keyframeBytes = worldBytes + (bytesPerDiskByte * diskBytes) / workAt.length;
+    const affordable = Math.floor(this.bytesMax / keyframeBytes);
+    const useful = Math.floor(total / this.spacingMin);
+    const count = Math.max(1, Math.min(this.keyframesMax, affordable, useful));
     const times = new Set<number>();
     for (let i = 0; i < count; i++) {
-      const step = workAt.findIndex((before) => before * count >= total * i);
+      // The first step by which i / count of all work is done.
+      const step = workAt.findIndex((workSoFar) => workSoFar * count >= total * i);
       times.add(Math.min(this.endNs, step * stepNs));
     }
     return [...times].map((atNs) => ({ atNs, run: null }));
@@ -227,10 +237,11 @@ export class Timeline {
       throw new ForkError(
         `expected a time after 0 and no later than the end of the fault phase at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
       );
-    const { run } = this.hasFaultsOf(fork)
-      ? this.take(fork.atNs - 1)
-      : { run: openRun(beginningOf(this.request, recorded, fork.rest)) };
+    const { run } = this.canReuseKeyframes(fork)
+      ? this.takeNearestRun(fork.atNs - 1)
+      : { run: openRun(requestBeforeFork(this.request, recorded, fork.rest)) };
     run.runUntil(fork.atNs - 1);
+    // The copies share one trace in memory, from which the fork is about to diverge.
     run.trace.unshareColumns();
     if (fork.rest === 'nemesis') checkSameBeginning(run, recorded, fork.atNs);
     applyFork(run, fork);
@@ -238,18 +249,21 @@ export class Timeline {
   }
 
   /** Whether the keyframes use the fault source that the fork needs: the nemesis, or a recorded schedule. */
-  private hasFaultsOf({ rest }: Fork): boolean {
-    const isScript = this.request.faultSchedule === undefined;
-    return rest === 'nothing' || isScript === (rest === 'nemesis');
+  private canReuseKeyframes({ rest }: Fork): boolean {
+    if (rest === 'nothing') return true;
+    const source = this.request.faultSchedule === undefined ? 'nemesis' : 'recorded';
+    return rest === source;
   }
 
-  /** Consumes the nearest run at or before `atNs`. Opens a new run if there is none. */
-  private take(atNs: number): AdvancingRun {
-    const { visited } = this;
-    const keyframe = this.slots.findLast((each) => each.run !== null && each.atNs <= atNs);
-    if (visited !== null && visited.nowNs <= atNs && visited.nowNs >= (keyframe?.atNs ?? 0)) {
-      this.visited = null;
-      return visited;
+  /** Removes and returns the latest paused run at or before `atNs`, or else opens a new one. */
+  private takeNearestRun(atNs: number): AdvancingRun {
+    const { lastSeek } = this;
+    const keyframe = this.keyframes.findLast((each) => each.run !== null && each.atNs <= atNs);
+    const isLastSeekNearest =
+      lastSeek !== null && lastSeek.nowNs <= atNs && lastSeek.nowNs >= (keyframe?.atNs ?? 0);
+    if (isLastSeekNearest) {
+      this.lastSeek = null;
+      return lastSeek;
     }
     if (keyframe === undefined || keyframe.run === null) return { run: this.open(), nowNs: 0 };
     const { run } = keyframe;
@@ -258,37 +272,36 @@ export class Timeline {
   }
 
   /** Starts rebuilding the missing keyframe nearest to the last seek. A tie goes to the earlier one. */
-  private nextFilling(): (AdvancingRun & { readonly keyframe: Keyframe }) | null {
-    const lastSeekNs = this.visited?.nowNs ?? 0;
-    let best: Keyframe | null = null;
-    for (const keyframe of this.slots) {
-      if (keyframe.run !== null) continue;
-      if (best === null || Math.abs(keyframe.atNs - lastSeekNs) < Math.abs(best.atNs - lastSeekNs))
-        best = keyframe;
-    }
-    return best === null ? null : { run: this.open(), nowNs: 0, keyframe: best };
+  private startRebuilding(): (AdvancingRun & { readonly keyframe: Keyframe }) | null {
+    const lastSeekNs = this.lastSeek?.nowNs ?? 0;
+    const distanceNs = ({ atNs }: Keyframe): number => Math.abs(atNs - lastSeekNs);
+    const missing = this.keyframes.filter(({ run }) => run === null);
+    const [keyframe] = missing.sort((a, b) => distanceNs(a) - distanceNs(b));
+    return keyframe === undefined ? null : { run: this.open(), nowNs: 0, keyframe };
   }
 
-  /** Opens a new copy of the run at time 0. */
+  /** Opens a new copy of the run at time 0. It shares the memory of the finished run's trace. */
   private open(): Run {
     const run = openRun(this.request);
-    if (this.whole !== null) run.trace.shareColumns(this.whole.trace);
+    if (this.finishedRun !== null) run.trace.shareColumns(this.finishedRun.trace);
     return run;
   }
 }
 
 /** Runs a fork from time 0 to its end. */
 export function forkRun(request: RunRequest, recorded: readonly ScheduledFault[], fork: Fork): RunFile {
-  return new Timeline(beginningOf(request, recorded, fork.rest), { keyframesMax: 1 })
+  return new Timeline(requestBeforeFork(request, recorded, fork.rest), { keyframesMax: 1 })
     .fork(fork, recorded)
     .close();
 }
 
 /** Estimates the cost, in events, of simulating the trace from row `from` onwards. */
-function workIn(trace: Trace, from: number): number {
+function estimateWork(trace: Trace, from: number): number {
+  // The first argument of a `recovered` event tells how many log entries the restart has read.
+  const entriesArgument = 0;
   let work = trace.length - from;
   for (let row = from; row < trace.length; row++)
-    if (trace.kinds[row] === Kind.recovered) work += eventsPerEntryRead * trace.arg(row, 0);
+    if (trace.kinds[row] === Kind.recovered) work += eventsPerEntryRead * trace.arg(row, entriesArgument);
   return work;
 }
 
@@ -329,13 +342,14 @@ export function forkedSchedule(
   recorded: readonly ScheduledFault[],
   { atNs, rest, faultSchedule }: Fork,
 ): readonly ScheduledFault[] {
-  checkTimes(atNs, faultSchedule);
+  checkNoEarlierFault(atNs, faultSchedule);
   const kept = rest === 'recorded' ? recorded : recorded.filter((each) => each.atNs < atNs);
   // The sort is stable, so at equal times the recorded faults come first and each list keeps its order.
   return [...kept, ...faultSchedule].sort((a, b) => a.atNs - b.atNs);
 }
 
-function checkTimes(atNs: number, faultSchedule: readonly ScheduledFault[]): void {
+/** Throws ForkError if one of a fork's faults precedes the fork's time. */
+function checkNoEarlierFault(atNs: number, faultSchedule: readonly ScheduledFault[]): void {
   const early = faultSchedule.find((each) => each.atNs < atNs);
   if (early === undefined) return;
   throw new ForkError(
@@ -348,7 +362,7 @@ function checkTimes(atNs: number, faultSchedule: readonly ScheduledFault[]): voi
  * trace.
  */
 function applyFork(run: Run, { atNs, rest, faultSchedule }: Fork): void {
-  checkTimes(atNs, faultSchedule);
+  checkNoEarlierFault(atNs, faultSchedule);
   const { nowNs } = run;
   if (nowNs >= atNs)
     throw new ForkError(`the run is already at ${nowNs / 1e9} s, but the fork is at ${atNs / 1e9} s`);
@@ -360,7 +374,7 @@ function applyFork(run: Run, { atNs, rest, faultSchedule }: Fork): void {
  * Returns the request that runs the part before a fork: with the nemesis for `nemesis`, else with the
  * recorded schedule.
  */
-export function beginningOf(
+export function requestBeforeFork(
   request: RunRequest,
   recorded: readonly ScheduledFault[],
   rest: ForkContinuation,

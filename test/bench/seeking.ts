@@ -30,6 +30,6 @@ export function benchSeeking(scenario: EtcdScenario): Figure[] {
       lower: true,
     },
     { name: `${name}, the median`, unit: 'CPU ms', value: found[seeks >> 1] ?? 0 },
-    { name: `the ${timeline.worlds} worlds for that`, unit: 'MB', value: megabytes },
+    { name: `the ${timeline.copyCount} worlds for that`, unit: 'MB', value: megabytes },
   ];
 }

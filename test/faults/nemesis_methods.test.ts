@@ -5,7 +5,7 @@ import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import type { Files } from '../../sim/runtimes/callback/files.ts';
-import { loadCalls } from '../../sim/search/shrunk_steps.ts';
+import { workloadCalls } from '../../sim/search/shrunk_steps.ts';
 import type { Script } from '../../sim/world/script.ts';
 
 const requestFor = (given: Scenario) => ({
@@ -156,7 +156,7 @@ it("a request's kind is its own field, not a nested one", () => {
       }),
     ),
   );
-  expect(loadCalls(file)).toMatchObject([{ kind: 'add' }]);
+  expect(workloadCalls(file)).toMatchObject([{ kind: 'add' }]);
 });
 
 it('etcd() rejects a fractional count', () => {

@@ -6,7 +6,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { openRun, type Run, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { ViewRecorder } from '../../sim/run/machines/view_recorder.ts';
-import { beginningOf, checkSameBeginning } from '../../sim/search/timeline.ts';
+import { requestBeforeFork, checkSameBeginning } from '../../sim/search/timeline.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import type { ForkPoint, LiveState, RunSpec, TraceSlice } from '../model/worker_protocol.ts';
@@ -38,7 +38,7 @@ export class LiveSession {
    */
   constructor(spec: RunSpec, fork: ForkPoint | null) {
     const given = requestOf(spec);
-    const request = fork === null ? given : beginningOf(given, fork.recorded, fork.rest);
+    const request = fork === null ? given : requestBeforeFork(given, fork.recorded, fork.rest);
     this.request = request;
     this.endNs = (request.durationMs ?? request.scenario.durationMs) * nsPerMs;
     if (fork !== null && (fork.atNs < 1 || fork.atNs >= this.endNs))

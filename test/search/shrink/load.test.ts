@@ -3,7 +3,7 @@ import { mixedRegisters, registers } from '../../../scenarios/workloads/register
 import { runScenario } from '../../../sim/run/run.ts';
 import { etcd, type EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { rangesOf } from '../../../sim/search/candidates.ts';
-import { loadCalls } from '../../../sim/search/shrunk_steps.ts';
+import { workloadCalls } from '../../../sim/search/shrunk_steps.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import type { ClientLoad } from '../../../sim/trace/run_info.ts';
 
@@ -19,7 +19,7 @@ const calm: EtcdScenario = {
 
 function callsOf(load: readonly ClientLoad[], client: number) {
   const file = runScenario({ scenario: calm, seed: '4', load });
-  return loadCalls(file).filter((call) => call.client === `c${client}`);
+  return workloadCalls(file).filter((call) => call.client === `c${client}`);
 }
 
 const whole = [1, 2].map((client) => callsOf([], client));

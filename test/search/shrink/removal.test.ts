@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { bisect, type KeepFirst, removeChunks, removePairs } from '../../../sim/search/shrink.ts';
+import { bisect, type TrySubsets, removeChunks, removePairs } from '../../../sim/search/shrink.ts';
 
 const sortedSet = fc.uniqueArray(fc.nat(60)).map((items) => items.sort((a, b) => a - b));
 
-/** Builds a `KeepFirst` that accepts the first candidate for which `keep` returns a list. */
-function firstOf<Item>(keep: (rest: readonly Item[]) => readonly Item[] | null): KeepFirst<Item> {
+/** Builds a `TrySubsets` that accepts the first candidate for which `keep` returns a list. */
+function firstOf<Item>(keep: (rest: readonly Item[]) => readonly Item[] | null): TrySubsets<Item> {
   return (rests) => {
     let position = 0;
     for (const rest of rests) {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { runScenario, type RunRequest } from '../../../sim/run/run.ts';
 import { type ScheduledFault, type FaultAction } from '../../../sim/faults/schedule.ts';
 import { shrink, ShrinkError, type ShrinkResult } from '../../../sim/search/shrink.ts';
-import { describeShrunkRun, loadCalls } from '../../../sim/search/shrunk_steps.ts';
+import { describeShrunkRun, workloadCalls } from '../../../sim/search/shrunk_steps.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import { defaultLinks } from '../../../sim/world/network.ts';
 import { alwaysFailing, tiny } from './tiny.ts';
@@ -79,7 +79,7 @@ describe('a failing run', () => {
     expect(shrunk.before.faultSchedule.length).toBeGreaterThan(3);
     expect(shrunk.after.faultSchedule.length).toBeLessThanOrEqual(4);
     expect(shrunk.after.durationMs).toBeLessThanOrEqual(4000);
-    expect(loadCalls(shrunk.file).length).toBeLessThanOrEqual(6);
+    expect(workloadCalls(shrunk.file).length).toBeLessThanOrEqual(6);
     const wanted = runScenario(failing).info.verdict.violations.find((each) => each.id === check);
     expect(wanted === undefined ? null : violationKey(wanted)).toEqual(violationKey(shrunk.violation));
     const replay = replayed(shrunk);
@@ -107,7 +107,7 @@ describe('a failing run', () => {
     const { after, file } = shrink(request, always);
     expect(after.faultSchedule).toEqual([]);
     expect(after).toMatchObject({ members: 1, clients: 1 });
-    expect(loadCalls(file).map(({ description }) => description)).toEqual([
+    expect(workloadCalls(file).map(({ description }) => description)).toEqual([
       expect.stringMatching(/^put a = \d+$/),
     ]);
   });

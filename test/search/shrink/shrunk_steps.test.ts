@@ -6,14 +6,14 @@ import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { caseOf } from '../../../sim/search/replays.ts';
-import { describeShrunkRun, loadCalls } from '../../../sim/search/shrunk_steps.ts';
+import { describeShrunkRun, workloadCalls } from '../../../sim/search/shrunk_steps.ts';
 
 const readers = findScenario('slow-readers') as EtcdScenario;
 
 function left(durationMs: number): { readonly lines: readonly string[]; readonly calls: number } {
   const request = { scenario: readers, seed: '1', members: 1, clients: 5, durationMs, faultSchedule: [] };
   const file = runScenario(request);
-  return { lines: describeShrunkRun(file, caseOf(file.info)), calls: loadCalls(file).length };
+  return { lines: describeShrunkRun(file, caseOf(file.info)), calls: workloadCalls(file).length };
 }
 
 it('lists calls and watches individually if there are few', () => {

@@ -42,7 +42,7 @@ describe('seeking', () => {
 
   it('gives the same state as an uninterrupted run, in any seek order', { tags: 'slow' }, () => {
     const timeline = filled(5);
-    expect(timeline.worlds).toBe(5);
+    expect(timeline.copyCount).toBe(5);
     for (const [i, atNs] of times.entries()) {
       const { run, nowNs } = timeline.seek(atNs);
       expect(nowNs).toBe(atNs);
@@ -63,7 +63,7 @@ describe('seeking', () => {
         // Allow a margin of 400 events, because the timeline first surveys the run in steps and can place
         // keyframes only at their boundaries.
         expect(timeline.seek(atNs).ranEvents).toBeLessThanOrEqual(events / 6 + 400);
-        while (timeline.refill()) expect(timeline.worlds).toBeLessThanOrEqual(8);
+        while (timeline.refill()) expect(timeline.copyCount).toBeLessThanOrEqual(8);
       }
     },
   );
@@ -144,10 +144,10 @@ describe('seeking', () => {
 
   it('continues from the previous seek if that is nearer than any keyframe', () => {
     const timeline = new Timeline(request, { keyframesMax: 4 });
-    const before = timeline.worlds;
+    const before = timeline.copyCount;
     expect(timeline.seek(1000 * nsPerMs).ranNs).toBe(1000 * nsPerMs);
     expect(timeline.seek(1050 * nsPerMs).ranNs).toBe(50 * nsPerMs);
-    expect(timeline.worlds).toBe(before + 1);
+    expect(timeline.copyCount).toBe(before + 1);
     expect(timeline.seek(900 * nsPerMs).ranNs).toBe(900 * nsPerMs);
   });
 
