@@ -54,7 +54,7 @@ export interface AnchorOptions {
    * Whether the steps must repeat this very run rather than survive edits (default false). They then include
    * its notes and goals, and wait for a boundary only if that triggered the fault.
    */
-  readonly keepsDigest?: boolean;
+  readonly isExact?: boolean;
   /** Replaces the credentials in a log line or a path, for steps that get committed (default: none). */
   readonly redact?: (text: string) => string;
 }
@@ -91,7 +91,7 @@ export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
   stopListening();
   const writer = new StepWriter(run, boundaries, options);
   for (const [index, fault] of injector.record.entries())
-    if (options.keepsDigest === true || !isAnnotation(fault)) writer.addFault(fault, index);
+    if (options.isExact === true || !isAnnotation(fault)) writer.addFault(fault, index);
   writer.addRepairs(injector.pendingRepairs());
   return writer.steps;
 }
@@ -130,7 +130,7 @@ class StepWriter {
     const isHarmful = isFault(fault, this.run.injector.faults, this.run.world.links);
     if (trigger === undefined) {
       const dependsOnTiming = isHarmful && interruptions.has(familyOf(fault));
-      if (dependsOnTiming && this.options.keepsDigest !== true) this.addWaitForVictim(fault, index);
+      if (dependsOnTiming && this.options.isExact !== true) this.addWaitForVictim(fault, index);
       this.addSleepUntil(atNs);
       this.nextIndex = Math.max(this.nextIndex, index);
     } else if (index >= this.nextIndex) {

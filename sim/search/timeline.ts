@@ -16,7 +16,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { Kind } from '../trace/kinds.ts';
+import { argument, Kind } from '../trace/kinds.ts';
 import type { Trace } from '../trace/trace.ts';
 
 /** More keyframes make seeks slower: they are all live memory, and GC pauses dominate the slowest seeks. */
@@ -297,11 +297,10 @@ export function forkRun(request: RunRequest, recorded: readonly ScheduledFault[]
 
 /** Estimates the cost, in events, of simulating the trace from row `from` onwards. */
 function estimateWork(trace: Trace, from: number): number {
-  // The first argument of a `recovered` event tells how many log entries the restart has read.
-  const entriesArgument = 0;
   let work = trace.length - from;
   for (let row = from; row < trace.length; row++)
-    if (trace.kinds[row] === Kind.recovered) work += eventsPerEntryRead * trace.arg(row, entriesArgument);
+    if (trace.kinds[row] === Kind.recovered)
+      work += eventsPerEntryRead * trace.arg(row, argument('recovered', 'entries'));
   return work;
 }
 
@@ -332,20 +331,6 @@ export interface Fork {
  */
 export class ForkError extends Error {
   override readonly name = 'ForkError';
-}
-
-/**
- * Returns a fork's complete fault schedule. Not valid for `nemesis`, whose faults are known only by running
- * it.
- */
-export function forkedSchedule(
-  recorded: readonly ScheduledFault[],
-  { atNs, rest, faultSchedule }: Fork,
-): readonly ScheduledFault[] {
-  checkNoEarlierFault(atNs, faultSchedule);
-  const kept = rest === 'recorded' ? recorded : recorded.filter((each) => each.atNs < atNs);
-  // The sort is stable, so at equal times the recorded faults come first and each list keeps its order.
-  return [...kept, ...faultSchedule].sort((a, b) => a.atNs - b.atNs);
 }
 
 /** Throws ForkError if one of a fork's faults precedes the fork's time. */

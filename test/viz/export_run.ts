@@ -41,5 +41,10 @@ export function runExported(info: RunInfo): RunInfo {
 /** The parts of a run that its exported test must repeat. */
 export function essentialsOf(info: RunInfo) {
   const { outcome } = verdictOf([runResultOf(info)], 'test');
-  return { outcome, faultSchedule: info.faultSchedule, digest: info.digest };
+  return {
+    outcome,
+    operations: info.summary.operations,
+    faultSchedule: info.faultSchedule,
+    digest: info.digest,
+  };
 }

@@ -20,7 +20,7 @@ export function exportRun({ spec, form }: ExportRequest): ExportedFile {
       ),
     );
   const run = openRun(request);
-  const steps = anchorFaults(run, { isScripted: true, keepsDigest: true });
+  const steps = anchorFaults(run, { isScripted: true, isExact: true });
   const { info } = run.close();
   const { members, clients, durationMs, bugs } = info.options;
   const machines = scriptedEtcd(request.scenario, info.options, 'original');

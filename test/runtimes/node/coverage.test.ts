@@ -77,7 +77,7 @@ setInterval(() => {}, 1000);`,
     const { runner, coverage } = runnerOf(entryOnly(files), { faults: ['kill'] });
     await runner.run('1');
     coverage.count('1');
-    const kills = runner.searches[0]?.runs ?? 0;
+    const kills = runner.searches[0]?.survey.runs ?? 0;
     expect(kills).toBeGreaterThan(0);
     // The program starts once in the run without faults, once after the kill at its boot, and otherwise twice.
     expect(lcovCounts(formatLcov(coverage.total))).toMatchObject({

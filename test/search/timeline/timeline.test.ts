@@ -3,13 +3,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { crashStorm } from '../../../scenarios/etcd/crash_storm.ts';
 import { openRun, type RunRequest, runScenario } from '../../../sim/run/run.ts';
 import type { ScheduledFault } from '../../../sim/faults/schedule.ts';
-import {
-  forkedSchedule,
-  ForkError,
-  forkRun,
-  type ForkContinuation,
-  Timeline,
-} from '../../../sim/search/timeline.ts';
+import { ForkError, forkRun, type ForkContinuation, Timeline } from '../../../sim/search/timeline.ts';
 import { encodeRunFile } from '../../../sim/trace/codec.ts';
 import { eventsOfKind, firstDifference } from '../../../sim/trace/trace.ts';
 import { tiny } from '../shrink/tiny.ts';
@@ -205,7 +199,8 @@ describe('a fork', () => {
         rest,
         faultSchedule: [change, { ...change, atNs: atNs + 1, kind: 'resume' as const }],
       };
-      const list = forkedSchedule(recorded, fork);
+      const kept = recorded.filter((each) => rest === 'recorded' || each.atNs < atNs);
+      const list = [...kept, ...fork.faultSchedule].sort((a, b) => a.atNs - b.atNs);
       const digest = runScenario({ ...request, faultSchedule: list }).info.digest;
       expect(forkRun(request, recorded, fork).info.digest).toBe(digest);
       for (const of of [request, asList]) {
@@ -224,7 +219,7 @@ describe('a fork', () => {
     const early = { ...change, atNs: atNs - 1 };
     const fork = { atNs, rest: 'recorded', faultSchedule: [early] } as const;
     expect(() => forkRun(request, recorded, fork)).toThrow(ForkError);
-    expect(() => forkedSchedule(recorded, fork)).toThrow('cannot add a fault before its own time');
+    expect(() => forkRun(request, recorded, fork)).toThrow('cannot add a fault before its own time');
     const others = recorded.slice(1);
     const live = { atNs: 2900 * nsPerMs, rest: 'nemesis', faultSchedule: [] } as const;
     expect(recorded[0]?.atNs).toBeLessThan(live.atNs);
