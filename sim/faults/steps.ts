@@ -107,8 +107,8 @@ export function victimsOf<Ref extends MachineRef>(action: AnyAction, faults: Fau
 }
 
 /**
- * Returns a copy of a fault in which `replace` has translated each machine and client. A list loses those
- * for which it returns undefined. Returns null if a parameter loses them all. `Ref` says whether the fault has
+ * Returns a copy of a fault in which `replace` has translated each machine and client. A list loses those for
+ * which it returns undefined. Returns null if a parameter loses them all. `Ref` says whether the fault has
  * names or numbers.
  */
 // oxlint-disable-next-line no-unnecessary-type-parameters

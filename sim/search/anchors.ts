@@ -296,8 +296,8 @@ function topicOf(line: string, redactedLine: string): string {
 }
 
 /**
- * Returns the roundest duration above `lowNs` and at most `highNs`, in units of at most a second: 7.4 s between
- * 7.38 s and 7.41 s.
+ * Returns the roundest duration above `lowNs` and at most `highNs`, in units of at most a second: 7.4 s
+ * between 7.38 s and 7.41 s.
  */
 function roundestBetween(lowNs: number, highNs: number): number {
   for (let unit = 1000 * nsPerMs; ; unit /= 10) {

@@ -224,7 +224,9 @@ export class Search {
     return -1;
   }
 
-  /** Spends one attempt on a candidate, and returns whether it is accepted. Other threads start `upcoming`. */
+  /**
+   * Spends one attempt on a candidate, and returns whether it is accepted. Other threads start `upcoming`.
+   */
   private acceptOrReject(
     { candidate, key }: Candidate,
     upcoming: readonly Candidate[],
@@ -256,7 +258,9 @@ export class Search {
     }
   }
 
-  /** Returns a candidate's result, from another thread if one has started it, and charges it to the budget. */
+  /**
+   * Returns a candidate's result, from another thread if one has started it, and charges it to the budget.
+   */
   private run(candidate: RunCase, ahead: readonly RunCase[] = []): CandidateResult {
     const result = this.parallel?.take(candidate) ?? this.runInThisThread(candidate, ahead);
     this.replays.remember(candidate, result.outcome);

@@ -191,7 +191,9 @@ function selectPoints(
   );
 }
 
-/** Returns the faults that are worth a run at a point. With no unsynced write, `tear` only repeats `crash`. */
+/**
+ * Returns the faults that are worth a run at a point. With no unsynced write, `tear` only repeats `crash`.
+ */
 function distinctFaultsAt(point: CrashPoint, faults: readonly CrashPointFault[]): readonly CrashPointFault[] {
   return !point.hasUnsynced && faults.includes('crash') ? faults.filter((each) => each !== 'tear') : faults;
 }

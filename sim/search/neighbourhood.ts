@@ -322,7 +322,9 @@ class StepPlayer {
     world.startNemesis(this.script(steps));
   }
 
-  /** The nemesis script: plays the steps as stored, at a random time, or repeatedly, as the variation says. */
+  /**
+   * The nemesis script: plays the steps as stored, at a random time, or repeatedly, as the variation says.
+   */
   private *script(steps: readonly FaultStep[]): Script {
     const { variation } = this;
     this.checkAnchorKinds();

@@ -262,7 +262,9 @@ function areOppositePartitions({ inject }: { inject: NamedAction }, other: Fault
   );
 }
 
-/** Returns the text of a wait. A message's type must match as a whole, or `append` would select `appended`. */
+/**
+ * Returns the text of a wait. A message's type must match as a whole, or `append` would select `appended`.
+ */
 function textFilter({ kind, text }: Anchor): string | Expression | undefined {
   if (text === undefined || kind === 'log') return text;
   return new Expression(`/^${escapePattern(text)}$/`);

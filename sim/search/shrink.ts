@@ -610,7 +610,9 @@ function roundTimes(search: Search): void {
   }
 }
 
-/** Rounds one of `startTimesOf` to the coarsest unit that still reproduces, keeping the order of all times. */
+/**
+ * Rounds one of `startTimesOf` to the coarsest unit that still reproduces, keeping the order of all times.
+ */
 function roundTime(search: Search, index: number): void {
   for (const unitMs of unitsMs) {
     const times = startTimesOf(search.current);
