@@ -143,7 +143,7 @@ export function replayFailure(
     }
     isComplete ||= player.isComplete;
   }
-  return { runs, ...findGap(stored, [...unseen], isComplete, input) };
+  return { runs, ...whyUnexercised(stored, { unseen, isComplete, input }) };
 }
 
 /** Returns the reason for a stored fault that a run has rejected with this error. */
@@ -151,13 +151,22 @@ export function invalidFault({ message }: Error): StructuredMessage {
   return msg('stored/invalid-fault', 'a step is invalid: {reason}', { reason: message });
 }
 
+/** How much of a stored failure its runs have reached together. */
+interface ReplayCoverage {
+  /** The anchors that no run has passed. */
+  readonly unseen: ReadonlySet<Anchor>;
+  /** Whether some run has injected all faults. */
+  readonly isComplete: boolean;
+  /** The input that the runs drew. */
+  readonly input: string | undefined;
+}
+
 /** Returns the reason why passing runs did not test a stored failure, if there is one. */
-function findGap(
+function whyUnexercised(
   stored: StoredFailure,
-  [anchor]: readonly Anchor[],
-  isComplete: boolean,
-  input = 'no input',
+  { unseen, isComplete, input = 'no input' }: ReplayCoverage,
 ): Pick<FailureReplay, 'unexercised' | 'isOtherInput'> | undefined {
+  const [anchor] = unseen;
   if (anchor !== undefined)
     return {
       unexercised: msg(

@@ -20,7 +20,7 @@ import {
   stemOf,
   targetsPeer,
 } from '../faults/steps.ts';
-import type { RunRequest } from '../run/run.ts';
+import { openRun, type RunRequest } from '../run/run.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { fromNemesisStart } from './boot_steps.ts';
 
@@ -56,15 +56,23 @@ export function scriptsFor(
   const hasRequests = steps.some((step) => 'inject' in step && faults.find(step.inject)?.isRequest === true);
   const replicas = hasRequests ? null : lanes.filter(({ id }) => primary.members.includes(id));
   const repeats = typeof scenario.nemesis !== 'function' && steps.length > 0;
-  const programs = lanes
-    .filter(({ service }) => service !== undefined && service !== 'etcd')
-    .map(({ name }) => name);
+  const programs = machinesThatMayFinish(base);
   const options = { faults, programs, durationMs: base.durationMs ?? scenario.durationMs };
   const afterBoot = fromNemesisStart(base, steps);
   return {
     general: nemesisScript(afterBoot, { ...options, replicas, repeats }),
     exact: nemesisScript(afterBoot, { ...options, replicas: null, repeats: false }),
   };
+}
+
+/** Names the machines whose programs may finish. A service that heals itself runs only servers. */
+function machinesThatMayFinish(base: RunRequest): string[] {
+  const run = openRun({ ...base, faultSchedule: [] });
+  const machines = run.services
+    .filter(({ instance }) => instance.heal === undefined)
+    .flatMap((each) => each.machines);
+  run.dispose();
+  return machines.map((machine) => run.world.nameOf(machine));
 }
 
 /** Wraps the lines of a script in a scenario's `nemesis` method. */

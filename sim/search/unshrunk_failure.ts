@@ -32,8 +32,8 @@ export function requestOfUnshrunk(
 }
 
 /**
- * Replays the schedule, and then the neighbours of that run. Most of its faults are unnecessary, so a missing
- * trigger means nothing.
+ * Replays the schedule, converts it to steps, and runs their neighbours until one fails. Most of its faults
+ * are unnecessary, so a trigger that no longer occurs is not reported.
  */
 export function replayUnshrunk(
   seeded: RunRequest,
@@ -62,6 +62,7 @@ export function replayUnshrunk(
   if (isFailure(info)) return { failing: request, runs: 1 };
   if (steps.length === 0 && unshrunk.faults.length > 0)
     return { runs: 1, unexercised: msg('stored/no-fault', 'none of its faults could be injected') };
+  // The schedule has served as the first run, so only the neighbours are left.
   const stored = { ...unshrunk, violation: '', steps, knobs: info.options.knobs ?? {} };
   const { failing, runs, unexercised, isOtherInput } = replayFailure(seeded, stored, { isFailure, first: 2 });
   return { runs: runs + 1, ...(failing && { failing }), ...(isOtherInput && unexercised && { unexercised }) };
