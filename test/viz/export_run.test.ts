@@ -103,7 +103,8 @@ describe('generated nemesis calls', () => {
     ],
   ];
 
-  it.each(lines)('%s', (line, { atNs: _, ...action }) => {
+  it.each(lines)('%s', (line, fault) => {
+    const { atNs: _, ...action } = fault;
     expect(`nemesis.${builtInFaults.find(action)?.line?.(action, literal)};`).toBe(line);
   });
 
