@@ -204,7 +204,7 @@ function sourceOf(failure: FailureSource, path: string, script: readonly string[
     return withOnlyTest(original, parts, tests.filter(({ name }) => name === test.name).indexOf(test));
   }
   const inherited = address === undefined ? `findScenario(${literal(scenario.name)})` : 'original';
-  const machines = scriptedEtcd(scenario, { knobs: stored.knobs, members: base.members }, inherited);
+  const machines = scriptedEtcd(scenario, stored, inherited);
   const fromDetcd = [...(machines === undefined ? [] : ['etcd']), ...(usesVitest(path) ? [] : ['simTest'])];
   const imported =
     address &&

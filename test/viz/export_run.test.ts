@@ -28,6 +28,7 @@ describe('a run that is saved as a test', () => {
   it('may be shorter and smaller than its scenario allows', () => {
     const request = { scenario: known('minority-partition'), seed: '1', members: 1, durationMs: 300 };
     const { info } = runScenario({ ...request, faultSchedule: [] });
+    expect(exported(info, 'scenario').text).toContain('etcd({ members: 1');
     expect(essentialsOf(runExported(info))).toEqual(essentialsOf(info));
   });
 
