@@ -50,7 +50,7 @@ function runSeed(seed: string): RunOutcome {
     program();
     errorId = 'run/no-exception';
     const file = runScenario({ scenario, seed, members: membersOfSeed(Number(seed)) });
-    return { kind: 'result', result: resultOf(file, false, { wallMs: 0, endedMs: 0 }) };
+    return { kind: 'result', result: resultOf(file, { wallMs: 0, endedMs: 0 }) };
   } catch (error) {
     const violation = createViolation(
       { id: errorId },

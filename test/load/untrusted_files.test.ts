@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, vi } from 'vitest';
-import { nemesisScript } from '../../cli/export_test/nemesis_script.ts';
+import { nemesisScript } from '../../sim/search/nemesis_script.ts';
 import { testCall } from '../../cli/export_test/test_source.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
 import { replay } from '../../sim/api/library.ts';
