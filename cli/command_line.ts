@@ -15,25 +15,68 @@ type Definition = (command: CliCommand) => void;
 
 interface CommandEntry {
   readonly name: string;
-  /** One line for `detcd --help`. */
+  /** One line for `--help`. */
   readonly summary: string;
   /**
    * Imports the command's module. This happens only on demand, because loading the simulator takes longer
    * than many commands take to run.
    */
-  readonly load: () => Promise<Definition>;
+  readonly load?: () => Promise<Definition>;
+  /** The commands of a group that has no module of its own. */
+  readonly subcommands?: readonly CommandEntry[];
 }
 
+const etcdCommands: readonly CommandEntry[] = [
+  {
+    name: 'bugs',
+    summary: 'list, reproduce and search for known etcd bugs',
+    load: async () => (await import('./etcd/bugs.ts')).defineBugs,
+  },
+  {
+    name: 'explore',
+    summary: 'check every order of events in a small Raft cluster',
+    load: async () => (await import('./etcd/explore.ts')).defineExplore,
+  },
+  {
+    name: 'serve',
+    summary: 'run a member as a real server, with gRPC and HTTP endpoints',
+    load: async () => (await import('./etcd/serve.ts')).defineServe,
+  },
+  {
+    name: 'ctl',
+    summary: 'an etcdctl-compatible client for detcd and etcd',
+    load: async () => (await import('./etcd/serve.ts')).defineCtl,
+  },
+  {
+    name: 'dump-logs',
+    summary: 'print the WAL of a data directory',
+    load: async () => (await import('./etcd/dump_logs.ts')).defineDumpLogs,
+  },
+  {
+    name: 'dump-db',
+    summary: 'print the backend database of a data directory',
+    load: async () => (await import('./etcd/dump_db.ts')).defineDumpDb,
+  },
+  {
+    name: 'import',
+    summary: 'run a scenario on existing data directories',
+    load: async () => (await import('./etcd/import.ts')).defineImport,
+  },
+  {
+    name: 'export',
+    summary: "write a simulated member's data directory",
+    load: async () => (await import('./etcd/export.ts')).defineExport,
+  },
+];
+
 /** The commands under their headings, in the order in which `detcd --help` shows them. */
-const groups: Readonly<Record<string, readonly CommandEntry[]>> = {
-  'Test your service': [
+const sections: Readonly<Record<string, readonly CommandEntry[]>> = {
+  Test: [
     {
       name: 'init',
       summary: 'write a first test for the service in a directory, and boot it',
       load: async () => (await import('./commands/init.ts')).defineInit,
     },
-  ],
-  'Run a scenario': [
     {
       name: 'list',
       summary: 'list the built-in scenarios',
@@ -45,80 +88,14 @@ const groups: Readonly<Record<string, readonly CommandEntry[]>> = {
       load: async () => (await import('./commands/run.ts')).defineRun,
     },
     {
-      name: 'view',
-      summary: 'open the viewer: lessons, a live cluster, a trace, or your own scenario',
-      load: async () => (await import('./commands/view.ts')).defineView,
-    },
-  ],
-  'Search for failures': [
-    {
-      name: 'swarm',
-      summary: 'run many seeds on all cores and group the failures',
-      load: async () => (await import('./commands/swarm.ts')).defineSwarm,
-    },
-    {
-      name: 'report',
-      summary: "summarize a swarm's results as a table or as HTML",
-      load: async () => (await import('./commands/swarm.ts')).defineReport,
-    },
-    {
-      name: 'explore',
-      summary: 'check all event orders of a small Raft cluster',
-      load: async () => (await import('./commands/explore.ts')).defineExplore,
-    },
-    {
-      name: 'fleet',
-      summary: 'run seeds continuously on many machines, coordinated through Postgres',
-      load: async () => (await import('./commands/fleet.ts')).loadFleet(),
-    },
-  ],
-  'Understand a failure': [
-    {
-      name: 'replay',
-      summary: 'replay a trace and compare the result with it',
-      load: async () => (await import('./commands/replay.ts')).defineReplay,
-    },
-    {
-      name: 'shrink',
-      summary: 'reduce a failing run to the faults that reproduce its violation',
-      load: async () => (await import('./commands/shrink.ts')).defineShrink,
-    },
-    {
-      name: 'fork',
-      summary: 'continue a run from any virtual time with different faults',
-      load: async () => (await import('./commands/fork.ts')).defineFork,
-    },
-    {
-      name: 'diff',
-      summary: 'find the first event at which two runs differ',
-      load: async () => (await import('./commands/diff.ts')).defineDiff,
-    },
-    {
-      name: 'convert',
-      summary: "convert a trace to JSON lines, Perfetto's format or HTML",
-      load: async () => (await import('./commands/convert.ts')).defineConvert,
-    },
-    {
-      name: 'export-test',
-      summary: 'write a failure as a test with a nemesis script',
-      load: async () => (await import('./commands/export_test.ts')).defineExportTest,
-    },
-    {
       name: 'check',
-      summary: 'check recorded histories, or check that a scenario is deterministic',
+      summary: 'check recorded histories, or that a scenario is deterministic',
       load: async () => (await import('./commands/check.ts')).defineCheck,
     },
-  ],
-  'Learn from known bugs and other systems': [
     {
-      name: 'lab',
-      summary: 'write your own Raft in five stages, and test or grade it',
-      load: async () => (await import('./commands/lab.ts')).defineLab,
-    },
-    {
-      name: 'bugs',
-      summary: 'list, reproduce and search for known etcd bugs',
-      load: async () => (await import('./commands/bugs.ts')).defineBugs,
+      name: 'swarm',
+      summary: 'run many seeds or crash points on all cores, and group the failures',
+      load: async () => (await import('./commands/swarm.ts')).defineSwarm,
     },
     {
       name: 'compare',
@@ -126,61 +103,95 @@ const groups: Readonly<Record<string, readonly CommandEntry[]>> = {
       load: async () => (await import('./commands/compare.ts')).defineCompare,
     },
   ],
-  "Work with etcd's data directories": [
+  'Understand a run (default: the last failure)': [
     {
-      name: 'dump-logs',
-      summary: 'print the WAL of a detcd or etcd data directory',
-      load: async () => (await import('./commands/dump_logs.ts')).defineDumpLogs,
+      name: 'view',
+      summary: 'open a run, a swarm, a live scenario or the lessons in the browser',
+      load: async () => (await import('./commands/view.ts')).defineView,
     },
     {
-      name: 'dump-db',
-      summary: 'print the backend database of a detcd or etcd data directory',
-      load: async () => (await import('./commands/dump_db.ts')).defineDumpDb,
+      name: 'shrink',
+      summary: 'reduce a failing run to the faults that reproduce its violation',
+      load: async () => (await import('./commands/shrink.ts')).defineShrink,
+    },
+    {
+      name: 'show',
+      summary: 'summarize a run or a swarm',
+      load: async () => (await import('./commands/show.ts')).defineShow,
+    },
+    {
+      name: 'replay',
+      summary: 'repeat a run, fork it with other faults, or diff it with another',
+      load: async () => (await import('./commands/replay.ts')).defineReplay,
     },
     {
       name: 'export',
-      summary: "write a simulated member's data directory as of a virtual time",
+      summary: 'write a run as a test, JSON lines, HTML, Markdown or for Perfetto',
       load: async () => (await import('./commands/export.ts')).defineExport,
     },
-    {
-      name: 'import',
-      summary: 'run a scenario on existing detcd or etcd data directories',
-      load: async () => (await import('./commands/import.ts')).defineImport,
-    },
   ],
-  'Run a real server': [
+  Groups: [
     {
-      name: 'serve',
-      summary: 'run a member as a real server, with gRPC and HTTP endpoints',
-      load: async () => (await import('./commands/serve.ts')).defineServe,
+      name: 'lab',
+      summary: 'write your own Raft in five stages, and test or grade it',
+      load: async () => (await import('./commands/lab.ts')).defineLab,
     },
     {
-      name: 'ctl',
-      summary: 'an etcdctl-compatible client for detcd and etcd',
-      load: async () => (await import('./commands/serve.ts')).defineCtl,
+      name: 'fleet',
+      summary: 'run seeds continuously on many machines',
+      load: async () => (await import('./commands/fleet.ts')).loadFleet(),
+    },
+    {
+      name: 'etcd',
+      summary: 'known bugs, a real server and client, and data directory tools',
+      subcommands: etcdCommands,
     },
   ],
 };
 
-/** All commands. */
-export const commands: readonly CommandEntry[] = Object.values(groups).flat();
+/** The top-level commands. */
+export const commands: readonly CommandEntry[] = Object.values(sections).flat();
+
+/** The command lines to suggest for a word that is not a top-level command. */
+const suggestions = new Map([
+  ...etcdCommands.map(({ name }) => [name, `etcd ${name}`] as const),
+  ...['test', 'grade'].map((name) => [name, `lab ${name}`] as const),
+  ...['submit', 'work', 'status', 'stop', 'close'].map((name) => [name, `fleet ${name}`] as const),
+  ['report', 'show'],
+  ['fork', 'replay --at T'],
+  ['diff', 'replay A --diff B'],
+  ['crash-points', 'swarm --crash-points'],
+]);
 
 /** Runs one command line and returns the exit code. */
 export async function runCommandLine(args: readonly string[]): Promise<number> {
-  const entry = commands.find(({ name }) => name === args[args[0] === 'help' ? 1 : 0]);
-  return runLoaded(args, entry === undefined ? {} : { [entry.name]: await entry.load() });
+  const [first, second] = args.filter((word) => word !== 'help');
+  const outer = commands.find(({ name }) => name === first);
+  const entry = outer?.subcommands?.find(({ name }) => name === second) ?? outer;
+  return runLoaded(args, await loadDefinitions(entry === undefined ? [] : [entry]));
+}
+
+type Definitions = ReadonlyMap<CommandEntry, Definition | undefined>;
+
+/** Imports the modules of these commands. */
+export async function loadDefinitions(entries: readonly CommandEntry[]): Promise<Definitions> {
+  return new Map(await Promise.all(entries.map(async (entry) => [entry, await entry.load?.()] as const)));
 }
 
 /** Like `runCommandLine`, with the definition of the command that `args` names already loaded. */
-export function runLoaded(
-  args: readonly string[],
-  definitions: Readonly<Record<string, Definition>>,
-): ExitCode {
+export function runLoaded(args: readonly string[], definitions: Definitions): ExitCode {
+  try {
+    const code = createProgram(definitions, args[0]).execute(args);
+    return typeof code === 'number' ? code : code.catch(reportError);
+  } catch (error) {
+    return reportError(error);
+  }
+}
+
+/** Builds the tree of commands. If `firstWord` turns out not to be one, it selects the error's suggestion. */
+export function createProgram(definitions: Definitions, firstWord = ''): CliCommand {
   const program = new CliCommand('detcd')
-    .description(`detcd ${version}: a deterministic simulator for distributed systems`)
     .version(version, '--version')
-    .commandsGroup('Get help:')
-    .helpCommand(true)
     .enablePositionalOptions()
     .exitOverride()
     .configureOutput({
@@ -189,27 +200,42 @@ export function runLoaded(
       // Hide the rest of any URL in the message. A misplaced or misspelt --db would otherwise echo the
       // database's password.
       outputError: (text) => printError(text.replace(/:\/\/.*'/, "://...'")),
-    })
-    .showHelpAfterError('`detcd --help` lists the commands.')
-    .addHelpText(
-      'after',
-      '\nExit codes: 0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE, 4 internal error\n\nTry: detcd run leader-failover',
+    });
+  const add = (parent: CliCommand, entry: CommandEntry): void => {
+    const command = parent.command(entry.name).summary(entry.summary);
+    const path = parent === program ? entry.name : `${parent.name()} ${entry.name}`;
+    command.showHelpAfterError(`\`detcd ${path} --help\` shows the usage.`);
+    definitions.get(entry)?.(command);
+    for (const each of entry.subcommands ?? []) add(command, each);
+  };
+  for (const entry of commands) add(program, entry);
+  const suggestion = suggestions.get(firstWord);
+  // These settings come last, so that the commands do not inherit them.
+  return program
+    .configureHelp({ formatHelp })
+    .showSuggestionAfterError(suggestion === undefined)
+    .showHelpAfterError(
+      suggestion === undefined
+        ? '`detcd --help` lists the commands.'
+        : `Did you mean \`detcd ${suggestion}\`?`,
     );
-  for (const [heading, entries] of Object.entries(groups))
-    for (const { name, summary } of entries) {
-      const command = program
-        .command(name)
-        .helpGroup(`${heading}:`)
-        .summary(summary)
-        .showHelpAfterError(`\`detcd ${name} --help\` shows the usage.`);
-      definitions[name]?.(command);
-    }
-  try {
-    const code = program.execute(args);
-    return typeof code === 'number' ? code : code.catch(reportError);
-  } catch (error) {
-    return reportError(error);
-  }
+}
+
+/** Formats `detcd --help` for a screen of 24 rows and 80 columns, which commander's layout would exceed. */
+function formatHelp(): string {
+  const width = Math.max(...commands.map(({ name }) => name.length));
+  return [
+    `detcd ${version}: a deterministic simulator for distributed systems`,
+    'Usage: detcd COMMAND [--help], or detcd --version',
+    '',
+    ...Object.entries(sections).flatMap(([heading, entries]) => [
+      `${heading}:`,
+      ...entries.map(({ name, summary }) => `  ${name.padEnd(width)}  ${summary}`),
+    ]),
+    '',
+    'Exit codes: 0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE, 4 internal error',
+    'Try: detcd run leader-failover\n',
+  ].join('\n');
 }
 
 /** Prints an error, without its stack unless DETCD_STACK is set. Returns the exit code. */

@@ -14,6 +14,7 @@ export {
   runArguments,
   type RunFlags,
   runOptions,
+  sharedOption,
 } from './shared/flags.ts';
 export { withAllTests } from './shared/run_selection.ts';
 export { headersOf, readViewerFile, viewerFolder } from './shared/viewer_files.ts';

@@ -5,9 +5,9 @@ import { exitCodes } from '../sim/report/exit_codes.ts';
 import { runWithCleanStdout } from './shared/json_output.ts';
 
 const args = process.argv.slice(2);
-const [command = ''] = args;
-// `serve` and `ctl` follow etcd's exit codes.
-const followsEtcd = ['serve', 'ctl'].includes(command);
+const [command, subcommand = ''] = args;
+// `etcd serve` and `etcd ctl` follow etcd's exit codes.
+const followsEtcd = command === 'etcd' && ['serve', 'ctl'].includes(subcommand);
 const abort = (error: unknown): never => process.exit(reportError(error));
 
 // The reader of a pipe may exit early, as `| head` does. The command goes on, to exit with its verdict.

@@ -68,7 +68,7 @@ test('the shrunk failure needs its faults', { timeout: 1_200_000 }, async ({ tas
 
   if (shrunk.after.faults === 0) return;
   // A replay applies the schedule in the trace's header, so emptying it gives the run without faults.
-  spawnSync(process.execPath, [bin, 'convert', 'shrunk/trace.detcd', 'control.jsonl'], { cwd });
+  spawnSync(process.execPath, [bin, 'export', 'shrunk/trace.detcd', '--out', 'control.jsonl'], { cwd });
   const control = join(cwd, 'control.jsonl');
   const schedule = `"faultSchedule":${JSON.stringify(shrunk.info.faultSchedule)}`;
   writeFileSync(control, readFileSync(control, 'utf8').replace(schedule, '"faultSchedule":[]'));

@@ -11,6 +11,7 @@ import {
   attemptsDefault,
   type CliCommand,
   exitCodes,
+  formatVerdict,
   integer,
   knownFailuresOption,
   namesFile,
@@ -26,10 +27,10 @@ import {
   runArguments,
   type RunFlags,
   runOptions,
+  sharedOption,
+  styleFor,
   UsageError,
   withAllTests,
-  formatVerdict,
-  styleFor,
 } from '../cli/internal.ts';
 import { ownFolder, BuildWorkspace } from './builds.ts';
 import { Database } from './database.ts';
@@ -81,7 +82,6 @@ export function defineFleet(command: CliCommand): void {
       'a Postgres URL, or a folder for one machine (default: DETCD_DB, else runs/fleet)',
     )
     .option('--fleet <NAME>', "the fleet's name in that database (default: DETCD_FLEET, else main)")
-    .json()
     .withSubcommands()
     .exitCodes(
       '0 done; 1 from report: a failure is open; 2 a usage or database error; 3 from report: the newest campaign is incomplete or checked nothing',
@@ -91,8 +91,7 @@ export function defineFleet(command: CliCommand): void {
     return subcommand.runs(() => runSession(handler, subcommand.args, subcommand.optsWithGlobals()));
   };
   add('submit [SCENARIOS...]', 'start a campaign of catalogue scenarios or scenario files', submitCampaign)
-    .option('--seeds <N>', 'total runs across all scenarios, as in `detcd swarm`', integer(1, 1e12))
-    .option('--from <S>', 'the first seed', integer(0, 1e15))
+    .addOptions([sharedOption('seeds', 'all scenarios together'), sharedOption('from')])
     .option('--forever', 'run untried seeds until the same campaign is submitted for a newer build')
     .option(
       '--build <REF>',
@@ -104,9 +103,10 @@ export function defineFleet(command: CliCommand): void {
       repeated,
     )
     .option('--batch <T>', 'wall time of a job (default: 1m)', parseDurationMs)
-    .addOptions([...runOptions('seed', 'etcd'), knownFailuresOption()]);
+    .addOptions([...runOptions('seed', 'etcd'), knownFailuresOption()])
+    .json();
   add('work', 'run jobs', work)
-    .option('--jobs <J>', "jobs at a time (default: the machine's cores)", integer(1, 1024))
+    .addOption(sharedOption('jobs', "default: the machine's cores"))
     .option('--until-done', 'exit when nothing is left (the default for a folder without --listen)')
     .option('--name <NAME>', "this machine's name in reports (default: its host name)")
     .option('--webhook <URL>', 'POST each new failure to this URL (default: DETCD_WEBHOOK)')
@@ -115,23 +115,28 @@ export function defineFleet(command: CliCommand): void {
       `candidate runs for shrinking a failure (default: ${attemptsDefault})`,
       integer(0, Number.MAX_SAFE_INTEGER),
     )
-    .addOptions(dashboardOptions());
-  add('status', 'show the progress of the campaigns', showStatus);
+    .addMode(listenOption(), [allowHostOption()]);
+  add('status', 'show the progress of the campaigns', showStatus).json();
   add('report', 'show the failures', showReport)
-    .option('--out <DIR>', 'write the dashboard, for any static host')
-    .addOptions(dashboardOptions());
+    .addOption(sharedOption('out', 'a folder for the dashboard, for any static host'))
+    .json()
+    .addMode(listenOption(), [allowHostOption()]);
   add('stop <CAMPAIGN>', 'stop the campaign with this number', stopCampaign);
   add('close <FAILURE>', 'close the failure with this number', closeFailure);
 }
 
-function dashboardOptions(): Option[] {
-  return [
-    new Option('--listen <ADDRESS>', 'serve the read-only dashboard on [HOST:]PORT'),
-    new Option(
-      '--allow-host <NAMES>',
-      'its comma-separated host names besides localhost (default: DETCD_ALLOW_HOST)',
-    ).argParser(repeated),
-  ];
+function listenOption(): Option {
+  return new Option('--listen <ADDRESS>', 'serve the read-only dashboard on [HOST:]PORT').conflicts([
+    'out',
+    'json',
+  ]);
+}
+
+function allowHostOption(): Option {
+  return new Option(
+    '--allow-host <NAMES>',
+    'its comma-separated host names besides localhost (default: DETCD_ALLOW_HOST)',
+  ).argParser(repeated);
 }
 
 async function runSession(run: Handler, args: readonly string[], flags: FleetFlags): Promise<number> {

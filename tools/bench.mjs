@@ -24,7 +24,11 @@ const benchmarks = {
   elle: { purpose: 'speed of the transaction checker', ...suite },
   sizes: { purpose: 'sizes of the package and the viewer', ...suite },
   suites: { purpose: 'all of the above, or the ones that you name', ...suite, takesName: false },
-  real: { purpose: '`detcd serve` against a real etcd', targets: compiled, entry: 'dist/test/bench/real.js' },
+  real: {
+    purpose: '`detcd etcd serve` against a real etcd',
+    targets: compiled,
+    entry: 'dist/test/bench/real.js',
+  },
   cluster: {
     purpose: 'one simulated scenario against a real five-member etcd under the same load',
     targets: ['modules', 'program'],

@@ -11,7 +11,7 @@ run(process.execPath, [`${root}/cli/detcd.mjs`, 'run', ...args], { cwd: process.
 if (given.length === 0)
   process.stdout.write(`
 Open the report in a browser to follow the elections. Then try:
-  npm run example   finds a race in a Node service
-  npx detcd list    lists the other scenarios
-  npx detcd view    opens the lessons and a live cluster
+  npm run example        finds a race in a Node service
+  npx detcd list         lists the other scenarios
+  npx detcd view --home  opens the lessons and a live cluster
 `);

@@ -38,11 +38,10 @@ import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   integer,
-  parseDurationMs,
   runArguments,
-  runFlagNames,
   type RunFlags,
   runOptions,
+  sharedOption,
   writeOutput,
 } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
@@ -87,18 +86,15 @@ export function defineCheck(command: CliCommand): void {
         "for transactions on registers, the order to assume per key: Elle's :linearizable-keys?, :sequential-keys?, :wfr-keys? (writes follow reads), or none",
       ).choices(keyOrders),
     )
-    .option(
-      '--time <T>',
-      'wall time for each file, after which it is inconclusive (default: 10s)',
-      parseDurationMs,
-    )
+    .addOption(sharedOption('time', 'for each file, which is then inconclusive; default: 10s'))
     .option('--memory <MB>', 'approximate memory limit of a search', integer(1, 1_000_000), 1000)
-    .option('--explain', 'show why no order explains each violation')
-    .option('--html <OUT>', 'write the verdicts as HTML, with a timeline for each history')
+    .addOption(new Option('--explain', 'show why no order explains each violation').conflicts('json'))
+    .addOption(sharedOption('html', 'with a timeline for each history'))
     .json()
-    .optionsGroup('Determinism:')
-    .addOption(new Option('--determinism', 'check a scenario instead of histories').conflicts(historyFlags))
-    .addOptions(runOptions())
+    .addMode(
+      new Option('--determinism', 'check a scenario instead of histories').conflicts(historyFlags),
+      runOptions(),
+    )
     .exitCodes('0 PASSED, 1 FAILED, 2 usage error or invalid file, 3 INCONCLUSIVE')
     .runs((files: string[], flags: CheckFlags) =>
       (flags.determinism ? checkDeterminism : checkFiles)(files, flags),
@@ -124,9 +120,6 @@ function budgetOf(flags: CheckFlags): Budget {
 }
 
 function checkFiles(files: readonly string[], flags: CheckFlags): number {
-  const misplaced = runFlagNames.find((flag) => flag in flags);
-  if (misplaced !== undefined)
-    throw new UsageError(`detcd check: --${misplaced} applies only with --determinism.`);
   const [first] = files;
   if (first !== undefined && !existsSync(first) && findScenario(first) !== undefined) {
     throw new UsageError(

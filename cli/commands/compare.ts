@@ -4,7 +4,7 @@ import { type Comparison, detection } from '../../scenarios/models/detection.ts'
 import { failover } from '../../scenarios/models/failover.ts';
 import { capacity } from '../../scenarios/models/multiraft_scenarios.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { integer } from '../shared/flags.ts';
+import { integer, sharedOption } from '../shared/flags.ts';
 import { styleFor, wrapped } from '../../sim/report/format.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
@@ -19,9 +19,9 @@ export function defineCompare(command: CliCommand): void {
       'Injects the same fault into several systems and shows how each behaves. Runs all comparisons if none is named.',
     )
     .argument('[NAME...]')
-    .option('--seeds <N>', 'runs for each row', integer(1, 1000), 5)
+    .addOption(sharedOption('seeds', 'for each row').argParser(integer(1, 1000)).default(5))
     .option(
-      '--machines <N>',
+      '--size <N>',
       `use N machines, up to ${clientsMax}, instead of the default sizes`,
       integer(3, clientsMax),
     )
@@ -34,10 +34,12 @@ export function defineCompare(command: CliCommand): void {
     .runs(compare);
 }
 
-function compare(names: string[], flags: JsonFlags & { seeds: number; machines?: number }): number {
-  const { seeds: count, machines } = flags;
+function compare(names: string[], flags: JsonFlags & { seeds: number; size?: number }): number {
+  const { seeds: count, size: machines } = flags;
   const seeds = Array.from({ length: count }, (_, i) => String(i + 1));
   const chosen = names.length === 0 ? comparisons : names.map(comparisonNamed);
+  if (machines !== undefined && chosen.includes(failover))
+    throw new UsageError(`--size does not apply to ${failover.name}. Name only other comparisons.`);
   if (flags.json === true)
     printJson(chosen.map(({ name, columns, rows }) => ({ name, columns, rows: [...rows(seeds, machines)] })));
   else for (const comparison of chosen) show(comparison, seeds, machines);

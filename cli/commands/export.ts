@@ -1,215 +1,161 @@
-/**
- * `detcd export` writes a simulated member's data directory as of a virtual time. A real etcd can start from
- * it.
- */
-import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { printError } from '../../core/host/printing.ts';
-import { version } from '../../core/version.ts';
-import { type Run, openRun } from '../../sim/run/run.ts';
-import type { RunFile } from '../../sim/trace/codec.ts';
-import { firstDifference } from '../../sim/trace/trace.ts';
-import { type DiskImage, imageAfterCrash } from '../../sim/world/disk/image.ts';
-import { RandomStream } from '../../sim/world/random.ts';
+/** `detcd export`: writes a run as a test (cli/export_test), or converts its trace to another format. */
+import { closeSync, mkdirSync, openSync, statSync, writeSync } from 'node:fs';
+import { dirname, extname } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { Option } from 'commander';
+import { chromeTrace } from '../../sim/trace/chrome_trace.ts';
+import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
+import { jsonLines } from '../../sim/trace/json_lines.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import { parseTimeNs, etcdOption, type TraceFlags, traceOptions } from '../shared/flags.ts';
-import { requestOf } from '../shared/run_selection.ts';
-import { plural, seconds, styleFor } from '../../sim/report/format.ts';
-import { importsFor } from '../data_directory/import_directory.ts';
+import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { writeError } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { readRunFile } from '../../sim/files/run_files.ts';
-import { clusterOf } from '../../sim/services/etcd/service.ts';
-import { deterministic } from '../../sim/world/guard.ts';
+import { runPage, withoutCredentials } from '../../sim/files/run_files.ts';
+import { formatMarkdown } from '../../sim/report/explanation_text.ts';
+import type { Explanation } from '../../sim/trace/explanation.ts';
+import { runOptions, sharedOption, traceOptions } from '../shared/flags.ts';
+import { readRun, runHelp } from '../shared/saved_run.ts';
+import { scenarioExtensions } from '../../sim/load/scenario_file.ts';
+import { exportTest, type ExportTestFlags } from '../export_test/write_test.ts';
 
-const name = 'export';
+interface Format {
+  /** The value of `--format`. */
+  readonly name: string;
+  readonly extension: string;
+  readonly description: string;
+  /** Returns the file's contents in chunks. Throws UsageError. */
+  readonly chunks: (file: RunFile) => Iterable<string | Uint8Array>;
+}
 
-interface ExportFlags extends TraceFlags {
-  readonly member: string;
-  readonly at: number | 'end';
-  readonly crash: ImageMode;
-  readonly clean?: true;
+/** The formats besides a test. The first whose extension matches is used. */
+const formats: readonly Format[] = [
+  {
+    name: 'trace',
+    extension: '.detcd',
+    description: 'a trace',
+    chunks: (file) => [gzipSync(encodeRunFile(file), { level: 6 })],
+  },
+  { name: 'jsonl.gz', extension: '.jsonl.gz', description: 'JSON lines, gzipped', chunks: gzippedLines },
+  { name: 'jsonl', extension: '.jsonl', description: 'JSON lines', chunks: jsonLines },
+  {
+    name: 'explanation',
+    extension: '.explanation.json',
+    description: "the failure's explanation, as JSON",
+    chunks: (file) => [`${JSON.stringify(explanationOf(file), null, 2)}\n`],
+  },
+  { name: 'perfetto', extension: '.json', description: 'a Chrome trace, for Perfetto', chunks: chromeTrace },
+  {
+    name: 'html',
+    extension: '.html',
+    description: 'a self-contained HTML report',
+    chunks: (file) => [runPage(file)],
+  },
+  {
+    name: 'markdown',
+    extension: '.md',
+    description: "the failure's explanation, as Markdown with a Mermaid diagram",
+    chunks: (file) => [formatMarkdown(explanationOf(file), file.info)],
+  },
+];
+
+interface ExportFlags extends ExportTestFlags {
+  readonly format?: string;
 }
 
 /** Defines `detcd export`. */
 export function defineExport(command: CliCommand): void {
+  const test = { name: 'test', extension: '.test.ts, .test.js', description: 'a regression test' };
+  const all = [test, ...formats];
+  const table = all.map((each) => `  ${each.name.padEnd(13)}${each.extension.padEnd(20)}${each.description}`);
+  const testOptions = [...runOptions(), ...traceOptions().filter((option) => option.name() !== 'import')];
   command
     .explain(
-      "Replays the trace RUN up to TIME, then writes the member's disk, as a power loss would leave it, to DIR.\nDIR must be empty or missing. A real etcd can start from it.",
+      `Writes a failure as a simTest whose nemesis script injects only the faults that the violation needs, and
+      checks that the new test fails. A test never overwrites a file. For a test, RUN may also be a test with
+      a stored failure (FILE or FILE#TEST), or a scenario with the flags of \`detcd run\`.
+
+      The other formats convert the trace. JSON lines have every event with named arguments, and convert back
+      to the same trace (docs/reference/trace.md).`,
     )
-    .arguments('<RUN> <DIR>')
-    .requiredOption('--member <nN>', 'the member to export, such as n2')
-    .requiredOption(
-      '--at <TIME>',
-      'a virtual time such as 12.5s or 800ms, or end (after the final reads)',
-      parseTimeNs,
-    )
-    .addOption(
-      new Option('--crash <MODE>', 'what the power loss does to unsynced writes')
-        .choices(crashModes)
-        .default('keep'),
-    )
-    .addOption(
-      new Option('--clean', 'no power loss: the member exits as it does after SIGTERM').conflicts('crash'),
-    )
-    .addOptions([...traceOptions(), etcdOption()])
-    .json()
-    .exitCodes(
-      "0 written, 1 this build does not reproduce the recorded run or the member can't stop cleanly,\n2 a usage error",
-    )
-    .runs(exportMember);
+    .argument('[RUN]', runHelp)
+    .addOptions([
+      sharedOption('out', 'a file; default: NAME.seed-N.test.ts, next to the scenario'),
+      new Option('--format <NAME>', 'overrides the extension of --out').choices(all.map(({ name }) => name)),
+    ])
+    .json('(not for a test)')
+    .optionsGroup('For a test:')
+    .addOptions(testOptions)
+    .addHelpText('after', `\nFormats:\n${table.join('\n')}`)
+    .exitCodes('0 written, 1 written, but the test misses a failure that still occurs, 2 usage error')
+    .runs((name: string | undefined, flags: ExportFlags) => {
+      const format = selectFormat(flags);
+      if (format === 'test' && flags.json)
+        throw new UsageError('--json does not apply to a test. Remove it.');
+      if (format === 'test') return exportTest(name, flags);
+      command.rejectFlags(testOptions, `applies only to a test, but the format is ${format.name}`);
+      return convert(readRun(name).file, format, flags);
+    });
 }
 
-function exportMember(runPath: string, directory: string, flags: ExportFlags): number {
-  const recorded = readRunFile(runPath);
-  const mode = flags.clean ? 'clean' : flags.crash;
-  mustBeFree(directory);
-  const imports = importsFor(name, runPath, recorded.info.options, flags.import);
-  const run = openRun(requestOf(recorded.info, runPath, imports, flags));
-  const member = memberNumber(flags.member, clusterOf(run).members.length);
-  advance(run, flags.at, recorded);
-  if (!matchesRecording(run, recorded, runPath)) return exitCodes.failed;
-  const { world, processes } = clusterOf(run);
-  const atNs = world.scheduler.nowNs;
-  const process = processes[member - 1] as (typeof processes)[number];
-  const wasUp = process.isUp;
-  if (mode === 'clean' && wasUp && !stopCleanly(run, member)) return exitCodes.failed;
-  const random = new RandomStream(`export/${recorded.info.digest}/n${member}/${atNs}`);
-  const image = imageAfterCrash(process.disk, mode === 'clean' ? 'keep' : mode, random);
-  run.dispose();
-  writeImage(directory, image);
-  const result = { member, mode, atNs, wasUp, directory, image };
-  if (flags.json === true) printJson(asJson(result));
-  else printResult(result, recorded);
+/** Returns the format that `--format` or else the extension of `--out` selects. Throws UsageError. */
+function selectFormat({ format, out }: ExportFlags): Format | 'test' {
+  if (format !== undefined) return formats.find(({ name }) => name === format) ?? 'test';
+  if (out === undefined || scenarioExtensions.includes(extname(out))) return 'test';
+  const found = formats.find(({ extension }) => out.endsWith(extension));
+  if (found !== undefined) return found;
+  const extensions = formats.map(({ extension }) => extension).join(', ');
+  throw new UsageError(
+    `--out ${out}: unknown extension. Use one of ${extensions}, .test.ts, or add --format.`,
+  );
+}
+
+function convert(file: RunFile, format: Format, { out: to, json }: ExportFlags): number {
+  if (to === undefined) throw new UsageError(`--format ${format.name} needs a file: add --out FILE.`);
+  writeChunks(to, format.chunks(withoutCredentials(file)));
+  const result = {
+    file: to,
+    bytes: statSync(to).size,
+    events: file.trace.length,
+    digest: file.info.digest,
+  };
+  if (json) printJson(result);
+  else
+    print(`${to}: ${format.description}, ${grouped(result.events)} events, ${grouped(result.bytes)} bytes`);
   return exitCodes.passed;
 }
 
-type ImageMode = 'keep' | 'drop' | 'tear' | 'clean';
-const crashModes: readonly ImageMode[] = ['keep', 'drop', 'tear'];
-
-function memberNumber(given: string, members: number): number {
-  const number = Number(/^n(\d+)$/.exec(given)?.[1] ?? NaN);
-  if (number >= 1 && number <= members) return number;
-  throw new UsageError(`--member: expected n1 to n${members}, got "${given}".`);
-}
-
-function advance(run: Run, at: number | 'end', { info }: RunFile): void {
-  if (at === 'end') {
-    run.finish();
-    return;
-  }
-  const reached = run.runUntil(at);
-  if (reached < at) {
-    const after = `The rest, up to ${seconds(info.summary.virtualNs)}, is the recovery phase and the final reads: use --at end to export after it.`;
-    throw new UsageError(`--at: the run's workload ended at ${seconds(reached)}. ${after}`);
-  }
-}
-
-function matchesRecording({ trace }: Run, recorded: RunFile, path: string): boolean {
-  const same = firstDifference(recorded.trace, trace);
-  if (same === trace.length) return true;
-  const builds =
-    recorded.info.build === version
-      ? ''
-      : ` It was recorded by build ${recorded.info.build}; this is ${version}.`;
-  printError(
-    `detcd ${name}: ${path}: the replay diverges from the recorded run at event ${same}; nothing was written.${builds}\n`,
+function explanationOf({ info }: RunFile): Explanation {
+  if (info.explanation !== undefined) return info.explanation;
+  throw new UsageError(
+    'the trace has no explanation. Use the trace that `detcd run`, `detcd shrink` or a test wrote for a failure.',
   );
-  return false;
 }
 
-/** The virtual time that a member has to flush everything after SIGTERM. */
-const terminationNs = 10_000_000_000;
+function writeChunks(path: string, chunks: Iterable<string | Uint8Array>): void {
+  let file = -1;
+  try {
+    mkdirSync(dirname(path), { recursive: true });
+    file = openSync(path, 'w');
+    for (const chunk of chunks) writeWhole(file, typeof chunk === 'string' ? Buffer.from(chunk) : chunk);
+  } catch (error) {
+    if (error instanceof UsageError) throw error;
+    throw writeError(`${path}: can't write it`, error);
+  } finally {
+    if (file >= 0) closeSync(file);
+  }
+}
+
+function writeWhole(file: number, bytes: Uint8Array): void {
+  for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at);
+}
 
 /**
- * Sends a member SIGTERM and runs the simulation until it has exited. Returns false if the member was down,
- * or could not stop cleanly because its disk failed or stalled.
+ * Returns the trace as gzipped JSON lines. It is one gzip stream, because browsers cannot read concatenated
+ * streams.
  */
-export function terminateMember(run: Run, number: number): boolean {
-  const process = clusterOf(run).processes[number - 1];
-  if (process?.isUp !== true) return false;
-  const member = process.requireMember();
-  deterministic(() => {
-    // Each export replays the run. After a drain or a transfer, the members' logs would not fit together.
-    process.terminate(-1, { skipsRaft: true });
-    run.world.run(run.nowNs + terminationNs, () => !process.isUp);
-  });
-  return member.stopped;
-}
-
-function stopCleanly(run: Run, member: number): boolean {
-  if (terminateMember(run, member)) return true;
-  printError(
-    `detcd ${name}: n${member} can't stop cleanly because its disk is failing or stalled; nothing was written. Use --crash MODE instead.\n`,
-  );
-  return false;
-}
-
-interface Exported {
-  readonly member: number;
-  readonly mode: ImageMode;
-  readonly atNs: number;
-  /** Whether the member was running at the time of the export. */
-  readonly wasUp: boolean;
-  readonly directory: string;
-  readonly image: DiskImage;
-}
-
-function asJson({ member, mode, atNs, wasUp, directory, image }: Exported): unknown {
-  const files = image.files.map(({ path, bytes }) => ({ path, bytes: bytes.length }));
-  return { member: `n${member}`, mode, atNs, wasUp, directory, files };
-}
-
-const modeDescriptions: Readonly<Record<ImageMode, string>> = {
-  keep: 'after a power loss that keeps unsynced writes',
-  drop: 'after a power loss that drops unsynced writes',
-  tear: 'after a power loss that tears unsynced writes',
-  clean: 'after a clean stop',
-};
-
-function printResult({ member, mode, atNs, wasUp, directory, image }: Exported, { info }: RunFile): void {
-  const style = styleFor(process.stdout);
-  const when = `${info.scenario} seed ${info.seed} at ${seconds(atNs)}`;
-  print(
-    `${style(`n${member} of ${when}`, 'bold')}, ${modeDescriptions[mode]}${wasUp ? '' : ' (it was down)'}`,
-  );
-  const width = Math.max(0, ...image.files.map(({ path }) => path.length));
-  for (const { path, bytes } of image.files)
-    print(`  ${path.padEnd(width)}  ${plural(bytes.length, 'byte')}`);
-  if (image.files.length === 0) print('  nothing: the disk was empty');
-  print('');
-  print(`  wrote       ${plural(image.files.length, 'file')} to ${directory}`);
-  print(`  look at it  npx detcd dump-logs ${directory}`);
-  // Suggest starting etcd only if there is a database, because etcd cannot start without one.
-  if (image.files.some(({ path }) => path === 'member/snap/db')) {
-    print(`  start it    etcd --data-dir ${directory} --force-new-cluster`);
-  }
-}
-
-/** etcd requires that only the owner can access a data directory. */
-const directoryMode = 0o700;
-const fileMode = 0o600;
-
-/** Throws UsageError unless the directory is missing or empty, so that existing files are never touched. */
-function mustBeFree(directory: string): void {
-  if (!existsSync(directory)) return;
-  if (!statSync(directory).isDirectory())
-    throw new UsageError(`${directory}: expected a directory, found a file.`);
-  if (readdirSync(directory).length > 0) {
-    throw new UsageError(`${directory}: is not empty. Name a directory that is empty or does not exist.`);
-  }
-}
-
-/** Creates `directory` and writes the image into it. */
-export function writeImage(directory: string, image: DiskImage): void {
-  try {
-    mkdirSync(directory, { recursive: true, mode: directoryMode });
-    for (const path of image.directories) mkdirSync(join(directory, path), { mode: directoryMode });
-    for (const { path, bytes } of image.files)
-      writeFileSync(join(directory, path), bytes, { mode: fileMode });
-  } catch (error) {
-    throw writeError(`${directory}: can't write there`, error);
-  }
+function gzippedLines(file: RunFile): Uint8Array[] {
+  const chunks: Buffer[] = [];
+  for (const chunk of jsonLines(file)) chunks.push(Buffer.from(chunk));
+  return [gzipSync(Buffer.concat(chunks), { level: 6 })];
 }

@@ -1,7 +1,7 @@
 /** `detcd lab`: creates, tests and grades the Raft lab (docs/how-to/lab.md). */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { Option } from 'commander';
+import type { Option } from 'commander';
 import { shellQuote } from '../../core/host/printing.ts';
 import {
   guideOf,
@@ -21,7 +21,6 @@ import { explainFailure } from '../../sim/report/test_failure.ts';
 import { formatVerdict, noteLines } from '../../sim/report/verdict.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { BundleResult } from '../../sim/runtimes/node/bundler.ts';
-import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import { createLab, solutionFile } from '../lab/folder.ts';
 import {
   bundleSolution,
@@ -33,22 +32,23 @@ import {
 } from '../lab/grading.ts';
 import { endlessLoopId } from '../lab/sandbox.ts';
 import { type CliCommand, print } from '../shared/command.ts';
-import { integer, parseDurationMs } from '../shared/flags.ts';
+import { sharedOption } from '../shared/flags.ts';
 import { StepProgress } from '../shared/step_progress.ts';
 import { type Outcome, outcomeOf } from '../../sim/trace/outcome.ts';
 
 /** Few enough for a verdict within seconds. `detcd shrink` goes further. */
 const shrinkAttempts = 40;
 
+/** The size of a stage's cluster without `--members`. */
+const defaultMembers = 3;
+
 const stageList = stageNames.map((name) => `${stageNumber(name)} ${name}`).join(', ');
 
 function seedOptions(): Option[] {
   return [
-    new Option('--seeds <N>', 'seeds for each stage').argParser(integer(1)).default(50),
-    new Option('--from <N>', 'the first seed').argParser(integer(0, 1e15)).default(1),
-    new Option('--jobs <J>', 'seeds to run in parallel; they do not change the result')
-      .argParser(integer(1, jobsMax))
-      .default(usableCores()),
+    sharedOption('seeds', 'for each stage').default(50),
+    sharedOption('from').default(1),
+    sharedOption('jobs', 'it does not change the result').default(usableCores()),
   ];
 }
 
@@ -79,11 +79,7 @@ export function defineLab(command: CliCommand): void {
       text.split(',').map(parseStage),
     )
     .addOptions(seedOptions())
-    .option(
-      '--time <T>',
-      'the wall time limit of a stage (default: 6s for each seed, at least 1m)',
-      parseDurationMs,
-    )
+    .addOption(sharedOption('time', 'for each stage; default: 6s for each seed, at least 1m'))
     .runs(grade);
 }
 
@@ -161,7 +157,8 @@ function describeProblem({ id, message = '', location }: StageResult): string[] 
 }
 
 function commandFor(verb: 'run' | 'shrink', stage: StageName, { seed, members }: StageResult): string {
-  return `npx detcd ${verb} ./${scenarioFileOf(stage)} --seed ${seed} --members ${members}`;
+  const size = members === defaultMembers ? '' : ` --members ${members}`;
+  return `npx detcd ${verb} ./${scenarioFileOf(stage)} --seed ${seed}${size}`;
 }
 
 /** Repeats the failing seed in this process, to shrink it and to write its report. */

@@ -8,7 +8,7 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 
 interface ListFlags extends JsonFlags {
   readonly verbose?: true;
-  readonly etcd?: string | true;
+  readonly upstream?: true;
 }
 
 /** Defines `detcd list`. */
@@ -19,11 +19,8 @@ export function defineList(command: CliCommand): void {
       description contains all of them, ignoring case.`,
     )
     .argument('[WORDS...]', 'for example: lease, or disk crash')
-    .option('--verbose', 'describe every scenario')
-    .option(
-      '--etcd [VERSION]',
-      'list those that run on upstream etcd, and why the other etcd scenarios do not',
-    )
+    .verbose("every scenario's description")
+    .option('--upstream', 'list those that run on upstream etcd, and why the other etcd scenarios do not')
     .json()
     .runs(list);
 }
@@ -36,7 +33,7 @@ function list(words: readonly string[], flags: ListFlags): number {
   if (matches.length === 0)
     throw new UsageError(`detcd list: no scenario matches "${words.join(' ')}". \`detcd list\` shows all.`);
   const applicable = matches.filter(
-    ({ notOnUpstream }) => flags.etcd === undefined || notOnUpstream === undefined,
+    ({ notOnUpstream }) => flags.upstream === undefined || notOnUpstream === undefined,
   );
   if (flags.json === true) printJson(applicable);
   else {

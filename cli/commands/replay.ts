@@ -1,52 +1,84 @@
-/** `detcd replay`: reruns a trace from its seed and fault schedule, and compares the two event by event. */
+/** `detcd replay`: repeats a run and compares it with its trace. Its other modes are in cli/replay. */
+import { Option } from 'commander';
 import { version } from '../../core/version.ts';
 import { changesBetween } from '../../sim/load/recorded_run.ts';
 import { describeNames } from '../../sim/trace/fingerprint.ts';
 import { asRecorded } from '../../sim/run/verdict/as_recorded.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import {
-  etcdOption,
-  type TraceFlags,
-  traceOptions,
-  type VerboseFlags,
-  verboseOption,
-} from '../shared/flags.ts';
-import { requestOf } from '../shared/run_selection.ts';
+import { etcdOption, integer, sharedOption, traceOptions, type VerboseFlags } from '../shared/flags.ts';
+import { loadRecording, resolveRun } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { differenceLines } from '../../sim/report/events_text.ts';
 import { redacted } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
 import { styleFor } from '../../sim/report/format.ts';
-import { importsFor } from '../data_directory/import_directory.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatRow, formatRunReport } from '../shared/run_report.ts';
 import { formatVerdict, runExitCode } from '../../sim/report/verdict.ts';
 import { execute } from './run.ts';
-import { readRunFile } from '../../sim/files/run_files.ts';
+import { readRun, runHelp, type SavedRun } from '../shared/saved_run.ts';
+import { type DiffFlags, diffRuns } from '../replay/diff.ts';
+import { type ForkFlags, forkOptions, runFork } from '../replay/fork.ts';
+
+interface ReplayFlags extends ForkFlags, DiffFlags {
+  readonly at?: number | 'end';
+  readonly diff?: string;
+  readonly inspect?: true;
+}
 
 /** Defines `detcd replay`. */
 export function defineReplay(command: CliCommand): void {
   command
     .explain(
-      'Reruns a trace from its seed and fault schedule, and compares the result with it event by event.',
+      `Repeats a run from its seed and fault schedule, and compares the result with its trace event by event.
+
+      With --at, forks the run: it replays up to that time, and then injects the given faults. The result is an
+      ordinary run. RUN may then also be a scenario with the flags of \`detcd run\`.
+
+      With --diff, simulates nothing, and shows the first event at which two recorded runs differ.`,
     )
-    .argument('<TRACE>')
-    .addOptions([...traceOptions(), etcdOption(), verboseOption()])
-    .option('--inspect', 'for Node programs: wait for a debugger on port 9229 (or DETCD_INSPECT)')
+    .argument('[RUN]', runHelp)
+    .addOptions([...traceOptions(), etcdOption()])
+    .addOption(
+      new Option(
+        '--inspect',
+        'for Node programs: wait for a debugger on port 9229 (or DETCD_INSPECT)',
+      ).conflicts('at'),
+    )
+    .verbose()
     .json()
-    .exitCodes(
-      '0 PASSED, 1 FAILED (the violation recurred, or the replay diverged), 2 usage error or invalid trace, 3 INCONCLUSIVE',
+    .addMode(sharedOption('at', 'fork there'), forkOptions())
+    .addMode(
+      new Option('--diff <RUN>', 'the other run').conflicts([
+        'at',
+        'import',
+        'etcd',
+        'scenario',
+        'inspect',
+        'verbose',
+      ]),
+      [
+        new Option('--rows <N>', 'events to show before and after the difference')
+          .argParser(integer(1, 1000))
+          .default(5),
+      ],
     )
-    .runs(replay);
+    .exitCodes(
+      '0 PASSED, 1 FAILED (a violation, or the replay diverged), 2 usage error or invalid trace, 3 INCONCLUSIVE. With --diff: 0 the runs are identical, 1 they differ',
+    )
+    .runs((name: string | undefined, flags: ReplayFlags) => {
+      if (flags.diff !== undefined) return diffRuns(readRun(name), readRun(flags.diff), flags);
+      if (flags.at !== undefined) return runFork(resolveRun(name, flags), flags.at, flags);
+      return replay(readRun(name), flags);
+    });
 }
 
-function replay(path: string, flags: TraceFlags & VerboseFlags & { readonly inspect?: true }): number {
-  const recorded = readRunFile(path);
+function replay(saved: SavedRun, flags: ReplayFlags): number {
+  const { path, file: recorded } = saved;
   const { info } = recorded;
-  const imports = importsFor('replay', path, info.options, flags.import);
-  const request = requestOf(info, path, imports, flags);
+  const { request } = loadRecording(saved, flags);
   if (flags.inspect === true) {
     if (!info.lanes.some(({ service }) => service === 'node'))
       throw new UsageError(
@@ -98,7 +130,7 @@ function printComparison(
       : [
           formatRow(
             'violation',
-            `${violation.id} did not recur. To test a fix, use export-test or run more seeds.`,
+            `${violation.id} did not recur. To test a fix, use \`detcd export\` or run more seeds.`,
           ),
         ]),
     ...(build === version ? [] : [formatRow('build', `recorded by ${build}, replayed by ${version}`)]),

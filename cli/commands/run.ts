@@ -18,7 +18,6 @@ import {
   runOptions,
   saveRun,
   type VerboseFlags,
-  verboseOption,
   writeOutput,
 } from '../shared/flags.ts';
 import { prepareRuns, scenarioRequest } from '../shared/run_selection.ts';
@@ -26,15 +25,16 @@ import { grouped } from '../../sim/base/format_values.ts';
 import { Progress, styleFor } from '../../sim/report/format.ts';
 import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { formatFooter, formatRow, printOpening } from '../shared/run_report.ts';
+import { formatFooter, formatRow, printOpening, runJson } from '../shared/run_report.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { explainModuleState } from '../../sim/pool/confirm.ts';
-import { runExitCode, verdictNameOf } from '../../sim/report/verdict.ts';
+import { runExitCode } from '../../sim/report/verdict.ts';
 import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import { withExplainProgress } from '../shared/step_progress.ts';
+import { defaultSizes } from '../../sim/run/scenario/layout.ts';
 
 /** The flags of a command that runs a scenario once. */
 export interface SingleRunFlags extends RunFlags, OutputFlags, VerboseFlags {
@@ -56,13 +56,8 @@ export function defineRun(command: CliCommand): void {
       'Runs one scenario from a seed, checks every property, and writes a trace and an HTML report. SCENARIO is a name from `detcd list`, or a file such as ./my-scenario.ts whose default export is a Scenario (docs/how-to/swarm.md).',
     )
     .argument('<SCENARIO>')
-    .addOptions([
-      ...runOptions(),
-      knownFailuresOption(),
-      ...outputOptions('SCENARIO-SEED'),
-      historyOption(),
-      verboseOption(),
-    ])
+    .addOptions([...runOptions(), knownFailuresOption(), ...outputOptions('SCENARIO-SEED'), historyOption()])
+    .verbose()
     .json()
     .exitCodes('0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE')
     .runs((scenario: string, flags: SingleRunFlags) =>
@@ -90,7 +85,10 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
   const { file: executed, wallMs, buildMs } = execute(request, !json);
   const { scenario, seed, options } = executed.info;
   const name = [...labels.folder, scenario, seed, ...options.bugs];
-  const reproduce = reproduceCommand(executed.info, { ...labels, knownFailures: flags.knownFailures?.path });
+  const reproduce = reproduceCommand(executed.info, defaultSizes(request.scenario), {
+    ...labels,
+    knownFailures: flags.knownFailures?.path,
+  });
   reportAtOnce(request, executed, {
     directory: () => directoryOfRun(executed, flags, name, labels.scenario),
     reproduce: () => reproduce,
@@ -119,14 +117,13 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
   if (json)
     printJson({
       ...labels.json,
-      outcome: verdictNameOf(file.info.verdict),
-      ...file.info,
-      detail: undefined,
+      ...runJson(file.info),
       wallMs: Math.round(wallMs),
       files: written,
       reproduce,
     });
   else for (const line of formatFooter(null, written)) print(line);
+  if (!json && flags.history !== undefined) print(formatRow('history', flags.history));
   saveCodeCache();
   return runExitCode(file.info.verdict);
 }

@@ -15,21 +15,21 @@ import {
   type RunFlags,
   runOptions,
   saveRun,
+  sharedOption,
   type TraceFlags,
   traceOptions,
 } from '../shared/flags.ts';
-import { userPaths, resolveRun } from '../shared/run_selection.ts';
+import { resolveRun } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { plural, styleFor, wrapped } from '../../sim/report/format.ts';
 import { redactedInfo, redactorOf } from '../../sim/report/redaction.ts';
 import { formatVerdict } from '../../sim/report/verdict.ts';
 import { describeShrinking, explainedShrunk, redacted } from '../../sim/report/explained_run.ts';
-import { formatFooter, formatCauses, formatStatement } from '../shared/run_report.ts';
+import { formatCauses, formatFooter, formatStatement, runJson } from '../shared/run_report.ts';
 import { type CommandPaths, replayCommand } from '../../sim/report/command_lines.ts';
 import { ShrinkThreads } from '../../sim/pool/shrink_pool.ts';
 import { usableCores } from '../../sim/pool/core_share.ts';
-import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { countFaultGroups } from '../../sim/explain/faults.ts';
@@ -39,6 +39,8 @@ import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';
+import { layoutOf } from '../../sim/run/scenario/layout.ts';
+import { runHelp } from '../shared/saved_run.ts';
 
 /** After this long, a search gets all cores by default, because starting a thread takes about as long. */
 const slowMs = 3000;
@@ -46,27 +48,23 @@ const slowMs = 3000;
 interface ShrinkFlags extends RunFlags, TraceFlags, OutputFlags {
   readonly attempts?: number;
   readonly jobs?: number;
-  readonly check?: string;
+  readonly property?: string;
 }
 
 /** Defines `detcd shrink`. */
 export function defineShrink(command: CliCommand): void {
   command
     .explain(
-      'Shrinks a failing run, given as a trace or as a scenario and seed. It removes faults, operations, clients, members and time, and simplifies parameters, as long as the same property is violated at the same source location. It writes the smallest run as a trace and describes it.',
+      'Shrinks a failing run. It removes faults, operations, clients, members and time, and simplifies parameters, as long as the same property is violated at the same source location. It writes the smallest run as a trace and describes it.',
     )
-    .argument('<RUN>', 'a trace file, or a scenario with the flags of `detcd run`')
+    .argument('[RUN]', `${runHelp}, or a scenario with the flags of \`detcd run\``)
     .option(
       '--attempts <N>',
       `try at most N candidate runs, then write the best result so far (default: ${attemptsDefault})`,
       integer(0, Number.MAX_SAFE_INTEGER),
     )
-    .option(
-      '--jobs <J>',
-      'threads that run candidates; they do not change the result (default: 1, and all cores after 3 s)',
-      integer(1, jobsMax),
-    )
-    .option('--check <ID>', 'keep the violation of this property (default: the first one reported)')
+    .addOption(sharedOption('jobs', 'it does not change the result; default: 1, and all cores after 3 s'))
+    .option('--property <ID>', 'keep the violation of this property (default: the first one reported)')
     .addOptions([
       ...outputOptions('shrunk-SCENARIO-SEED'),
       ...runOptions(),
@@ -78,10 +76,9 @@ export function defineShrink(command: CliCommand): void {
     .runs(shrinkRun);
 }
 
-function shrinkRun(run: string, flags: ShrinkFlags): number {
-  const request = resolveRun('shrink', run, flags);
-  const named = userPaths(run, flags);
-  const { jobs, check, attempts = attemptsDefault } = flags;
+function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
+  const { request, paths: named } = resolveRun(run, flags);
+  const { jobs, property: check, attempts = attemptsDefault } = flags;
   const progress = new StepProgress('shrink');
   let threads: PoolThread[] = [];
   let reproduce: string | null = null;
@@ -160,12 +157,12 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
     const search = { tried, accepted, abandoned, exhausted, kept, wallMs: Math.round(wallMs) };
     printJson({
       ...search,
-      before: sizes(before),
-      after: { ...sizes(after), operations: workloadCalls(file).length },
+      before: sizes(before, facts.scenario),
+      after: { ...sizes(after, facts.scenario), operations: workloadCalls(file).length },
       left,
       violation,
       withoutFaults,
-      info: { ...file.info, detail: undefined },
+      info: runJson(file.info),
       files: written,
     });
     return exitCodes.passed;
@@ -210,16 +207,24 @@ function outcomeText({ exhausted, accepted, abandoned, kept }: ShrinkResult): st
     : 'The attempts ran out. More --attempts may shrink the run further.';
 }
 
-function sizes(from: RunCase) {
+/** Counts the primary service's members, or all machines if that service has no roles such as a leader. */
+function countMachines({ members }: RunCase, scenario: CompleteScenario): { noun: string; count: number } {
+  const layout = layoutOf(scenario, { members });
+  if (layout.primary.service.hasRoles === true) return { noun: 'member', count: members };
+  return { noun: 'machine', count: layout.sizes.machines };
+}
+
+function sizes(from: RunCase, scenario: CompleteScenario) {
   const faults = from.faultSchedule.filter((each) => !isAnnotation(each)).length;
-  const { members, durationMs } = from;
-  return { members, clients: activeClients(from).length, durationMs, faults };
+  const { noun, count } = countMachines(from, scenario);
+  return { [`${noun}s`]: count, clients: activeClients(from).length, durationMs: from.durationMs, faults };
 }
 
 /** Counts faults as an explanation does: a partition with both of its directions and its heal is one. */
 function sizeText(from: RunCase, scenario: CompleteScenario): string {
-  const { members, clients, durationMs } = sizes(from);
+  const { clients, durationMs } = sizes(from, scenario);
+  const { noun, count } = countMachines(from, scenario);
   const faults = countFaultGroups(from.faultSchedule, faultsOf(scenario), scenario);
-  const world = `${plural(members, 'member')}, ${plural(clients, 'client')}`;
+  const world = `${plural(count, noun)}, ${plural(clients, 'client')}`;
   return `${plural(faults, 'fault')}, ${world}, ${durationMs / 1000} s`;
 }

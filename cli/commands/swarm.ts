@@ -1,5 +1,5 @@
 /**
- * `detcd swarm` runs many seeds on all cores, and `detcd report` summarizes the results later.
+ * `detcd swarm` runs many seeds on all cores, and `detcd show` summarizes the results later.
  *
  * A swarm follows a plan of runs (sim/search/swarm.ts). It hands them to worker threads until the plan is
  * done or a stop condition holds. Each result is appended to a file immediately, so that an interrupted swarm
@@ -27,13 +27,13 @@ import {
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { wholeApi } from '../../scenarios/etcd/whole_api.ts';
 import { Option } from 'commander';
-import { type CliCommand, type JsonFlags, print, printJson, onInterrupt } from '../shared/command.ts';
+import { type CliCommand, print, printJson, onInterrupt } from '../shared/command.ts';
 import {
   integer,
   knownFailuresOption,
-  parseDurationMs,
   type RunFlags,
   runOptions,
+  sharedOption,
   writeOutput,
 } from '../shared/flags.ts';
 import { loader, prepareRuns, runChoice, withAllTests } from '../shared/run_selection.ts';
@@ -44,14 +44,8 @@ import type { Coverage } from '../../sim/runtimes/node/code_coverage/counts.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedScenario } from '../../sim/load/loader.ts';
 import { ConfirmingRunner, failureKey } from '../../sim/pool/swarm_runs.ts';
-import { collect, reportJson, formatSwarmReport, swarmPage } from '../../sim/report/swarm_report.ts';
-import {
-  parseShard,
-  readResults,
-  resultsFileName,
-  resultsFiles,
-  ResultsWriter,
-} from '../../sim/files/results_files.ts';
+import { collect, reportJson, formatSwarmReport } from '../../sim/report/swarm_report.ts';
+import { parseShard, readResults, resultsFileName, ResultsWriter } from '../../sim/files/results_files.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { recordPass } from '../../sim/files/passed_runs.ts';
 import { describeNames } from '../../sim/trace/fingerprint.ts';
@@ -61,7 +55,6 @@ import {
   resultsVersion,
   type SessionLine,
 } from '../../sim/search/swarm_results.ts';
-import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import type { RunSettings } from '../../sim/pool/worker_pool.ts';
 import { createExclusively, inFileName, writeRunFiles } from '../../sim/files/run_files.ts';
 import {
@@ -86,7 +79,15 @@ import {
   type CrashPointSelection,
   planCrashPoints,
 } from '../../sim/search/crash_points.ts';
-import { type CrashPointFlags, crashPointOptions, crashPointSelection } from '../shared/crash_point_flags.ts';
+import {
+  type CrashPointFlags,
+  crashPointOptions,
+  crashPointSelection,
+  crashPointsOption,
+} from '../shared/crash_point_flags.ts';
+import { defaultSizes } from '../../sim/run/scenario/layout.ts';
+import { recordLastFailure } from '../../sim/files/last_failure.ts';
+import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
 
 interface SwarmFlags extends RunFlags, CrashPointFlags {
   readonly seeds?: number;
@@ -110,22 +111,23 @@ export function defineSwarm(command: CliCommand): void {
       'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, or test files with `simTest`s (default: all etcd scenarios). Every scenario runs a seed before any runs the next one. Without SCENARIOS and --duration, two seeds in three get a short run, with a third of the duration.',
     )
     .argument('[SCENARIOS...]')
-    .option(
-      '--seeds <N>',
-      `runs of all scenarios together (default: ${seedsDefault}, or unlimited with --time)`,
-      integer(1, seedsMax),
-    )
-    .option('--time <T>', 'start no run after this much wall time, such as 30s or 10m', parseDurationMs)
-    .option('--from <S>', 'the first seed', integer(0, Number.MAX_SAFE_INTEGER - seedsMax), 1)
-    .option('--jobs <J>', 'worker threads', integer(1, jobsMax), availableParallelism())
-    .option('--shard <I/N>', 'run part I of N; `detcd report` joins the parts', parseShard)
+    .addOptions([
+      sharedOption(
+        'seeds',
+        `all scenarios together; default: ${seedsDefault}, or unlimited with --time`,
+      ).argParser(integer(1, seedsMax)),
+      sharedOption('time', 'no run starts after it'),
+      sharedOption('from').default(1),
+      sharedOption('jobs').default(availableParallelism()),
+    ])
+    .option('--shard <I/N>', 'run part I of N; `detcd show` joins the parts', parseShard)
     .option('--stop-on-failure', 'start no run after one has failed')
     .addOption(new Option('--collect', 'continue after failures (default)').conflicts('stopOnFailure'))
-    .option('--out <DIR>', 'folder for the results (default: the next of runs/swarm, runs/swarm-2, ...)')
+    .addOption(sharedOption('out', 'a folder; default: the next of runs/swarm, runs/swarm-2, ...'))
     .option('--resume', 'continue from the existing results, skipping finished seeds')
     .option(
       '--canary',
-      `inject a known bug in 1 of 21 runs, and fail if it is missed (default from ${canaryRunsMin} seeds on)`,
+      `inject a known etcd bug in 1 of 21 runs, and fail if it is missed (default for scenarios with etcd, from ${canaryRunsMin} seeds on)`,
     )
     .option('--no-canary', 'turn the canary off')
     .option(
@@ -133,15 +135,11 @@ export function defineSwarm(command: CliCommand): void {
       `check a scenario's goals once it has N runs; 0: never (default: ${goalRunsDefault}, or ${goalRunsDefault * fullLengthEvery} with short runs)`,
       integer(0, seedsMax),
     )
-    .option(
-      '--run-limit <T>',
-      'abort a run that takes more wall time than this (default: 10m)',
-      parseDurationMs,
-    )
+    .addOption(sharedOption('run-limit', 'default: 10m'))
     .option('--coverage <FILE>', 'write the line coverage of the Node programs, in the lcov format')
     .addOptions([...runOptions('seed'), knownFailuresOption()])
     .json()
-    .addOptions(crashPointOptions())
+    .addMode(crashPointsOption(), crashPointOptions())
     .exitCodes(
       '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, the code changed meanwhile, or the runs checked nothing)',
     )
@@ -171,7 +169,7 @@ async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
     if (options.lcovPath !== undefined) print(`  lcov        ${options.lcovPath}`);
     for (const line of formatFooter(null, failure?.written ?? null)) print(line);
     if (interrupted) print('  interrupted: add --resume to continue');
-    if (sharded) print('  goals are checked across all shards: run `detcd report` on their folder');
+    if (sharded) print('  goals are checked across all shards: run `detcd show` on their folder');
   }
   return exitCodes[collected.verdict.outcome];
 }
@@ -209,12 +207,16 @@ function explainFailure(
   const repeated = confirmed.find(isSameRun) ?? runScenario(request);
   if (!isSameRun(repeated)) return undefined;
   const paths = { scenario: chosen.address, knownFailures: options.knownFailuresPath };
-  const reproduce = reproduceCommand({ ...repeated.info, crashPoint }, paths);
+  const reproduce = reproduceCommand({ ...repeated.info, crashPoint }, defaultSizes(scenario), paths);
   const file = withExplainProgress((explaining) =>
     explained(request, repeated, { ...explaining, reproduce }),
   );
   const { explanation } = file.info;
-  return explanation && { explanation, written: writeRunFiles(directoryOf(result, options), file) };
+  if (explanation === undefined) return undefined;
+  const written = writeRunFiles(directoryOf(result, options), file);
+  // Other failures may have been found since, but the report ends with this one.
+  recordLastFailure(dirname(written.trace), scenario);
+  return { explanation, written };
 }
 
 interface SwarmOptions {
@@ -273,9 +275,11 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   const { shard = onlyShard, stopOnFailure = false, resume = false, from: firstSeed, jobs } = flags;
   // Canary runs inject a known bug to prove that the checkers detect it. With --bug they are redundant, so
   // they are off by default. With --bug, coverage goals are not checked by default either, because an
-  // injected bug can make a goal unreachable. A canary cannot be injected into upstream etcd.
-  const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 && flags.etcd === undefined } =
-    flags;
+  // injected bug can make a goal unreachable. A canary says nothing about other systems or upstream etcd.
+  const hasOwnEtcd =
+    flags.etcd === undefined &&
+    scenarios.some(({ machines }) => withoutCombinations(machines).some(({ kind }) => kind === 'etcd'));
+  const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 && hasOwnEtcd } = flags;
   // Only the catalogue's checks are known to hold for any duration. An upstream run spends too long on
   // booting.
   const hasShortRuns = names.length === 0 && flags.duration === undefined && flags.etcd === undefined;
@@ -328,10 +332,10 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
 }
 
 /** Returns the catalogue's scenarios that run on upstream etcd, and counts the others on stderr. */
-function upstreamCatalogue(etcd: string): CompleteScenario[] {
+function upstreamCatalogue(): CompleteScenario[] {
   const applicable = catalogue.filter((scenario) => whyNotOnUpstream(scenario) === null);
   printError(
-    `${catalogue.length - applicable.length} scenarios are not applicable to upstream etcd. \`detcd list --etcd ${etcd}\` says why.\n`,
+    `${catalogue.length - applicable.length} scenarios are not applicable to upstream etcd. \`detcd list --upstream\` says why.\n`,
   );
   return applicable;
 }
@@ -340,7 +344,7 @@ function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): Map<st
   const addresses =
     names.length > 0
       ? withAllTests(names)
-      : (etcd === undefined ? catalogue : upstreamCatalogue(etcd)).map(({ name }) => name);
+      : (etcd === undefined ? catalogue : upstreamCatalogue()).map(({ name }) => name);
   const chosen = new Map<string, ChosenScenario>();
   for (const address of addresses) {
     const scenario = loader.load(address);
@@ -400,10 +404,10 @@ async function runSession(
     reportAtOnce({ scenario }, file, {
       directory: () => directoryOf(result, options),
       reproduce: () =>
-        reproduceCommand(
-          { ...file.info, crashPoint: result.crashPoint },
-          { scenario: address, knownFailures: options.knownFailuresPath },
-        ),
+        reproduceCommand({ ...file.info, crashPoint: result.crashPoint }, defaultSizes(scenario), {
+          scenario: address,
+          knownFailures: options.knownFailuresPath,
+        }),
     });
   };
   const runners = Array.from({ length: options.jobs }, () => new ConfirmingRunner(onConfirmed));
@@ -464,6 +468,9 @@ function sessionLine(options: SwarmOptions): SessionLine {
     version: resultsVersion,
     build: version,
     fingerprints: Object.fromEntries(fingerprints),
+    defaults: Object.fromEntries(
+      [...scenarios].map(([name, { scenario }]) => [name, defaultSizes(scenario)]),
+    ),
     ...settings,
     ...(knownFailuresPath !== undefined && { knownFailuresPath }),
     sources: Object.fromEntries(sources),
@@ -575,33 +582,4 @@ class SwarmProgress {
   clear(): void {
     if (this.on) rewriteLine('');
   }
-}
-
-/** Defines `detcd report`. */
-export function defineReport(command: CliCommand): void {
-  command
-    .explain(
-      "Summarizes a swarm's results file, or all shards in a folder. It shows runs, failures, speed and goals for each scenario, the failures grouped by cause with their reproduce commands, and the coverage of faults and failpoints.",
-    )
-    .argument('<RESULTS>', "a swarm's folder or results file")
-    .option('--html <PAGE>', 'write a self-contained HTML report')
-    .json()
-    .exitCodes(
-      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, the canary was missed, or one run had two digests), 2 usage error or invalid file, 3 INCONCLUSIVE (a shard is missing, incomplete or of other code, or the runs checked nothing)',
-    )
-    .runs(reportSwarm);
-}
-
-function reportSwarm(path: string, flags: JsonFlags & { readonly html?: string }): number {
-  const collected = collect(resultsFiles(path).map(readResults), {
-    allShards: statSync(path).isDirectory(),
-  });
-  const page = flags.html;
-  if (page !== undefined) writeOutput('--html', page, swarmPage(collected));
-  if (flags.json === true) printJson(reportJson(collected));
-  else {
-    print(formatSwarmReport(collected, styleFor(process.stdout)));
-    if (page !== undefined) print(`  report      ${page}`);
-  }
-  return exitCodes[collected.verdict.outcome];
 }

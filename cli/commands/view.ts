@@ -1,8 +1,7 @@
 /**
  * `detcd view`: serves the built viewer, the docs and detcd's tarball, by default on localhost. Besides
- * those, it serves only the file that the command line names, if any. That is either a trace, or a user's
- * scenario, which is bundled so that the viewer's web worker can simulate it, and bundled again whenever it
- * is saved.
+ * those, it serves only one subject: a run's trace, a swarm's results, or a user's scenario. A scenario is
+ * bundled so that the viewer's web worker can simulate it, and bundled again whenever it is saved.
  */
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -14,46 +13,69 @@ import { basename } from 'node:path';
 import { requireAllowedHost } from '../shared/allowed_hosts.ts';
 import { openInBrowser } from '../shared/browser.ts';
 import { type CliCommand, print } from '../shared/command.ts';
-import { integer } from '../shared/flags.ts';
+import { integer, sharedOption, writeOutput } from '../shared/flags.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { traceAt } from '../../sim/files/run_files.ts';
+import { runPage } from '../../sim/files/run_files.ts';
 import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.ts';
 import { readTarball, tarballName } from '../view/tarball.ts';
 import { WatchedScenario } from '../view/watched_scenario.ts';
+import { namesSwarm, readRun, readSwarm, runHelp } from '../shared/saved_run.ts';
+import { readLastFailure } from '../../sim/files/last_failure.ts';
+import { swarmPage } from '../../sim/report/swarm_report.ts';
+import { printError } from '../../core/host/printing.ts';
+
+interface ViewFlags {
+  readonly home?: true;
+  readonly html?: string;
+  readonly port?: number;
+  readonly host?: string | true;
+  readonly open: boolean;
+}
 
 /** Defines `detcd view`. */
 export function defineView(command: CliCommand): void {
   command
     .explain(
-      'Serves the viewer on localhost and opens it in your browser. It has lessons, a live cluster to inject faults into, and all built-in scenarios.',
+      'Serves the viewer on localhost and opens it in your browser. If there is no failure to show, it opens the start page, which has lessons, a live cluster to inject faults into, and all built-in scenarios.',
     )
     .argument(
-      '[FILE]',
-      "a trace, a run's folder, or a scenario to run live and reload on save, such as ./my-store.ts",
+      '[RUN|SWARM|FILE]',
+      `${runHelp}, a swarm's folder or results file, or a scenario to run live and reload on save, such as ./my-store.ts`,
     )
+    .option('--home', 'open the start page with the lessons, even if there is a failure')
+    .addOption(sharedOption('html', 'instead of serving it').conflicts(['home', 'port', 'host', 'open']))
     .option('--port <N>', 'the port to listen on (default: any free one)', integer(0, 65_535))
     .option(
       '--host [ADDRESS]',
       'also serve other computers, such as phones in a classroom (default address: all)',
     )
     .option('--no-open', 'only print the address')
-    .runs(view);
+    .runs((path: string | undefined, flags: ViewFlags) =>
+      flags.html === undefined ? view(path, flags) : writePage(path, flags.html),
+    );
 }
 
-async function view(
-  path: string | undefined,
-  { port = 0, open, host }: { port?: number; open: boolean; host?: string | true },
-): Promise<number> {
+const namesScenario = (path: string): boolean => /\.[cm]?[jt]s$/.test(path);
+
+function writePage(path: string | undefined, page: string): number {
+  if (path !== undefined && namesScenario(path))
+    throw new UsageError(
+      `--html needs a run or a swarm, but ${path} is a scenario. Use \`detcd run\` first.`,
+    );
+  const isSwarm = path !== undefined && namesSwarm(path);
+  writeOutput('--html', page, isSwarm ? swarmPage(readSwarm(path)) : runPage(readRun(path).file));
+  print(`wrote ${page}`);
+  return exitCodes.passed;
+}
+
+async function view(path: string | undefined, flags: ViewFlags): Promise<number> {
+  const { port = 0, open, host } = flags;
   // In `view --host FILE`, the parser takes the file for the address.
   if (path === undefined && typeof host === 'string' && existsSync(host))
-    return view(host, { port, open, host: true });
-  if (path !== undefined && !existsSync(path)) throw new UsageError(`${path}: no such file or directory`);
-  const content =
-    path === undefined
-      ? startPage
-      : await (/\.[cm]?[jt]s$/.test(path) ? liveContent(path) : traceContent(path));
+    return view(host, { ...flags, host: true });
+  const content = path === undefined ? defaultContent(flags) : await namedContent(path, flags);
   const handler = requireAllowedHost(
     { allowed: typeof host === 'string' ? [host] : [], fix: 'Use the address that `detcd view` printed.' },
     ({ method, url = '' }, response) => {
@@ -85,6 +107,8 @@ async function view(
       `http://${isIPv6(name) ? `[${name}]` : name}:${(server.address() as AddressInfo).port}/${content.hash}`,
   );
   const notes = others.map((other) => `It is also at ${other}\n`);
+  if (path === undefined && content !== startPage)
+    notes.push(`The lessons are at ${new URL('/', link).href}, which --home opens.\n`);
   if (host !== undefined)
     notes.push(
       `Anyone who can reach this computer can open it${path === undefined ? '' : `, and read ${path}`}.\n`,
@@ -131,13 +155,38 @@ async function readSiteFile(path: string): Promise<Buffer | string | null> {
 
 const startPage: ViewerContent = { hash: '', bodyOf: readSiteFile };
 
-function traceContent(path: string): ViewerContent {
-  const trace = traceAt(path);
-  const address = `trace/${basename(trace).replaceAll(/[^\w.-]/g, '_')}`;
+/** Returns the last failure, or else the start page. Other computers get only a run that the user named. */
+function defaultContent({ home, host }: ViewFlags): ViewerContent {
+  try {
+    if (home || host !== undefined || readLastFailure() === undefined) return startPage;
+    return filesContent('trace', [readRun(undefined).path]);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    printError(`${error.message} Opening the start page instead.\n`);
+    return startPage;
+  }
+}
+
+function namedContent(path: string, { home }: ViewFlags): ViewerContent | Promise<ViewerContent> {
+  if (home) throw new UsageError(`--home opens the start page instead of ${path}. Remove one of them.`);
+  if (!existsSync(path)) throw new UsageError(`${path}: no such file or directory`);
+  if (namesScenario(path)) return liveContent(path);
+  if (namesSwarm(path)) return filesContent('swarm', readSwarm(path).files);
+  return filesContent('trace', [readRun(path).path]);
+}
+
+/** Serves the files, and passes their addresses to the viewer in the URL parameter `kind`. */
+function filesContent(kind: 'trace' | 'swarm', paths: readonly string[]): ViewerContent {
+  // The number keeps apart the results of several folders, which have the same name.
+  const pathByAddress = new Map(
+    paths.map((path, at) => [`${kind}${at || ''}/${basename(path).replaceAll(/[^\w.-]/g, '_')}`, path]),
+  );
   return {
-    hash: `#trace=${encodeURIComponent(address)}`,
-    bodyOf: (requestPath) =>
-      requestPath === `/${address}` ? readFile(trace).catch(() => null) : readSiteFile(requestPath),
+    hash: `#${kind}=${encodeURIComponent([...pathByAddress.keys()].join(','))}`,
+    bodyOf(requestPath) {
+      const path = pathByAddress.get(requestPath.slice(1));
+      return path === undefined ? readSiteFile(requestPath) : readFile(path).catch(() => null);
+    },
   };
 }
 

@@ -57,7 +57,7 @@ export class CallFailure extends Error {
   }
 }
 
-/** An etcd client for `detcd ctl`, with the core client's failover and retry rules. */
+/** An etcd client for `detcd etcd ctl`, with the core client's failover and retry rules. */
 export class CtlClient {
   readonly endpoints: readonly Endpoint[];
   /** The API for building scripts to pass to `run`. */

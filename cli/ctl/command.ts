@@ -1,4 +1,4 @@
-/** The interfaces between `detcd ctl` and its commands. */
+/** The interfaces between `detcd etcd ctl` and its commands. */
 import type { ByteString } from '../../core/base/bytes.ts';
 import type { ClientObserver } from '../../core/client/calls.ts';
 import type { CtlClient } from './client.ts';

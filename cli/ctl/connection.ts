@@ -143,8 +143,8 @@ const reconnectMsMax = 1000;
 const keepaliveMsMin = 10_000;
 
 /**
- * Turns off grpc-js's own logging and Node's deprecation warnings. `detcd ctl` calls this unless --debug is
- * given.
+ * Turns off grpc-js's own logging and Node's deprecation warnings. `detcd etcd ctl` calls this unless --debug
+ * is given.
  */
 export function silenceGrpc(): void {
   setLogVerbosity(logVerbosity.NONE);

@@ -1,6 +1,6 @@
 /**
- * The entry point of `detcd ctl`. Finds the command among the positional arguments, parses its flags and the
- * environment, and runs it.
+ * The entry point of `detcd etcd ctl`. Finds the command among the positional arguments, parses its flags and
+ * the environment, and runs it.
  */
 import { fromText } from '../../core/base/bytes.ts';
 import { version as build } from '../../core/version.ts';
@@ -64,7 +64,7 @@ async function dispatch(args: readonly string[], io: CtlIo): Promise<void> {
     if (words[0] !== undefined && words[0] !== 'help' && !isGroup(words[0]))
       throw new CtlFailure(
         ctlExit.error,
-        `unknown command ${JSON.stringify(words[0])} for "detcd ctl"\nRun 'detcd ctl --help' for usage.`,
+        `unknown command ${JSON.stringify(words[0])} for "detcd etcd ctl"\nRun 'detcd etcd ctl --help' for usage.`,
       );
     // Validate the flags even though only the help is printed.
     parseFlags(rest, new FlagValues([...globalFlags, boolFlag('cluster', '')]));
@@ -81,7 +81,7 @@ async function runParsed(command: CtlCommand, rest: readonly string[], io: CtlIo
     parsed = parseFlags(rest, flags);
   } catch (error) {
     if (!(error instanceof ValueError)) throw error;
-    throw new ValueError(`${error.message}\nRun 'detcd ctl ${command.name} --help' for usage.`);
+    throw new ValueError(`${error.message}\nRun 'detcd etcd ctl ${command.name} --help' for usage.`);
   }
   if (flags.isSet('help')) {
     io.out(fromText(helpOf([command.name])));
@@ -186,7 +186,7 @@ const version: CtlCommand = {
   usage: '',
   summary: 'prints the program and API versions',
   async run(ctl) {
-    ctl.println(`detcd ctl version: ${build}`);
+    ctl.println(`detcd etcd ctl version: ${build}`);
     ctl.println('API version: 3.4');
   },
 };
@@ -231,7 +231,7 @@ function commandLines(commands: readonly CtlCommand[]): string {
 }
 
 const more =
-  'Global flags: `detcd ctl help`. Each can also be set in the environment: ETCDCTL_ENDPOINTS sets --endpoints.';
+  'Global flags: `detcd etcd ctl help`. Each can also be set in the environment: ETCDCTL_ENDPOINTS sets --endpoints.';
 
 /** Returns the help for one command, a group such as `lease`, or the whole program. */
 function helpOf(words: readonly string[]): string {
@@ -240,11 +240,12 @@ function helpOf(words: readonly string[]): string {
   if (command !== undefined) {
     const flags = command.flags ?? [];
     const own = flags.length === 0 ? '' : `flags:\n${flagLines(flags)}\n\n`;
-    return `usage: detcd ctl ${command.name} ${command.usage}\n\n${command.summary}\n\n${own}${more}\n`;
+    return `usage: detcd etcd ctl ${command.name} ${command.usage}\n\n${command.summary}\n\n${own}${more}\n`;
   }
   const group = ctlCommands.filter((one) => one.name.startsWith(`${words[0]} `));
-  if (group.length > 0) return `usage: detcd ctl ${words[0]} COMMAND\n\n${commandLines(group)}\n\n${more}\n`;
-  return `usage: detcd ctl COMMAND [flags] [args]
+  if (group.length > 0)
+    return `usage: detcd etcd ctl ${words[0]} COMMAND\n\n${commandLines(group)}\n\n${more}\n`;
+  return `usage: detcd etcd ctl COMMAND [flags] [args]
 
 An etcdctl-compatible client for detcd and etcd servers.
 
@@ -254,7 +255,7 @@ global flags:
 ${flagLines(globalFlags)}
 
 Each global flag can also be set in the environment: ETCDCTL_ENDPOINTS sets --endpoints.
-\`detcd ctl COMMAND --help\` describes a command.
+\`detcd etcd ctl COMMAND --help\` describes a command.
 `;
 }
 

@@ -42,10 +42,10 @@ export interface ImportedMember {
  * Reads the directories of one member or of a whole cluster. Sorts them by member id, so that argument order
  * does not affect the run. Throws a UsageError that names the invalid directory.
  */
-export function readImports(command: string, paths: readonly string[]): readonly ImportedMember[] {
-  const found = paths.map((path) => readOne(command, path));
+export function readImports(paths: readonly string[]): readonly ImportedMember[] {
+  const found = paths.map((path) => readOne(path));
   found.sort((a, b) => compareIds(a.directory.node, b.directory.node));
-  checkTogether(command, found);
+  checkTogether(found);
   return found;
 }
 
@@ -53,12 +53,10 @@ function compareIds(a: bigint, b: bigint): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-function readOne(command: string, path: string): ImportedMember {
-  const place = findMember(command, path);
+function readOne(path: string): ImportedMember {
+  const place = findMember(path);
   if (place.wal !== 'member/wal') {
-    throw new UsageError(
-      `detcd ${command}: ${path}: expected the data directory itself, the one that holds member/.`,
-    );
+    throw new UsageError(`${path}: expected the data directory itself, the one that holds member/.`);
   }
   const { disk } = place;
   try {
@@ -69,7 +67,7 @@ function readOne(command: string, path: string): ImportedMember {
     };
   } catch (error) {
     if (!(error instanceof DiskError || error instanceof WalError)) throw error;
-    throw new UsageError(`detcd ${command}: ${path}: ${error.message}`);
+    throw new UsageError(`${path}: ${error.message}`);
   }
 }
 
@@ -77,11 +75,11 @@ function readOne(command: string, path: string): ImportedMember {
  * Throws UsageError unless the directories cover every member of one cluster exactly once. A single directory
  * is always accepted.
  */
-function checkTogether(command: string, found: readonly ImportedMember[]): void {
+function checkTogether(found: readonly ImportedMember[]): void {
   const [first] = found;
   if (first === undefined || found.length === 1) return;
   const fail = (what: string): never => {
-    throw new UsageError(`detcd ${command}: ${what}`);
+    throw new UsageError(what);
   };
   const pathByMember = new Map<bigint, string>();
   for (const { path, directory } of found) {
@@ -169,24 +167,23 @@ function storedRevisions(file: Uint8Array): StoredRevisions {
  * match the trace.
  */
 export function importsFor(
-  command: string,
   trace: string,
   { imported }: RunOptions,
   paths: readonly string[] = [],
 ): readonly ImportedMember[] {
   if (imported === undefined) {
     if (paths.length === 0) return [];
-    throw new UsageError(`detcd ${command}: --import: ${trace} was not recorded on imported directories.`);
+    throw new UsageError(`--import: ${trace} was not recorded on imported directories.`);
   }
   if (paths.length === 0) {
     throw new UsageError(
-      `detcd ${command}: ${trace} was recorded on imported directories; name them with --import DIR...: ${imported.map(recordText).join('; ')}.`,
+      `${trace} was recorded on imported directories; name them with --import DIR...: ${imported.map(recordText).join('; ')}.`,
     );
   }
-  const found = readImports(command, paths);
+  const found = readImports(paths);
   if (found.length !== imported.length) {
     throw new UsageError(
-      `detcd ${command}: --import: ${trace} was recorded on ${plural(imported.length, 'directory', 'directories')}, got ${found.length}.`,
+      `--import: ${trace} was recorded on ${plural(imported.length, 'directory', 'directories')}, got ${found.length}.`,
     );
   }
   found.forEach(({ path, directory }, i) => {
@@ -194,7 +191,7 @@ export function importsFor(
     const given = recordText(recordOf(directory));
     if (given === expected) return;
     throw new UsageError(
-      `detcd ${command}: --import: ${path} is not what ${trace} was recorded on: expected ${expected}, found ${given}.`,
+      `--import: ${path} is not what ${trace} was recorded on: expected ${expected}, found ${given}.`,
     );
   });
   return found;

@@ -40,8 +40,8 @@ interface MemberPaths {
  * Locates the WAL, given a data directory, its `member`, its `member/wal`, or any other directory of WAL
  * segments. Throws UsageError if there is no WAL.
  */
-export function findMember(command: string, path: string): MemberPaths {
-  mustBeDirectory(command, path);
+export function findMember(path: string): MemberPaths {
+  mustBeDirectory(path);
   recordOpenedPath(path);
   for (const [up, wal, snap] of [
     ['', 'member/wal', 'member/snap'],
@@ -56,7 +56,7 @@ export function findMember(command: string, path: string): MemberPaths {
   const bare = new ReadOnlyDisk(path);
   if (hasLog(bare, '')) return { disk: bare, wal: '.', snap: null };
   throw new UsageError(
-    `detcd ${command}: ${path}: expected a member's data directory, with files member/wal/*.wal, and found none.`,
+    `${path}: expected a member's data directory, with files member/wal/*.wal, and found none.`,
   );
 }
 
@@ -64,10 +64,10 @@ function hasLog(disk: ReadOnlyDisk, wal: string): boolean {
   return disk.list(wal).some((name) => name.endsWith('.wal'));
 }
 
-function mustBeDirectory(command: string, path: string): void {
-  if (!existsSync(path)) throw new UsageError(`detcd ${command}: ${path}: no such file or directory.`);
+function mustBeDirectory(path: string): void {
+  if (!existsSync(path)) throw new UsageError(`${path}: no such file or directory.`);
   if (!statSync(path).isDirectory()) {
-    throw new UsageError(`detcd ${command}: ${path}: expected a directory, found a file.`);
+    throw new UsageError(`${path}: expected a directory, found a file.`);
   }
 }
 

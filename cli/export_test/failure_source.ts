@@ -1,4 +1,4 @@
-/** Finds the failure that `detcd export-test` was given, and turns it into fault steps. */
+/** Finds the failure that `detcd export` was given, and turns it into fault steps. */
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedRequest } from '../../sim/load/loader.ts';
 import { overridesSchema, type RunOverrides } from '../../sim/load/run_overrides.ts';
@@ -12,7 +12,7 @@ import { anchoredFailure, shrinkToSteps } from '../../sim/search/anchor_failure.
 import { failuresPathOf, hasSteps, readFailures, seedOf } from '../../sim/testing/failures_file.ts';
 import { requestOfUnshrunk } from '../../sim/search/unshrunk_failure.ts';
 import { runFlagNames, type RunFlags, type TraceFlags } from '../shared/flags.ts';
-import { loader, resolveRun, userPaths } from '../shared/run_selection.ts';
+import { loader, resolveRun } from '../shared/run_selection.ts';
 
 /** A failure with everything that a test for it needs. */
 export interface FailureSource {
@@ -25,17 +25,21 @@ export interface FailureSource {
 
 /** Throws UsageError if `name` and the flags do not select exactly one failure. */
 export function findFailure(
-  name: string,
+  name: string | undefined,
   flags: RunFlags & TraceFlags,
   onRun: ShrinkOptions['onRun'],
 ): FailureSource {
-  const hasOwnSettings = runFlagNames.some((flag) => flag !== 'seed' && flag in flags);
-  const stored = namesTestFile(name) && !hasOwnSettings ? findStored(name, flags.seed, onRun) : undefined;
+  const hasOwnSettings = [...runFlagNames, 'scenario'].some((flag) => flag !== 'seed' && flag in flags);
+  const stored =
+    name !== undefined && namesTestFile(name) && !hasOwnSettings
+      ? findStored(name, flags.seed, onRun)
+      : undefined;
   if (stored !== undefined) return stored;
-  const { scenario: address } = userPaths(name, flags);
+  const { request, paths } = resolveRun(name, flags);
+  const address = paths.scenario;
   return {
     ...(address !== undefined && { address }),
-    ...failureOfRun(name, resolveRun('export-test', name, flags), onRun),
+    ...failureOfRun(name ?? 'the last failure', request, onRun),
   };
 }
 

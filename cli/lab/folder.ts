@@ -42,7 +42,11 @@ export default labStage('${stage}', raft);
       name: 'raft-lab',
       private: true,
       type: 'module',
-      scripts: { test: 'detcd lab test', lessons: `detcd view --port ${viewerPort}`, typecheck: 'tsc' },
+      scripts: {
+        test: 'detcd lab test',
+        lessons: `detcd view --home --port ${viewerPort}`,
+        typecheck: 'tsc',
+      },
       devDependencies: {
         // detcd is not on the npm registry, so a version would install an unrelated package.
         detcd: `file:${relative(folder, ownRoot).replaceAll('\\', '/')}`,

@@ -2,7 +2,7 @@
  * The setup that all commands of `detcd` share. It must not import the simulator, which would slow down
  * `--help`.
  */
-import { Command, type Option } from 'commander';
+import { Command, Option } from 'commander';
 import { printOut } from '../../core/host/printing.ts';
 import { wrapped } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -56,9 +56,36 @@ export class CliCommand extends Command {
     return this;
   }
 
-  /** Adds `--json`. */
-  json(description = 'print the result as JSON'): this {
-    return this.option('--json', description);
+  /** Adds a flag that selects a mode, and the flags that are a usage error without it. */
+  addMode(selector: Option, options: readonly Option[]): this {
+    for (const option of [selector, ...options]) this.addOption(option.helpGroup(`With ${selector.long}:`));
+    return this.hook('preAction', () => {
+      if (!this.isGiven(selector)) this.rejectFlags(options, `applies only with ${selector.long}`);
+    });
+  }
+
+  /** Throws UsageError if the command line has one of these flags. `problem` follows the flag's name. */
+  rejectFlags(options: readonly Option[], problem: string): void {
+    const given = options.find((option) => this.isGiven(option));
+    if (given !== undefined) throw new UsageError(`${given.long} ${problem}.`);
+  }
+
+  private isGiven(option: Option): boolean {
+    // `--out` and `--no-out` share one value.
+    const name = option.attributeName();
+    return (
+      this.getOptionValueSource(name) === 'cli' && option.negate === (this.getOptionValue(name) === false)
+    );
+  }
+
+  /** Adds `--json`. `detail` is appended to its description. */
+  json(detail = ''): this {
+    return this.option('--json', `print the result as JSON ${detail}`.trimEnd());
+  }
+
+  /** Adds `--verbose`. The JSON has all details anyway. */
+  verbose(details = 'every check, goal and knob'): this {
+    return this.addOption(new Option('--verbose', `print more details (${details})`).conflicts('json'));
   }
 
   /** Sets the description. Its paragraphs are reflowed to the terminal's width. */

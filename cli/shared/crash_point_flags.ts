@@ -19,13 +19,17 @@ export interface CrashPointFlags extends Pick<CrashPointSelection, 'faults' | 'm
   readonly maxPoints?: number;
 }
 
-/** Defines `--crash-points`, and the flags that apply only with it. */
+/** Defines `--crash-points`. */
+export function crashPointsOption(): Option {
+  return new Option(
+    '--crash-points',
+    'instead of the nemesis, try each fault at each I/O boundary, by default of one seed (docs/how-to/crash-points.md)',
+  ).conflicts(['time', 'canary']);
+}
+
+/** Defines the flags that apply only with `--crash-points`. */
 export function crashPointOptions(): Option[] {
   return [
-    new Option(
-      '--crash-points',
-      'instead of the nemesis, try each fault at each I/O boundary, by default of one seed (docs/how-to/crash-points.md)',
-    ).conflicts(['time', 'canary']),
     new Option(
       '--faults <NAMES>',
       `some of ${crashPointFaults.join(',')} (default: kill,crash,tear)`,
@@ -38,25 +42,20 @@ export function crashPointOptions(): Option[] {
     ),
     new Option('--max-points <N>', 'refuse a seed with more points (default: 1000)').argParser(integer(1)),
     new Option('--point <N>', 'try only this point').argParser(integer(1)).conflicts('maxPoints'),
-  ].map((option) => option.helpGroup('Crash points:'));
+  ];
 }
 
-/** Returns undefined without `--crash-points`. Throws UsageError if a flag that needs it is given then. */
+/** Returns undefined without `--crash-points`. */
 export function crashPointSelection(flags: CrashPointFlags): CrashPointSelection | undefined {
   const { crashPoints, faults, machines, downtime, maxPoints, point } = flags;
-  if (crashPoints === true)
-    return {
-      ...(faults && { faults }),
-      ...(machines && { machines }),
-      ...(downtime && { downMs: downtime }),
-      ...(maxPoints && { pointsMax: maxPoints }),
-      ...(point && { point }),
-    };
-  const misplaced = crashPointOptions().find((option) => option.attributeName() in flags);
-  if (misplaced === undefined) return undefined;
-  throw new UsageError(
-    `${misplaced.long} applies only with --crash-points. Add that flag, or remove this one.`,
-  );
+  if (crashPoints !== true) return undefined;
+  return {
+    ...(faults && { faults }),
+    ...(machines && { machines }),
+    ...(downtime && { downMs: downtime }),
+    ...(maxPoints && { pointsMax: maxPoints }),
+    ...(point && { point }),
+  };
 }
 
 function parseFault(name: string): CrashPointFault {

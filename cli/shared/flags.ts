@@ -23,6 +23,7 @@ import { checkInput } from '../../sim/base/input.ts';
 import { writeError } from '../../sim/files/errors.ts';
 import { readOpened } from '../../sim/files/opened_file.ts';
 import { type KnownFailure, knownFailuresSchema } from '../../sim/trace/known_failure.ts';
+import { jobsMax } from '../../sim/testing/test_seeds.ts';
 
 /** Returns a parser for whole numbers in an inclusive range. */
 export function integer(low: number, high = Number.MAX_SAFE_INTEGER): (text: string) => number {
@@ -68,11 +69,38 @@ export function parseTimeNs(given: string): number | 'end' {
   throw new UsageError(`expected a virtual time such as 12.5s or 800ms, or end, got "${given}".`);
 }
 
+/** The most seeds that one command runs. */
+const seedsMax = 1e12;
+
+/** The flags whose scope or default depends on the command, but whose meaning does not. */
+const sharedFlags = {
+  at: { value: 'T', meaning: 'a virtual time in the run, such as 12.5s or 800ms', parse: parseTimeNs },
+  bug: { value: 'IDS', meaning: 'inject these comma-separated bugs', parse: (ids: string) => ids.split(',') },
+  from: { value: 'S', meaning: 'the first seed', parse: integer(0, Number.MAX_SAFE_INTEGER - seedsMax) },
+  html: { value: 'FILE', meaning: 'write the result as a self-contained page', parse: String },
+  jobs: { value: 'J', meaning: 'the number of runs at a time', parse: integer(1, jobsMax) },
+  limit: { value: 'N', meaning: 'the most records to print', parse: integer(0) },
+  members: { value: 'N', meaning: 'size of the primary service', parse: integer(1, membersMax) },
+  out: { value: 'PATH', meaning: 'where to write the output', parse: String },
+  'run-limit': { value: 'T', meaning: 'abort a run after this much wall time', parse: parseDurationMs },
+  scenario: { value: 'SCENARIO', meaning: 'the scenario of the run', parse: String },
+  seed: { value: 'N', meaning: 'the same seed gives the same run, byte for byte', parse: integer(0) },
+  seeds: { value: 'N', meaning: 'the number of seeds to run', parse: integer(1, seedsMax) },
+  time: { value: 'T', meaning: 'the wall time limit, such as 30s or 10m', parse: parseDurationMs },
+};
+
+/** Defines a flag that several commands have. `detail` is its scope or default in this command. */
+export function sharedOption(name: keyof typeof sharedFlags, detail?: string): Option {
+  const { value, meaning, parse } = sharedFlags[name];
+  const description = detail === undefined ? meaning : `${meaning} (${detail})`;
+  return new Option(`--${name} <${value}>`, description).argParser<unknown>(parse);
+}
+
 /** Returns the name if it is one of etcd's injected bugs. */
 export function etcdBugNamed(name: string): BugId {
   if (isBugId(name)) return name;
   throw new UsageError(
-    `--bug: there is no injectable bug "${name}". ${hintFor(name, bugIds, '`detcd bugs` lists them.')}`,
+    `--bug: there is no injectable bug "${name}". ${hintFor(name, bugIds, '`detcd etcd bugs` lists them.')}`,
   );
 }
 
@@ -98,13 +126,8 @@ export const runFlagNames = ['seed', 'members', 'clients', 'duration', 'bug', 'e
  */
 export function runOptions(...except: readonly (keyof RunFlags)[]): Option[] {
   return [
-    new Option('--seed <N>', 'the same seed gives the same run, byte for byte (default: 1)').argParser(
-      integer(0),
-    ),
-    new Option(
-      '--members <N>',
-      `size of the primary service, 1 to ${membersMax} (default: the scenario's)`,
-    ).argParser(integer(1, membersMax)),
+    sharedOption('seed', 'default: 1'),
+    sharedOption('members', `1 to ${membersMax}; default: the scenario's`),
     new Option('--clients <N>', `1 to ${clientsMax} (default: the scenario's)`).argParser(
       integer(1, clientsMax),
     ),
@@ -112,10 +135,7 @@ export function runOptions(...except: readonly (keyof RunFlags)[]): Option[] {
       '--duration <T>',
       "virtual time of the fault phase, such as 30s or 10m (default: the scenario's)",
     ).argParser(parseDurationMs),
-    new Option(
-      '--bug <IDS>',
-      'inject these comma-separated bugs, or with --etcd stop avoiding these known issues, such as etcd-18667; the checkers should find them',
-    ).argParser((text) => text.split(',')),
+    sharedOption('bug', 'with --etcd: stop avoiding these known issues, such as etcd-18667'),
     etcdOption(),
   ].filter((option) => !except.some((name) => name === option.name()));
 }
@@ -174,21 +194,13 @@ export function traceOptions(): Option[] {
     new Option('--import <DIR...>', 'the unchanged directories that the trace was recorded on').argParser(
       repeated,
     ),
-    new Option(
-      '--scenario <FILE>',
-      "the unchanged file of the trace's scenario, if it is not in the catalogue",
-    ),
+    sharedOption('scenario', 'its file, unless it is built in or the run is the last failure'),
   ];
 }
 
-/** The value of `verboseOption`. */
+/** The flags of a command that calls `verbose()`. */
 export interface VerboseFlags {
   readonly verbose?: true;
-}
-
-/** `--verbose`, for commands that print a run's report. */
-export function verboseOption(): Option {
-  return new Option('--verbose', 'list every check, goal and knob');
 }
 
 /** The value of `outputOptions`. */
@@ -199,7 +211,7 @@ export interface OutputFlags {
 /** Defines `--out` and `--no-out`. `folder` is the default folder under runs/, as shown in the help. */
 export function outputOptions(folder: string): Option[] {
   return [
-    new Option('--out <DIR>', `folder for trace.detcd and report.html (default: runs/${folder})`),
+    sharedOption('out', `a folder for trace.detcd and report.html; default: runs/${folder}`),
     new Option('--no-out', 'write no files'),
   ];
 }

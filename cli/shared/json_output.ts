@@ -18,6 +18,11 @@ const parentVariable = 'DETCD_JSON_PARENT';
 const descriptor = 3;
 const parentPollMs = 500;
 
+/** Whether an argument is a script, or a command that may load the scenario of the last failure. */
+function mayLoadUserCode(word: string): boolean {
+  return /\.[cm]?[jt]sx?(?:#|$)/.test(word) || ['replay', 'shrink', 'export'].includes(word);
+}
+
 /** Runs the command in a child if it needs one, and returns its exit code. Otherwise returns undefined. */
 export async function runWithCleanStdout(args: readonly string[]): Promise<number | undefined> {
   const parent = process.env[parentVariable];
@@ -31,7 +36,7 @@ export async function runWithCleanStdout(args: readonly string[]): Promise<numbe
     ).unref();
     return undefined;
   }
-  if (!args.includes('--json') || !args.some((word) => /\.[cm]?[jt]sx?(?:#|$)/.test(word))) return undefined;
+  if (!args.includes('--json') || !args.some(mayLoadUserCode)) return undefined;
   const child = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], {
     stdio: ['inherit', 2, 2, 'pipe'],
     env: { ...process.env, [parentVariable]: String(process.pid) },

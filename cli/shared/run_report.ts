@@ -56,6 +56,24 @@ export function formatRunReport(info: RunInfo, options: ReportOptions, style: St
   ].join('\n');
 }
 
+/** Returns a run's report for `--json`. The fields that only etcd fills are omitted for other systems. */
+export function runJson({ detail: _detail, ...info }: RunInfo): object {
+  const { lanes, options, summary, linearizations } = info;
+  const json = { outcome: verdictNameOf(info.verdict), ...info };
+  if (lanes.some(({ service }) => service === 'etcd')) return json;
+  const hasMembers = lanes.some(({ kind }) => kind === 'member');
+  return {
+    ...json,
+    options: {
+      ...options,
+      members: hasMembers ? options.members : undefined,
+      bugs: options.bugs.length > 0 ? options.bugs : undefined,
+    },
+    summary: { ...summary, revision: undefined, elections: summary.elections || undefined },
+    linearizations: linearizations.length > 0 ? linearizations : undefined,
+  };
+}
+
 /**
  * Prints a run's report up to its violation, because explaining that takes a while. Returns a function that
  * prints the rest of the explained run's report.
@@ -213,8 +231,10 @@ function statisticRows(info: RunInfo): string[] {
   // Most systems have neither revisions nor elections.
   const lastRevision = revision > 0 ? `; revision ${grouped(revision)}` : '';
   const electionCount = elections > 0 ? `, ${plural(elections, 'election')}` : '';
+  const operations = service === undefined ? 'none' : formatService(service);
+  const hasOnlyCalls = service === undefined && calls !== undefined;
   return [
-    formatRow('operations', `${service === undefined ? 'none' : formatService(service)}${lastRevision}`),
+    ...(hasOnlyCalls ? [] : [formatRow('operations', operations + lastRevision)]),
     ...(calls === undefined ? [] : [formatRow('calls', `${formatService(calls)} (the programs' own)`)]),
     formatRow(
       'messages',

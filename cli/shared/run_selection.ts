@@ -13,11 +13,9 @@ import { knownIssues } from '../../sim/services/etcd/upstream/known_issues.ts';
 import { buildEtcd } from '../../sim/services/etcd/upstream/versions.ts';
 import { withUpstream } from '../../sim/services/etcd/upstream/service.ts';
 import { scenarioExtensions } from '../../sim/load/scenario_file.ts';
-import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { type ImportedMember, importsFor } from '../data_directory/import_directory.ts';
+import { importsFor } from '../data_directory/import_directory.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { CommandPaths } from '../../sim/report/command_lines.ts';
-import { readRunFile } from '../../sim/files/run_files.ts';
 import {
   type DeclaredTest,
   namesTestFile,
@@ -30,6 +28,7 @@ import { recordedRequest, recordedScenario } from '../../sim/load/recorded_run.t
 import { overridesSchema, type RunOverrides } from '../../sim/load/run_overrides.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import { etcdBugNamed, runFlagNames, type RunFlags, type TraceFlags } from './flags.ts';
+import { readRun, type SavedRun } from './saved_run.ts';
 
 /** Loads the scenarios that commands name. */
 export const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
@@ -119,30 +118,28 @@ function specialOptionOf({ options, scenario }: DeclaredTest): string | undefine
   );
 }
 
-/** Returns the run that `name` (a scenario or a trace) and the flags select. Throws UsageError. */
-export function resolveRun(command: string, name: string, flags: RunFlags & TraceFlags): LoadedRequest {
-  if (!namesTrace(name)) {
-    if (flags.import !== undefined)
-      throw new UsageError(
-        `detcd ${command}: --import applies only to a trace that \`detcd import\` recorded. Remove the flag.`,
-      );
-    return scenarioRequest(name, flags);
-  }
-  const given = flags.knownFailures
-    ? 'known-failures'
-    : runFlagNames.find((flag) => flag !== 'etcd' && flag in flags);
-  if (given !== undefined)
-    throw new UsageError(
-      `detcd ${command}: --${given}: ${name} is a trace, which already fixes the run's parameters. Remove the flag.`,
-    );
-  const { info } = readRunFile(name);
-  return requestOf(info, name, importsFor(command, name, info.options, flags.import), flags);
+/** A run that is ready to be simulated. */
+export interface SelectedRun {
+  readonly request: LoadedRequest;
+  /** The scenario's file and the data directories, for the reproduce command. */
+  readonly paths: CommandPaths;
 }
 
-/** Returns the scenario file and data directories as the user wrote them, for the reproduce command. */
-export function userPaths(run: string, flags: TraceFlags): CommandPaths {
-  const scenario = flags.scenario ?? (namesFile(run) && !namesTrace(run) ? run : undefined);
-  return { ...(scenario !== undefined && { scenario }), ...(flags.import && { imported: flags.import }) };
+/** Returns the run that `name` (a scenario, or as for `readRun`) and the flags select. Throws UsageError. */
+export function resolveRun(name: string | undefined, flags: RunFlags & TraceFlags): SelectedRun {
+  if (name === undefined || namesTrace(name)) {
+    const fixed = flags.knownFailures
+      ? 'known-failures'
+      : runFlagNames.find((flag) => flag !== 'etcd' && flag in flags);
+    if (fixed === undefined) return loadRecording(readRun(name), flags);
+    throw new UsageError(
+      `--${fixed}: ${name ?? 'the last failure'} is a trace, which already fixes the run's parameters. Remove the flag.`,
+    );
+  }
+  const given = ['import', 'scenario'].find((flag) => flag in flags);
+  if (given !== undefined)
+    throw new UsageError(`--${given} applies only to a trace, but ${name} is a scenario. Remove the flag.`);
+  return { request: scenarioRequest(name, flags), paths: namesFile(name) ? { scenario: name } : {} };
 }
 
 function namesTrace(name: string): boolean {
@@ -150,22 +147,18 @@ function namesTrace(name: string): boolean {
   return /[\\/]|\.detcd$/.test(name) || existsSync(name);
 }
 
-/**
- * Returns the request that reproduces a trace. `imports` are the data directories that it was recorded on
- * (see `importsFor`). `--scenario` is needed if the scenario is not built in. Throws UsageError if this
- * build cannot reproduce the trace.
- */
-export function requestOf(
-  info: RunInfo,
-  path: string,
-  imports: readonly ImportedMember[],
-  flags: TraceFlags = {},
-): LoadedRequest {
-  return {
+/** Loads the scenario and the data directories that a saved run needs for a replay. Throws UsageError. */
+export function loadRecording(saved: SavedRun, flags: TraceFlags): SelectedRun {
+  const { path } = saved;
+  const { info } = saved.file;
+  const imports = importsFor(path, info.options, flags.import);
+  const paths = { scenario: flags.scenario ?? saved.scenario, imported: flags.import };
+  const request = {
     ...recordedRequest(info, flags.etcd),
-    scenario: recordedScenario(loader, info, path, flags.scenario),
+    scenario: recordedScenario(loader, info, path, paths.scenario),
     ...(imports.length === 0 ? {} : { imported: imports.map(({ directory }) => directory) }),
   };
+  return { request, paths };
 }
 
 /** Builds the programs that runs of these scenarios need, unless they are cached. Throws UsageError. */

@@ -5,8 +5,8 @@
  *     if (put.status === 'unknown') ...      // indeterminate: the write may have been applied
  *
  * A `ClientEffect` is plain data. The script's driver passes it to a `Client` (client.ts) and resumes the
- * script with the result. The driver is the simulator's scheduler, or `detcd ctl` with real connections, so
- * the same script runs in both.
+ * script with the result. The driver is the simulator's scheduler, or `detcd etcd ctl` with real connections,
+ * so the same script runs in both.
  */
 import type { AuthenticateResponse } from '../api/auth.ts';
 import type { ErrorResponse } from '../api/errors.ts';

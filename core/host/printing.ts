@@ -3,10 +3,10 @@
  * server errors. Control characters in that text could overwrite earlier output, set the window title or even
  * inject keystrokes, so they are escaped:
  *
- *     command          destination              control characters
- *     `detcd ctl`      terminal                 escaped, as in \u001b
- *     `detcd ctl`      file or pipe             unchanged, to match etcdctl byte for byte
- *     all others       terminal, file or pipe   escaped
+ *     command               destination              control characters
+ *     `detcd etcd ctl`      terminal                 escaped, as in \u001b
+ *     `detcd etcd ctl`      file or pipe             unchanged, to match etcdctl byte for byte
+ *     all others            terminal, file or pipe   escaped
  *
  * Newlines and tabs are kept. Use `printable` (core/base/bytes.ts) to force untrusted text onto one line. Our
  * own colour codes pass through because they carry a random per-process nonce that no input can know.
@@ -77,7 +77,7 @@ export function rewriteLine(text: string): void {
   process.stderr.write(`\r\u001b[2K${printable(text)}`);
 }
 
-/** Prints the output of `detcd ctl`. Escapes it only if `stream` is a terminal. */
+/** Prints the output of `detcd etcd ctl`. Escapes it only if `stream` is a terminal. */
 export function printBytes(stream: NodeJS.WriteStream, bytes: ByteString): void {
   stream.write(stream.isTTY ? escapeForTerminal(toText(bytes)) : toBytes(bytes));
 }

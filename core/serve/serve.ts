@@ -1,5 +1,5 @@
 /**
- * Assembles a real member for `detcd serve`. Startup proceeds in this order:
+ * Assembles a real member for `detcd etcd serve`. Startup proceeds in this order:
  *
  * 1. Check that the data directory is not from a newer etcd, then create and lock it.
  * 2. Load TLS files and determine the member's id from its WAL, its flags or the cluster it joins.

@@ -1,4 +1,4 @@
-// Runs confd and metad without the simulator: against etcd if it is installed, or else against `detcd serve`.
+// Runs confd and metad without the simulator: against etcd if it is installed, or else against `detcd etcd serve`.
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ it('confd and metad follow changes on a real server', { timeout: 600_000 }, asyn
   const soon = (work) => vi.waitFor(work, 180_000);
   const url = 'http://127.0.0.1:23791';
   const server =
-    spawnSync('etcd', ['--version']).status === 0 ? ['etcd'] : [...node('../cli/detcd.mjs'), 'serve'];
+    spawnSync('etcd', ['--version']).status === 0 ? ['etcd'] : [...node('../cli/detcd.mjs'), 'etcd', 'serve'];
   start(
     ...server,
     `--listen-client-urls=${url}`,

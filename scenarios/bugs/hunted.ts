@@ -4,7 +4,7 @@ import type { HuntReport } from './hunt.ts';
 export const hunted: HuntReport & { readonly commit: string } = {
   commit: '73a44be8',
   date: '2026-12-31',
-  command: 'npx detcd bugs hunt --seeds 150',
+  command: 'npx detcd etcd bugs hunt --seeds 150',
   findings: [
     { bug: 'index-before-data', runs: 8, found: { scenario: 'failpoint-swarm', seed: '4' }, wallMs: 24369 },
     { bug: 'defrag-forgets-index', runs: 1, found: { scenario: 'defrag-storm', seed: '1' }, wallMs: 1062 },

@@ -4,7 +4,7 @@ import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const progressed = 'a member restarted, and the cluster kept committing';
 
-/** The default scenario of `detcd import`. It works with any cluster size, including one member. */
+/** The default scenario of `detcd etcd import`. It works with any cluster size, including one member. */
 export const calmDays: EtcdScenario = {
   name: 'calm-days',
   subject: subjects.crashes,

@@ -1,6 +1,6 @@
 /**
- * The error class for invalid user input. It is separate from input.ts so that commands such as `detcd ctl`
- * can start without loading zod.
+ * The error class for invalid user input. It is separate from input.ts so that commands such as
+ * `detcd etcd ctl` can start without loading zod.
  */
 
 /** The keys and indexes that lead to a field. */

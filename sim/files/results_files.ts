@@ -56,7 +56,7 @@ export function resultsFiles(path: string): string[] {
     );
     if (found.length === 0) {
       throw new UsageError(
-        `${path}: expected results of \`detcd swarm\` (*${resultsExtension}), found none.`,
+        `${path}: expected a run's trace, or results of \`detcd swarm\` (*${resultsExtension}), found none.`,
       );
     }
     return found.sort((a, b) => (a < b ? -1 : 1)).map((name) => join(path, name));

@@ -18,7 +18,7 @@ import { isChangedPass, touchPass } from './passed_runs.ts';
 import { builtInFaults } from '../services/etcd/faults/index.ts';
 import { redactRun, redactText } from '../trace/redact.ts';
 
-const traceFileName = 'trace.detcd';
+export const traceFileName = 'trace.detcd';
 const reportFileName = 'report.html';
 const ownerFileName = '.owner';
 /** The files that detcd writes into a run's default directory. */
@@ -75,7 +75,7 @@ function replaceTrace(directory: string, bytes: Uint8Array): string {
 }
 
 /** Replaces a file atomically, so that a process that is killed leaves the old content or the new. */
-function replaceFile(directory: string, name: string, content: string | Uint8Array): string {
+export function replaceFile(directory: string, name: string, content: string | Uint8Array): string {
   const [path, temporary] = [join(directory, name), join(directory, `.${name}.${process.pid}`)];
   writingIn(directory, () => {
     try {
@@ -144,6 +144,13 @@ export function createExclusively(path: string, text: string): boolean {
 
 const standalonePage = fileURLToPath(new URL('dist/viz/standalone.html', packageRoot));
 const tracePlaceholder = '__DETCD_TRACE__';
+
+/** Returns a run's HTML report. Throws UsageError if the viewer has not been built. */
+export function runPage(file: RunFile): string {
+  const page = reportPage(compress(file));
+  if (page === null) throw new UsageError('the viewer has not been built: run `npm run build` first.');
+  return page;
+}
 
 /** Returns the standalone viewer with a gzipped trace embedded, or null if the viewer has not been built. */
 export function reportPage(trace: Uint8Array): string | null {

@@ -38,7 +38,8 @@ const lastEntries = new WeakMap<HostInput, { readonly place: string; readonly en
 
 const shortHash = (text: string): string => contentHash(text).slice(0, hashDigits);
 
-function isWithin(path: string, folder: string): boolean {
+/** Whether the absolute `path` is in `folder`. */
+export function isWithin(path: string, folder: string): boolean {
   return path.startsWith(folder) && (folder.endsWith(sep) || (path[folder.length] ?? sep) === sep);
 }
 

@@ -138,7 +138,12 @@ export class ScenarioLoader {
       const { fingerprint } = code;
       return (known ??= { address, file: { bundle: modules.bundle(), fingerprint, isInRunner: true } });
     };
-    return loaded(this.extended(scenario), { source: { file: basename(file) }, reference, code });
+    return loaded(this.extended(scenario), {
+      source: { file: basename(file) },
+      address: test?.address,
+      reference,
+      code,
+    });
   }
 
   /** Loads the scenario that another thread has loaded. */
@@ -174,6 +179,7 @@ export class ScenarioLoader {
     const code = codeOfFile(address, { sources, scenario, entries });
     return loaded(this.extended(scenario), {
       source: { file: basename(address) },
+      address,
       reload: () => this.extended(reload()),
       reference: () => ({ address, file: { bundle: bundle(), fingerprint: code.fingerprint } }),
       code,
@@ -218,6 +224,7 @@ export class ScenarioLoader {
     return loaded(prepare(scenario), {
       // The test runner records the same source.
       source: { file: basename(path) },
+      address,
       ...(file && { reload: () => prepare(file.reload()) }),
       reference: () => ({ address, file: { bundle, fingerprint: code.fingerprint } }),
       code,

@@ -16,7 +16,7 @@ export interface RunOverrides {
   /** Virtual time until all faults are healed, at least 1,000. */
   readonly durationMs?: number;
   /**
-   * The bugs to inject (default: none). `detcd bugs` lists etcd's. On upstream etcd, they are the known
+   * The bugs to inject (default: none). `detcd etcd bugs` lists etcd's. On upstream etcd, they are the known
    * issues that the run must not avoid, such as `etcd-18667`.
    */
   readonly bugs?: readonly string[];

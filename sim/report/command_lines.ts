@@ -3,37 +3,53 @@ import { shellQuote } from '../../core/host/printing.ts';
 import { checkoutOf, type RunInfo } from '../trace/run_info.ts';
 import { durationText } from '../base/format_values.ts';
 import type { CrashPointLabel } from '../search/crash_points.ts';
+import type { ScenarioSizes } from '../run/scenario/layout.ts';
 
 /** The paths that a command needs but a trace does not record, as the user wrote them. */
 export interface CommandPaths {
   /** The imported data directories, if any. */
-  readonly imported?: readonly string[];
+  readonly imported?: readonly string[] | undefined;
   /** The path of the scenario's file. */
-  readonly scenario?: string;
+  readonly scenario?: string | undefined;
   /** The value of `--known-failures`. */
   readonly knownFailures?: string | undefined;
 }
 
-/** Returns the command that reproduces a run from its scenario and seed. */
+interface SeededRun extends Pick<RunInfo, 'scenario' | 'seed' | 'options'> {
+  readonly crashPoint?: CrashPointLabel | undefined;
+}
+
+/**
+ * Returns the command that reproduces a run from its scenario and seed. It omits the sizes that equal
+ * `defaults`, which are the scenario's.
+ */
 export function reproduceCommand(
-  info: Pick<RunInfo, 'scenario' | 'seed' | 'options'> & {
-    readonly crashPoint?: CrashPointLabel | undefined;
-  },
+  run: SeededRun,
+  defaults: Partial<ScenarioSizes>,
   paths: CommandPaths = {},
 ): string {
-  const { seed, options } = info;
-  const scenario = shellQuote(paths.scenario ?? info.scenario);
-  const bug = options.bugs.length > 0 ? ` --bug ${shellQuote(options.bugs.join(','))}` : '';
-  const clients = options.clients > 0 ? `--clients ${options.clients} ` : '';
-  const etcd = options.etcd === undefined ? '' : ` --etcd ${shellQuote(options.etcd)}`;
-  const known =
-    paths.knownFailures === undefined ? '' : ` --known-failures ${shellQuote(paths.knownFailures)}`;
-  const sizes = `${clients}--duration ${durationText(options.durationMs)}${bug}${etcd}${known}`;
-  if (info.crashPoint !== undefined)
-    return `npx detcd swarm ${scenario} ${crashPointFlags(info.crashPoint)} --from ${seed} --members ${options.members} ${sizes}`;
-  if (options.imported === undefined)
-    return `npx detcd run ${scenario} --seed ${shellQuote(seed)} --members ${options.members} ${sizes}`;
-  return `npx detcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${shellQuote(seed)} ${sizes}`;
+  const { members, clients, durationMs, bugs, etcd, imported } = run.options;
+  const words = [`npx detcd ${commandWithSeed(run, paths)}`];
+  // An import has one member for each directory.
+  if (!imported && members !== defaults.members) words.push(`--members ${members}`);
+  if (clients > 0 && clients !== defaults.clients) words.push(`--clients ${clients}`);
+  if (durationMs !== defaults.durationMs) words.push(`--duration ${durationText(durationMs)}`);
+  if (bugs.length > 0) words.push(`--bug ${shellQuote(bugs.join(','))}`);
+  if (etcd !== undefined) words.push(`--etcd ${shellQuote(etcd)}`);
+  if (paths.knownFailures !== undefined) words.push(`--known-failures ${shellQuote(paths.knownFailures)}`);
+  return words.join(' ');
+}
+
+/** Returns the start of a reproduce command, such as `run split-vote --seed 3`. */
+function commandWithSeed(
+  { scenario: name, seed, options, crashPoint }: SeededRun,
+  paths: CommandPaths,
+): string {
+  const scenario = shellQuote(paths.scenario ?? name);
+  if (crashPoint !== undefined)
+    return `swarm ${scenario} ${crashPointFlags(crashPoint)} --from ${shellQuote(seed)}`;
+  if (options.imported === undefined) return `run ${scenario} --seed ${shellQuote(seed)}`;
+  return `etcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${shellQuote(seed)}`;
 }
 
 /**

@@ -9,6 +9,7 @@
  * advance, and each better run replaces it atomically. The notice goes to stderr, like progress, so stdout
  * has only the final report.
  */
+import { dirname } from 'node:path';
 import { printable } from '../../core/base/bytes.ts';
 import { printUnbuffered, shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
@@ -18,6 +19,7 @@ import type { RunFile } from '../trace/codec.ts';
 import { redacted } from './explained_run.ts';
 import { formatViolation } from './format.ts';
 import { headlineLines } from './violation_text.ts';
+import { recordLastFailure } from '../files/last_failure.ts';
 
 export interface NoticeOptions {
   /** Returns the directory for the trace, or null to write none. It may throw UsageError. */
@@ -31,8 +33,8 @@ export interface NoticeOptions {
 }
 
 /**
- * Writes a run's trace and prints its first violation, if it has one. Both are redacted. Returns the command
- * that it printed, or null.
+ * If a run has a violation, writes its trace, records it as the last failure, and prints the violation. All
+ * output is redacted. Returns the command that it printed, or null.
  */
 export function reportAtOnce(
   request: Pick<RunRequest, 'scenario'>,
@@ -45,6 +47,7 @@ export function reportAtOnce(
   const [violation] = verdict.violations;
   if (violation === undefined) return null;
   const trace = tryWriting(directory, file);
+  if (trace !== null) recordLastFailure(dirname(trace), request.scenario);
   const command = reproduce(trace);
   // An assertion's message has several lines, which the final report shows.
   const [message = ''] = violation.message.split('\n');

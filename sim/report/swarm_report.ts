@@ -33,9 +33,10 @@ import type { Reason } from '../trace/outcome.ts';
 import { msg } from '../base/message.ts';
 import type { CrashPointSurvey } from '../search/crash_points.ts';
 import { describeFailingPoints, missingCrashPoints, summarizeSearch } from './crash_point_report.ts';
+import type { ScenarioSizes } from '../run/scenario/layout.ts';
 
 /** The merged results of one campaign. */
-interface CampaignResults {
+export interface CampaignResults {
   readonly build: string;
   readonly counted: SwarmTally;
   readonly goalRuns: number;
@@ -58,6 +59,8 @@ interface CampaignResults {
   readonly elapsedMs: number;
   readonly files: readonly string[];
   readonly sources: Readonly<Record<string, SessionSource>>;
+  /** The scenarios' own sizes, by name. */
+  readonly defaults: Readonly<Record<string, ScenarioSizes>>;
   /** The value of `--known-failures`. */
   readonly knownFailuresPath: string | undefined;
 }
@@ -72,10 +75,12 @@ export function collect(
   { checkGoals = true, allShards = false } = {},
 ): CampaignResults {
   const sources: Record<string, SessionSource> = {};
+  const defaults: Record<string, ScenarioSizes> = {};
   const seen = new Set<string>();
   let goalRuns = 0;
   for (const { path, sessions } of files) {
     for (const session of sessions) {
+      Object.assign(defaults, session.defaults);
       if (checkGoals) goalRuns = Math.max(goalRuns, session.goalRuns);
       for (const name of session.scenarios ?? Object.keys(session.sources)) {
         const [source, known] = [session.sources[name], sources[name]];
@@ -120,6 +125,7 @@ export function collect(
     elapsedMs: Math.max(0, ...files.map(({ elapsedMs }) => elapsedMs)),
     files: files.map(({ path }) => path),
     sources,
+    defaults,
     knownFailuresPath: files[0]?.sessions.at(-1)?.knownFailuresPath,
   };
 }
@@ -141,14 +147,14 @@ function perMinute({ results, elapsedMs }: ResultsFile): number {
 /** Returns the command that reproduces a run. */
 function commandFor(
   { scenario, seed, members, clients, durationMs, bugs, etcd, crashPoint }: SwarmResult,
-  { sources, knownFailuresPath }: CampaignResults,
+  { sources, defaults, knownFailuresPath }: CampaignResults,
 ): string {
   const options = { members, clients, durationMs, bugs, ...(etcd !== undefined && { etcd }) };
   const path = sources[scenario]?.path;
-  return reproduceCommand(
-    { scenario, seed, options, crashPoint },
-    { scenario: path ?? scenario, knownFailures: knownFailuresPath },
-  );
+  return reproduceCommand({ scenario, seed, options, crashPoint }, defaults[scenario] ?? {}, {
+    scenario: path ?? scenario,
+    knownFailures: knownFailuresPath,
+  });
 }
 
 /** Describes the missing parts of a campaign: shards without a file, and shards that stopped early. */
@@ -173,7 +179,7 @@ function unfinished({ path, sessions, results }: ResultsFile): string[] {
   return missing > 0 ? [`${grouped(missing)} of ${grouped(planned)} runs of ${path}`] : [];
 }
 
-/** The output of `detcd report --json` and `detcd swarm --json`. */
+/** The output of `detcd show --json` and `detcd swarm --json`. */
 export function reportJson(collected: CampaignResults) {
   const { counted, verdict, missing, seedsPerMinute, elapsedMs, goalRuns, build, files } = collected;
   return {
@@ -191,7 +197,7 @@ export function reportJson(collected: CampaignResults) {
     virtualNs: counted.virtualNs,
     traceEvents: counted.traceEvents,
     goalRuns,
-    canary: counted.canary,
+    ...(counted.canary.runs > 0 && { canary: counted.canary }),
     scenarios: counted.scenarios,
     ...(collected.surveys.length > 0 && { crashPoints: collected.surveys }),
     failures: counted.groups.map(({ example, runs }) => ({
@@ -205,8 +211,10 @@ export function reportJson(collected: CampaignResults) {
       })),
     })),
     faults: counted.faults,
-    failpoints: counted.failpoints,
-    failpointsNeverArmed: neverArmed(counted),
+    ...(Object.keys(counted.failpoints).length > 0 && {
+      failpoints: counted.failpoints,
+      failpointsNeverArmed: neverArmed(counted),
+    }),
     disagreements: counted.disagreements,
   };
 }
@@ -215,7 +223,7 @@ const groupsShown = 20;
 const linesShown = 3;
 
 /**
- * Formats the terminal report of `detcd swarm` and `detcd report`. It ends with the verdict and, if a run
+ * Formats the terminal report of `detcd swarm` and `detcd show`. It ends with the verdict and, if a run
  * failed, the command that reproduces it.
  */
 export function formatSwarmReport(
@@ -251,7 +259,7 @@ function notApplicableLines({ notApplicable }: CampaignResults): string[] {
 }
 
 /** The text of the verdict line. */
-function summaryOf({ verdict: { runs, reasons }, counted: { results } }: CampaignResults): string {
+function summaryOf({ verdict: { runs, reasons }, counted: { results }, missing }: CampaignResults): string {
   const [first] = reasons;
   if (first !== undefined && first.outcome !== 'inconclusive') return first.message;
   const known = results.filter(hasOnlyKnownFailures).length;
@@ -261,7 +269,9 @@ function summaryOf({ verdict: { runs, reasons }, counted: { results } }: Campaig
       : `no new violation in ${plural(runs, 'run')}, ${grouped(known)} of them with a known failure`;
   if (first === undefined) return `${held}: ${summarizePass(results)}`;
   if (first.id === sameCodeId) return `${held}, but they tested different code`;
-  return `${held}, but ${first.id === undefined ? 'the search is incomplete' : `not decided: ${abridge(reasons.flatMap(({ id }) => id ?? []))}`}`;
+  if (first.id !== undefined)
+    return `${held}, but not decided: ${abridge(reasons.flatMap(({ id }) => id ?? []))}`;
+  return `${held}, but ${missing.length > 0 ? 'the search is incomplete' : first.message}`;
 }
 
 const scenarioColumns = ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'speedup', 'events/s', 'goals'];
@@ -377,7 +387,7 @@ function someOf(names: readonly string[]): string {
 }
 
 function canaryLines({ canary: { bug, runs, found } }: SwarmTally, style: Style): string[] {
-  if (runs === 0) return ['  canary      none'];
+  if (runs === 0) return [];
   const line = `  canary      ${bug} was found in ${found} of ${plural(runs, 'run')}`;
   return [found === 0 ? style(line, 'red') : line];
 }
@@ -464,16 +474,15 @@ function verdictSection(collected: CampaignResults): string {
 function figures({ counted, seedsPerMinute, elapsedMs }: CampaignResults): string {
   const { canary } = counted;
   const goals = counted.scenarios.flatMap((each) => each.goals);
-  const canaryText = canary.runs === 0 ? 'none' : `${canary.found} of ${canary.runs}`;
-  const all: readonly (readonly [string, string])[] = [
+  const all: (readonly [string, string])[] = [
     ['runs', grouped(counted.runs)],
     ['failed', grouped(counted.failedRuns)],
     ['seeds per minute', grouped(Math.round(seedsPerMinute))],
     ['wall time', formatElapsed(elapsedMs)],
     ['virtual time', formatElapsed(counted.virtualNs / 1e6)],
     ['goals reached', `${goals.filter(({ reached }) => reached > 0).length} of ${goals.length}`],
-    [`canary found (${canary.bug})`, canaryText],
   ];
+  if (canary.runs > 0) all.push([`canary found (${canary.bug})`, `${canary.found} of ${canary.runs}`]);
   const each = all.map(([name, value]) => `<span><b>${escapeHtml(value)}</b>${escapeHtml(name)}</span>`);
   return `<p class="figures">${each.join('')}</p>`;
 }

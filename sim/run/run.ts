@@ -817,7 +817,7 @@ function checkRequest(
   const unknown = bugs.find((bug) => !known.includes(bug));
   if (unknown !== undefined)
     throw new UsageError(
-      `no service of ${scenario.name} has the injected bug "${unknown}". ${hintFor(unknown, known, '`detcd bugs` lists those of etcd.')}`,
+      `no service of ${scenario.name} has the injected bug "${unknown}". ${hintFor(unknown, known, '`detcd etcd bugs` lists those of etcd.')}`,
     );
   // The minimum exists for the nemesis. A shrunk fault schedule may need fewer members.
   const { membersMin = 1 } = service;

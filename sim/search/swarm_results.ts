@@ -29,6 +29,7 @@ import {
   type CrashPointSelection,
   type CrashPointSurvey,
 } from './crash_points.ts';
+import type { ScenarioSizes } from '../run/scenario/layout.ts';
 
 export const resultsVersion = 2;
 
@@ -40,6 +41,8 @@ export interface SessionLine {
   readonly build: string;
   /** By scenario name: the fingerprint that is known before any run. Absent in files from older builds. */
   readonly fingerprints?: Readonly<Record<string, Fingerprint>>;
+  /** By scenario name: its own sizes, which a reproduce command omits. */
+  readonly defaults?: Readonly<Record<string, ScenarioSizes>>;
   /** Overrides of the scenarios' sizes. */
   readonly members?: number;
   readonly clients?: number;
@@ -123,6 +126,7 @@ const crashPointSchema = crashPointOptionsSchema.pick({ machines: true, downMs: 
 const sessionSchema = versionSchema.extend({
   ...sizes.partial().shape,
   build: z.string(),
+  defaults: z.record(z.string(), sizes).optional(),
   fingerprints: z.record(z.string(), fingerprint).optional(),
   bugs: strings,
   etcd: z.string().optional(),

@@ -46,6 +46,7 @@ import { matchesFailure } from '../run/verdict/known_failures.ts';
 import { verdictOf } from '../run/verdict/verdict.ts';
 import { describeReason, noteLines, runNoteLines } from '../report/verdict.ts';
 import { type StructuredMessage, verbatim } from '../base/message.ts';
+import { defaultSizes } from '../run/scenario/layout.ts';
 
 /**
  * Thrown when a seed fails, a goal is never reached, or the test is inconclusive. For a failed seed, the
@@ -168,7 +169,7 @@ class RunningTest {
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const isSingle = options.jobs === 1 || isDebugging();
     this.progress = new TestProgress({ name, seeds: this.seedCount, timeMs });
-    // Reproducing one seed must not replace the results of all, and `detcd report` cannot expect a failure.
+    // Reproducing one seed must not replace the results of all, and `detcd show` cannot expect a failure.
     const hasResults = seedOfEnvironment() === undefined && finds === undefined;
     this.results = hasResults ? this.createResults(jobs ?? 1) : undefined;
     this.finishedCount = this.results?.resumed.size ?? 0;
@@ -268,6 +269,7 @@ class RunningTest {
       owner: [testPath, context.fullName, context.occurrence],
       scenario: this.scenario.name,
       path: scenarioFile ?? this.address,
+      defaults: defaultSizes(this.scenario),
       code: this.scenario.origin.code,
       onChanged: (names) =>
         this.progress.print(`starting over, because the tested code has changed: ${describeNames(names)}`),
@@ -377,7 +379,7 @@ class RunningTest {
       named !== null &&
       (request.faultSchedule ?? file.info.options.knownFailures) === undefined
     )
-      lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
+      lines.push(`or:        ${reproduceCommand(file.info, defaultSizes(scenario), { scenario: named })}`);
     const status = problem === null ? verdictNameOf(file.info.verdict) : 'failed';
     const report = problem === null ? reportIn(directory) : undefined;
     return errorWith({ status, summary: `Seed ${seed}: ${headline}`, report }, lines.join('\n'));

@@ -1,6 +1,6 @@
 /**
  * The results file of a `simTest`, in the format of a swarm's. It lets an interrupted test resume, and lets
- * `detcd report` merge shards. Most tests end within seconds, so results are written only from `keep` on.
+ * `detcd show` merge shards. Most tests end within seconds, so results are written only from `keep` on.
  */
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -15,6 +15,7 @@ import { createViolation } from '../trace/violation.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { claimDirectory } from '../files/run_files.ts';
 import { readResults, resultsFileName, ResultsWriter } from '../files/results_files.ts';
+import type { ScenarioSizes } from '../run/scenario/layout.ts';
 
 export interface TestResultsOptions {
   /** The directory to use, unless another test owns it. `owner` identifies this test. */
@@ -23,6 +24,7 @@ export interface TestResultsOptions {
   readonly scenario: string;
   /** The scenario's file or test, as the CLI names it. */
   readonly path: string;
+  readonly defaults: ScenarioSizes;
   readonly code: TestedCode;
   /** Called with the names of what has changed, if the test cannot resume because of that. */
   readonly onChanged: (names: readonly string[]) => void;
@@ -96,7 +98,12 @@ export class TestResults {
     const directory = claimDirectory(preferred, owner);
     // The tests of a file share their scenario's default name, and a report tells results apart by name.
     const name = `${scenario}-${basename(directory)}`;
-    const session = { ...given, scenarios: [name], sources: { [name]: { path: this.options.path } } };
+    const session = {
+      ...given,
+      scenarios: [name],
+      defaults: { [name]: this.options.defaults },
+      sources: { [name]: { path: this.options.path } },
+    };
     const path = join(directory, resultsFileName(session.shard));
     const { members, clients, durationMs, bugs, etcd } = session;
     const options = code.entryForOptions('the test', { members, clients, durationMs, bugs, etcd });

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- real`: runs the same client against a real etcd 3.4 and `detcd serve` in turn, and
+ * `npm run bench -- real`: runs the same client against a real etcd 3.4 and `detcd etcd serve` in turn, and
  * reports the ratios.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -142,7 +142,7 @@ function median(runs: readonly Figures[]): Figures {
 
 const usage = `usage: npm run bench -- real [--seconds N] [--rounds N]
 
-Puts and ranges against a real etcd 3.4 (Debian: etcd-server) and \`detcd serve\`, each a single-member cluster, on the same disk, with the same client, in turn, after 10 s of load. Prints the median of each, and detcd's part of etcd's throughput and its multiple of etcd's times.`;
+Puts and ranges against a real etcd 3.4 (Debian: etcd-server) and \`detcd etcd serve\`, each a single-member cluster, on the same disk, with the same client, in turn, after 10 s of load. Prints the median of each, and detcd's part of etcd's throughput and its multiple of etcd's times.`;
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
@@ -160,6 +160,7 @@ async function main(): Promise<void> {
   const detcd = await BenchServer.start('detcd', [
     process.execPath,
     join(process.cwd(), 'cli/detcd.mjs'),
+    'etcd',
     'serve',
   ]);
   process.stdout.write(`${cpus().length} cores, ${values.seconds} s a run, ${values.rounds} rounds\n`);

@@ -80,7 +80,7 @@ export const docPictures: Readonly<Record<string, DocPicture>> = {
     source: {
       commands: [
         'detcd run bug-respond-before-fsync --bug respond-before-fsync --out runs/bug',
-        'detcd shrink runs/bug/trace.detcd --check raft/durable-state --out runs/shrunk',
+        'detcd shrink runs/bug/trace.detcd --property raft/durable-state --out runs/shrunk',
       ],
     },
     shows: [/before its disk has it/, /restarts without entry/],

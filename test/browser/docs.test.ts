@@ -14,7 +14,7 @@ describePage('the docs under detcd view', (stage) => {
   let home = '';
 
   beforeAll(async () => {
-    const server = spawn(process.execPath, [join(root, 'cli/detcd.mjs'), 'view', '--no-open']);
+    const server = spawn(process.execPath, [join(root, 'cli/detcd.mjs'), 'view', '--home', '--no-open']);
     home = /http\S+/.exec(String(await once(server.stdout, 'data')))?.[0] ?? '';
     return () => void server.kill();
   });

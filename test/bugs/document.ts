@@ -24,9 +24,9 @@ records and scripts (\`scenarios/bugs/\`) and the last search: \`DETCD_UPDATE=1 
 Versions come from changelogs and bug reports. Where those name none, they are approximate.
 
 \`\`\`sh
-npx detcd bugs                       # the list
-npx detcd bugs run W2                # reproduce one: the guarantee, the violation and a timeline
-npx detcd bugs hunt B2 --seeds 200   # count the runs that random search needs
+npx detcd etcd bugs                       # the list
+npx detcd etcd bugs run W2                # reproduce one: the guarantee, the violation and a timeline
+npx detcd etcd bugs hunt B2 --seeds 200   # count the runs that random search needs
 \`\`\`
 
 ${galleryTotals(entries).message}${when}`;
@@ -63,7 +63,7 @@ ${bug.cause}
 
 ${script.schedule.map((step, index) => `${index + 1}. ${step}`).join('\n')}
 
-Reproduce it with \`npx detcd bugs run ${bug.id}\`. This runs the scenario \`${name}\` with seed ${script.seed} on ${members === 1 ? 'one member' : `${members} members`}, for ${durationText(durationMs)} of virtual time.`;
+Reproduce it with \`npx detcd etcd bugs run ${bug.id}\`. This runs the scenario \`${name}\` with seed ${script.seed} on ${members === 1 ? 'one member' : `${members} members`}, for ${durationText(durationMs)} of virtual time.`;
 }
 
 function notInjectableSection(): string {

@@ -45,15 +45,15 @@ describe('a hunt', () => {
   });
 });
 
-describe('detcd bugs', () => {
+describe('detcd etcd bugs', () => {
   it('lists the bugs', () => {
-    const { code, out } = detcdHere('bugs');
+    const { code, out } = detcdHere('etcd', 'bugs');
     expect(code).toBe(0);
     expect(out).toContain('W2   watch-back-in-time');
   });
 
   it('shows a bug’s guarantee, steps and violation', { tags: 'slow' }, () => {
-    const { code, out } = detcdHere('bugs', 'run', 'R1', '--no-out');
+    const { code, out } = detcdHere('etcd', 'bugs', 'run', 'R1', '--no-out');
     expect(out).toContain('guarantee');
     expect(out).toContain('steps (');
     expect(out).toMatch(/caught by: .+, at \d/);
@@ -61,11 +61,14 @@ describe('detcd bugs', () => {
   });
 
   it.each([
-    [['bugs', 'catch'], 'detcd bugs: expected "run", "hunt" or no subcommand, got "catch".'],
-    [['bugs', 'run'], "missing required argument 'ID'"],
-    [['bugs', 'run', 'X1'], 'there is no injectable bug "X1". `detcd bugs` lists them.'],
-    [['bugs', 'run', 'back-in'], 'there is no injectable bug "back-in". Did you mean watch-back-in-time?'],
-    [['bugs', 'run', 'watch-starts-late'], 'watch-starts-late has no script'],
+    [['etcd', 'bugs', 'catch'], 'detcd etcd bugs: expected "run", "hunt" or no subcommand, got "catch".'],
+    [['etcd', 'bugs', 'run'], "missing required argument 'ID'"],
+    [['etcd', 'bugs', 'run', 'X1'], 'there is no injectable bug "X1". `detcd etcd bugs` lists them.'],
+    [
+      ['etcd', 'bugs', 'run', 'back-in'],
+      'there is no injectable bug "back-in". Did you mean watch-back-in-time?',
+    ],
+    [['etcd', 'bugs', 'run', 'watch-starts-late'], 'watch-starts-late has no script'],
   ])('rejects %j with an error message and no stack trace', (args, message) => {
     const { code, err } = detcdHere(...args);
     expect(code).toBe(2);

@@ -10,7 +10,7 @@ import { type DiskImage, imageAfterCrash, loadImage } from '../../sim/world/disk
 import { RandomStream } from '../../sim/world/random.ts';
 import { contentsOfStore, storeOf } from '../storage/directories.ts';
 import { DiskBench } from '../world/disk/host.ts';
-import { terminateMember } from '../../cli/commands/export.ts';
+import { terminateMember } from '../../cli/etcd/export.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
 import type { ImportedDirectory } from '../../sim/services/etcd/state/world.ts';
 

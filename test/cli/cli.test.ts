@@ -27,19 +27,12 @@ describe('detcd', () => {
   it('prints help without arguments, with --help, and for each command', { tags: 'slow' }, () => {
     expect(detcd().code).toBe(2);
     expect(detcdHere('--help')).toMatchObject({ code: 0, err: '' });
-    for (const { name: command } of commands.filter(({ name }) => name !== 'ctl')) {
+    for (const { name: command } of commands) {
       const { code, out } = detcdHere(command, '--help');
       expect(code).toBe(0);
       expect(out).toContain(`Usage: detcd ${command}`);
     }
     expect(detcd('--version').out).toMatch(/^\d+\.\d+\.\d+\n$/);
-  });
-
-  it('groups its commands by purpose', () => {
-    const { out } = detcdHere('--help');
-    expect(out).toMatch(/^Search for failures:\n {2}swarm /m);
-    expect(out).toMatch(/^Run a real server:\n {2}serve .*\n(?: {3,}.*\n)* {2}ctl /m);
-    expect(out).not.toContain('Commands:');
   });
 
   it('lists at least six scenarios, as text and as JSON', () => {
@@ -126,15 +119,17 @@ describe('detcd', () => {
 
   it('exits quietly when the reader of its output closes the pipe', { tags: 'long' }, () => {
     // The output must exceed a pipe's buffer, so that the command is still writing when `head` exits.
-    expect(detcdHere('bugs', '--json').out.length).toBeGreaterThan(70_000);
-    const line = `"${process.execPath}" "${bin}" bugs --json | head -c 1`;
+    expect(detcdHere('etcd', 'bugs', '--json').out.length).toBeGreaterThan(70_000);
+    const line = `"${process.execPath}" "${bin}" etcd bugs --json | head -c 1`;
     const { stdout, stderr } = spawnSync('sh', ['-c', line], { encoding: 'utf8' });
     expect({ stdout, stderr }).toEqual({ stdout: '{', stderr: '' });
   });
 
   it('waits for a slow reader of its output', { tags: 'long' }, () => {
-    const line = `"${process.execPath}" "${bin}" bugs --json | (read first; sleep 3; echo "$first"; cat)`;
-    expect(spawnSync('sh', ['-c', line], { encoding: 'utf8' }).stdout).toBe(detcdHere('bugs', '--json').out);
+    const line = `"${process.execPath}" "${bin}" etcd bugs --json | (read first; sleep 3; echo "$first"; cat)`;
+    expect(spawnSync('sh', ['-c', line], { encoding: 'utf8' }).stdout).toBe(
+      detcdHere('etcd', 'bugs', '--json').out,
+    );
   });
 
   it.each([
@@ -181,11 +176,10 @@ describe('detcd', () => {
     [['run', 'split-vote', '--duration', '999h'], '--duration: expected a time from 1s to 24h'],
     [
       ['run', 'split-vote', '--bug', 'gremlin'],
-      'there is no injectable bug "gremlin". `detcd bugs` lists them.',
+      'there is no injectable bug "gremlin". `detcd etcd bugs` lists them.',
     ],
     [['list', 'no-such-word'], 'no scenario matches "no-such-word"'],
     [['check', 'split-vote'], 'Add --determinism'],
-    [['replay'], "missing required argument 'TRACE'"],
     [['replay', 'missing.detcd'], "missing.detcd: can't read it: no such file or directory"],
     [['replay', '.'], '.: expected a trace file, found a directory'],
   ])('rejects %j with a message and exit code 2', (args, message) => {

@@ -25,17 +25,17 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-describe('detcd convert', () => {
+describe('detcd export', () => {
   it.each(['lines.jsonl', 'lines.jsonl.gz'])('round-trips a trace through %s', (lines) => {
-    expect(detcdHere('convert', at('run.detcd'), at(lines))).toMatchObject({ code: 0, err: '' });
-    const { code, out } = detcdHere('convert', at(lines), at('again.detcd'), '--json');
+    expect(detcdHere('export', at('run.detcd'), '--out', at(lines))).toMatchObject({ code: 0, err: '' });
+    const { code, out } = detcdHere('export', at(lines), '--out', at('again.detcd'), '--json');
     expect(code).toBe(0);
     expect(JSON.parse(out)).toMatchObject({ events: file.trace.length, digest: file.info.digest });
     expect(Buffer.compare(gunzipSync(readFileSync(at('again.detcd'))), encodeRunFile(file))).toBe(0);
   });
 
   it('writes what Perfetto reads', () => {
-    detcdHere('convert', at('run.detcd'), at('perfetto.json'));
+    detcdHere('export', at('run.detcd'), '--out', at('perfetto.json'));
     const { otherData, traceEvents } = JSON.parse(readFileSync(at('perfetto.json'), 'utf8')) as {
       otherData: object;
       traceEvents: object[];
@@ -45,32 +45,30 @@ describe('detcd convert', () => {
   });
 
   it('writes JSON lines that other commands can read', () => {
-    detcdHere('convert', at('run.detcd'), at('lines.jsonl'));
-    expect(detcdHere('diff', at('run.detcd'), at('lines.jsonl')).out).toContain('SAME');
+    detcdHere('export', at('run.detcd'), '--out', at('lines.jsonl'));
+    expect(detcdHere('replay', at('run.detcd'), '--diff', at('lines.jsonl')).out).toContain('SAME');
   });
 
   it.each([
-    [[], "missing required argument 'TRACE'"],
-    [['run.detcd'], "missing required argument 'FILE'"],
     [
       ['run.detcd', 'run.xml'],
       'unknown extension. Use one of .detcd, .jsonl.gz, .jsonl, .explanation.json, .json, .html, .md',
     ],
     [['run.detcd', 'run.md'], 'the trace has no explanation'],
     [['no.detcd', 'run.jsonl'], "can't read it"],
-    [['run.detcd', 'missing/run.jsonl'], "can't write it"],
-  ])('rejects %j with a message', (names, message) => {
-    const { code, err } = detcdHere('convert', ...names.map(at));
+    [['run.detcd', 'run.detcd/run.jsonl'], "can't write it"],
+  ])('rejects %j with a message', ([from = '', to = ''], message) => {
+    const { code, err } = detcdHere('export', at(from), '--out', at(to));
     expect(code).toBe(2);
     expect(err).toContain(message);
     expect(err).not.toContain('    at ');
   });
 
   it('names the line of a damaged file', () => {
-    detcdHere('convert', at('run.detcd'), at('lines.jsonl'));
+    detcdHere('export', at('run.detcd'), '--out', at('lines.jsonl'));
     const lines = readFileSync(at('lines.jsonl'), 'utf8').split('\n');
     writeFileSync(at('bad.jsonl'), lines.with(3, 'x').join('\n'));
-    expect(detcdHere('convert', at('bad.jsonl'), at('run2.detcd')).err).toContain(
+    expect(detcdHere('export', at('bad.jsonl'), '--out', at('run2.detcd')).err).toContain(
       'bad.jsonl: line 4: expected a JSON object, found "x"',
     );
   });

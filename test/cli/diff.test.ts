@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { firstDifferentEvent } from '../../cli/commands/diff.ts';
+import { firstDifferentEvent } from '../../cli/replay/diff.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { runScenario, type RunRequest } from '../../sim/run/run.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
@@ -30,10 +30,10 @@ function written(name: string, file: RunFile): string {
   return path;
 }
 
-describe('detcd diff', () => {
+describe('detcd replay --diff', () => {
   it('reports identical runs', { tags: 'slow' }, () => {
     const a = written('a', run());
-    const { code, out } = detcdHere('diff', a, written('same', run()));
+    const { code, out } = detcdHere('replay', a, '--diff', written('same', run()));
     expect(out).toContain('SAME');
     expect(code).toBe(0);
   });
@@ -41,8 +41,10 @@ describe('detcd diff', () => {
   it("accepts a run's output folder", { tags: 'slow' }, () => {
     mkdirSync(join(folder, 'run'));
     const trace = written(join('run', 'trace.detcd'), run());
-    expect(detcdHere('diff', join(folder, 'run'), trace)).toMatchObject({ code: 0, err: '' });
-    expect(detcdHere('diff', folder, trace).err).toContain('found a directory without trace.detcd');
+    expect(detcdHere('replay', join(folder, 'run'), '--diff', trace)).toMatchObject({ code: 0, err: '' });
+    expect(detcdHere('replay', folder, '--diff', trace).err).toContain(
+      'found a directory without trace.detcd',
+    );
   });
 
   it(
@@ -54,7 +56,7 @@ describe('detcd diff', () => {
       const crash = { kind: 'crash', member: 2, mode: 'drop', atNs: 1_500_000_000 } as const;
       const second = run({ faultSchedule: [...faultSchedule, crash].sort((x, y) => x.atNs - y.atNs) });
       const [a, b] = [written('a', first), written('b', second)];
-      const { code, out } = detcdHere('diff', a, b, '--rows', '3', '--json');
+      const { code, out } = detcdHere('replay', a, '--diff', b, '--rows', '3', '--json');
       expect(code).toBe(1);
       const found = JSON.parse(out) as Record<'before' | 'a' | 'b' | 'heads', string[]> & { event: number };
       expect(found.before).toHaveLength(3);
@@ -67,7 +69,7 @@ describe('detcd diff', () => {
         [trace.timesNs[at], trace.kinds[at], trace.lanes[at], trace.causes[at]].join();
       while (facts(first, same) === facts(second, same)) same++;
       expect(found.event).toBe(same);
-      const text = detcdHere('diff', a, b).out;
+      const text = detcdHere('replay', a, '--diff', b).out;
       expect(text).toContain(`DIFFERENT  from event ${grouped(same)} on`);
       expect(text).toContain(`\n  A ${found.a[0]}`);
       expect(text).toContain(`\n  B ${found.b[0]}`);
@@ -76,20 +78,19 @@ describe('detcd diff', () => {
 
   it('reports different options and seeds', { tags: 'slow' }, () => {
     const [a, b] = [written('a', run()), written('other', run({ seed: '2', clients: 1 }))];
-    const { out, code } = detcdHere('diff', a, b);
+    const { out, code } = detcdHere('replay', a, '--diff', b);
     expect(code).toBe(1);
     expect(out).toContain('seed: 1 and 2');
     expect(out).toContain('clients: 2 and 1');
   });
 
   it.each([
-    [[], "missing required argument 'A'"],
-    [['a'], "missing required argument 'B'"],
+    [[], "'--diff <RUN>' argument missing"],
     [['a', 'b', 'c'], 'too many arguments'],
-    [['missing.detcd', 'b'], "missing.detcd: can't read it: no such file or directory"],
+    [['b', 'missing.detcd'], "missing.detcd: can't read it: no such file or directory"],
     [['a', 'b', '--rows', '0'], '--rows: expected a whole number from 1 to 1000, got "0"'],
   ])('rejects %j with a message and exit code 2', (args, message) => {
-    const { code, err, out } = detcdHere('diff', ...args);
+    const { code, err, out } = detcdHere('replay', '--diff', ...args);
     expect(err).toContain(message);
     expect({ code, out }).toEqual({ code: 2, out: '' });
   });

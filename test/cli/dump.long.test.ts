@@ -10,9 +10,9 @@ import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { Backend } from '../../core/storage/backend/backend.ts';
 import { verifyWal } from '../../core/storage/wal/recover.ts';
 import { dumpWal } from '../../cli/data_directory/member_files.ts';
-import { logsText } from '../../cli/commands/dump_logs.ts';
+import { logsText } from '../../cli/etcd/dump_logs.ts';
 import { describeEntry } from '../../cli/data_directory/entry_text.ts';
-import { writeImage } from '../../cli/commands/export.ts';
+import { writeImage } from '../../cli/etcd/export.ts';
 import {
   firstDifference,
   type ImportedMember,
@@ -58,15 +58,15 @@ function flip(bytes: Uint8Array, at: number): void {
   bytes[at] = (bytes[at] as number) ^ 0x10;
 }
 
-describe('detcd dump-logs', () => {
+describe('detcd etcd dump-logs', () => {
   it('prints the contents of a WAL', () => {
     expectTranscript(
       'dump_logs',
       [
-        ['dump-logs', whole()],
-        ['dump-logs', whole(), '--from', '16', '--limit', '1'],
-        ['dump-logs', whole(), '--from', '100'],
-        ['dump-logs', join(whole(), 'member/wal'), '--from', '18', '--json'],
+        ['etcd', 'dump-logs', whole()],
+        ['etcd', 'dump-logs', whole(), '--start-index', '16', '--limit', '1'],
+        ['etcd', 'dump-logs', whole(), '--start-index', '100'],
+        ['etcd', 'dump-logs', join(whole(), 'member/wal'), '--start-index', '18', '--json'],
       ],
       normalize,
     );
@@ -84,24 +84,24 @@ describe('detcd dump-logs', () => {
   });
 
   it('accepts a data directory, its member or wal subdirectory, or a folder of WAL files', () => {
-    const { out } = detcdHere('dump-logs', whole());
+    const { out } = detcdHere('etcd', 'dump-logs', whole());
     for (const below of ['member', 'member/wal', 'member/wal/']) {
-      expect(detcdHere('dump-logs', join(whole(), below)).out).toBe(out);
+      expect(detcdHere('etcd', 'dump-logs', join(whole(), below)).out).toBe(out);
     }
     const bare = join(folder, 'bare');
     cpSync(join(whole(), 'member/wal'), bare, { recursive: true });
-    const { code, out: alone } = detcdHere('dump-logs', bare);
+    const { code, out: alone } = detcdHere('etcd', 'dump-logs', bare);
     expect(code).toBe(0);
     expect(alone).toContain('put "foo" = "bar"');
     expect(alone).not.toContain('.snap');
   });
 
   it('prints no terminal control characters and no passwords', () => {
-    const { out } = detcdHere('dump-logs', whole());
+    const { out } = detcdHere('etcd', 'dump-logs', whole());
     // oxlint-disable-next-line no-control-regex
     expect(out).not.toMatch(/[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u202e]/);
     expect(out).toContain('"\\x1b[2J\\xe2\\x80\\xae\\xff\\"é"');
-    expect(detcdHere('dump-logs', whole(), '--limit', '0').out).not.toContain('foo');
+    expect(detcdHere('etcd', 'dump-logs', whole(), '--limit', '0').out).not.toContain('foo');
     expect(out).not.toMatch(/secret|hunter2|abcdefghijklmnop/);
   });
 
@@ -128,7 +128,13 @@ describe('detcd dump-logs', () => {
     });
     expectTranscript(
       'dump_logs_damaged',
-      [torn, flipped, early, hole, stale, snap].map((directory) => ['dump-logs', directory, '--from', '17']),
+      [torn, flipped, early, hole, stale, snap].map((directory) => [
+        'etcd',
+        'dump-logs',
+        directory,
+        '--start-index',
+        '17',
+      ]),
       normalize,
     );
   });
@@ -149,12 +155,12 @@ describe('detcd dump-logs', () => {
     const directory = damaged('cut-anywhere', () => {});
     const last = walFiles(directory).at(-1) as string;
     const bytes = readFileSync(last);
-    const all = detcdHere('dump-logs', directory, '--json').out;
+    const all = detcdHere('etcd', 'dump-logs', directory, '--json').out;
     const indexes = (out: string) =>
       (JSON.parse(out) as { entries: { index: number }[] }).entries.map(({ index }) => index);
     for (let size = bytes.length - 1; size >= 0; size -= 13) {
       writeFileSync(last, bytes.subarray(0, size));
-      const { out, err } = detcdHere('dump-logs', directory, '--json');
+      const { out, err } = detcdHere('etcd', 'dump-logs', directory, '--json');
       expect(err).toBe('');
       const left = indexes(out);
       expect(left).toEqual(indexes(all).slice(0, left.length));
@@ -162,27 +168,27 @@ describe('detcd dump-logs', () => {
   });
 });
 
-describe('detcd dump-db', () => {
+describe('detcd etcd dump-db', () => {
   it('prints the contents of a database, bucket by bucket', () => {
     const buckets = ['key', 'meta', 'lease', 'auth', 'authUsers', 'authRoles', 'alarm', 'cluster', 'members'];
     expectTranscript(
       'dump_db',
       [
-        ['dump-db', dbFile(whole())],
-        ...[...buckets, 'members_removed'].map((bucket) => ['dump-db', dbFile(whole()), bucket]),
-        ['dump-db', whole(), 'key', '--limit', '1'],
-        ['dump-db', whole(), 'key', '--limit', '1', '--json'],
-        ['dump-db', whole(), 'nonsense'],
+        ['etcd', 'dump-db', dbFile(whole())],
+        ...[...buckets, 'members_removed'].map((bucket) => ['etcd', 'dump-db', dbFile(whole()), bucket]),
+        ['etcd', 'dump-db', whole(), 'key', '--limit', '1'],
+        ['etcd', 'dump-db', whole(), 'key', '--limit', '1', '--json'],
+        ['etcd', 'dump-db', whole(), 'nonsense'],
       ],
       normalize,
     );
   });
 
   it('prints the same for the data directory and its subdirectories, and as JSON', () => {
-    const { out } = detcdHere('dump-db', dbFile(whole()));
+    const { out } = detcdHere('etcd', 'dump-db', dbFile(whole()));
     for (const below of ['', 'member', 'member/snap'])
-      expect(detcdHere('dump-db', join(whole(), below)).out).toBe(out);
-    const json = JSON.parse(detcdHere('dump-db', whole(), '--json').out) as {
+      expect(detcdHere('etcd', 'dump-db', join(whole(), below)).out).toBe(out);
+    const json = JSON.parse(detcdHere('etcd', 'dump-db', whole(), '--json').out) as {
       buckets: { name: string; keys: number }[];
     };
     expect(json.buckets.find(({ name }) => name === 'key')?.keys).toBe(3);
@@ -203,7 +209,7 @@ describe('detcd dump-db', () => {
     const empty = damaged('empty-db', (directory) => truncateSync(dbFile(directory), 0));
     expectTranscript(
       'dump_db_damaged',
-      [one, both, pages, short, empty].map((directory) => ['dump-db', dbFile(directory)]),
+      [one, both, pages, short, empty].map((directory) => ['etcd', 'dump-db', dbFile(directory)]),
       normalize,
     );
   });
@@ -215,13 +221,13 @@ describe('detcd dump-db', () => {
       const copy = Uint8Array.from(bytes);
       flip(copy, at);
       writeFileSync(dbFile(directory), copy);
-      expect([0, 1]).toContain(detcdHere('dump-db', dbFile(directory)).code);
-      expect([0, 1, 2]).toContain(detcdHere('dump-db', dbFile(directory), 'key').code);
+      expect([0, 1]).toContain(detcdHere('etcd', 'dump-db', dbFile(directory)).code);
+      expect([0, 1, 2]).toContain(detcdHere('etcd', 'dump-db', dbFile(directory), 'key').code);
     }
   });
 });
 
-describe('detcd import', () => {
+describe('detcd etcd import', () => {
   it('reports whether a member can start from a directory', () => {
     const noDatabase = damaged('no-database', (directory) => rmSync(dbFile(directory)));
     const fatal = damaged('fatal', (directory) =>
@@ -234,10 +240,10 @@ describe('detcd import', () => {
     expectTranscript(
       'import',
       [
-        ...[whole(), noDatabase, fatal, behind].map((directory) => ['import', directory, '--check']),
+        ...[whole(), noDatabase, fatal, behind].map((directory) => ['etcd', 'import', directory, '--check']),
         // Importing this directory fails only once the member starts, because the fixture's v2 store is just
         // a stub.
-        ['import', whole()],
+        ['etcd', 'import', whole()],
       ],
       normalize,
     );
@@ -287,38 +293,40 @@ describe('an imported directory', () => {
 
   it('must fit into memory', () => {
     const huge = damaged('huge', (directory) => truncateSync(dbFile(directory), 300 * 1024 * 1024));
-    expect(detcdHere('import', huge)).toMatchObject({ code: 2, out: '' });
-    expect(detcdHere('import', huge).err).toContain('more than 256 MiB');
+    expect(detcdHere('etcd', 'import', huge)).toMatchObject({ code: 2, out: '' });
+    expect(detcdHere('etcd', 'import', huge).err).toContain('more than 256 MiB');
   });
 });
 
 describe('usage errors', () => {
   it.each([
-    [['dump-logs'], "missing required argument 'DIR'"],
-    [['dump-logs', 'missing'], 'missing: no such file or directory'],
-    [['dump-logs', 'package.json'], 'package.json: expected a directory, found a file'],
+    [['etcd', 'dump-logs'], "missing required argument 'DIR'"],
+    [['etcd', 'dump-logs', 'missing'], 'missing: no such file or directory'],
+    [['etcd', 'dump-logs', 'package.json'], 'package.json: expected a directory, found a file'],
     [
-      ['dump-logs', 'docs'],
+      ['etcd', 'dump-logs', 'docs'],
       "docs: expected a member's data directory, with files member/wal/*.wal, and found none",
     ],
-    [['dump-logs', 'docs', 'core'], 'too many arguments'],
-    [['dump-logs', 'docs', '--frm', '2'], "unknown option '--frm'"],
-    [['dump-logs', 'docs', '--from', '-2'], '--from'],
-    [['dump-logs', 'docs', '--limit', 'x'], '--limit'],
-    [['dump-db'], "missing required argument 'FILE'"],
-    [['dump-db', 'missing'], 'missing: no such file or directory'],
-    [['dump-db', 'docs'], 'docs: expected a database file or a data directory with member/snap/db'],
-    [['dump-db', 'a', 'b', 'c'], 'too many arguments'],
-    [['import'], "missing required argument 'DIR'"],
-    [['import', 'docs'], "docs: expected a member's data directory"],
-    [['export', '--member=n1', '--at=1s'], "missing required argument 'RUN'"],
-    [['export', '--member=n1', '--at=1s', 'a'], "missing required argument 'DIR'"],
-    [['export', '--member=n1', '--at=1s', 'a', 'b', 'c'], 'too many arguments'],
+    [['etcd', 'dump-logs', 'docs', 'core'], 'too many arguments'],
+    [['etcd', 'dump-logs', 'docs', '--frm', '2'], "unknown option '--frm'"],
+    [['etcd', 'dump-logs', 'docs', '--start-index', '-2'], '--start-index'],
+    [['etcd', 'dump-logs', 'docs', '--limit', 'x'], '--limit'],
+    [['etcd', 'dump-db'], "missing required argument 'FILE'"],
+    [['etcd', 'dump-db', 'missing'], 'missing: no such file or directory'],
+    [['etcd', 'dump-db', 'docs'], 'docs: expected a database file or a data directory with member/snap/db'],
+    [['etcd', 'dump-db', 'a', 'b', 'c'], 'too many arguments'],
+    [['etcd', 'import'], "missing required argument 'DIR'"],
+    [['etcd', 'import', 'docs'], "docs: expected a member's data directory"],
+    [['etcd', 'export', '--member=n1', '--at=1s'], "required option '--out <PATH>'"],
+    [['etcd', 'export', '--member=n1', '--at=1s', 'a', 'b', '--out=c'], 'too many arguments'],
     [
-      ['export', '--member=n1', '--at=1s', 'missing', 'b'],
+      ['etcd', 'export', '--member=n1', '--at=1s', 'missing', '--out=b'],
       "missing: can't read it: no such file or directory",
     ],
-    [['export', '--member=n1', '--at=1s', 'package.json', 'b'], 'package.json: not a detcd trace'],
+    [
+      ['etcd', 'export', '--member=n1', '--at=1s', 'package.json', '--out=b'],
+      'package.json: not a detcd trace',
+    ],
   ])('%j', (args, message) => {
     const { code, out, err } = detcdHere(...args);
     expect(err).toContain(message);

@@ -59,14 +59,14 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
   afterAll(() => rmSync(data, { recursive: true, force: true }));
 
   it('has an intact WAL, snapshot and database, and a member can start from it', () => {
-    const logs = detcdHere('dump-logs', data);
+    const logs = detcdHere('etcd', 'dump-logs', data);
     expect(logs.out).toMatch(/^member [0-9a-f]{13,16} of cluster [0-9a-f]{13,16}\n/);
     expect(logs.out).toMatch(/\.wal {2}64,000,000 bytes, of which [\d,]+ hold \d+ records/);
     expect(logs.out).toMatch(/\.snap {2}[\d,]+ bytes: term 2, index \d+, valid, voters [0-9a-f]+/);
     expect(logs.out).not.toMatch(/unknown|DAMAGED|not shown\).*secret/);
     expect(logs).toMatchObject({ code: 0, err: '' });
-    expect(detcdHere('dump-db', data)).toMatchObject({ code: 0, err: '' });
-    expect(detcdHere('import', data)).toMatchObject({ code: 0, err: '' });
+    expect(detcdHere('etcd', 'dump-db', data)).toMatchObject({ code: 0, err: '' });
+    expect(detcdHere('etcd', 'import', data)).toMatchObject({ code: 0, err: '' });
   });
 
   it('matches the stored transcript', () => {
@@ -94,7 +94,11 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
     const buckets = ['key', 'meta', 'lease', 'auth', 'authUsers', 'authRoles', 'cluster', 'members'];
     expectTranscript(
       'etcd_directory',
-      [['dump-logs', data], ['dump-db', data], ...buckets.map((bucket) => ['dump-db', data, bucket])],
+      [
+        ['etcd', 'dump-logs', data],
+        ['etcd', 'dump-db', data],
+        ...buckets.map((bucket) => ['etcd', 'dump-db', data, bucket]),
+      ],
       normalize,
     );
   });

@@ -7,7 +7,7 @@ import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { inspectDirectory } from '../../cli/data_directory/import_directory.ts';
 import { readRunFile } from '../../sim/files/run_files.ts';
-import { requestOf } from '../../cli/shared/run_selection.ts';
+import { resolveRun } from '../../cli/shared/run_selection.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { firstDifference } from '../../sim/trace/trace.ts';
@@ -34,7 +34,7 @@ function exported(
   name: string,
   ...options: string[]
 ): { readonly files: Map<string, Uint8Array>; readonly out: string } {
-  const { code, out, err } = detcdHere('export', trace, ...options, at(name));
+  const { code, out, err } = detcdHere('etcd', 'export', trace, ...options, '--out', at(name));
   expect(err).toBe('');
   expect(code).toBe(0);
   const files = new Map<string, Uint8Array>();
@@ -91,7 +91,7 @@ describe('detcd export', () => {
     expect(['', 'member', 'member/wal'].map(mode)).toEqual([0o700, 0o700, 0o700]);
     for (const path of first.files.keys()) expect(mode(path)).toBe(0o600);
     expect(verifyWal(new ReadOnlyDisk(at('first')), 'member/wal', noSnapshot).entryCount).toBeGreaterThan(3);
-    const dumped = detcdHere('dump-logs', at('first'));
+    const dumped = detcdHere('etcd', 'dump-logs', at('first'));
     expect(dumped.code).toBe(0);
     expect(dumped.out).toContain('put "key');
     const second = exported('second', '--member', 'n2', '--at', '2500ms', '--crash', 'keep');
@@ -101,7 +101,7 @@ describe('detcd export', () => {
   it('exports a longer WAL at later times, up to the end of the run', () => {
     const entries = (name: string) =>
       (
-        JSON.parse(detcdHere('dump-logs', at(name), '--json').out) as {
+        JSON.parse(detcdHere('etcd', 'dump-logs', at(name), '--json').out) as {
           entries: { index: number; term: number }[];
         }
       ).entries;
@@ -111,11 +111,11 @@ describe('detcd export', () => {
     const [early, late, end] = [entries('early'), entries('late'), entries('end')];
     expect(late.length).toBeGreaterThan(early.length);
     expect(end.length).toBeGreaterThan(late.length);
-    expect(detcdHere('dump-logs', at('end')).out).toContain('put "detcd-final"');
+    expect(detcdHere('etcd', 'dump-logs', at('end')).out).toContain('put "detcd-final"');
   });
 
   it('loses unsynced data according to --crash', () => {
-    const run = openRun(requestOf(readRunFile(trace).info, trace, []));
+    const run = openRun(resolveRun(trace, {}).request);
     const { disk } = clusterOf(run).processes[0] as Cluster['processes'][0];
     let ms = 1000;
     while (!disk.hasUnsynced() && ms < 4000) run.runUntil(++ms * 1_000_000);
@@ -129,7 +129,7 @@ describe('detcd export', () => {
   });
 
   it('with --clean, has all applied entries in the database, like etcd after SIGTERM', () => {
-    const run = openRun(requestOf(readRunFile(trace).info, trace, []));
+    const run = openRun(resolveRun(trace, {}).request);
     const process = clusterOf(run).processes[0] as Cluster['processes'][0];
     const savedOf = (name: string) => inspectDirectory(new ReadOnlyDisk(at(name))).appliedIndex ?? 0;
     // Stop just after an apply, before the backend has committed it.
@@ -151,12 +151,14 @@ describe('detcd export', () => {
     const other = { ...file, info: { ...file.info, seed: '4', build: '0.0.1' } };
     writeFileSync(at('other.detcd'), encodeRunFile(other));
     const { code, err, out } = detcdHere(
+      'etcd',
       'export',
       at('other.detcd'),
       '--member',
       'n1',
       '--at',
       '1s',
+      '--out',
       at('none'),
     );
     expect(code).toBe(1);
@@ -171,20 +173,26 @@ describe('detcd export', () => {
     mkdirSync(at('full/inside'), { recursive: true });
     const good = ['--member', 'n1', '--at', '1s'];
     const cases: readonly (readonly [readonly string[], string])[] = [
-      [[at('new')], "required option '--member <nN>'"],
-      [['--member', 'n4', '--at', '1s', at('new')], '--member: expected n1 to n3, got "n4"'],
-      [['--member', '1', '--at', '1s', at('new')], '--member: expected n1 to n3, got "1"'],
-      [['--member', 'n1', at('new')], "required option '--at <TIME>'"],
-      [['--member', 'n1', '--at', 'noon', at('new')], '--at: expected a virtual time such as 12.5s'],
-      [['--member', 'n1', '--at', '1.5', at('new')], '--at: expected a virtual time'],
-      [['--member', 'n1', '--at', '5s', at('new')], "--at: the run's workload ended at 4.000 s"],
-      [[...good, '--crash', 'burn', at('new')], "'burn' is invalid. Allowed choices are keep, drop, tear"],
-      [[...good, '--crash', 'drop', '--clean', at('new')], "'--clean' cannot be used with option '--crash"],
-      [[...good, at('full')], 'full: is not empty'],
-      [[...good, trace], 'expected a directory, found a file'],
+      [['--out', at('new')], "required option '--member <nN>'"],
+      [['--member', 'n4', '--at', '1s', '--out', at('new')], '--member: expected n1 to n3, got "n4"'],
+      [['--member', '1', '--at', '1s', '--out', at('new')], '--member: expected n1 to n3, got "1"'],
+      [['--member', 'n1', '--out', at('new')], "required option '--at <T>'"],
+      [['--member', 'n1', '--at', 'noon', '--out', at('new')], '--at: expected a virtual time such as 12.5s'],
+      [['--member', 'n1', '--at', '1.5', '--out', at('new')], '--at: expected a virtual time'],
+      [['--member', 'n1', '--at', '5s', '--out', at('new')], "--at: the run's workload ended at 4.000 s"],
+      [
+        [...good, '--crash', 'burn', '--out', at('new')],
+        "'burn' is invalid. Allowed choices are keep, drop, tear",
+      ],
+      [
+        [...good, '--crash', 'drop', '--clean', '--out', at('new')],
+        "'--clean' cannot be used with option '--crash",
+      ],
+      [[...good, '--out', at('full')], 'full: is not empty'],
+      [[...good, '--out', trace], 'expected a directory, found a file'],
     ];
     for (const [options, message] of cases) {
-      const { code, out, err } = detcdHere('export', trace, ...options);
+      const { code, out, err } = detcdHere('etcd', 'export', trace, ...options);
       expect(err).toContain(message);
       expect(err).not.toMatch(/\n\s+at /);
       expect(out).toBe('');
@@ -193,7 +201,18 @@ describe('detcd export', () => {
   });
 
   it('prints JSON with --json', () => {
-    const { out } = detcdHere('export', trace, '--member', 'n3', '--at', '1.25s', at('json'), '--json');
+    const { out } = detcdHere(
+      'etcd',
+      'export',
+      trace,
+      '--member',
+      'n3',
+      '--at',
+      '1.25s',
+      '--out',
+      at('json'),
+      '--json',
+    );
     expect(JSON.parse(out)).toMatchObject({
       member: 'n3',
       mode: 'keep',

@@ -25,11 +25,13 @@ describe.skipIf(!hasEtcd)("a simulated member's directory in a real etcd", () =>
   async function served(member: string, ...how: string[]): Promise<readonly string[]> {
     const directory = join(folder, [member, ...how].join(''));
     const { code, err } = detcdHere(
+      'etcd',
       'export',
       join(folder, 'run/trace.detcd'),
       '--member',
       member,
       ...how,
+      '--out',
       directory,
     );
     expect({ code, err }).toEqual({ code: 0, err: '' });

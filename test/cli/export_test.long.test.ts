@@ -1,4 +1,4 @@
-/** Runs `detcd export-test`, and then each test that it writes in a fresh process. */
+/** Runs `detcd export`, and then each test that it writes in a fresh process. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -45,32 +45,30 @@ const testFile = `import { node, none, simTest } from 'detcd';\nsimTest('saves',
 
 it('a stored failure becomes a test that fails on the bug and passes on the fix', () => {
   const folder = nodeProject({ 'a.test.mjs': testFile });
-  expect(detcdIn(folder, 'export-test', 'a.test.mjs')).toMatchObject({
+  expect(detcdIn(folder, 'export', 'a.test.mjs')).toMatchObject({
     code: 2,
     err: expect.stringContaining('Run the test first'),
   });
   const trace = /trace: (\S+)/.exec(runTest(folder, 'a.test.mjs').output)?.[1] ?? '';
-  const { code, out } = detcdIn(folder, 'export-test', 'a.test.mjs');
+  const { code, out } = detcdIn(folder, 'export', 'a.test.mjs');
   const file = /^wrote (a\.seed-\d+\.test\.mjs)$/m.exec(out)?.[1] ?? expect.unreachable(out);
   expect(code).toBe(0);
   const source = readFileSync(join(folder, file), 'utf8');
   expect(source).toMatch(/untilBoundary\([^]*nemesis\.kill\('app'\)/);
   expectGuard(folder, file);
 
-  expect(detcdIn(folder, 'export-test', 'a.test.mjs')).toMatchObject({
+  expect(detcdIn(folder, 'export', 'a.test.mjs')).toMatchObject({
     code: 2,
     err: expect.stringContaining('exists already'),
   });
   expect(readFileSync(join(folder, file), 'utf8')).toBe(source);
-  expect(detcdIn(folder, 'export-test', 'a.test.mjs', '--out', 'sub/b.test.mjs').code).toBe(2);
+  expect(detcdIn(folder, 'export', 'a.test.mjs', '--out', 'sub/b.test.mjs').code).toBe(2);
 
-  expect(detcdIn(folder, 'export-test', trace, '--scenario', 'a.test.mjs', '--out', 'b.test.mjs').code).toBe(
-    0,
-  );
+  expect(detcdIn(folder, 'export', trace, '--scenario', 'a.test.mjs', '--out', 'b.test.mjs').code).toBe(0);
   expectGuard(folder, 'b.test.mjs');
 
   writeFileSync(join(folder, 'app.cjs'), app.replace('process.env.FIXED', 'true'));
-  expect(detcdIn(folder, 'export-test', 'a.test.mjs', '--out', 'c.test.mjs')).toMatchObject({
+  expect(detcdIn(folder, 'export', 'a.test.mjs', '--out', 'c.test.mjs')).toMatchObject({
     code: 0,
     out: expect.stringContaining('could not be checked'),
   });
@@ -83,9 +81,9 @@ it("a scenario file's failure becomes a test that imports it", () => {
   const seed =
     /--seed (\d+)/.exec(Object.values(detcdIn(folder, 'swarm', './saves.mjs', '--seeds', '8')).join())?.[1] ??
     '';
-  expect(
-    detcdIn(folder, 'export-test', './saves.mjs', '--seed', seed, '--out', 'test/saves.test.mjs').code,
-  ).toBe(0);
+  expect(detcdIn(folder, 'export', './saves.mjs', '--seed', seed, '--out', 'test/saves.test.mjs').code).toBe(
+    0,
+  );
   expect(readFileSync(join(folder, 'test/saves.test.mjs'), 'utf8')).toContain(
     "import original from '../saves.mjs';",
   );
@@ -94,7 +92,7 @@ it("a scenario file's failure becomes a test that imports it", () => {
 
 it('a run that passes is refused, and nothing is written', () => {
   const folder = nodeProject();
-  const { code, err } = detcdIn(folder, 'export-test', 'leader-failover', '--out', 'a.test.mjs');
+  const { code, err } = detcdIn(folder, 'export', 'leader-failover', '--out', 'a.test.mjs');
   expect({ code, isWritten: existsSync(join(folder, 'a.test.mjs')) }).toEqual({ code: 2, isWritten: false });
   expect(err).toContain('the run has no violation');
 });
@@ -107,7 +105,7 @@ it("a trace of one of etcd's scenarios becomes a test that fails only with the i
       detcdIn(folder, 'run', 'power-failure', '--seed', each, ...flags, '--out', 'failure').code === 1,
   );
   expect(seed).toBeDefined();
-  expect(detcdIn(folder, 'export-test', 'failure', '--out', 'a.test.mjs')).toMatchObject({ code: 0 });
+  expect(detcdIn(folder, 'export', 'failure', '--out', 'a.test.mjs')).toMatchObject({ code: 0 });
   const source = readFileSync(join(folder, 'a.test.mjs'), 'utf8');
   writeFileSync(join(folder, 'twin.test.mjs'), source.replace(/^ {2}bugs: .*\n/m, ''));
   expect(runTest(folder, 'twin.test.mjs')).toMatchObject({ status: 0 });

@@ -1,4 +1,4 @@
-/** The source that `detcd export-test` writes. export_test.long.test.ts runs the command and its tests. */
+/** The source that `detcd export` writes. export_test.long.test.ts runs the command and its tests. */
 import { format } from 'prettier';
 import { describe, expect, it } from 'vitest';
 import { nemesisScript } from '../../sim/search/nemesis_script.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readRunFile } from '../../sim/files/run_files.ts';
 import { readImports } from '../../cli/data_directory/import_directory.ts';
-import { loader, requestOf } from '../../cli/shared/run_selection.ts';
+import { loader, resolveRun } from '../../cli/shared/run_selection.ts';
 import { mixedRegisters, registers } from '../../scenarios/api.ts';
 import { openRun } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
@@ -35,10 +35,21 @@ beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'detcd-import-'));
   ran('run', 'long-way-back', '--seed', '2', '--duration', '4s', '--out', at('source'));
   const trace = at('source/trace.detcd');
-  const run = openRun(requestOf(readRunFile(trace).info, trace, []));
+  const run = openRun(resolveRun(trace, {}).request);
   run.finish();
   for (const member of [1, 2, 3]) {
-    ran('export', trace, '--member', `n${member}`, '--at', 'end', '--clean', at(`n${member}`));
+    ran(
+      'etcd',
+      'export',
+      trace,
+      '--member',
+      `n${member}`,
+      '--at',
+      'end',
+      '--clean',
+      '--out',
+      at(`n${member}`),
+    );
     const store = storeOf(clusterOf(run), member);
     held.push({ revision: store.currentRevision, hashKv: store.hashKv().hash });
   }
@@ -50,12 +61,12 @@ interface ImportedInfo extends RunInfo {
 }
 
 function imported(...args: string[]): ImportedInfo {
-  return JSON.parse(ran('import', ...args, '--json')) as ImportedInfo;
+  return JSON.parse(ran('etcd', 'import', ...args, '--json')) as ImportedInfo;
 }
 
-describe('detcd import', () => {
+describe('detcd etcd import', () => {
   it('runs a single exported member with its data, and the trace replays', () => {
-    const out = ran('import', at('n2'), '--seed', '7', ...short, '--out', at('alone'));
+    const out = ran('etcd', 'import', at('n2'), '--seed', '7', ...short, '--out', at('alone'));
     const { revision, hashKv } = held[1] as StoreState;
     expect(out).toContain('n1 is member 2 of cluster 1');
     expect(out).toMatch(new RegExp(`opened at .* revision ${revision}\\b`));
@@ -92,7 +103,7 @@ describe('detcd import', () => {
     const args = ['--scenario', 'majority-crash', '--no-out', '--json', '--duration', '8s'];
     const found = ['1', '2', '3', '4'].map((seed) => {
       const buggy = ['--bug', 'respond-before-fsync', '--seed', seed];
-      const { code, out } = detcdHere('import', at('n1'), ...args, ...buggy);
+      const { code, out } = detcdHere('etcd', 'import', at('n1'), ...args, ...buggy);
       const run = JSON.parse(out) as ImportedInfo;
       expect(run.scenario).toBe('majority-crash');
       expect(code).toBe(run.verdict.passed ? 0 : 1);
@@ -103,7 +114,7 @@ describe('detcd import', () => {
 
   it('gives the clients a key prefix, so that imported keys do not affect the history', () => {
     // The source run wrote key0 to key4, which every workload uses.
-    expect(ran('dump-db', at('n1'), 'key')).toContain('"key1"');
+    expect(ran('etcd', 'dump-db', at('n1'), 'key')).toContain('"key1"');
     const { verdict, linearizations } = imported(at('n1'), ...short, '--no-out');
     expect(verdict.passed).toBe(true);
     const keys = linearizations.map(({ key }) => key).filter((key) => key !== 'detcd-final');
@@ -127,33 +138,56 @@ describe('detcd import', () => {
     const { info } = openRun({
       scenario: loader.loadObject(reading, import.meta.filename),
       seed: '1',
-      imported: readImports('import', [at('n1')]).map(({ directory }) => directory),
+      imported: readImports([at('n1')]).map(({ directory }) => directory),
     }).close();
     expect(info.verdict.violations).toEqual([]);
     expect(info.linearizations.some(({ key }) => key.startsWith('detcd/'))).toBe(true);
   });
 
   it('can import an export of an imported run', () => {
-    ran('import', at('n3'), ...short, '--out', at('first'));
+    ran('etcd', 'import', at('n3'), ...short, '--out', at('first'));
     const trace = at('first/trace.detcd');
-    const { code, err } = detcdHere('export', trace, '--member', 'n1', '--at', '2s', at('second'));
+    const { code, err } = detcdHere(
+      'etcd',
+      'export',
+      trace,
+      '--member',
+      'n1',
+      '--at',
+      '2s',
+      '--out',
+      at('second'),
+    );
     expect(err).toContain('name them with --import DIR...: member 3 of cluster 1 with');
     expect(code).toBe(2);
     expect(existsSync(at('second'))).toBe(false);
-    ran('export', trace, '--member', 'n1', '--at', '2s', at('second'), '--clean', '--import', at('n3'));
+    ran(
+      'etcd',
+      'export',
+      trace,
+      '--member',
+      'n1',
+      '--at',
+      '2s',
+      '--out',
+      at('second'),
+      '--clean',
+      '--import',
+      at('n3'),
+    );
     const run = imported(at('second'), ...short, '--no-out');
     expect(run.verdict.passed).toBe(true);
     expect(run.opened[0]?.revision).toBeGreaterThan((held[2] as StoreState).revision);
   });
 
   it('with --check, describes each directory and why a member could not start', () => {
-    const out = ran('import', at('n1'), at('n2'), at('n3'), '--check');
+    const out = ran('etcd', 'import', at('n1'), at('n2'), at('n3'), '--check');
     expect(out.match(/^FIT/gm)).toHaveLength(3);
     expect(out).toContain('members    1 2 3');
     cpSync(at('n1'), at('broken'), { recursive: true });
     rmSync(at('broken/member/snap/db'));
     for (const args of [['--check'], []]) {
-      const { code, out: found, err } = detcdHere('import', at('broken'), ...args);
+      const { code, out: found, err } = detcdHere('etcd', 'import', at('broken'), ...args);
       expect(found).toContain('UNFIT');
       expect(found).toContain('member/snap/db is missing, and the log starts after a snapshot');
       expect(err).toBe('');
@@ -169,17 +203,20 @@ describe('detcd import', () => {
     writeFileSync(at(`changed/member/wal/${log}`), filesOf(at('n1')).get(`member/wal/${log}`) ?? '');
     rmSync(at('changed/member/snap/db'));
     cpSync(at('n2/member/snap/db'), at('changed/member/snap/db'));
-    ran('import', at('n1'), ...short, '--out', at('checked'));
+    ran('etcd', 'import', at('n1'), ...short, '--out', at('checked'));
     const trace = at('checked/trace.detcd');
     const cases: readonly (readonly [readonly string[], string])[] = [
-      [['import'], "missing required argument 'DIR'"],
-      [['import', at('none')], 'no such file or directory'],
-      [['import', at('n1/member')], 'expected the data directory itself, the one that holds member/'],
-      [['import', at('n1'), '--members', '3'], "unknown option '--members'"],
-      [['import', at('n1'), '--scenario', 'calm'], 'there is no scenario "calm". Did you mean calm-days?'],
-      [['import', at('n1'), at('twin')], `${at('n1')} and ${at('twin')} both belong to member 1`],
-      [['import', at('n1'), at('foreign')], 'expected members of one cluster'],
-      [['import', at('n3'), at('n1')], 'or of exactly one; missing: 2'],
+      [['etcd', 'import'], "missing required argument 'DIR'"],
+      [['etcd', 'import', at('none')], 'no such file or directory'],
+      [['etcd', 'import', at('n1/member')], 'expected the data directory itself, the one that holds member/'],
+      [['etcd', 'import', at('n1'), '--members', '3'], "unknown option '--members'"],
+      [
+        ['etcd', 'import', at('n1'), '--scenario', 'calm'],
+        'there is no scenario "calm". Did you mean calm-days?',
+      ],
+      [['etcd', 'import', at('n1'), at('twin')], `${at('n1')} and ${at('twin')} both belong to member 1`],
+      [['etcd', 'import', at('n1'), at('foreign')], 'expected members of one cluster'],
+      [['etcd', 'import', at('n3'), at('n1')], 'or of exactly one; missing: 2'],
       [['replay', trace], 'was recorded on imported directories; name them with --import DIR...: member 1'],
       [['replay', trace, '--import'], "'--import <DIR...>' argument missing"],
       [['replay', trace, '--import', at('n2')], `${at('n2')} is not what ${trace} was recorded on`],

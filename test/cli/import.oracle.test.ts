@@ -57,16 +57,29 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
     // write, as it is here. detcd's backend always does (see clean_stop.long.test.ts).
     const { appliedIndex, wal } = inspectDirectory(new ReadOnlyDisk(directory));
     expect(appliedIndex).toBe(wal.entries.at(-1)?.entry.index);
-    expect(ran('import', directory, '--check')).toContain('FIT');
+    expect(ran('etcd', 'import', directory, '--check')).toContain('FIT');
     const run = JSON.parse(
-      ran('import', directory, '--duration', '3s', '--out', at('run'), '--json'),
+      ran('etcd', 'import', directory, '--duration', '3s', '--out', at('run'), '--json'),
     ) as ImportedInfo;
     const { revision, compactRevision, hash: hashKv } = before;
     expect(run.opened).toMatchObject([{ revision, compactRevision, hashKv, keys: 7 }]);
     expect(run.summary.revision).toBeGreaterThan(revision + 20);
     const trace = at('run/trace.detcd');
     expect(ran('replay', trace, '--import', directory)).toContain('identical to');
-    ran('export', trace, '--member', 'n1', '--at', 'end', '--clean', at('back'), '--import', directory);
+    ran(
+      'etcd',
+      'export',
+      trace,
+      '--member',
+      'n1',
+      '--at',
+      'end',
+      '--clean',
+      '--out',
+      at('back'),
+      '--import',
+      directory,
+    );
     await withEtcd({ directory: at('back'), args: ['--force-new-cluster'] }, async (etcd) => {
       const after = await contentsOfEtcd(etcd, 1);
       expect(after).toMatchObject({ revision: run.summary.revision, compactRevision });
@@ -97,10 +110,10 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
       const late = await contentsOfEtcd(a, 1);
       await a.end();
       await b.end();
-      const missing = detcdHere('import', at('a'), at('c'));
+      const missing = detcdHere('etcd', 'import', at('a'), at('c'));
       expect(missing.err).toMatch(/expected the directories of all 3 members.*; missing: [0-9a-f]+\./);
       const run = JSON.parse(
-        ran('import', at('b'), at('c'), at('a'), '--duration', '3s', '--no-out', '--json'),
+        ran('etcd', 'import', at('b'), at('c'), at('a'), '--duration', '3s', '--no-out', '--json'),
       ) as ImportedInfo;
       expect(run.verdict.passed).toBe(true);
       expect(run.options.members).toBe(3);

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { detcdHere } from './run_here.ts';
 
 /** Client calls that the user injects from the command line. */
-describe('detcd fork with calls', () => {
+describe('detcd replay --at with calls', () => {
   let folder = '';
   let trace = '';
   const put = '{"kind":"call","client":1,"request":{"kind":"put","key":"a","value":"1"}}';
@@ -22,7 +22,7 @@ describe('detcd fork with calls', () => {
 
   it('makes the calls, and the fork replays to its digest', { tags: 'slow' }, () => {
     const out = join(folder, 'forked');
-    const forked = detcdHere('fork', trace, '--at', '2s', '--inject', put, '--inject', get, '--out', out);
+    const forked = detcdHere('replay', trace, '--at', '2s', '--inject', put, '--inject', get, '--out', out);
     expect([forked.code, forked.err]).toEqual([0, '']);
     const path = join(out, 'trace.detcd');
     const replayed = JSON.parse(detcdHere('replay', path, '--json').out) as { same: boolean };
@@ -31,7 +31,7 @@ describe('detcd fork with calls', () => {
 
   it('rejects an invalid call with an error that names the field', () => {
     const refused = (request: string): string =>
-      detcdHere('fork', trace, '--at', '2s', '--inject', request).err;
+      detcdHere('replay', trace, '--at', '2s', '--inject', request).err;
     expect(refused(put.replace('"client":1', '"client":9'))).toContain(
       '(call): `client` is 9, which is not a client of this run',
     );

@@ -51,12 +51,12 @@ describe.runIf(hasGo).each(releases)('etcd %s', (minor, version) => {
   it('writes directories that the tools read, and continues them', { timeout: 1_200_000 }, () => {
     const paths = runCluster(version);
     if (process.env['DETCD_UPDATE'] === '1')
-      saveFixture(minor, readImports('import', paths)[0]?.directory as DiskImage);
+      saveFixture(minor, readImports(paths)[0]?.directory as DiskImage);
     for (const path of paths) expectReadable(path, minor);
     const out = directoryOf({ directories: [], files: [] });
     for (const imported of [paths, paths.slice(0, 1)]) {
       const flags = ['--etcd', version, '--duration', '4s', '--clients', '1', '--out', out];
-      expect(detcdHere('import', ...imported, ...flags)).toMatchObject({ code: 0, err: '' });
+      expect(detcdHere('etcd', 'import', ...imported, ...flags)).toMatchObject({ code: 0, err: '' });
     }
   });
 });

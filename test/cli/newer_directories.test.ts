@@ -42,7 +42,7 @@ describe.each(releases)('a directory of etcd %s', (minor) => {
   });
 
   it('is imported only with --etcd', () => {
-    expect(detcdHere('import', directoryOf(image))).toMatchObject({
+    expect(detcdHere('etcd', 'import', directoryOf(image))).toMatchObject({
       code: 2,
       err: expect.stringContaining(`--etcd ${minor}`),
     });
@@ -53,12 +53,18 @@ describe('a directory of etcd 3.7', () => {
   const image = loadFixture('3.7');
 
   it('does not need its snapshot files', () => {
-    const { code, out } = detcdHere('import', directoryOf(without(image, /\.snap$/)), '--check', '--json');
+    const { code, out } = detcdHere(
+      'etcd',
+      'import',
+      directoryOf(without(image, /\.snap$/)),
+      '--check',
+      '--json',
+    );
     expect([code, JSON.parse(out)]).toMatchObject([0, { faults: [], members: { length: 3 } }]);
   });
 
   it('is not continued on an older release', () => {
-    expect(detcdHere('import', directoryOf(image), '--etcd', '3.6')).toMatchObject({
+    expect(detcdHere('etcd', 'import', directoryOf(image), '--etcd', '3.6')).toMatchObject({
       code: 2,
       err: expect.stringContaining('--etcd 3.7'),
     });
@@ -66,18 +72,26 @@ describe('a directory of etcd 3.7', () => {
 
   it('is not restored as a snapshot', { tags: 'long' }, () => {
     const path = directoryOf(image);
-    const { code, err } = detcdIn(path, 'ctl', 'snapshot', 'restore', 'member/snap/db', '--skip-hash-check');
+    const { code, err } = detcdIn(
+      path,
+      'etcd',
+      'ctl',
+      'snapshot',
+      'restore',
+      'member/snap/db',
+      '--skip-hash-check',
+    );
     expect([code, err]).toEqual([1, expect.stringContaining('etcdutl')]);
     expect(existsSync(join(path, 'default.etcd'))).toBe(false);
   });
 
   it("stays intact when its peer URL becomes a machine's", () => {
-    const directories = readImports('import', [directoryOf(image)]).map(({ directory }) => directory);
+    const directories = readImports([directoryOf(image)]).map(({ directory }) => directory);
     const path = directoryOf(withSimulatedPeerUrls(directories)[0] as DiskImage);
     expectReadable(path, '3.7');
     for (const args of [
-      ['dump-db', path, 'members'],
-      ['dump-logs', path],
+      ['etcd', 'dump-db', path, 'members'],
+      ['etcd', 'dump-logs', path],
     ])
       expect(detcdHere(...args).out).toMatch(`{"id":${directories[0]?.node},"peerURLs":["http://n1:2380"`);
   });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, onTestFinished } from 'vitest';
-import { writeImage } from '../../cli/commands/export.ts';
+import { writeImage } from '../../cli/etcd/export.ts';
 import { newestMeta } from '../../core/storage/backend/page.ts';
 import type { DiskImage } from '../../sim/world/disk/image.ts';
 import { detcdHere } from './run_here.ts';
@@ -52,7 +52,7 @@ export function expectReadable(path: string, minor: string): void {
     expect({ code, err }).toEqual({ code: 0, err: '' });
     return JSON.parse(out);
   };
-  const logs = json('dump-logs', path) as { entries: { kind: string; text: string }[] };
+  const logs = json('etcd', 'dump-logs', path) as { entries: { kind: string; text: string }[] };
   expect(logs).toMatchObject({
     damage: null,
     snapFiles: expect.arrayContaining([expect.objectContaining({ status: 'valid' })]),
@@ -61,10 +61,10 @@ export function expectReadable(path: string, minor: string): void {
   expect(logs.entries.map(({ kind }) => kind)).toEqual(
     expect.arrayContaining(['conf change', 'empty', 'request']),
   );
-  expect(json('dump-db', path, 'cluster')).toMatchObject({
+  expect(json('etcd', 'dump-db', path, 'cluster')).toMatchObject({
     pairs: [{ text: `clusterVersion: "${minor}.0"` }],
   });
-  expect(json('import', path, '--check')).toMatchObject({
+  expect(json('etcd', 'import', path, '--check')).toMatchObject({
     version: `${minor}.0`,
     faults: [],
     members: { length: 3 },

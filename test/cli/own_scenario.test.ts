@@ -19,7 +19,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 const short = ['--duration', '1s', '--members', '1', '--clients', '1'];
 
 it("the replay command for a user's scenario names its file, and works", { tags: 'slow' }, () => {
-  const { out } = detcdHere('fork', file, ...short, '--at', '500ms', '--out', join(folder, 'fork'));
+  const { out } = detcdHere('replay', file, ...short, '--at', '500ms', '--out', join(folder, 'fork'));
   const line = /npx detcd (replay .*)/.exec(out)?.[1] ?? '';
   expect(line).toContain(`--scenario ${shellQuote(file)}`);
   expect(detcdHere(...wordsOf(line))).toMatchObject({ code: 0, err: '' });
@@ -31,7 +31,16 @@ it('a fork reports the injected faults that had no effect', () => {
     JSON.stringify({ mode: 'drop', member: 1, kind, atMs: 600 }),
   ]);
   const wipe = ['--inject', JSON.stringify({ kind: 'diskWipe', member: 1 })];
-  const { out } = detcdHere('fork', 'split-vote', ...short, '--at', '500ms', '--no-out', ...faults, ...wipe);
+  const { out } = detcdHere(
+    'replay',
+    'split-vote',
+    ...short,
+    '--at',
+    '500ms',
+    '--no-out',
+    ...faults,
+    ...wipe,
+  );
   expect(out).toContain('no effect   at 0.500 s  wipe the disk of n1\n');
   expect(out.match(/no effect/g)).toHaveLength(1);
 });
@@ -39,7 +48,7 @@ it('a fork reports the injected faults that had no effect', () => {
 it('a fork accepts the names of machines and groups', { tags: 'long' }, () => {
   const fork = (fault: object) =>
     detcdHere(
-      'fork',
+      'replay',
       'split-vote',
       '--duration',
       '1s',

@@ -36,6 +36,13 @@ describe('the report of a run', () => {
     },
   );
 
+  it('has no row of operations if only the programs made calls', { tags: 'slow' }, () => {
+    const { info } = runScenario({ scenario: leaderFailover, seed: '1', durationMs: 1000 });
+    const { service: _, ...summary } = { ...info.summary, calls: { attempts: 18, served: 18 } };
+    const rows = reportLines({ ...info, summary }).filter((line) => /^ {2}(?:operations|calls) /.test(line));
+    expect(rows).toEqual([expect.stringContaining('18 of 18')]);
+  });
+
   it('states the first violation, and folds the others after it', () => {
     const { info } = runScenario({
       scenario: allScenarios[0] as (typeof allScenarios)[0],

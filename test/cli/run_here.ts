@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { env } from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { expect, vi } from 'vitest';
-import { commands, runLoaded } from '../../cli/command_line.ts';
+import { commands, loadDefinitions, runLoaded } from '../../cli/command_line.ts';
 import { packageUnderTest } from '../tidy/sources.ts';
 import { testMsMax } from '../timeouts.ts';
 
@@ -30,8 +30,9 @@ export function detcdIn(folder: string, ...args: string[]): CliResult {
   return { code: child.status, out: child.stdout, err: child.stderr };
 }
 
-const loaded = Object.fromEntries(
-  await Promise.all(commands.map(async ({ name, load }) => [name, await load()] as const)),
+/** The definitions of all commands. */
+export const loaded: Parameters<typeof runLoaded>[1] = await loadDefinitions(
+  commands.flatMap((entry) => entry.subcommands ?? entry),
 );
 
 /** Runs the CLI in this process, which is much faster. Only for synchronous commands. */

@@ -129,7 +129,7 @@ describe('detcd swarm', () => {
     expect(failures[0]?.runs[0]?.reproduce).toContain('npx detcd run throws.mjs --seed 1 ');
   });
 
-  it('leaves goals to `detcd report` when it is sharded', () => {
+  it('leaves goals to `detcd show` when it is sharded', () => {
     writeJavaScript(folder, 'hopeless', 'yield* nemesis.sleep(1);');
     const file = join(folder, 'hopeless.mjs');
     writeFileSync(file, readFileSync(file, 'utf8').replace('facts.leaderTerms > 0', 'false'));
@@ -140,7 +140,8 @@ describe('detcd swarm', () => {
     expect(part(1).code).toBe(0);
     expect(part(2).code).toBe(0);
     const page = join(folder, 'page.html');
-    const { code, out } = detcdHere('report', join(folder, 'parts'), '--json', '--html', page);
+    const { code, out } = detcdHere('show', join(folder, 'parts'), '--json');
+    expect(detcdHere('view', join(folder, 'parts'), '--html', page).code).toBe(0);
     expect(code).toBe(1);
     expect(JSON.parse(out)).toMatchObject({
       runs: 5,
@@ -149,7 +150,7 @@ describe('detcd swarm', () => {
       reasons: [{ message: 'hopeless never reached this goal in 5 runs: a leader was elected' }],
     });
     expect(readFileSync(page, 'utf8')).toContain('<td>hopeless</td><td>5</td>');
-    const one = detcdHere('report', join(folder, 'parts', 'results-2-of-2.jsonl'));
+    const one = detcdHere('show', join(folder, 'parts', 'results-2-of-2.jsonl'));
     expect(one.out).toMatch(/hopeless +2 +0/);
     expect(one.code).toBe(0);
   });
@@ -183,15 +184,14 @@ describe('detcd swarm', () => {
   });
 });
 
-describe('detcd report', () => {
+describe('detcd show', () => {
   it.each([
-    [[], "missing required argument 'RESULTS'"],
     [['missing'], "missing: can't read it: no such file or directory"],
-    [['node_modules/detcd/bin'], 'expected results of `detcd swarm` (*.jsonl), found none'],
-    [['node_modules/detcd/package.json'], 'line 1: expected a line of `detcd swarm`, found no JSON'],
+    [['node_modules/detcd/cli'], 'or results of `detcd swarm` (*.jsonl), found none'],
+    [['node_modules/detcd/package.json'], 'package.json: not a detcd trace'],
   ])('rejects %j with a message and exit code 2', (args, message) => {
     const paths = args.map((path) => join(folder, path));
-    const { code, err, out } = detcdHere('report', ...paths);
+    const { code, err, out } = detcdHere('show', ...paths);
     expect(err).toContain(message);
     expect({ code, out }).toEqual({ code: 2, out: '' });
   });

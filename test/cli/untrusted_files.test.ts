@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { writeImage } from '../../cli/commands/export.ts';
+import { writeImage } from '../../cli/etcd/export.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
@@ -78,7 +78,8 @@ describe('an untrusted file', () => {
     fc.assert(
       fc.property(fc.constantFrom('columns', 'lines', 'packed'), damages, (form, damage) => {
         writeFileSync(at('x.detcd'), damaged(forms[form], damage));
-        expectSafeOutput(() => detcdHere('convert', at('x.detcd'), at('y.detcd')));
+        expectSafeOutput(() => detcdHere('export', at('x.detcd'), '--out', at('y.detcd')));
+        expectSafeOutput(() => detcdHere('show', at('x.detcd')));
       }),
       { numRuns: runs(15, 1000) },
     );
@@ -122,7 +123,7 @@ describe('an untrusted file', () => {
           holder[path.at(-1) as string] = value;
           const file = { info: info as unknown as typeof run.info, trace: run.trace };
           writeFileSync(at('x.detcd'), encodeRunFile(file));
-          expectSafeOutput(() => detcdHere('diff', at('whole.detcd'), at('x.detcd')));
+          expectSafeOutput(() => detcdHere('replay', at('whole.detcd'), '--diff', at('x.detcd')));
         }),
         { numRuns: runs(25, 1000) },
       );
@@ -135,7 +136,7 @@ describe('an untrusted file', () => {
     const scenario = findScenario('leader-isolated') as EtcdScenario;
     const crafted = runScenario({ scenario, seed: '1/../../x', members: 3, clients: 1, durationMs: 200 });
     writeFileSync(at('x.detcd'), encodeRunFile(crafted));
-    expect(detcdIn(cwd, 'fork', at('x.detcd'), '--at', '100ms').code).toBe(0);
+    expect(detcdIn(cwd, 'replay', at('x.detcd'), '--at', '100ms').code).toBe(0);
     expect(readdirSync(cwd)).toEqual(['runs']);
   });
 
@@ -149,7 +150,7 @@ describe('an untrusted file', () => {
 
   it('that is a gzip bomb is rejected without being decompressed fully', { tags: 'slow' }, () => {
     writeFileSync(at('bomb.gz'), gzipSync(Buffer.alloc(2 ** 25), { level: 1 }));
-    for (const args of [['check'], ['report'], ['convert', at('y.detcd')], ['replay']]) {
+    for (const args of [['check'], ['show'], ['export', '--out', at('y.detcd')], ['replay']]) {
       const [command = '', ...more] = args;
       const { code, err } = expectSafeOutput(() => detcdHere(command, at('bomb.gz'), ...more));
       expect([code, err]).toEqual([2, expect.stringMatching(/bomb.gz: damaged: expected at most \d+ bytes/)]);
@@ -179,10 +180,10 @@ describe('an untrusted file', () => {
         const directory = at('member');
         if (existsSync(directory)) rmSync(directory, { recursive: true });
         writeImage(directory, { ...image, files });
-        expectSafeOutput(() => detcdHere('dump-logs', directory));
-        expectSafeOutput(() => detcdHere('dump-db', directory));
-        expectSafeOutput(() => detcdHere('dump-db', directory, 'key'));
-        expectSafeOutput(() => detcdHere('import', directory, '--check'));
+        expectSafeOutput(() => detcdHere('etcd', 'dump-logs', directory));
+        expectSafeOutput(() => detcdHere('etcd', 'dump-db', directory));
+        expectSafeOutput(() => detcdHere('etcd', 'dump-db', directory, 'key'));
+        expectSafeOutput(() => detcdHere('etcd', 'import', directory, '--check'));
       }),
       { numRuns: runs(8, 400) },
     );

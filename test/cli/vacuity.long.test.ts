@@ -21,7 +21,7 @@ it('run, swarm and report are inconclusive if the check read nothing', () => {
     out: expect.stringContaining('`charged`'),
   });
   expect(detcdIn(folder, 'swarm', './typo.ts', '--seeds=2', '--jobs=1').code).toBe(3);
-  const report = detcdIn(folder, 'report', 'runs/swarm', '--json');
+  const report = detcdIn(folder, 'show', 'runs/swarm', '--json');
   expect(report.code).toBe(3);
   expect(JSON.parse(report.out)).toMatchObject({
     passed: false,

@@ -11,7 +11,7 @@ import { installIn } from '../search/swarm/my_scenario.ts';
 import { bin } from './run_here.ts';
 
 async function serve(...flags: string[]): Promise<URL> {
-  const server = spawn(process.execPath, [bin, 'view', '--no-open', ...flags]);
+  const server = spawn(process.execPath, [bin, 'view', '--home', '--no-open', ...flags]);
   onTestFinished(() => void server.kill());
   return new URL(/http\S+/.exec(String(await once(server.stdout, 'data')))?.[0] ?? '');
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { memberLimits } from '../../core/limits.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { requestOf } from '../../cli/shared/run_selection.ts';
+import { loadRecording } from '../../cli/shared/run_selection.ts';
 import { checkKnobs, drawKnobs, knobNames, memberSettingsOf } from '../../sim/services/etcd/state/knobs.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
@@ -59,7 +59,11 @@ describe('knobs', () => {
         });
         const { info } = decodeRunFile(encodeRunFile(file));
         expect(info.options.knobs ?? {}).toEqual(left);
-        expect(runScenario(requestOf(info, 'a.detcd', [])).info.digest).toBe(info.digest);
+        const { request: replay } = loadRecording(
+          { path: 'a.detcd', file: { ...file, info }, scenario: undefined },
+          {},
+        );
+        expect(runScenario(replay).info.digest).toBe(info.digest);
       }
     },
   );

@@ -46,7 +46,7 @@ it.runIf(process.platform === 'linux')(
 );
 
 it('view rejects other hosts', { tags: 'slow' }, async () => {
-  const server = spawn(process.execPath, [bin, 'view', '--no-open']);
+  const server = spawn(process.execPath, [bin, 'view', '--home', '--no-open']);
   onTestFinished(() => void server.kill());
   const [url = ''] = /http\S+/.exec(String(await once(server.stdout, 'data'))) ?? [];
   expect((await request(url, 'localhost')).status).toBe(200);

@@ -47,8 +47,17 @@ export class Samples {
       void execFileSync(process.execPath, [program, ...args], { stdio: 'ignore' });
     detcd('run', 'calm-days', '--duration=1s', '--clients=2', `--out=${at('run')}`, `--history=${at('own')}`);
     detcd('swarm', 'calm-days', '--duration=1s', '--seeds=2', '--jobs=1', `--out=${at('swarm')}`);
-    detcd('export', at('run/trace.detcd'), '--member=n1', '--at=end', '--clean', at('member-whole'));
-    detcd('convert', at('run/trace.detcd'), at('lines.jsonl'));
+    detcd(
+      'etcd',
+      'export',
+      at('run/trace.detcd'),
+      '--member=n1',
+      '--at=end',
+      '--clean',
+      '--out',
+      at('member-whole'),
+    );
+    detcd('export', at('run/trace.detcd'), '--out', at('lines.jsonl'));
     const [segment = ''] = readdirSync(at('member-whole/member/wal'));
     const paths = {
       detcd: 'run/trace.detcd',
@@ -105,26 +114,34 @@ export const readers = {
   detcd: {
     mutate: mutatedTrace,
     commands: (path, out, { folder }) => [
-      ['convert', path, `${out}/trace.jsonl`],
-      ['convert', path, `${out}/trace.json`],
-      ['convert', path, `${out}/page.html`],
-      ['diff', path, `${folder}/run/trace.detcd`],
+      ['export', path, '--out', `${out}/trace.jsonl`],
+      ['export', path, '--out', `${out}/trace.json`],
+      ['export', path, '--out', `${out}/page.html`],
+      ['replay', path, '--diff', `${folder}/run/trace.detcd`],
       ['replay', path],
+      ['show', path, '--verbose'],
     ],
   },
   jsonl: {
     mutate: mutatedLines,
-    commands: (path, out) => [['convert', path, `${out}/trace.detcd`]],
+    commands: (path, out) => [['export', path, '--out', `${out}/trace.detcd`]],
   },
   results: {
     mutate: mutatedLines,
-    commands: (path, out) => [['report', path, '--html', `${out}/page.html`]],
+    commands: (path, out) => [
+      ['show', path],
+      ['view', path, '--html', `${out}/page.html`],
+    ],
   },
   wal: {
     mutate: mutatedLog,
     commands: (path, _out, samples) => {
       const directory = samples.memberWith('wal', path);
-      return [['dump-logs', directory], ['import', directory, '--check'], ...servedAlone(path, directory)];
+      return [
+        ['etcd', 'dump-logs', directory],
+        ['etcd', 'import', directory, '--check'],
+        ...servedAlone(path, directory),
+      ];
     },
   },
   db: {
@@ -132,9 +149,9 @@ export const readers = {
     commands: (path, _out, samples) => {
       const directory = samples.memberWith('db', path);
       return [
-        ['dump-db', path],
-        ['dump-db', path, 'key'],
-        ['import', directory, '--check'],
+        ['etcd', 'dump-db', path],
+        ['etcd', 'dump-db', path, 'key'],
+        ['etcd', 'import', directory, '--check'],
         ...servedAlone(path, directory),
       ];
     },
@@ -155,10 +172,10 @@ function servedAlone(path: string, directory: string): readonly (readonly string
     `--listen-peer-urls=${anywhere}`,
     '--force-new-cluster',
   ];
-  return [['serve', ...flags]];
+  return [['etcd', 'serve', ...flags]];
 }
 
-/** Runs `detcd serve` in its own process until it is ready, then stops it. */
+/** Runs `detcd etcd serve` in its own process until it is ready, then stops it. */
 async function serveUntilReady(flags: readonly string[]): Promise<ReadResult> {
   const member = new ServeProcess(flags);
   await member.isReady(20_000).catch(() => undefined);
@@ -284,7 +301,7 @@ export class ReaderProcess {
     const one = bytes.length % commands.length;
     for (const args of which === 'all' ? commands : commands.slice(one, one + 1)) {
       const problem = findProblem(
-        await (args[0] === 'serve' ? serveUntilReady(args.slice(1)) : this.read(args)),
+        await (args[1] === 'serve' ? serveUntilReady(args.slice(2)) : this.read(args)),
       );
       if (problem !== null)
         return `detcd ${args.join(' ').replaceAll(`${this.samples.folder}/`, '')}: ${problem}`;

@@ -50,6 +50,6 @@ it('the replay of a shrunk run leads with the violation that was kept', { tags: 
   const [folder, check] = [project({}), 'raft/durable-state'];
   const failed = run('bug-respond-before-fsync', { seed: 1, bugs: ['respond-before-fsync'] });
   expect(failed.violations[0]?.id).not.toBe(check);
-  detcdHere('shrink', failed.save(folder).trace, '--check', check, '--attempts', '1', '--out', folder);
+  detcdHere('shrink', failed.save(folder).trace, '--property', check, '--attempts', '1', '--out', folder);
   expect(replay(folder).violations[0]?.id).toBe(check);
 });

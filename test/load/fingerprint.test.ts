@@ -193,7 +193,7 @@ it('resuming, merging and replaying name the dependency that has changed', { tag
   writeFileSync(join(folder, 'node_modules/dep/index.js'), 'module.exports = 2');
   expect(swarm('--shard=1/2', '--resume')).toMatchObject({ code: 2, err: name });
   expect(swarm('--shard=2/2').code).toBe(0);
-  expect(detcdIn(folder, 'report', 'a')).toMatchObject({ code: 3, out: name });
+  expect(detcdIn(folder, 'show', 'a')).toMatchObject({ code: 3, out: name });
   const { out } = detcdIn(folder, 'replay', 'b', '--scenario=s.mjs', '--json');
   expect(JSON.parse(out)).toMatchObject({ same: false, changed: ['node_modules/dep/index.js'] });
 });

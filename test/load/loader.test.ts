@@ -60,7 +60,7 @@ describe('a scenario with the name of a built-in one', () => {
     const changed = { code: 2, err: expect.stringContaining('--resume: calm-days has changed') };
     expect(swarm('./calm-days.mjs', '--out=a', '--shard=1/2', '--resume')).toMatchObject(changed);
     expect(swarm('calm-days', '--out=a', '--shard=2/2', '--resume')).toMatchObject(changed);
-    expect(detcdIn(folder, 'report', 'a')).toMatchObject({
+    expect(detcdIn(folder, 'show', 'a')).toMatchObject({
       code: 2,
       err: expect.stringContaining('Report them separately'),
     });

@@ -31,7 +31,7 @@ it('the suspicion timeout grows with the cluster size and shrinks with confirmat
 });
 
 it('detcd compare shows gossip alongside leases', { tags: 'long' }, () => {
-  const { out } = detcdHere('compare', 'detection', '--seeds', '1', '--machines', '3');
+  const { out } = detcdHere('compare', 'detection', '--seeds', '1', '--size', '3');
   const rows = out.split('\n').filter((line) => /^(gossip|etcd)/.test(line));
   expect(rows).toHaveLength(3);
   for (const row of rows) expect(row).toMatch(/ 3 +\d+\.\d s +\d+\.\d s +\d of 4 +\d of 4$/);

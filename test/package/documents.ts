@@ -95,7 +95,8 @@ const masked = (text: string): string =>
  */
 function readyOf(line: string): RegExp | null {
   if (line.startsWith('for ')) return /(?:ready to serve client requests[^]*){3}/;
-  if (line.endsWith('&')) return /^etcd |detcd serve/.test(line) ? /ready to serve client requests/ : /./;
+  if (line.endsWith('&'))
+    return /^etcd |detcd etcd serve/.test(line) ? /ready to serve client requests/ : /./;
   return /detcd view|--listen /.test(line) ? /http:\/\/\S+/ : null;
 }
 

@@ -5,7 +5,7 @@ import { blocksOf, inClone, isTutorial, read } from './documents.ts';
 import { runDocument, toFollow } from './follow.ts';
 
 const guides = toFollow.filter((path) => !isTutorial(path) && !inClone.includes(path));
-const serves = (path: string): boolean => /^(?:npx detcd serve|\$ etcd) /m.test(read(path));
+const serves = (path: string): boolean => /^(?:npx detcd etcd serve|\$ etcd) /m.test(read(path));
 
 function follow(path: string, { skip }: TestContext): Promise<void> {
   const needsGo = blocksOf(path).some(({ language, text }) => language === 'go' || text.includes(' --etcd '));

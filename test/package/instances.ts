@@ -1,7 +1,7 @@
 /**
- * Runnable versions of the docs' inline commands that have placeholders (`detcd convert TRACE FILE`) or take
- * too long. The syntax is that of an `sh` block. `# either` accepts a pass or a failure. `# until PATTERN`
- * stops the command once it has printed PATTERN.
+ * Runnable versions of the docs' inline commands that have placeholders (`detcd export TRACE --out FILE`) or
+ * take too long. The syntax is that of an `sh` block. `# either` accepts a pass or a failure.
+ * `# until PATTERN` stops the command once it has printed PATTERN.
  */
 
 const peer = 'http://127.0.0.1:22480';
@@ -15,10 +15,10 @@ export const instances: Readonly<Record<string, string>> = {
 DETCD_UPDATE=1 npm test -- test/etcd/corpus.test.ts
 DETCD_UPDATE=1 npx vitest run test/serve/server/proto.test.ts test/bugs/document.test.ts test/faults/records.test.ts`,
   'docs/reference/known-bugs.md': `
-npx detcd bugs hunt respond-before-fsync --seeds 3`,
+npx detcd etcd bugs hunt respond-before-fsync --seeds 3`,
   'docs/reference/ctl.md': `
-npx detcd ctl help
-npx detcd ctl put --help`,
+npx detcd etcd ctl help
+npx detcd etcd ctl put --help`,
   'docs/how-to/fleet.md': `
 npx detcd fleet submit --forever --db team
 npx detcd fleet status --db team`,
@@ -38,33 +38,34 @@ npx detcd run power-failure --seed 1 --members 3 --clients 2 --duration 5s --bug
 npx detcd check h.jsonl  # either
 npx detcd run ./failover.ts --verbose`,
   'docs/how-to/serve.md': `
-npx detcd serve --help
-npx detcd ctl endpoint hashkv --cluster
+npx detcd etcd serve --help
+npx detcd etcd ctl endpoint hashkv --cluster
 etcdctl member add m4 --peer-urls=${peer}
-npx detcd serve --name m4 --initial-cluster-state existing --initial-cluster default=http://localhost:2380,m4=${peer} \\
+npx detcd etcd serve --name m4 --initial-cluster-state existing --initial-cluster default=http://localhost:2380,m4=${peer} \\
   --listen-peer-urls ${peer} --initial-advertise-peer-urls ${peer} \\
   --listen-client-urls http://127.0.0.1:22479 --advertise-client-urls http://127.0.0.1:22479 &
-timeout 30 sh -c 'until npx detcd ctl member remove $(etcdctl member list | grep m4 | cut -d, -f1); do sleep 1; done'
+timeout 30 sh -c 'until npx detcd etcd ctl member remove $(etcdctl member list | grep m4 | cut -d, -f1); do sleep 1; done'
 kill %1
-npx detcd ctl snapshot restore data/member/snap/db --skip-hash-check --data-dir data.restored
+npx detcd etcd ctl snapshot restore data/member/snap/db --skip-hash-check --data-dir data.restored
 mv data/member/snap data/member/snap.damaged
-npx detcd serve --data-dir data &`,
+npx detcd etcd serve --data-dir data &`,
   'docs/how-to/shrink.md': `
 npx detcd run bug-respond-before-fsync --bug respond-before-fsync --out runs/failed  # fails
 npx detcd shrink runs/failed/trace.detcd`,
   'docs/how-to/swarm.md': `
 npx detcd swarm --help
+npx detcd view parts --html swarm.html
 cp two-crashes.ts my-scenario.ts
 npx detcd run ./my-scenario.ts --duration 5s --out mine
 npx detcd check --determinism ./my-scenario.ts --duration 5s
 npx detcd replay mine/trace.detcd --scenario my-scenario.ts
-npx detcd export mine/trace.detcd --member n1 --at 1s n1.etcd --scenario my-scenario.ts
-npx detcd convert mine/trace.detcd mine.jsonl`,
+npx detcd etcd export mine/trace.detcd --member n1 --at 1s --out n1.etcd --scenario my-scenario.ts
+npx detcd export mine/trace.detcd --out mine.jsonl`,
   'docs/how-to/data-directories.md': `
-npx detcd import s1.etcd --duration 3s --out imported
+npx detcd etcd import s1.etcd --duration 3s --out imported
 npx detcd replay imported/trace.detcd --import s1.etcd
-npx detcd export imported/trace.detcd --member n1 --at 1s again.etcd --import s1.etcd
-npx detcd serve --data-dir s2.etcd --listen-client-urls http://127.0.0.1:22579 --advertise-client-urls http://127.0.0.1:22579 \\
+npx detcd etcd export imported/trace.detcd --member n1 --at 1s --out again.etcd --import s1.etcd
+npx detcd etcd serve --data-dir s2.etcd --listen-client-urls http://127.0.0.1:22579 --advertise-client-urls http://127.0.0.1:22579 \\
   --listen-peer-urls http://127.0.0.1:22580 &
 etcdctl --endpoints 127.0.0.1:22579 snapshot save saved.db
 etcdctl --endpoints 127.0.0.1:22579 endpoint hashkv`,

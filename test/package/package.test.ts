@@ -143,12 +143,12 @@ describe('installed alone', () => {
   it('serves with --auto-tls and gRPC reflection', async () => {
     const urls = 'http://127.0.0.1:2379,https://127.0.0.1:22379';
     const member = new Job(
-      `npx detcd serve --auto-tls --listen-client-urls ${urls} --advertise-client-urls ${urls}`,
+      `npx detcd etcd serve --auto-tls --listen-client-urls ${urls} --advertise-client-urls ${urls}`,
       alone(),
     );
     onTestFinished(() => member.stop());
     await member.prints(/ready to serve/);
-    expect((await sh('npx detcd ctl put a b', alone())).output).toBe('OK\n');
+    expect((await sh('npx detcd etcd ctl put a b', alone())).output).toBe('OK\n');
     const client = new Client('127.0.0.1:2379', credentials.createInsecure());
     onTestFinished(() => client.close());
     const listServices = Buffer.from([0x3a, 0]);

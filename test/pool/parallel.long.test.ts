@@ -293,7 +293,7 @@ it('a test stops when its runner has given up on it', () => {
   expect([status, output.includes('PASSED')]).toEqual([1, false]);
 });
 
-it('`detcd report` ignores the failures and the goals that the tests ignore', () => {
+it('`detcd show` ignores the failures and the goals that the tests ignore', () => {
   const folder = project({ options: 'seeds: 22, goals: false, sometimes: { never: () => false }' });
   const base = 'machines: { a: callback(() => ({})) }, nemesis: { faults: [] }, durationMs: 1000, seeds: 10';
   appendFileSync(
@@ -303,13 +303,13 @@ simTest('goals', { ${base}, sometimes: { always: () => true } });`,
   );
   mkdirSync(join(folder, 'runs/a.test.mjs/known'), { recursive: true });
   for (const shard of ['1/2', '2/2']) expect(runIn(folder, { DETCD_SHARD: shard }).status).toBe(0);
-  expect(detcdIn(folder, 'report', 'runs').code).toBe(0);
+  expect(detcdIn(folder, 'show', 'runs').code).toBe(0);
 });
 
-it('`detcd report` fails if a shard threw', () => {
+it('`detcd show` fails if a shard threw', () => {
   const folder = project({ options: 'seeds: 2, *workload() { throw new Error(); }' });
   runIn(folder, { DETCD_SHARD: '1/2' });
-  expect(detcdIn(folder, 'report', 'runs').code).toBe(1);
+  expect(detcdIn(folder, 'show', 'runs').code).toBe(1);
 });
 
 it('a time budget ends a test that has no number of seeds', () => {
@@ -318,15 +318,15 @@ it('a time budget ends a test that has no number of seeds', () => {
   expect(status).toBe(0);
 });
 
-it('shards divide the seeds, and `detcd report` checks the goals across them', () => {
+it('shards divide the seeds, and `detcd show` checks the goals across them', () => {
   const folder = project({ options: 'seeds: 12, sometimes: { never: () => false }' });
   expect(runIn(folder, { DETCD_SHARD: '1/2' }).output).toContain('PASSED  counts: 6 seeds of shard 1/2');
-  expect(detcdIn(folder, 'report', 'runs/a.test.mjs/counts').code).toBe(3);
+  expect(detcdIn(folder, 'show', 'runs/a.test.mjs/counts').code).toBe(3);
   expect(runIn(folder, { DETCD_SHARD: '2/2' }).status).toBe(0);
   expect(resultsOf(folder, 'results-2-of-2.jsonl').map(({ seed }) => Number(seed))).toEqual([
     2, 4, 6, 8, 10, 12,
   ]);
-  const { reasons } = JSON.parse(detcdIn(folder, 'report', 'runs/a.test.mjs/counts', '--json').out);
+  const { reasons } = JSON.parse(detcdIn(folder, 'show', 'runs/a.test.mjs/counts', '--json').out);
   expect(reasons).toMatchObject([{ messageId: 'swarm/goal-missed' }]);
 });
 
@@ -341,9 +341,9 @@ it('shards in two directories pass together, unless one has other code', () => {
   };
   runShard(1, 1);
   runShard(2, 1);
-  expect(detcdIn(merged, 'report', 'runs').code).toBe(0);
+  expect(detcdIn(merged, 'show', 'runs').code).toBe(0);
   runShard(2, 2);
-  expect(detcdIn(merged, 'report', 'runs')).toMatchObject({
+  expect(detcdIn(merged, 'show', 'runs')).toMatchObject({
     code: 3,
     out: expect.stringContaining('limit.mjs'),
   });

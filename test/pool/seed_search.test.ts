@@ -262,6 +262,7 @@ describe('the results of a test', () => {
       scenario: 's',
       path: 'a.test.ts',
       code: new TestedCode('.', { entries: { 'a.test.ts': hash } }),
+      defaults: { members: 1, clients: 0, durationMs: 1000 },
       onChanged: () => undefined,
       session: {
         kind: 'detcd swarm',

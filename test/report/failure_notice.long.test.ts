@@ -120,7 +120,7 @@ describe.skipIf(process.platform === 'win32')('after Ctrl+C', () => {
     expect(output).toContain('reproduce: npx detcd swarm fragile.mjs --crash-points --point 2 --faults kill');
   });
 
-  it.each([['fork', ['--at', '100ms'], 'out/trace.detcd']])(
+  it.each([['replay', ['--at', '100ms'], 'out/trace.detcd']])(
     '`detcd %s` has shown the failure before its first replay',
     async (command, flags, path) => {
       const args = [bin, command, 'fragile.mjs', '--seed', '1', ...flags, '--out', 'out'];

@@ -33,7 +33,7 @@ it('finds the same failures with any number of threads or shards, and reproduces
   expect(jsonOf(folder, ...args, '--jobs=3').failures).toEqual(failures);
 
   for (const shard of ['1/2', '2/2']) detcdIn(folder, ...args, `--shard=${shard}`, '--out=parts');
-  expect(jsonOf(folder, 'report', 'parts')).toMatchObject({ runs: 11, missing: [], failures });
+  expect(jsonOf(folder, 'show', 'parts')).toMatchObject({ runs: 11, missing: [], failures });
 
   const [, last] = failures[0].runs;
   expect(jsonOf(folder, ...last.reproduce.split(' ').slice(2)).failures[0].runs).toEqual([last]);

@@ -17,7 +17,7 @@ export function writeImage(image: DiskImage, directory: string): void {
   for (const { path, bytes } of image.files) writeFileSync(join(directory, path), bytes, { mode: 0o600 });
 }
 
-/** Reads a data directory as `detcd import` does; throws if a member could not start on it. */
+/** Reads a data directory as `detcd etcd import` does; throws if a member could not start on it. */
 export function importDirectory(directory: string): ImportedDirectory {
   const disk = new ReadOnlyDisk(directory);
   const examined = inspectDirectory(disk);

@@ -75,7 +75,7 @@ it('a swarm counts known failures across shards, and prints commands that apply 
     err: expect.stringContaining('knownFailures'),
   });
   for (const shard of ['1/2', '2/2']) swarm('--seeds=12', '--out=parts', `--shard=${shard}`);
-  const report = JSON.parse(detcdIn(folder, 'report', 'parts', '--json').out) as {
+  const report = JSON.parse(detcdIn(folder, 'show', 'parts', '--json').out) as {
     failures: [{ runs: [{ reproduce: string }] }];
   };
   expect(report).toMatchObject({

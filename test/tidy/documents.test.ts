@@ -49,8 +49,11 @@ it('inline commands name existing scripts, files and flags', { tags: 'long' }, a
   expect(all(/ ((?:test|tools)\/\S+)/g).filter((path) => !existsSync(join(root, path)))).toEqual([]);
   const helps = new Map<string, string>();
   for (const mention of mentions) {
-    const command = /^(?:npx )?detcd ((?:ctl(?: [a-z-]+){1,2}|fleet [a-z]+|[a-z][a-z-]*))/.exec(mention)?.[1];
-    if (command === undefined || command === 'ctl help') continue;
+    const command =
+      /^(?:npx )?detcd ((?:etcd ctl(?: [a-z-]+){1,2}|(?:fleet|etcd) [a-z][a-z-]*|[a-z][a-z-]*))/.exec(
+        mention,
+      )?.[1];
+    if (command === undefined || command === 'etcd ctl help') continue;
     if (!helps.has(command)) {
       const { code, output } = await sh(`node cli/detcd.mjs ${command} --help`, root);
       expect(code, `${mention}\n${output}`).toBe(0);

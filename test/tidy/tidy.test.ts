@@ -246,7 +246,7 @@ describe('printing', () => {
  * built viewer, the fleet's manifest, the user's own scenarios and programs, and saved seeds.
  */
 const readsOwnFiles = new Set([
-  'cli/commands/export_test.ts',
+  'cli/export_test/write_test.ts',
   'cli/commands/fleet.ts',
   'sim/files/coverage_files.ts',
   'sim/files/opened_file.ts',

@@ -22,7 +22,16 @@ describe('a hunt', () => {
   });
 
   it('with --json prints its progress on stderr, and only the report on stdout', { tags: 'long' }, () => {
-    const { stdout, stderr } = node('cli/detcd.mjs', 'bugs', 'hunt', 'partial-txn', '--seeds', '1', '--json');
+    const { stdout, stderr } = node(
+      'cli/detcd.mjs',
+      'etcd',
+      'bugs',
+      'hunt',
+      'partial-txn',
+      '--seeds',
+      '1',
+      '--json',
+    );
     expect(JSON.parse(stdout)).toMatchObject({ findings: [{ bug: 'partial-txn', runs: 1 }] });
     expect(stderr).toMatch(/^partial-txn .*1 run/m);
   });

@@ -118,7 +118,15 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect([ran.code, ran.out]).toEqual([0, expect.stringContaining('--etcd 3.6')]);
     expect(detcdIn(folder, 'replay', 'runs/all-alone-2-3.6/trace.detcd').code).toBe(0);
     const typo = JSON.stringify({ kind: 'failpoint', member: 1, site: 'defragOpenFileErro', skip: 0 });
-    const fork = detcdIn(folder, 'fork', 'runs/all-alone-2-3.6/trace.detcd', '--at', '2s', '--inject', typo);
+    const fork = detcdIn(
+      folder,
+      'replay',
+      'runs/all-alone-2-3.6/trace.detcd',
+      '--at',
+      '2s',
+      '--inject',
+      typo,
+    );
     expect([fork.code, fork.err]).toEqual([2, expect.stringContaining('Did you mean defragOpenFileError?')]);
   });
 

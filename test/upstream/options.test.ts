@@ -95,5 +95,7 @@ it('refuses a known issue of upstream on the built-in etcd', () => {
 
 it('keeps the version in the reproduce command', () => {
   const options = { members: 1, clients: 2, durationMs: 3000, bugs: [], etcd: '../my etcd' };
-  expect(reproduceCommand({ scenario: 'all-alone', seed: '4', options })).toMatch(/ --etcd '\.\.\/my etcd'$/);
+  expect(reproduceCommand({ scenario: 'all-alone', seed: '4', options }, {})).toMatch(
+    / --etcd '\.\.\/my etcd'$/,
+  );
 });

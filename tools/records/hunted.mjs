@@ -1,4 +1,4 @@
-// The record of the known bugs. It is a module of the product, because `detcd bugs` and the viewer show it.
+// The record of the known bugs. It is a module of the product, because `detcd etcd bugs` and the viewer show it.
 import { join } from 'node:path';
 import { root } from '../setup.mjs';
 

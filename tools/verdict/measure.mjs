@@ -77,6 +77,7 @@ function runsIn(out) {
  */
 export async function measureSwarm(checkout, args, cwd = checkout) {
   const out = newPath();
-  const command = [join(checkout, 'cli/detcd.mjs'), 'swarm', '--no-canary', '--out', out, ...args];
+  const { bin } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
+  const command = [join(checkout, bin.detcd), 'swarm', '--no-canary', '--out', out, ...args];
   return { ...(await measure(cwd, command)), runs: runsIn(out) };
 }

@@ -23,11 +23,11 @@ export function whyNotRunnable({ scenario, options }: RunInfo, known: readonly s
   if (known.length === 0)
     return t`This viewer has no simulator and can only show recorded runs. Use \`detcd view\` to open one that has it.`;
   if (options.source !== undefined)
-    return t`This run uses a scenario file (${options.source.file}) that the viewer does not have. Use \`detcd fork\` to change it.`;
+    return t`This run uses a scenario file (${options.source.file}) that the viewer does not have. Use \`detcd replay --at\` to change it.`;
   if (options.imported !== undefined)
-    return t`This run started on imported directories that the viewer does not have. Use \`detcd fork\` to change it.`;
+    return t`This run started on imported directories that the viewer does not have. Use \`detcd replay --at\` to change it.`;
   if (options.etcd !== undefined)
-    return t`This run is of upstream etcd, which the viewer cannot run. Use \`detcd fork\` to change it.`;
+    return t`This run is of upstream etcd, which the viewer cannot run. Use \`detcd replay --at\` to change it.`;
   if (!known.includes(scenario)) return t`This build of the viewer has no scenario "${scenario}".`;
   return null;
 }

@@ -403,7 +403,7 @@ export interface SwarmRequest {
   readonly files: readonly { readonly name: string; readonly text: string }[];
 }
 
-/** Response: the same numbers as `detcd report --json`. */
+/** Response: the same numbers as `detcd show --json`. */
 export interface SwarmReport extends VerdictNotes {
   readonly type: 'swarm';
   readonly build: string;
@@ -479,7 +479,7 @@ interface GalleryRequest {
   readonly type: 'gallery';
 }
 
-/** A known bug that can be injected, as listed by `detcd bugs`. */
+/** A known bug that can be injected, as listed by `detcd etcd bugs`. */
 export interface Exhibit {
   readonly id: string;
   /** The bug's catalogue code, such as B1 or W1, or null for a synthetic bug. */

@@ -1,6 +1,6 @@
 /**
  * The dashboard for fleet and swarm results, with a link to each failing run. Swarm results are aggregated in
- * a web worker, in the same way as by `detcd report`.
+ * a web worker, in the same way as by `detcd show`.
  */
 import type { FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
 import { type Child, h, svg } from '../drawing/dom.ts';
@@ -195,19 +195,20 @@ function figures({
   scenarios,
 }: SwarmReport): HTMLElement {
   const goals = scenarios.flatMap((scenario) => scenario.goals);
-  const each: readonly (readonly [name: string, value: string, mark?: string | undefined])[] = [
+  const each: (readonly [name: string, value: string, mark?: string | undefined])[] = [
     [t`runs`, count(runs)],
     [t`failed`, count(failedRuns), failedRuns > 0 ? 'bad' : undefined],
     [t`seeds per minute`, count(seedsPerMinute)],
     [t`real time`, spanText(elapsedMs)],
     [t`virtual time`, spanText(virtualNs / 1e6)],
     [t`goals reached`, t`${goals.filter(({ reached }) => reached > 0).length} of ${goals.length}`],
-    [
-      canary.runs === 0 ? t`canary` : t`canary found (${canary.bug})`,
-      canary.runs === 0 ? t`none` : t`${canary.found} of ${canary.runs}`,
-      canary.runs > 0 && canary.found === 0 ? 'bad' : undefined,
-    ],
   ];
+  if (canary.runs > 0)
+    each.push([
+      t`canary found (${canary.bug})`,
+      t`${canary.found} of ${canary.runs}`,
+      canary.found === 0 ? 'bad' : undefined,
+    ]);
   return h(
     'ul',
     { class: 'figures', 'aria-label': t`The swarm in numbers` },

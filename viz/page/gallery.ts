@@ -153,7 +153,7 @@ function card(exhibit: Exhibit): HTMLElement {
 
 /**
  * Adds a panel that describes a known bug to the page of the run that reproduces it. The panel has the same
- * content as the output of `detcd bugs run`: the broken guarantee, the cause, the fault schedule, the
+ * content as the output of `detcd etcd bugs run`: the broken guarantee, the cause, the fault schedule, the
  * violation and the lesson to learn.
  */
 export function attachBugPanel(parts: RunParts, english: Exhibit): void {
@@ -193,7 +193,7 @@ export function attachBugPanel(parts: RunParts, english: Exhibit): void {
       h('p', { class: 'quiet' }, t`Caught by: ${exhibit.check}. ${exhibit.missed}`),
     ),
     ...part(t`Lesson`, h('p', { class: 'lesson-home' }, exhibit.lesson)),
-    h('pre', {}, `npx detcd bugs run ${exhibit.code ?? exhibit.id}`),
+    h('pre', {}, `npx detcd etcd bugs run ${exhibit.code ?? exhibit.id}`),
     linkWithoutBug(exhibit),
   );
   parts.page.classList.add('with-bug-panel');

@@ -188,7 +188,7 @@ export function catalogueForPage(): Catalogue {
   return { type: 'catalogue', scenarios: listed.map(entryOf), unlisted: unlisted.map(entryOf) };
 }
 
-/** Returns the known bugs, as `detcd bugs` lists them. */
+/** Returns the known bugs, as `detcd etcd bugs` lists them. */
 export function galleryForPage(): Gallery {
   const exhibits = gallery();
   return {

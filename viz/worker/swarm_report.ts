@@ -1,4 +1,4 @@
-/** Aggregates swarm results in the same way as `detcd report`. The files may be shards of one swarm. */
+/** Aggregates swarm results in the same way as `detcd show`. The files may be shards of one swarm. */
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { collect, reportJson } from '../../sim/report/swarm_report.ts';
 import { parseResults, type ResultsFile } from '../../sim/search/swarm_results.ts';
@@ -16,6 +16,9 @@ export function swarmReport({ files }: SwarmRequest): SwarmReport {
   const report = reportJson(collected);
   return {
     type: 'swarm',
+    canary: collected.counted.canary,
+    failpoints: {},
+    failpointsNeverArmed: [],
     ...report,
     failures: report.failures.map((failure, at): FailureRow => {
       const results = collected.counted.groups[at]?.runs ?? [];

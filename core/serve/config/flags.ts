@@ -1,7 +1,7 @@
 /**
- * Defines and parses the flags of `detcd serve`, which are etcd 3.4's flags in Go syntax. Each flag can also
- * be set by an environment variable: ETCD_DATA_DIR sets --data-dir. serve_config.ts validates combinations of
- * flags.
+ * Defines and parses the flags of `detcd etcd serve`, which are etcd 3.4's flags in Go syntax. Each flag can
+ * also be set by an environment variable: ETCD_DATA_DIR sets --data-dir. serve_config.ts validates
+ * combinations of flags.
  */
 import { ConfigError } from './errors.ts';
 
@@ -118,8 +118,8 @@ export const flagGroups: readonly FlagGroup[] = [
 export const flagSpecs: readonly FlagSpec[] = flagGroups.flatMap(({ flags }) => flags);
 
 /**
- * etcd 3.4 flags that `detcd serve` does not support. They get their own error so that they don't look like
- * typos.
+ * etcd 3.4 flags that `detcd etcd serve` does not support. They get their own error so that they don't look
+ * like typos.
  */
 export const unsupportedEtcdFlags: ReadonlySet<string> = new Set(
   [

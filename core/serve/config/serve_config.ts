@@ -26,7 +26,7 @@ interface NamedMember {
 /** etcd 3.4's log formats: plain text, or one JSON object per line. */
 export type LogFormat = 'capnslog' | 'zap';
 
-/** The validated flags and environment variables of `detcd serve`. */
+/** The validated flags and environment variables of `detcd etcd serve`. */
 export interface ServeConfig {
   readonly name: string;
   readonly dataDirectory: string;

@@ -65,12 +65,12 @@ function formatAdvice(problem: string, commands: readonly string[]): string {
   return [`${problem}:`, ...commands.map((command) => `  ${command}`)].join('\n');
 }
 
-const ctl = 'detcd ctl --endpoints=ANOTHER_MEMBER member';
+const ctl = 'detcd etcd ctl --endpoints=ANOTHER_MEMBER member';
 
 function addCommands({ name, advertisePeerUrls }: ServeConfig): string[] {
   return [
     `${ctl} add ${shellQuote(name)} --peer-urls=${shellQuote(advertisePeerUrls.join(','))}`,
-    'detcd serve --data-dir=EMPTY --initial-cluster-state=existing --initial-cluster=AS_PRINTED_BY_ADD ...',
+    'detcd etcd serve --data-dir=EMPTY --initial-cluster-state=existing --initial-cluster=AS_PRINTED_BY_ADD ...',
   ];
 }
 
@@ -113,8 +113,8 @@ function restoreCommands(config: ServeConfig, file: string): string[] {
   };
   const given = Object.entries(flags).map(([flag, value]) => `--${flag}=${shellQuote(value)}`);
   return [
-    `detcd ctl snapshot restore ${file} --data-dir=${directory} ${given.join(' ')}`,
-    `detcd serve --data-dir=${directory} ...`,
+    `detcd etcd ctl snapshot restore ${file} --data-dir=${directory} ${given.join(' ')}`,
+    `detcd etcd serve --data-dir=${directory} ...`,
   ];
 }
 

@@ -183,7 +183,8 @@ export const jwtAlgorithms = [
 export type JwtAlgorithm = (typeof jwtAlgorithms)[number];
 
 /**
- * Signs and verifies JWTs. `detcd serve` provides the implementation, because the core has no cryptography.
+ * Signs and verifies JWTs. `detcd etcd serve` provides the implementation, because the core has no
+ * cryptography.
  */
 export interface JwtSigner {
   readonly algorithm: JwtAlgorithm;

@@ -97,3 +97,12 @@ export function layoutOf(
     add({ kind: 'client', name: `c${client}`, ...(groups.length > 1 && { target: primary.name }) });
   return { lanes, dns, sizes: { machines, clients }, groups, primary };
 }
+
+/** The sizes of a scenario that a run can override. */
+export type ScenarioSizes = Readonly<Record<'members' | 'clients' | 'durationMs', number>>;
+
+/** Returns the sizes of a run that overrides none. */
+export function defaultSizes(scenario: CompleteScenario): ScenarioSizes {
+  const { clients, durationMs } = scenario;
+  return { members: layoutOf(scenario).primary.members.length, clients, durationMs };
+}

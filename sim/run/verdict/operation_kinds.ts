@@ -294,10 +294,10 @@ function explainFailure(world: World, operations: readonly AnyOperation[]): Stru
   return (
     explainNoListener(world, operations.at(-1)?.input) ??
     (error === undefined
-      ? msg('operations/no-response', '{refusals} were refused, and {timeouts} timed out or threw', counts)
+      ? msg('operations/no-response', '{refusals} got refused, and {timeouts} timed out or threw', counts)
       : msg(
           'operations/last-error',
-          '{refusals} were refused, and {timeouts} timed out or threw. The last error: {error}',
+          '{refusals} got refused, and {timeouts} timed out or threw. The last error: {error}',
           { ...counts, error },
         ))
   );

@@ -449,7 +449,7 @@ export class ServedAgain {
     // A line that starts with a space or `}` only continues a stack trace or an object.
     const line = world.logs.lines.findLast((each) => each.machine === machine && /^[^\s}]/.test(each.text));
     const details = [
-      msg('workload/attempts', '{count} attempts failed, and none succeeded.', { count }),
+      msg('workload/attempts', 'No attempt succeeded, and {count} failed.', { count }),
       ...(line === undefined ? [] : [logLineDetail(line.atNs, machine, line.text.split('\n', 1)[0] ?? '')]),
       ...this.goals.describeDeadline(),
     ];

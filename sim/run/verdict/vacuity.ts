@@ -304,7 +304,7 @@ function findFailedKinds(runs: readonly Activity[], scope: Scope): InconclusiveR
     .filter(([{ parent }]) => !failed.some(([{ kind }]) => kind === parent))
     .map((counts) => ({
       id: operationsSucceed.id,
-      ...msg('earned/kind-failed', '`{kind}` never succeeded in {attempts} attempts. In one run, {failure}', {
+      ...msg('earned/kind-failed', '`{kind}` never succeeded (attempts: {attempts}). In one run, {failure}', {
         kind: counts[0].kind,
         attempts: attemptsOf(counts),
         failure: counts[0].failure ?? null,

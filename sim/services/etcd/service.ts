@@ -227,7 +227,7 @@ export function checkRunsOnUpstream(scenario: CompleteScenario): void {
   const reason = whyNotOnUpstream(scenario);
   if (reason !== null)
     throw new UsageError(
-      `${scenario.name} is not applicable to upstream etcd: ${reason}. Run it without --etcd, or choose another from \`detcd list --etcd 3.6\`.`,
+      `${scenario.name} is not applicable to upstream etcd: ${reason}. Run it without --etcd, or choose another from \`detcd list --upstream\`.`,
     );
 }
 

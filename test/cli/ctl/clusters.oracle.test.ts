@@ -23,7 +23,7 @@ async function pairs(url: string, prefix: string): Promise<string> {
   return (await runInProcess([`--endpoints=${url}`, 'get', '--prefix', prefix])).out;
 }
 
-describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
+describe.runIf(hasEtcd)('detcd etcd ctl and etcdctl', () => {
   let servers: readonly Server[] = [];
   let destinations: readonly Server[] = [];
   const scratch = scratchDirectory();

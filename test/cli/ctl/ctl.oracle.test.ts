@@ -4,7 +4,7 @@ import { sequences } from '../../serve/server/sequences.ts';
 import { inAnyOrder, Side } from './sides.ts';
 import { moreSequences } from './steps.ts';
 
-describe.runIf(hasEtcd)('detcd ctl and etcdctl print the same output against detcd and etcd', () => {
+describe.runIf(hasEtcd)('detcd etcd ctl and etcdctl print the same output against detcd and etcd', () => {
   let sides: readonly Side[] = [];
 
   beforeAll(async () => {

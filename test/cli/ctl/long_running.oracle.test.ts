@@ -244,7 +244,7 @@ describe.runIf(hasEtcd)('long-running and file commands', () => {
         if (result.err.includes('is healthy') || 4 * ms > waitMsMax) return result;
       }
     };
-    const [health, ours] = await Promise.all([healthBy('etcdctl'), healthBy('detcd ctl')]);
+    const [health, ours] = await Promise.all([healthBy('etcdctl'), healthBy('detcd etcd ctl')]);
     expect(health.err).toContain('is healthy');
     const without = (text: string): readonly string[] =>
       text

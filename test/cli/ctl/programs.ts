@@ -7,8 +7,8 @@ import { bin } from '../run_here.ts';
 import { type CommandResult, runEtcdctl } from '../../serve/server/etcdctl.ts';
 import { waitMsMax, withCtlTimeouts } from '../../timeouts.ts';
 
-export type Program = 'etcdctl' | 'detcd ctl';
-export const programs: readonly Program[] = ['etcdctl', 'detcd ctl'];
+export type Program = 'etcdctl' | 'detcd etcd ctl';
+export const programs: readonly Program[] = ['etcdctl', 'detcd etcd ctl'];
 
 export interface CommandInput {
   readonly input?: string;
@@ -64,7 +64,7 @@ export class BackgroundCommand {
     this.child =
       program === 'etcdctl'
         ? spawn('etcdctl', withCtlTimeouts(args), { env, stdio: [...stdio] })
-        : spawn(process.execPath, [bin, 'ctl', ...withCtlTimeouts(args)], { env, stdio: [...stdio] });
+        : spawn(process.execPath, [bin, 'etcd', 'ctl', ...withCtlTimeouts(args)], { env, stdio: [...stdio] });
     this.ended = new Promise((resolve) =>
       this.child.once('close', (code, signal) => resolve(code ?? (signal === null ? -1 : -2))),
     );

@@ -1,4 +1,6 @@
-/** The four combinations under test: etcdctl and `detcd ctl`, each against etcd and `detcd serve`. */
+/**
+ * The four combinations under test: etcdctl and `detcd etcd ctl`, each against etcd and `detcd etcd serve`.
+ */
 import { EtcdProcess } from '../../etcd_process.ts';
 import { InProcessDetcd } from '../../serve/server/in_process_detcd.ts';
 import type { CommandResult } from '../../serve/server/etcdctl.ts';
@@ -47,12 +49,12 @@ export class Side {
     if (group === 'member' && name === 'add')
       this.member = /Member +([0-9a-f]+) added/.exec(ran.out)?.[1] ?? this.member;
     const err = withoutLog(ran.err);
-    // After an invalid flag, etcdctl prints its whole help, whereas `detcd ctl` only refers to it. So compare
-    // just the first line of the error.
+    // After an invalid flag, etcdctl prints its whole help, whereas `detcd etcd ctl` only refers to it. So
+    // compare just the first line of the error.
     const isUsageError = flagError.test(err);
     const out = isUsageError ? '' : this.normalize(ran.out);
     const stderr = isUsageError
-      ? (err.split('\n')[0] ?? '').replace(/"(etcdctl|detcd ctl)"/, 'PROGRAM')
+      ? (err.split('\n')[0] ?? '').replace(/"(etcdctl|detcd etcd ctl)"/, 'PROGRAM')
       : err;
     return `exit ${ran.status}\n${out}\n${this.normalize(stderr)}`;
   }

@@ -8,7 +8,7 @@ import { allHex, goDuration, goQuote, humanBytes } from '../../../cli/ctl/go_for
 import { splitLine } from '../../../cli/ctl/arguments.ts';
 import { runInProcess } from './programs.ts';
 
-describe('detcd ctl formatting and parsing', () => {
+describe('detcd etcd ctl formatting and parsing', () => {
   it('quotes as Go does', () => {
     const cases: readonly (readonly [string, string])[] = [
       ['plain "x"\\', '"plain \\"x\\"\\\\"'],
@@ -117,7 +117,7 @@ describe('detcd ctl formatting and parsing', () => {
       ['', 0, ''],
       ['lease', 0, ''],
       ['put --help', 0, ''],
-      ['nonsense', 1, 'Error: unknown command "nonsense" for "detcd ctl"'],
+      ['nonsense', 1, 'Error: unknown command "nonsense" for "detcd etcd ctl"'],
       ['put --nonsense a b', 1, 'Error: unknown flag: --nonsense'],
       [
         'get a --limit=x',
@@ -144,7 +144,7 @@ describe('detcd ctl formatting and parsing', () => {
       const ran = await runInProcess(line.split(' ').filter((word) => word !== ''));
       expect([line, ran.status, ran.err.slice(0, expected.length)]).toEqual([line, status, expected]);
       expect(ran.err).not.toContain(' at ');
-      if (status === 0) expect(ran.out).toMatch(/^usage: detcd ctl /);
+      if (status === 0) expect(ran.out).toMatch(/^usage: detcd etcd ctl /);
     }
   });
 

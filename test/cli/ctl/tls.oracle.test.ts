@@ -1,5 +1,5 @@
 /**
- * Compares etcdctl and `detcd ctl` over TLS against etcd and `detcd serve`, with valid and invalid
+ * Compares etcdctl and `detcd etcd ctl` over TLS against etcd and `detcd etcd serve`, with valid and invalid
  * credentials.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -105,7 +105,7 @@ async function compare(
 const done = [0, 'OK\n'];
 const failed = [1, true];
 
-describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
+describe.runIf(hasEtcd)('TLS of detcd etcd ctl and etcdctl', () => {
   beforeAll(() => makeCertificates(root, ['server', 'root', 'ann']));
   afterAll(() => rmSync(root, { recursive: true, force: true }));
 
@@ -125,9 +125,9 @@ describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
         [briefly, '--insecure-transport=false', ...put, '--no-scheme'],
       ]);
       expect(outcomes).toEqual([done, done, done, done, done, failed, failed, failed, failed]);
-      // Also run `detcd ctl` as a child process, to catch any warning that a library prints to stderr.
+      // Also run `detcd etcd ctl` as a child process, to catch any warning that a library prints to stderr.
       for (const { url } of servers) {
-        const command = new BackgroundCommand('detcd ctl', [`--endpoints=${url}`, ca, 'get', 'a']);
+        const command = new BackgroundCommand('detcd etcd ctl', [`--endpoints=${url}`, ca, 'get', 'a']);
         expect([await command.end(), command.out, command.err]).toEqual([0, 'a\n1\n', '']);
       }
     });

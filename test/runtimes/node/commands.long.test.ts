@@ -40,7 +40,7 @@ it('the documented file is run, replayed, forked, shrunk and swarmed', () => {
   const trace = ['out/trace.detcd', '--scenario', 'billing.ts'];
   expect(detcdIn(folder, 'run', 'billing.ts', '--out', 'out').out).toContain('occurred twice');
   expect(detcdIn(folder, 'replay', ...trace).out).toContain('identical to');
-  expect(detcdIn(folder, 'fork', ...trace, '--at', '2s', '--rest', 'nothing').out).toContain('PASSED');
+  expect(detcdIn(folder, 'replay', ...trace, '--at', '2s', '--rest', 'nothing').out).toContain('PASSED');
   expect(detcdIn(folder, 'shrink', ...trace, '--attempts', '10').out).toMatch(/pause worker-\d/);
   expect(detcdIn(folder, 'swarm', 'billing.ts', '--seeds', '2').out).toContain('occurred twice');
 });

@@ -95,7 +95,7 @@ describe('detcd fork', () => {
 
   it('injects faults from the given time on, and writes a file that replays', () => {
     const args = [
-      'fork',
+      'replay',
       'rolling-restart',
       ...small,
       '--at',
@@ -119,7 +119,7 @@ describe('detcd fork', () => {
   });
 
   it('reproduces the original run if no fault is added', () => {
-    const args = ['fork', 'rolling-restart', ...small, '--at', '1s', '--no-out'];
+    const args = ['replay', 'rolling-restart', ...small, '--at', '1s', '--no-out'];
     for (const rest of ['recorded', 'nemesis']) {
       expect(detcdHere(...args, '--rest', rest).out).toContain('nowhere: it is the same run');
     }
@@ -142,38 +142,37 @@ describe('a hand-written fault schedule', () => {
 });
 
 it.each([
-  [['shrink'], "missing required argument 'RUN'"],
   [['shrink', 'missing.detcd'], "missing.detcd: can't read it: no such file or directory"],
   [['shrink', 'nonsense'], 'there is no scenario "nonsense"'],
   [['shrink', './x.detcd', '--seed', '3'], '--seed: ./x.detcd is a trace, which already fixes'],
   [['shrink', 'split-vote', '--attempts', 'many'], '--attempts: expected a whole number'],
   [
     ['shrink', 'split-vote', '--import', 'x'],
-    '--import applies only to a trace that `detcd import` recorded',
+    '--import applies only to a trace, but split-vote is a scenario',
   ],
-  [['fork', 'split-vote'], "required option '--at <T>' not specified"],
-  [['fork', 'split-vote', '--at', 'end'], '--at: expected the virtual time of the fork'],
+  [['replay', 'split-vote', '--inject', '{}'], '--inject applies only with --at'],
+  [['replay', 'split-vote', '--at', 'end'], '--at: expected the virtual time of the fork'],
   [
-    ['fork', 'split-vote', '--at', '99h'],
+    ['replay', 'split-vote', '--at', '99h'],
     'expected a time after 0 and no later than the end of the fault phase at',
   ],
   [
-    ['fork', 'split-vote', '--at', '1s', '--rest', 'all'],
+    ['replay', 'split-vote', '--at', '1s', '--rest', 'all'],
     "'--rest <WHAT>' argument 'all' is invalid. Allowed choices are recorded, nothing, nemesis",
   ],
   [
-    ['fork', 'split-vote', '--at', '1s', '--name', 'a/b'],
-    "--name: expected letters, digits, '-', '_' and '.'",
+    ['replay', 'split-vote', '--at', '1s', '--label', 'a/b'],
+    "--label: expected letters, digits, '-', '_' and '.'",
   ],
-  [['fork', 'split-vote', '--at', '1s', '--inject', '{'], '--inject: expected JSON such as'],
-  [['fork', 'split-vote', '--at', '1s', '--inject', '[]'], '--inject: expected JSON such as'],
+  [['replay', 'split-vote', '--at', '1s', '--inject', '{'], '--inject: expected JSON such as'],
+  [['replay', 'split-vote', '--at', '1s', '--inject', '[]'], '--inject: expected JSON such as'],
   [
-    ['fork', 'split-vote', '--at', '1s', '--inject', '{"kind":"zap"}'],
+    ['replay', 'split-vote', '--at', '1s', '--inject', '{"kind":"zap"}'],
     'has this fault. The kinds are crash,',
   ],
   [
     [
-      'fork',
+      'replay',
       'split-vote',
       '--at',
       '1s',
@@ -183,13 +182,13 @@ it.each([
     'there is no failpoint "raftBeforSave". Did you mean raftBeforeSave?',
   ],
   [
-    ['fork', 'split-vote', '--duration', '2s', '--at', '1s', '--inject', '{"kind":"heal","atMs":3}'],
+    ['replay', 'split-vote', '--duration', '2s', '--at', '1s', '--inject', '{"kind":"heal","atMs":3}'],
     'a fork at 1 s cannot add a fault before its own time',
   ],
-  [['explore', 'split-vote'], 'too many arguments'],
-  [['explore', '--members', '9'], '--members: expected a whole number from 1 to 4, got "9"'],
-  [['explore', '--bug', 'gremlin'], 'there is no injectable bug "gremlin"'],
-  [['explore', '--seed', '3'], "unknown option '--seed'"],
+  [['etcd', 'explore', 'split-vote'], 'too many arguments'],
+  [['etcd', 'explore', '--members', '9'], '--members: expected a whole number from 1 to 4, got "9"'],
+  [['etcd', 'explore', '--bug', 'gremlin'], 'there is no injectable bug "gremlin"'],
+  [['etcd', 'explore', '--seed', '3'], "unknown option '--seed'"],
 ])('rejects %j with a message and exit code 2', (args, message) => {
   const { code, out, err } = detcdHere(...args);
   expect(err).toContain(message);
@@ -197,16 +196,16 @@ it.each([
   expect({ code, out }).toEqual({ code: 2, out: '' });
 });
 
-describe('detcd explore', () => {
+describe('detcd etcd explore', () => {
   it('reports how much it explored', () => {
-    const { code, out } = detcdHere('explore', '--depth', '4');
+    const { code, out } = detcdHere('etcd', 'explore', '--depth', '4');
     expect(code).toBe(0);
     expect(out).toContain('PASSED  no violation on any path of 4 actions');
     expect(out).toMatch(/states {6}\d+ distinct/);
   });
 
   it('prints a shortest path to a violation', () => {
-    const { code, out } = detcdHere('explore', '--bug', 'respond-before-fsync', '--proposals', '0');
+    const { code, out } = detcdHere('etcd', 'explore', '--bug', 'respond-before-fsync', '--proposals', '0');
     expect(code).toBe(1);
     expect(out).toMatch(
       / {4}1 {2}n\d campaigns\n[^]*FAILED {2}election safety: n\d and n\d lead in term 2\n/,
@@ -215,7 +214,7 @@ describe('detcd explore', () => {
 
   it('lists the injected bugs that it cannot reach', () => {
     const explored = (name: string): string =>
-      detcdHere('explore', '--depth', '4', '--bug', `${name},respond-before-fsync`).out;
+      detcdHere('etcd', 'explore', '--depth', '4', '--bug', `${name},respond-before-fsync`).out;
     expect(explored('local-reads')).toContain('not reached local-reads: ');
     expect(explored('commit-earlier-term')).not.toContain('not reached');
   });

@@ -169,6 +169,13 @@ describe('the text and HTML reports', () => {
     failing('mine', 9, 'history/linearizability', 'get(<key2>) = "y"'),
   ];
 
+  it('are not called incomplete if every seed ran, but one was undecided', () => {
+    const path = written('undecided.jsonl', [result('a', 1, { passed: false, outcome: 'inconclusive' })]);
+    expect(formatSwarmReport(collect([readResults(path)]), (plain) => plain)).toMatch(
+      /^INCONCLUSIVE .* but 1 of 1 runs were not decided$/m,
+    );
+  });
+
   it('list each failure once with its reproducing commands, and the unreached goals', () => {
     const path = written('words.jsonl', results, { ...session, sources: source });
     const text = formatSwarmReport(collect([readResults(path)]), (plain) => plain);

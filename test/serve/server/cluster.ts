@@ -83,7 +83,7 @@ export class ClusterMember {
     ];
     const env = { ...process.env, ...this.options.env };
     const [program, first] =
-      this.program === 'etcd' ? ['etcd', []] : [process.execPath, [detcdProgram, 'serve']];
+      this.program === 'etcd' ? ['etcd', []] : [process.execPath, [detcdProgram, 'etcd', 'serve']];
     this.log = '';
     const child = spawn(program, [...first, ...flags], { stdio: ['ignore', 'ignore', 'pipe'], env });
     child.on('error', (error) => (this.log += error.message));

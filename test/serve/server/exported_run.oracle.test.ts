@@ -27,7 +27,7 @@ describe.runIf(hasEtcd)('a simulated run and a real data directory', () => {
     return out;
   }
 
-  /** Starts `detcd serve` on a directory for `work`, and stops it. */
+  /** Starts `detcd etcd serve` on a directory for `work`, and stops it. */
   async function serving<Result>(
     directory: string,
     args: readonly string[],
@@ -47,9 +47,10 @@ describe.runIf(hasEtcd)('a simulated run and a real data directory', () => {
   /** Strips the response header fields. */
   const pairs = (text: string): string => text.replace(/^"(ClusterID|MemberID|RaftTerm|Revision)".*\n/gm, '');
 
-  it('is exported at its end, served by detcd serve as by etcd, and read by etcdctl', async () => {
+  it('is exported at its end, served by detcd etcd serve as by etcd, and read by etcdctl', async () => {
     detcd('run rolling-restart --seed 3 --members 3 --clients 2 --duration 4s --out run');
-    for (const member of ['n1', 'n2']) detcd(`export run/trace.detcd --member ${member} --at end ${member}`);
+    for (const member of ['n1', 'n2'])
+      detcd(`etcd export run/trace.detcd --member ${member} --at end --out ${member}`);
     const alone = ['--force-new-cluster'];
     const here = await serving('n1', alone, everything);
     const there = await withEtcd({ directory: join(folder, 'n2'), args: alone }, ({ url }) =>
@@ -75,9 +76,9 @@ describe.runIf(hasEtcd)('a simulated run and a real data directory', () => {
       await etcdctl(url, 'lease grant 3600');
       return pairs(await etcdctl(url, 'get --prefix real/ -w fields'));
     });
-    expect(detcd('import real --check')).toContain('FIT  a member can start on it');
-    detcd('import real --scenario calm-days --seed 1 --duration 2s --out imported');
-    detcd('export imported/trace.detcd --member n1 --at end --clean back --import real');
+    expect(detcd('etcd import real --check')).toContain('FIT  a member can start on it');
+    detcd('etcd import real --scenario calm-days --seed 1 --duration 2s --out imported');
+    detcd('etcd export imported/trace.detcd --member n1 --at end --clean --out back --import real');
     const read = async (url: string): Promise<string> =>
       pairs(await etcdctl(url, 'get --prefix real/ -w fields'));
     const alone = ['--force-new-cluster'];

@@ -1,4 +1,4 @@
-/** Runs `detcd serve` in the test process, on loopback. */
+/** Runs `detcd etcd serve` in the test process, on loopback. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { readFlags } from '../../../core/serve/config/flags.ts';

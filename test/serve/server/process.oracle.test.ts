@@ -11,7 +11,7 @@ async function post(url: string, path: string, body: object): Promise<unknown> {
   return response.json();
 }
 
-describe('detcd serve as a process', () => {
+describe('detcd etcd serve as a process', () => {
   const root = scratchDirectory();
   afterEach(() => rmSync(root, { recursive: true, force: true }));
 
@@ -47,7 +47,7 @@ describe('detcd serve as a process', () => {
       flagsOf(directory, `http://127.0.0.1:${await freePort()}`, []),
     ).end();
     expect(second.code).toBe(2);
-    expect(second.log).toMatch(/^detcd serve: the data directory \S+ is used by another process: .*\n$/);
+    expect(second.log).toMatch(/^detcd etcd serve: the data directory \S+ is used by another process: .*\n$/);
     const third = await new ServeProcess(flagsOf(join(root, 'other'), url, [])).end();
     expect(third.code).toBe(2);
     expect(third.log).toContain('bind: address already in use');
@@ -58,7 +58,7 @@ describe('detcd serve as a process', () => {
     const { code, log } = await new ServeProcess(['--snapshot-count=many']).end();
     expect(code).toBe(2);
     expect(log).toBe(
-      'detcd serve: invalid value "many" for flag -snapshot-count: expected a whole number from 0 to 2^53 - 1\n',
+      'detcd etcd serve: invalid value "many" for flag -snapshot-count: expected a whole number from 0 to 2^53 - 1\n',
     );
   });
 });

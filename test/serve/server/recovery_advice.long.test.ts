@@ -47,7 +47,7 @@ async function refusalOf(name: string, damage: (member: string) => void): Promis
 async function followAdvice(refusal: string, directory: string): Promise<void> {
   const commands = refusal
     .split('\n')
-    .filter((line) => line.startsWith('  ') && !line.includes('detcd serve'));
+    .filter((line) => line.startsWith('  ') && !line.includes('detcd etcd serve'));
   expect(commands).toHaveLength(1);
   const program = `${process.execPath} ${join(home, 'cli', 'detcd.mjs')}`;
   execFileSync('sh', ['-c', (commands[0] as string).replace(/^ *detcd /, `${program} `)]);
@@ -86,7 +86,7 @@ describe('a member that cannot start prints recovery instructions', () => {
       writeFileSync(logIn(member), 'x');
       writeFileSync(join(member, 'snap/db'), 'x');
     });
-    expect(refusal).toMatch(/restore a backup:\n {2}detcd ctl snapshot restore BACKUP --data-dir=/);
+    expect(refusal).toMatch(/restore a backup:\n {2}detcd etcd ctl snapshot restore BACKUP --data-dir=/);
   });
 
   it('removes and re-adds the member if it has peers', () => {

@@ -11,14 +11,14 @@ export interface Ended {
   readonly log: string;
 }
 
-/** Runs the built `detcd serve` in a child process. */
+/** Runs the built `detcd etcd serve` in a child process. */
 export class ServeProcess {
   private readonly child: ChildProcess;
   private readonly ended: Promise<Ended>;
   private log = '';
 
   constructor(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
-    this.child = spawn(process.execPath, [program, 'serve', ...args], {
+    this.child = spawn(process.execPath, [program, 'etcd', 'serve', ...args], {
       stdio: ['ignore', 'ignore', 'pipe'],
       env: { ...process.env, ...env },
     });

@@ -61,7 +61,7 @@ export function startEtcdGateway(process: NodeProcess): void {
     socket.on('data', sniff);
   };
   const server = net.createServer(accept).listen(2379);
-  // As in `detcd serve`, the open calls finish, and clients take their new ones to another member.
+  // As in `detcd etcd serve`, the open calls finish, and clients take their new ones to another member.
   const drain = (): void => {
     server.close();
     grpc.drain();

@@ -119,8 +119,12 @@ function casesOf(name: string): BugCase[] {
     // Each variant gets a test of its own, because a test stores its failure.
     const exportTo = async (test: string): Promise<Project> => {
       const { project } = await store(context);
-      const detcd = join(context.checkout, 'cli/detcd.mjs');
-      const { output } = await project.node([detcd, 'export-test', 'bug.test.mjs', '--out', test]);
+      const manifest = readFileSync(join(context.checkout, 'package.json'), 'utf8');
+      const detcd = join(context.checkout, (JSON.parse(manifest) as { bin: { detcd: string } }).bin.detcd);
+      // The checkout may be an earlier commit, in which this command had another name.
+      const { output: help } = await project.node([detcd, '--help']);
+      const command = help.includes('export-test') ? 'export-test' : 'export';
+      const { output } = await project.node([detcd, command, 'bug.test.mjs', '--out', test]);
       if (!existsSync(join(project.folder, test))) throw new Error(output);
       return project;
     };

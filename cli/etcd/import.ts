@@ -1,5 +1,6 @@
 /**
- * `detcd import` checks that members can start from the given data directories, then runs a scenario on them.
+ * `detcd etcd import` checks that members can start from the given data directories, then runs a scenario on
+ * them.
  */
 import { fromText } from '../../core/base/bytes.ts';
 import { printError } from '../../core/host/printing.ts';
@@ -11,36 +12,33 @@ import { findVersion } from '../../sim/services/etcd/upstream/versions.ts';
 import { openRun, type RunRequest } from '../../sim/run/run.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import { outputOptions, runOptions, verboseOption } from '../shared/flags.ts';
+import { outputOptions, runFlagNames, runOptions, sharedOption } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { plural, styleFor } from '../../sim/report/format.ts';
 import { firstDifference, type ImportedMember, readImports } from '../data_directory/import_directory.ts';
 import { hexId } from '../data_directory/readable.ts';
-import { finishRun, historyOption, type SingleRunFlags } from './run.ts';
+import { finishRun, historyOption, type SingleRunFlags } from '../commands/run.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
+import { Option } from 'commander';
 
-const commandName = 'import';
-
-/** Defines `detcd import`. */
+/** Defines `detcd etcd import`. */
 export function defineImport(command: CliCommand): void {
   command
     .explain(
       "Starts simulated members from copies of data directories, runs a scenario on them and reports as\n`detcd run` does. A single directory runs as a one-member cluster, as with etcd's --force-new-cluster.\nSeveral directories must cover all members of one cluster. The directories are not modified.",
     )
     .argument('<DIR...>')
-    .option('--scenario <NAME>', 'the scenario to run; its clients use their own keys', 'calm-days')
-    .option(
-      '--check',
-      'only report what the directories hold, whether members can start, and whether they agree',
+    .addOption(sharedOption('scenario', 'its clients use their own keys').default('calm-days'))
+    .addOption(
+      new Option(
+        '--check',
+        'only report what the directories hold, whether members can start, and whether they agree',
+      ).conflicts([...runFlagNames, 'scenario', 'out', 'history', 'verbose']),
     )
-    .addOptions([
-      ...runOptions('members'),
-      ...outputOptions('import-SCENARIO-SEED'),
-      historyOption(),
-      verboseOption(),
-    ])
+    .addOptions([...runOptions('members'), ...outputOptions('import-SCENARIO-SEED'), historyOption()])
+    .verbose()
     .json()
     .exitCodes(
       "0 PASSED (with --check: the members can start and agree), 1 FAILED or a member can't start, 2 usage error, 3 INCONCLUSIVE",
@@ -54,27 +52,27 @@ function importDirectories(
 ): number {
   const { scenario } = flags;
   const chosen = scenarioRequest(scenario, flags);
-  const imports = readImports(commandName, paths);
+  const imports = readImports(paths);
   const json = flags.json === true;
   const fit = imports.every(({ inspection: examined }) => examined.faults.length === 0);
   if (flags.check === true || !fit) {
     if (json) printJson(imports.length === 1 ? asJson(imports[0] as ImportedMember) : imports.map(asJson));
     else imports.forEach(printFindings);
     const difference = fit ? firstDifference(imports) : null;
-    if (difference !== null) printError(`detcd ${commandName}: the members do not agree: ${difference}.\n`);
+    if (difference !== null) printError(`the members do not agree: ${difference}.\n`);
     return fit && difference === null ? exitCodes.passed : exitCodes.failed;
   }
   const imported = imports.map(({ directory }) => directory);
   const request = { ...chosen, members: imports.length, imported };
   checkContinues(imports, flags.etcd);
-  const origin = { scenario, folder: [commandName], imported: imports.map(({ path }) => path), json: {} };
+  const origin = { scenario, folder: ['import'], imported: imports.map(({ path }) => path), json: {} };
   if (flags.etcd !== undefined) {
     if (!json) printMembers(imports);
     return finishRun(request, flags, origin);
   }
   const opening = openDirectories(request, imports);
   if (opening.kind === 'refused') {
-    printError(`detcd ${commandName}: a member can not start: ${opening.message}\n`);
+    printError(`a member can not start: ${opening.message}\n`);
     return exitCodes.failed;
   }
   if (!json) printOpened(opening.members);
@@ -88,7 +86,7 @@ function checkContinues(imports: readonly ImportedMember[], etcd: string | undef
     const needed = releaseOf(inspection.version ?? '');
     const found = formatRelease(needed);
     const fail = (problem: string): never => {
-      throw new UsageError(`detcd ${commandName}: ${path} ${problem}.`);
+      throw new UsageError(`${path} ${problem}.`);
     };
     if (needed > chosen) {
       const runner = etcd === undefined ? "detcd's own etcd implements" : '--etcd is';

@@ -1,6 +1,6 @@
 /**
- * Defines `detcd serve` and `detcd ctl`. This file handles the server's flags, signals and exit codes. The
- * server itself is in core/serve/serve.ts, and the client is in cli/ctl.
+ * Defines `detcd etcd serve` and `detcd etcd ctl`. This file handles the server's flags, signals and exit
+ * codes. The server itself is in core/serve/serve.ts, and the client is in cli/ctl.
  */
 import { ConfigError } from '../../core/serve/config/errors.ts';
 import { flagGroups, type FlagSpec, readFlags } from '../../core/serve/config/flags.ts';
@@ -10,7 +10,7 @@ import type { CliCommand } from '../shared/command.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 
-const name = 'serve';
+const name = 'etcd serve';
 
 function flagLine({ name: flag, defaultValue: standard, help }: FlagSpec): string {
   const suffix = standard === '' ? '' : ` (${standard})`;
@@ -21,7 +21,7 @@ const flagHelp = flagGroups
   .map(({ title, flags }) => `${title}:\n${flags.map(flagLine).join('\n')}`)
   .join('\n\n');
 
-/** Defines `detcd serve`. */
+/** Defines `detcd etcd serve`. */
 export function defineServe(command: CliCommand): void {
   command
     .explain(
@@ -91,10 +91,10 @@ async function control(args: readonly string[]): Promise<number> {
   return runCtl(args, processIo());
 }
 
-/** Defines `detcd ctl`, which has its own help. */
+/** Defines `detcd etcd ctl`, which has its own help. */
 export function defineCtl(command: CliCommand): void {
   command
-    .description('`detcd ctl help` lists the commands and flags.')
+    .description('`detcd etcd ctl help` lists the commands and flags.')
     .helpOption(false)
     .runsUnparsed(control);
 }

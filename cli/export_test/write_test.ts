@@ -1,5 +1,5 @@
 /**
- * `detcd export-test` writes a failure as a `simTest` with a nemesis script. It runs what it has written, and
+ * `detcd export` writes a failure as a `simTest` with a nemesis script. It runs what it has written, and
  * keeps the first of these scripts that shows the violation:
  *
  *     general    selects replicas by role, and repeats its faults if the scenario has the default nemesis
@@ -22,11 +22,11 @@ import { findObstacle, replayFailure } from '../../sim/search/neighbourhood.ts';
 import { scriptedEtcd } from '../../sim/services/etcd/scripted_source.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import { type FailureSource, findFailure } from '../export_test/failure_source.ts';
+import { type FailureSource, findFailure } from './failure_source.ts';
 import { scriptsFor } from '../../sim/search/nemesis_script.ts';
-import { testCall, type TestParts, withOnlyTest } from '../export_test/test_source.ts';
-import { type CliCommand, print } from '../shared/command.ts';
-import { type RunFlags, runOptions, type TraceFlags, traceOptions } from '../shared/flags.ts';
+import { testCall, type TestParts, withOnlyTest } from './test_source.ts';
+import { print } from '../shared/command.ts';
+import type { RunFlags, TraceFlags } from '../shared/flags.ts';
 import { loader } from '../shared/run_selection.ts';
 import { StepProgress } from '../shared/step_progress.ts';
 
@@ -35,24 +35,9 @@ const seedCount = 10;
 /** If none of those fails, the general script is tried with this many. */
 const searchedSeedCount = 100;
 
-interface ExportTestFlags extends RunFlags, TraceFlags {
+/** The flags of `detcd export` for a test. */
+export interface ExportTestFlags extends RunFlags, TraceFlags {
   readonly out?: string;
-}
-
-/** Defines `detcd export-test`. */
-export function defineExportTest(command: CliCommand): void {
-  command
-    .explain(
-      'Writes a failure as a simTest whose nemesis script injects only the faults that the violation needs, and checks that the new test fails. It never overwrites a file.',
-    )
-    .argument(
-      '<FAILURE>',
-      'a test with a stored failure (FILE or FILE#TEST), a trace, or a scenario with the flags of `detcd run`',
-    )
-    .option('--out <FILE>', 'the test file to write (default: NAME.seed-N.test.ts, next to the scenario)')
-    .addOptions([...runOptions(), ...traceOptions().filter((option) => option.name() === 'scenario')])
-    .exitCodes('0 written, 1 written, but the test misses a failure that still occurs, 2 usage error')
-    .runs(exportTest);
 }
 
 /** A script, and the seeds on which to try it. */
@@ -61,8 +46,9 @@ interface Draft {
   readonly seeds: number;
 }
 
-async function exportTest(name: string, flags: ExportTestFlags): Promise<number> {
-  const progress = new StepProgress('export-test');
+/** Writes the test for the failure that `name` selects, and returns the exit code. */
+export async function exportTest(name: string | undefined, flags: ExportTestFlags): Promise<number> {
+  const progress = new StepProgress('export');
   const failure = findFailure(name, flags, ({ tried }) => progress.show(`shrinking, attempt ${tried}`));
   const { base, stored } = failure;
   const path = flags.out ?? defaultPath(failure);
@@ -70,7 +56,7 @@ async function exportTest(name: string, flags: ExportTestFlags): Promise<number>
   const obstacle = findObstacle(base, stored);
   if (obstacle !== undefined)
     throw new UsageError(
-      `${name}: the failure of seed ${stored.seed} cannot be exported, because ${obstacle.message}. Edit its stored steps.`,
+      `${name ?? base.scenario.name}: the failure of seed ${stored.seed} cannot be exported, because ${obstacle.message}. Edit its stored steps.`,
     );
   // An entry has only the property's id. The first run that violates it tells which bug is meant.
   let wanted: string | undefined;

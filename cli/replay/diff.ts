@@ -1,40 +1,31 @@
 /**
- * `detcd diff`: finds the first event at which two runs differ, by binary search over their per-event
- * digests.
+ * `detcd replay --diff`: finds the first event at which two runs differ, by binary search over their
+ * per-event digests.
  */
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { describeEvent } from '../../sim/trace/json_lines.ts';
 import { arityOfKind } from '../../sim/trace/kinds.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { firstDifference, type Trace } from '../../sim/trace/trace.ts';
-import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { integer } from '../shared/flags.ts';
+import { type JsonFlags, print, printJson } from '../shared/command.ts';
 import { durationText, grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { formatEvent, formatScheduledFault } from '../../sim/report/events_text.ts';
 import { styleFor } from '../../sim/report/format.ts';
 import { replayCommand } from '../../sim/report/command_lines.ts';
-import { readRunFile } from '../../sim/files/run_files.ts';
 import { withoutRecovery } from '../../sim/faults/schedule.ts';
+import type { SavedRun } from '../shared/saved_run.ts';
 
-/** Defines `detcd diff`. */
-export function defineDiff(command: CliCommand): void {
-  command
-    .explain(
-      'Compares two traces event by event. Shows the first event at which they differ, the events before it, and what follows in each trace.',
-    )
-    .arguments('<A> <B>')
-    .option('--rows <N>', 'events to show before and after the difference', integer(1, 1000), 5)
-    .json()
-    .exitCodes('0 the runs are identical, 1 they differ, 2 usage error or invalid trace')
-    .runs(diff);
+/** The flags of `detcd replay --diff`. */
+export interface DiffFlags extends JsonFlags {
+  readonly rows: number;
 }
 
-function diff(pathA: string, pathB: string, flags: JsonFlags & { readonly rows: number }): number {
-  const [a, b] = [readRunFile(pathA), readRunFile(pathB)];
-  const found = compare(a, b, flags.rows);
+/** Prints the first difference between two runs, and returns the exit code. */
+export function diffRuns(a: SavedRun, b: SavedRun, flags: DiffFlags): number {
+  const found = compare(a.file, b.file, flags.rows);
   if (flags.json === true) printJson(found);
-  else printComparison(found, a, b, [pathA, pathB]);
+  else printComparison(found, a, b);
   return found.event === null ? exitCodes.passed : exitCodes.failed;
 }
 
@@ -99,21 +90,18 @@ function formatOption(value: unknown): string {
 
 function printComparison(
   { event, before, a, b, events, heads }: Comparison,
-  left: RunFile,
-  right: RunFile,
-  paths: readonly [string, string],
+  left: SavedRun,
+  right: SavedRun,
 ): void {
   const style = styleFor(process.stdout);
-  for (const [name, { info }, path] of [
-    ['A', left, paths[0]],
-    ['B', right, paths[1]],
-  ] as const) {
-    print(`${name}  ${info.scenario}  seed ${info.seed}  ${replayCommand(path, info)}`);
+  for (const [name, { file, path, scenario }] of Object.entries({ A: left, B: right })) {
+    const { info } = file;
+    print(`${name}  ${info.scenario}  seed ${info.seed}  ${replayCommand(path, info, { scenario })}`);
   }
   for (const line of heads) print(`  ${line}`);
   print('');
   if (event === null) {
-    print(`${style('SAME', 'green')}  ${grouped(events[0])} events, digest ${left.info.digest}`);
+    print(`${style('SAME', 'green')}  ${grouped(events[0])} events, digest ${left.file.info.digest}`);
     return;
   }
   print(
@@ -121,10 +109,7 @@ function printComparison(
   );
   print('');
   for (const line of before) print(`    ${style(line, 'dim')}`);
-  for (const [name, side] of [
-    ['A', a],
-    ['B', b],
-  ] as const) {
+  for (const [name, side] of Object.entries({ A: a, B: b })) {
     if (side.length === 0) print(`  ${name} ends here`);
     side.forEach((line, i) => print(`  ${name} ${i === 0 ? style(line, 'bold') : line}`));
   }

@@ -1,9 +1,9 @@
 /**
- * `detcd bugs`: lists the injectable bugs, reproduces one with its script, or searches for them with random
- * seeds.
+ * `detcd etcd bugs`: lists the injectable bugs, reproduces one with its script, or searches for them with
+ * random seeds.
  */
 import { availableParallelism } from 'node:os';
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { runCampaign } from '../../sim/pool/campaign.ts';
 import type { SwarmResult } from '../../sim/search/swarm.ts';
 import { printError } from '../../core/host/printing.ts';
@@ -19,21 +19,23 @@ import {
 } from '../../scenarios/bugs/gallery.ts';
 import { openInBrowser } from '../shared/browser.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { integer, outputOptions, parseDurationMs, saveRun } from '../shared/flags.ts';
+import { outputOptions, saveRun, sharedOption } from '../shared/flags.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { plural, seconds, type Style, styleFor, wrapped } from '../../sim/report/format.ts';
 import { formatVerdict } from '../../sim/report/verdict.ts';
-import { formatFooter } from '../shared/run_report.ts';
+import { formatFooter, formatRow } from '../shared/run_report.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
-import { execute, historyOption, type SingleRunFlags, writeHistory } from './run.ts';
+import { execute, historyOption, type SingleRunFlags, writeHistory } from '../commands/run.ts';
 import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { headlineLines } from '../../sim/report/violation_text.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { loader } from '../shared/run_selection.ts';
+import { defaultSizes } from '../../sim/run/scenario/layout.ts';
+import { recordLastFailure } from '../../sim/files/last_failure.ts';
 
 interface HuntFlags extends JsonFlags {
   readonly seeds: number;
@@ -41,7 +43,7 @@ interface HuntFlags extends JsonFlags {
   readonly runLimit?: number;
 }
 
-/** Defines `detcd bugs`. */
+/** Defines `detcd etcd bugs`. */
 export function defineBugs(command: CliCommand): void {
   command
     .explain(
@@ -56,31 +58,28 @@ export function defineBugs(command: CliCommand): void {
     .command('run <ID>')
     .description("run a bug's script, explain the violation, and write the trace and the report")
     .allowExcessArguments(false)
-    .option('--seed <N>', "use this seed instead of the script's", integer(0))
+    .addOption(sharedOption('seed', "default: the script's"))
     .addOptions([...outputOptions('bug-ID'), historyOption()])
     .option('--open', 'open the report in the browser')
     .runs(runBug);
   command
     .command('hunt [ID...]')
     .description('run catalogue scenarios with a bug injected until its checker finds it (default: all bugs)')
-    .option('--seeds <N>', 'runs for each bug', integer(1, 1_000_000), 200)
-    .option(
-      '--jobs <J>',
-      'bugs to search for in parallel, one per thread',
-      integer(1, 256),
-      availableParallelism(),
-    )
-    .option('--run-limit <T>', 'end a run that takes more wall time than this (default: 2m)', parseDurationMs)
+    .addOptions([
+      sharedOption('seeds', 'for each bug').default(200),
+      sharedOption('jobs').default(availableParallelism()),
+      sharedOption('run-limit', 'default: 2m'),
+    ])
     .runs(huntBugs);
 }
 
 /**
- * Prints every injectable bug, with the number of random runs that the last recorded `detcd bugs hunt` needed
- * to find it.
+ * Prints every injectable bug, with the number of random runs that the last recorded `detcd etcd bugs hunt`
+ * needed to find it.
  */
 function listBugs([extra]: readonly string[], flags: JsonFlags): number {
   if (extra !== undefined)
-    throw new UsageError(`detcd bugs: expected "run", "hunt" or no subcommand, got "${extra}".`);
+    throw new UsageError(`detcd etcd bugs: expected "run", "hunt" or no subcommand, got "${extra}".`);
   const exhibits = gallery();
   if (flags.json === true) {
     printJson({ bugs: exhibits.map(asJson), missing: missingBugs });
@@ -103,7 +102,7 @@ function listBugs([extra]: readonly string[], flags: JsonFlags): number {
   print('');
   print(wrapped(galleryTotals(exhibits).message, ''));
   print(
-    '`detcd bugs run ID` reproduces one. "runs" and "time" are what a random search needed, without the script.',
+    '`detcd etcd bugs run ID` reproduces one. "runs" and "time" are what a random search needed, without the script.',
   );
   return exitCodes.passed;
 }
@@ -128,7 +127,7 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
   const [bug, ...more] = bugsNamed(name);
   if (bug === undefined || more.length > 0) {
     const ids = [bug, ...more].flatMap((each) => (each === undefined ? [] : [each.id]));
-    throw new UsageError(`detcd bugs run: ${name} matches several bugs. Name one of ${ids.join(', ')}.`);
+    throw new UsageError(`detcd etcd bugs run: ${name} matches several bugs. Name one of ${ids.join(', ')}.`);
   }
   const script = scriptOf(bug);
   const seed = String(flags.seed ?? script.seed);
@@ -138,9 +137,11 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
   const style = styleFor(process.stdout);
   // Explaining takes a while, so the violation comes first.
   if (!json) print(formatBugRun(bug, script, file.info, style));
-  const reproduce = reproduceCommand(file.info);
+  const reproduce = reproduceCommand(file.info, defaultSizes(script.scenario));
   const written =
     flags.out === false ? null : saveRun(explained(request, file, { reproduce }), flags, ['bug', bug.id]);
+  if (written !== null && file.info.verdict.violations.length > 0)
+    recordLastFailure(dirname(written.trace), script.scenario);
   if (flags.history !== undefined) writeHistory(flags.history, request);
   const caught = file.info.verdict.checks.some(
     (check) => check.id === bug.check && check.status === 'violated',
@@ -163,6 +164,7 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
         : formatVerdict('failed', `${bug.check} missed the injected bug`, style),
     );
     for (const line of formatFooter(reproduce, written)) print(line);
+    if (flags.history !== undefined) print(formatRow('history', flags.history));
   }
   if (flags.open === true) openReport(written?.report ?? null);
   return caught ? exitCodes.passed : exitCodes.failed;
@@ -222,7 +224,7 @@ function bugsNamed(name: string): readonly InjectedBug[] {
   if (missing !== undefined) throw new UsageError(`${name} cannot be injected: ${missing.why}`);
   const ids = injectedBugs.map(({ id }) => id);
   throw new UsageError(
-    `there is no injectable bug "${name}". ${hintFor(name, ids, '`detcd bugs` lists them.')}`,
+    `there is no injectable bug "${name}". ${hintFor(name, ids, '`detcd etcd bugs` lists them.')}`,
   );
 }
 
@@ -249,7 +251,7 @@ async function huntBugs(names: readonly string[], flags: HuntFlags): Promise<num
     else print(line);
   };
   const findings = await huntAll(targets, { runs, jobs, runLimitMs, onFinding });
-  const command = ['npx detcd bugs hunt', ...names, `--seeds ${runs}`].join(' ');
+  const command = ['npx detcd etcd bugs hunt', ...names, `--seeds ${runs}`].join(' ');
   const result: HuntReport = { date: new Date().toISOString().slice(0, 10), command, findings };
   const foundCount = findings.filter(({ found }) => found !== null).length;
   const verdict = foundCount === findings.length ? 'passed' : 'failed';

@@ -1,4 +1,4 @@
-/** `detcd fork`: replays a run up to a virtual time, and continues it with different faults. */
+/** `detcd replay --at`: replays a run up to a virtual time, and continues it with different faults. */
 import { failpointSitesOf } from '../../sim/services/etcd/upstream/service.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
@@ -7,22 +7,19 @@ import type { RunFile } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { firstDifference } from '../../sim/trace/trace.ts';
 import { Option } from 'commander';
-import { type CliCommand, print, printJson } from '../shared/command.ts';
+import { print, printJson } from '../shared/command.ts';
 import {
   directoryOfRun,
   type OutputFlags,
   outputOptions,
-  parseTimeNs,
   repeated,
   type RunFlags,
   runOptions,
   saveRun,
   type TraceFlags,
-  traceOptions,
   type VerboseFlags,
-  verboseOption,
 } from '../shared/flags.ts';
-import { userPaths, resolveRun } from '../shared/run_selection.ts';
+import type { SelectedRun } from '../shared/run_selection.ts';
 import { withExplainProgress } from '../shared/step_progress.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import { grouped } from '../../sim/base/format_values.ts';
@@ -31,77 +28,86 @@ import { seconds, styleFor } from '../../sim/report/format.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { type CommandPaths, replayCommand } from '../../sim/report/command_lines.ts';
-import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
+import { replayCommand } from '../../sim/report/command_lines.ts';
+import { formatFooter, formatRow, formatRunReport, runJson } from '../shared/run_report.ts';
 import type { AnyAction } from '../../sim/faults/fault.ts';
 import { type MachineRef, mapReferences } from '../../sim/faults/fields.ts';
 import { type FaultRegistry, faultsOf } from '../../sim/faults/registry.ts';
 import { type Layout, layoutOf } from '../../sim/run/scenario/layout.ts';
 import { explained } from '../../sim/report/explained_run.ts';
+import { nsPerSecond } from '../../core/limits.ts';
 
 const rests: readonly ForkContinuation[] = ['recorded', 'nothing', 'nemesis'];
 
 const example = `'{"kind":"crash","member":2,"mode":"drop"}'`;
 
-interface ForkFlags extends RunFlags, TraceFlags, OutputFlags, VerboseFlags {
-  readonly at: { readonly text: string; readonly ns: number };
+/** The flags of `detcd replay --at`. */
+export interface ForkFlags extends RunFlags, TraceFlags, OutputFlags, VerboseFlags {
   readonly inject?: readonly string[];
   readonly rest: ForkContinuation;
-  readonly name?: string;
+  readonly label?: string;
 }
 
-/** Defines `detcd fork`. */
-export function defineFork(command: CliCommand): void {
-  command
-    .explain(
-      'Replays a run up to the virtual time T, and then injects the given faults. The result is an ordinary trace with its own fault schedule, which can be replayed.',
-    )
-    .argument('<RUN>', 'a trace file, or a scenario with the flags of `detcd run`')
-    .requiredOption('--at <T>', 'virtual time of the fork, such as 12.5s or 800ms', parseForkTime)
-    .option(
+/** Defines the flags that apply only to a fork. */
+export function forkOptions(): Option[] {
+  return [
+    new Option(
       '--inject <JSON>',
       `a fault from docs/reference/faults.md, such as ${example}, at T or at its "atMs" (repeatable)`,
-      repeated,
+    ).argParser(repeated),
+    new Option(
+      '--rest <WHAT>',
+      'which other faults follow T: the recorded ones, none, or new ones from the nemesis',
     )
-    .addOption(
-      new Option(
-        '--rest <WHAT>',
-        'which other faults follow T: the recorded ones, none, or new ones from the nemesis',
-      )
-        .choices(rests)
-        .default('recorded'),
-    )
-    .option('--name <NAME>', 'names the fork (default: fork-T)', parseName)
-    .addOptions([...outputOptions('SCENARIO-SEED-NAME'), ...runOptions(), ...traceOptions(), verboseOption()])
-    .json()
-    .exitCodes('0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE')
-    .runs(runFork);
+      .choices(rests)
+      .default('recorded'),
+    new Option('--label <LABEL>', 'names the fork (default: fork-T)').argParser(parseName),
+    ...outputOptions('SCENARIO-SEED-LABEL'),
+    ...runOptions('etcd'),
+  ];
 }
 
-function runFork(run: string, flags: ForkFlags): number {
-  const { at, rest, name = `fork-${at.text}`, inject = [] } = flags;
-  const atNs = at.ns;
-  const request = resolveRun('fork', run, flags);
+/** Forks a run at `atNs`, prints the fork's report, and writes its files. Returns the exit code. */
+export function runFork({ request, paths }: SelectedRun, atNs: number | 'end', flags: ForkFlags): number {
+  if (atNs === 'end' || atNs === 0)
+    throw new UsageError('--at: expected the virtual time of the fork, such as 12.5s or 800ms.');
+  const { rest, label: name = `fork-${atNs / nsPerSecond}s`, inject = [] } = flags;
   const faultSchedule = parseFaults(inject, request, atNs);
   const original = runScenario(request);
   const fork = forked(request, original.info, { atNs, rest, faultSchedule });
-  const named = userPaths(run, flags);
+  const folder = [fork.info.scenario, fork.info.seed, ...fork.info.options.bugs, name];
   const reproduce = reportAtOnce(request, fork, {
-    directory: () => directoryOfRun(fork, flags, folderOf(fork, name), named.scenario),
-    reproduce: (trace) => trace && replayCommand(trace, fork.info, named),
+    directory: () => directoryOfRun(fork, flags, folder, paths.scenario),
+    reproduce: (trace) => trace && replayCommand(trace, fork.info, paths),
   });
   const file = withExplainProgress((explaining) => explained(request, fork, { ...explaining, reproduce }));
-  return finish(flags, named, original, file, { atNs, name, given: faultSchedule });
-}
-
-function folderOf({ info: { scenario, seed, options } }: RunFile, name: string): string[] {
-  return [scenario, seed, ...options.bugs, name];
-}
-
-function parseForkTime(text: string): ForkFlags['at'] {
-  const ns = parseTimeNs(text);
-  if (typeof ns === 'number' && ns > 0) return { text, ns };
-  throw new UsageError('expected the virtual time of the fork, such as 12.5s or 800ms.');
+  const files = saveRun(file, flags, folder, paths.scenario);
+  const { digest } = original.info;
+  const event = firstDifference(original.trace, file.trace);
+  const isSame = event === file.trace.length && event === original.trace.length;
+  if (flags.json === true) {
+    printJson({
+      fork: { digest, atNs, name },
+      firstDifference: isSame ? null : event,
+      ...runJson(file.info),
+      files,
+    });
+  } else {
+    const first = event < file.trace.length ? formatEvent(file, event) : 'the fork ends there';
+    const rows = [
+      formatRow('fork', `${name}, at ${seconds(atNs)} of the run with digest ${digest}`),
+      formatRow(
+        'differs',
+        isSame ? 'nowhere: it is the same run' : `from event ${grouped(event)} on: ${first}`,
+      ),
+      ...withoutEffect(faultSchedule, file.info).map((each) =>
+        formatRow('no effect', formatScheduledFault(each, file.info)),
+      ),
+    ];
+    const footer = formatFooter(files && replayCommand(files.trace, file.info, paths), files);
+    print(formatRunReport(file.info, { verbose: flags.verbose, rows, footer }, styleFor(process.stdout)));
+  }
+  return runExitCode(file.info.verdict);
 }
 
 function parseName(name: string): string {
@@ -119,7 +125,7 @@ function parseFaults(
     const { atMs, ...given } = parseObject(json);
     if (atMs === undefined) return { atNs, ...given };
     if (typeof atMs !== 'number' || !Number.isSafeInteger(Math.round(atMs * 1_000_000)))
-      throw new UsageError(`detcd fork: --inject: expected atMs to be virtual milliseconds in ${json}.`);
+      throw new UsageError(`--inject: expected atMs to be virtual milliseconds in ${json}.`);
     return { ...given, atNs: Math.round(atMs * 1_000_000) };
   });
   let faultSchedule: readonly ScheduledFault[];
@@ -128,7 +134,7 @@ function parseFaults(
     const numbered = list.map((fault) => resolveNames(fault, faults, layout));
     faultSchedule = faults.parseSchedule(numbered, layout.lanes);
   } catch (error) {
-    if (error instanceof UsageError) throw new UsageError(`detcd fork: --inject: ${error.message}`);
+    if (error instanceof UsageError) throw new UsageError(`--inject: ${error.message}`);
     throw error;
   }
   const sites = Object.values(scenario.machines).flatMap((service) => failpointSitesOf(service, etcd));
@@ -190,13 +196,13 @@ function checkSites(faultSchedule: readonly ScheduledFault[], sites: readonly st
   for (const each of faultSchedule) {
     if (each.kind !== 'failpoint' || sites.includes(each.site)) continue;
     const hint = hintFor(each.site, sites, `Known: ${sites.join(', ')}.`);
-    throw new UsageError(`detcd fork: --inject: there is no failpoint "${each.site}". ${hint}`);
+    throw new UsageError(`--inject: there is no failpoint "${each.site}". ${hint}`);
   }
 }
 
 function parseObject(json: string): Readonly<Record<string, unknown>> {
   const refuse = (): never => {
-    throw new UsageError(`detcd fork: --inject: expected JSON such as ${example}, got ${json}`);
+    throw new UsageError(`--inject: expected JSON such as ${example}, got ${json}`);
   };
   try {
     const value: unknown = JSON.parse(json);
@@ -216,48 +222,7 @@ function forked(request: RunRequest, original: RunInfo, fork: Fork): RunFile {
   try {
     return forkRun(request, recorded, fork);
   } catch (error) {
-    if (error instanceof ForkError) throw new UsageError(`detcd fork: ${error.message}.`);
+    if (error instanceof ForkError) throw new UsageError(`detcd replay: ${error.message}.`);
     throw error;
   }
-}
-
-function finish(
-  flags: ForkFlags,
-  named: CommandPaths,
-  original: RunFile,
-  file: RunFile,
-  {
-    atNs,
-    name,
-    given,
-  }: { readonly atNs: number; readonly name: string; readonly given: readonly ScheduledFault[] },
-): number {
-  const written = saveRun(file, flags, folderOf(file, name), named.scenario);
-  const at = firstDifference(original.trace, file.trace);
-  const same = at === file.trace.length && at === original.trace.length;
-  const forkOf = { digest: original.info.digest, atNs, name };
-  if (flags.json === true) {
-    printJson({
-      fork: forkOf,
-      firstDifference: same ? null : at,
-      ...file.info,
-      detail: undefined,
-      files: written,
-    });
-  } else {
-    const firstEvent = at < file.trace.length ? formatEvent(file, at) : 'the fork ends there';
-    const rows = [
-      formatRow('fork', `${name}, at ${seconds(atNs)} of the run with digest ${original.info.digest}`),
-      formatRow(
-        'differs',
-        same ? 'nowhere: it is the same run' : `from event ${grouped(at)} on: ${firstEvent}`,
-      ),
-      ...withoutEffect(given, file.info).map((each) =>
-        formatRow('no effect', formatScheduledFault(each, file.info)),
-      ),
-    ];
-    const footer = formatFooter(written && replayCommand(written.trace, file.info, named), written);
-    print(formatRunReport(file.info, { verbose: flags.verbose, rows, footer }, styleFor(process.stdout)));
-  }
-  return runExitCode(file.info.verdict);
 }

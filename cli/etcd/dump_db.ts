@@ -1,6 +1,6 @@
 /**
- * `detcd dump-db` prints a bbolt file from detcd or etcd: its meta pages, page counts and buckets, or one
- * bucket's key-value pairs. It reads as much of a damaged file as it can.
+ * `detcd etcd dump-db` prints a bbolt file from detcd or etcd: its meta pages, page counts and buckets, or
+ * one bucket's key-value pairs. It reads as much of a damaged file as it can.
  */
 import { statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -24,7 +24,7 @@ import { unusedPages, walkPages } from '../../core/storage/backend/page_check.ts
 import { type BucketReader, Pages } from '../../core/storage/backend/tree.ts';
 import { decodeKeyValue, decodeRevision } from '../../core/store/mvcc/revision.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { integer } from '../shared/flags.ts';
+import { sharedOption } from '../shared/flags.ts';
 import { messageFormatOf } from '../data_directory/entry_text.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
@@ -41,9 +41,7 @@ import {
   quoted,
 } from '../data_directory/readable.ts';
 
-const commandName = 'dump-db';
-
-/** Defines `detcd dump-db`. */
+/** Defines `detcd etcd dump-db`. */
 export function defineDumpDb(command: CliCommand): void {
   command
     .explain(
@@ -52,8 +50,8 @@ export function defineDumpDb(command: CliCommand): void {
       hashes are hidden, except with --json. The values of keys are always shown.`,
     )
     .arguments('<FILE> [BUCKET]')
-    .option('--limit <N>', 'print N pairs at most', integer(0))
-    .json('print the result as JSON, with keys and values in base64')
+    .addOption(sharedOption('limit'))
+    .json('(with keys and values in base64)')
     .exitCodes('0 the file is intact, 1 it is damaged, 2 a usage error')
     .runs(dumpDatabase);
 }
@@ -86,7 +84,7 @@ function bucketSize({ buckets }: DbDump, wanted: string, path: string): number {
   if (found !== undefined) return found.keys;
   const known = buckets.map((bucket) => bucket.name).join(', ');
   const has = known === '' ? 'It has none.' : `It has: ${known}.`;
-  throw new UsageError(`detcd ${commandName}: ${path} has no bucket "${wanted}". ${has}`);
+  throw new UsageError(`${path} has no bucket "${wanted}". ${has}`);
 }
 
 /**
@@ -97,21 +95,19 @@ const places = ['member/snap/db', 'snap/db', 'db'] as const;
 
 function readFile(path: string): Uint8Array {
   const found = statSync(path, { throwIfNoEntry: false });
-  if (found === undefined) throw new UsageError(`detcd ${commandName}: ${path}: no such file or directory.`);
+  if (found === undefined) throw new UsageError(`${path}: no such file or directory.`);
   recordOpenedPath(path);
   const isDirectory = found.isDirectory();
   const disk = new ReadOnlyDisk(isDirectory ? path : dirname(path));
   const inside = isDirectory ? places.find((place) => disk.sizeBytes(place) >= 0) : basename(path);
   if (inside === undefined) {
-    throw new UsageError(
-      `detcd ${commandName}: ${path}: expected a database file or a data directory with member/snap/db.`,
-    );
+    throw new UsageError(`${path}: expected a database file or a data directory with member/snap/db.`);
   }
   try {
     return disk.read(inside, 0, disk.sizeBytes(inside));
   } catch (error) {
     if (!(error instanceof DiskError)) throw error;
-    throw new UsageError(`detcd ${commandName}: ${path}: ${error.message}`);
+    throw new UsageError(`${path}: ${error.message}`);
   }
 }
 

@@ -1,4 +1,4 @@
-/** `detcd explore`: tries every order of events in a small Raft cluster. */
+/** `detcd etcd explore`: tries every order of events in a small Raft cluster. */
 import type { BugId } from '../../core/bugs.ts';
 import {
   explore,
@@ -6,7 +6,7 @@ import {
   type ExploreResult,
 } from '../../sim/services/etcd/explore/raft_search.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { etcdBugNamed, integer, parseDurationMs } from '../shared/flags.ts';
+import { etcdBugNamed, integer, sharedOption } from '../shared/flags.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { Budget, plural, styleFor } from '../../sim/report/format.ts';
@@ -25,20 +25,19 @@ interface ExploreFlags extends JsonFlags, ExploreBounds {
   readonly symmetry: boolean;
 }
 
-/** Defines `detcd explore`. */
+/** Defines `detcd etcd explore`. */
 export function defineExplore(command: CliCommand): void {
   command
     .explain(
       "Explores every execution of a small Raft cluster: message reordering and loss, elections, writes, and power loss, which discards unsynced data. States that differ only in member ids count as one. Every state is checked against the Raft paper's safety properties, and the first violation is reported with the shortest path to it.",
     )
-    .option(
-      '--members <N>',
-      `size of the cluster, 1 to ${exploredMembersMax}`,
-      integer(1, exploredMembersMax),
-      3,
-    )
-    .option('--bug <IDS>', 'inject these comma-separated bugs', (text) => text.split(','))
-    .option('--time <T>', 'wall time limit (default: 60s)', parseDurationMs)
+    .addOptions([
+      sharedOption('members', `1 to ${exploredMembersMax}`)
+        .argParser(integer(1, exploredMembersMax))
+        .default(3),
+      sharedOption('bug'),
+      sharedOption('time', 'default: 60s'),
+    ])
     .option('--depth <N>', 'maximum number of actions on a path', integer(1, 1000), 14)
     .option('--timeouts <N>', 'election timeouts, at most', integer(0, 1000), 2)
     .option('--proposals <N>', 'writes, at most', integer(0, 1000), 1)

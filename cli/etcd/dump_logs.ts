@@ -1,8 +1,8 @@
-/** `detcd dump-logs` prints a member's write-ahead log, entry by entry, and its snapshots. */
+/** `detcd etcd dump-logs` prints a member's write-ahead log, entry by entry, and its snapshots. */
 import { DiskError } from '../../core/ports.ts';
 import { WalError } from '../../core/storage/wal/record.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { integer } from '../shared/flags.ts';
+import { integer, sharedOption } from '../shared/flags.ts';
 import {
   type DumpedEntry,
   type DumpedSegment,
@@ -19,9 +19,7 @@ import { plural, type Style, styleFor } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { base64, hexId } from '../data_directory/readable.ts';
 
-const commandName = 'dump-logs';
-
-/** Defines `detcd dump-logs`. */
+/** Defines `detcd etcd dump-logs`. */
 export function defineDumpLogs(command: CliCommand): void {
   command
     .explain(
@@ -30,21 +28,21 @@ export function defineDumpLogs(command: CliCommand): void {
       hidden, except with --json. The values of keys are always shown.`,
     )
     .argument('<DIR>')
-    .option('--from <INDEX>', 'begin with this entry', integer(0))
-    .option('--limit <N>', 'print N entries at most', integer(0))
-    .json("print the result as JSON, with the entries' data in base64")
+    .option('--start-index <INDEX>', 'begin with this entry', integer(0))
+    .addOption(sharedOption('limit'))
+    .json("(with the entries' data in base64)")
     .exitCodes(
       `0 the log and its snapshots are intact, 1 they are damaged (a torn tail counts), 2 a usage error`,
     )
     .runs(dumpLogs);
 }
 
-function dumpLogs(path: string, flags: JsonFlags & Partial<Selection>): number {
+function dumpLogs(path: string, flags: JsonFlags & { startIndex?: number; limit?: number }): number {
   const selection = {
-    from: flags.from ?? 0,
+    from: flags.startIndex ?? 0,
     limit: flags.limit ?? Infinity,
   };
-  const place = findMember(commandName, path);
+  const place = findMember(path);
   const wal = read(() => dumpWal(place.disk, place.wal));
   const { snap } = place;
   const snaps = snap === null ? [] : read(() => dumpSnaps(place.disk, snap, wal));
@@ -60,7 +58,7 @@ function read<Result>(work: () => Result): Result {
     return work();
   } catch (error) {
     if (!(error instanceof DiskError || error instanceof WalError)) throw error;
-    throw new UsageError(`detcd ${commandName}: ${error.message}`);
+    throw new UsageError(error.message);
   }
 }
 

@@ -1,0 +1,74 @@
+/** Finds and reads what the argument RUN or SWARM names. RUN defaults to the last failure. */
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { join, relative, resolve } from 'node:path';
+import { printError } from '../../core/host/printing.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import { readLastFailure } from '../../sim/files/last_failure.ts';
+import { ignoringErrors } from '../../sim/files/leftovers.ts';
+import { readOpened } from '../../sim/files/opened_file.ts';
+import { readResults, resultsFiles } from '../../sim/files/results_files.ts';
+import { readRunFile, traceAt, traceFileName } from '../../sim/files/run_files.ts';
+import { isWithin } from '../../sim/load/fingerprint.ts';
+import { parseTestPath } from '../../sim/load/test_file.ts';
+import { type CampaignResults, collect } from '../../sim/report/swarm_report.ts';
+import type { RunFile } from '../../sim/trace/codec.ts';
+
+/** The description of the argument RUN. */
+export const runHelp = "a run's directory or trace (default: the last failure)";
+
+/** A run that was read from its trace. */
+export interface SavedRun {
+  /** The path of the trace. */
+  readonly path: string;
+  readonly file: RunFile;
+  /** The scenario's file or test. It is known only for the last failure. */
+  readonly scenario: string | undefined;
+}
+
+/** Reads a run from its directory or trace. Without a name, reads the last failure. Throws UsageError. */
+export function readRun(name: string | undefined): SavedRun {
+  const path = name === undefined ? traceOfLastFailure() : traceAt(name);
+  const file = readRunFile(path);
+  const hasFailed = file.info.verdict.violations.length > 0;
+  if (name === undefined && !hasFailed)
+    throw new UsageError(
+      `${path} was the last failure, but a run without a violation has replaced it. Name a run's directory.`,
+    );
+  if (name === undefined) printError(`Using the last failure: ${path}\n`);
+  return { path, file, scenario: hasFailed ? ignoringErrors(() => scenarioOfLastFailure(path)) : undefined };
+}
+
+function traceOfLastFailure(): string {
+  const { directory } = readLastFailure() ?? {};
+  if (directory === undefined)
+    throw new UsageError("No failure was saved in this directory yet. Name a run's directory or trace.");
+  const path = join(directory, traceFileName);
+  if (existsSync(path)) return path;
+  throw new UsageError(`${path} was the last failure, but it has been deleted. Name a run's directory.`);
+}
+
+/**
+ * Returns the recorded scenario if `trace` is the last failure. The record is untrusted, so a file outside
+ * the working directory is ignored, and the user has to name it.
+ */
+function scenarioOfLastFailure(trace: string): string | undefined {
+  const { directory = '', scenario } = readLastFailure() ?? {};
+  if (scenario === undefined || resolve(directory, traceFileName) !== resolve(trace)) return undefined;
+  const { file } = parseTestPath(scenario);
+  const [project, real] = [realpathSync('.'), realpathSync(file)];
+  return isWithin(real, project) ? `./${relative(project, real)}${scenario.slice(file.length)}` : undefined;
+}
+
+/** Whether `path` is a swarm's results file, or a directory that is not a run's. */
+export function namesSwarm(path: string): boolean {
+  const stats = ignoringErrors(() => statSync(path));
+  if (stats?.isDirectory() === true) return !existsSync(join(path, traceFileName));
+  // A pipe can be read only once.
+  if (stats?.isFile() !== true) return false;
+  return readOpened(path, (bytes) => bytes.subarray(0, bytes.indexOf('\n')).includes('"detcd swarm"'));
+}
+
+/** Reads a results file, or merges all those below a directory. Throws UsageError. */
+export function readSwarm(path: string): CampaignResults {
+  return collect(resultsFiles(path).map(readResults), { allShards: statSync(path).isDirectory() });
+}
