@@ -140,7 +140,7 @@ export class ScenarioLoader {
     };
     return loaded(this.extended(scenario), {
       source: { file: basename(file) },
-      address: test?.address,
+      address: test?.address ?? file,
       reference,
       code,
     });

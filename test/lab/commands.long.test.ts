@@ -57,6 +57,7 @@ describe('detcd lab test', () => {
     expect([code, out]).toEqual([1, expect.stringMatching(/FAILED {2}stage 1[^]*guides\/1-elections\.md/)]);
     expect(out).not.toContain('stage 2');
     expect(existsSync(new URL(/report: (.*)/.exec(out)?.[1] ?? ''))).toBe(true);
+    expect(detcdIn(folder, 'replay').out).toContain('identical to');
     const again = detcdIn(folder, ...(/reproduce: npx detcd (.*)/.exec(out)?.[1] ?? '').split(' '));
     expect([again.code, again.out]).toEqual([1, expect.stringContaining('lab/election')]);
   });

@@ -8,7 +8,7 @@ import { nemesisMethod, scriptsFor } from '../../sim/search/nemesis_script.ts';
 import { scriptedEtcd } from '../../sim/services/etcd/scripted_source.ts';
 import type { ExportedFile, ExportRequest } from '../model/worker_protocol.ts';
 import { requestOf } from './requests.ts';
-import { defaultSizes } from '../../sim/run/scenario/layout.ts';
+import { layoutOf } from '../../sim/run/scenario/layout.ts';
 
 /** Returns a file that repeats the run. Throws MessageError if no file could import its workload. */
 export function exportRun({ spec, form }: ExportRequest): ExportedFile {
@@ -28,7 +28,10 @@ export function exportRun({ spec, form }: ExportRequest): ExportedFile {
   const isTest = form === 'test';
   const name = `${info.scenario}-${info.seed}-${info.digest.slice(0, 8)}${isTest ? '.test' : ''}.ts`;
   const testOptions = { seeds: 1, from: Number(info.seed), members, ...(bugs.length > 0 && { bugs }) };
-  const sizeFlag = members === defaultSizes(request.scenario).members ? '' : ` --members ${members}`;
+  const { primary } = layoutOf(request.scenario);
+  // `machines` gives etcd the run's size.
+  const isDefaultSize = primary.service.kind === 'etcd' || members === primary.members.length;
+  const sizeFlag = isDefaultSize ? '' : ` --members ${members}`;
   const bugFlag = bugs.length > 0 ? ` --bug ${bugs.join(',')}` : '';
   const lines = [
     `import { ${machines === undefined ? '' : 'etcd, '}scenario } from 'detcd';`,

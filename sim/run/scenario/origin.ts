@@ -16,8 +16,8 @@ import type { CompleteScenario } from './scenario.ts';
 export interface ScenarioOrigin {
   /** The file that a trace records. Absent if the scenario is built in. */
   readonly source?: ScenarioSource;
-  /** The file or `FILE#TEST` by which a command loads it. Absent if it is built in, or only an object. */
-  readonly address?: string | undefined;
+  /** The file or `FILE#TEST` by which a command loads it. Absent if it is built in. */
+  readonly address?: string;
   /** Returns an instance whose modules no run has used. Absent if the scenario cannot be evaluated again. */
   readonly reload?: () => CompleteScenario;
   /** Returns `RunInfo.fingerprint` for the finished run that had this world. */
