@@ -158,6 +158,7 @@ const suggestions = new Map([
   ...['test', 'grade'].map((name) => [name, `lab ${name}`] as const),
   ...['submit', 'work', 'status', 'stop', 'close'].map((name) => [name, `fleet ${name}`] as const),
   ['report', 'show'],
+  ['convert', 'export --out FILE'],
   ['fork', 'replay --at T'],
   ['diff', 'replay A --diff B'],
   ['crash-points', 'swarm --crash-points'],

@@ -86,7 +86,7 @@ import {
   crashPointsOption,
 } from '../shared/crash_point_flags.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
-import { recordLastFailure } from '../../sim/files/last_failure.ts';
+import { recordLastFailure } from '../../sim/files/run_records.ts';
 import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
 
 interface SwarmFlags extends RunFlags, CrashPointFlags {

@@ -22,7 +22,7 @@ import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.
 import { readTarball, tarballName } from '../view/tarball.ts';
 import { WatchedScenario } from '../view/watched_scenario.ts';
 import { namesSwarm, readRun, readSwarm, runHelp } from '../shared/saved_run.ts';
-import { readLastFailure } from '../../sim/files/last_failure.ts';
+import { readLastFailure } from '../../sim/files/run_records.ts';
 import { swarmPage } from '../../sim/report/swarm_report.ts';
 import { printError } from '../../core/host/printing.ts';
 

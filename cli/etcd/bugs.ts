@@ -35,7 +35,7 @@ import { headlineLines } from '../../sim/report/violation_text.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { loader } from '../shared/run_selection.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
-import { recordLastFailure } from '../../sim/files/last_failure.ts';
+import { recordLastFailure } from '../../sim/files/run_records.ts';
 
 interface HuntFlags extends JsonFlags {
   readonly seeds: number;

@@ -13,6 +13,7 @@ import {
   writeRunFiles,
   type WrittenFiles,
 } from '../../sim/files/run_files.ts';
+import { recordScenario } from '../../sim/files/run_records.ts';
 import { durationMsMin } from '../../sim/load/run_overrides.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -194,7 +195,7 @@ export function traceOptions(): Option[] {
     new Option('--import <DIR...>', 'the unchanged directories that the trace was recorded on').argParser(
       repeated,
     ),
-    sharedOption('scenario', 'its file, unless it is built in or the run is the last failure'),
+    sharedOption('scenario', 'its file, if the run was copied from elsewhere'),
   ];
 }
 
@@ -230,6 +231,7 @@ export function saveRun(
   const directory = directoryOfRun(file, flags, name, path);
   if (directory === null) return null;
   const written = writeRunFiles(directory, file);
+  if (file.info.options.source !== undefined && path !== undefined) recordScenario(directory, path);
   if (flags.out === undefined && file.info.verdict.passed) recordPass(directory, runFileNames);
   return written;
 }

@@ -1,9 +1,9 @@
 /** Finds and reads what the argument RUN or SWARM names. RUN defaults to the last failure. */
 import { existsSync, realpathSync, statSync } from 'node:fs';
-import { join, relative, resolve } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { printError } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { readLastFailure } from '../../sim/files/last_failure.ts';
+import { readLastFailure, readScenario } from '../../sim/files/run_records.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { readOpened } from '../../sim/files/opened_file.ts';
 import { readResults, resultsFiles } from '../../sim/files/results_files.ts';
@@ -21,7 +21,7 @@ export interface SavedRun {
   /** The path of the trace. */
   readonly path: string;
   readonly file: RunFile;
-  /** The scenario's file or test. It is known only for the last failure. */
+  /** The scenario's file or test. It is known only if the run was saved from this project. */
   readonly scenario: string | undefined;
 }
 
@@ -35,11 +35,12 @@ export function readRun(name: string | undefined): SavedRun {
       `${path} was the last failure, but a run without a violation has replaced it. Name a run's directory.`,
     );
   if (name === undefined) printError(`Using the last failure: ${path}\n`);
-  return { path, file, scenario: hasFailed ? ignoringErrors(() => scenarioOfLastFailure(path)) : undefined };
+  const scenario = file.info.options.source && ignoringErrors(() => scenarioInProject(dirname(path)));
+  return { path, file, scenario };
 }
 
 function traceOfLastFailure(): string {
-  const { directory } = readLastFailure() ?? {};
+  const directory = readLastFailure();
   if (directory === undefined)
     throw new UsageError("No failure was saved in this directory yet. Name a run's directory or trace.");
   const path = join(directory, traceFileName);
@@ -47,13 +48,10 @@ function traceOfLastFailure(): string {
   throw new UsageError(`${path} was the last failure, but it has been deleted. Name a run's directory.`);
 }
 
-/**
- * Returns the recorded scenario if `trace` is the last failure. The record is untrusted, so a file outside
- * the working directory is ignored, and the user has to name it.
- */
-function scenarioOfLastFailure(trace: string): string | undefined {
-  const { directory = '', scenario } = readLastFailure() ?? {};
-  if (scenario === undefined || resolve(directory, traceFileName) !== resolve(trace)) return undefined;
+/** Returns a run's recorded scenario. The user has to name one that is outside the working directory. */
+function scenarioInProject(directory: string): string | undefined {
+  const scenario = readScenario(directory);
+  if (scenario === undefined) return undefined;
   const { file } = parseTestPath(scenario);
   const [project, real] = [realpathSync('.'), realpathSync(file)];
   return isWithin(real, project) ? `./${relative(project, real)}${scenario.slice(file.length)}` : undefined;

@@ -21,8 +21,9 @@ import { redactRun, redactText } from '../trace/redact.ts';
 export const traceFileName = 'trace.detcd';
 const reportFileName = 'report.html';
 const ownerFileName = '.owner';
+export const scenarioFileName = '.scenario';
 /** The files that detcd writes into a run's default directory. */
-export const runFileNames = [traceFileName, reportFileName, ownerFileName];
+export const runFileNames = [traceFileName, reportFileName, ownerFileName, scenarioFileName];
 
 /** The paths of the files that `save` wrote. */
 export interface WrittenFiles {

@@ -19,7 +19,7 @@ import type { RunFile } from '../trace/codec.ts';
 import { redacted } from './explained_run.ts';
 import { formatViolation } from './format.ts';
 import { headlineLines } from './violation_text.ts';
-import { recordLastFailure } from '../files/last_failure.ts';
+import { recordLastFailure } from '../files/run_records.ts';
 
 export interface NoticeOptions {
   /** Returns the directory for the trace, or null to write none. It may throw UsageError. */

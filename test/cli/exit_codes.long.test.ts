@@ -29,7 +29,7 @@ writeSync(1, 'descriptor'); process.stdout.write('stream'); execSync('echo child
 it.skipIf(process.platform !== 'linux').for([
   ['detcd swarm ./s.mjs --seeds 2 --jobs 1 2>&1 | true', "(console.log('x'), 'wrong')", 1],
   ['detcd run ./s.mjs --no-out >/dev/full', 'true', 4],
-  ['detcd swarm ./s.mjs --seeds 1; detcd show runs/swarm --html /dev/full', 'true', 4],
+  ['detcd swarm ./s.mjs --seeds 1; detcd view runs/swarm --html /dev/full', 'true', 4],
   ['TMPDIR=/proc detcd swarm ./s.mjs --seeds 1', 'true', 4],
   ['detcd run ./s.mjs', 'process.exit(0)', 4],
   ['detcd swarm ./s.mjs --seeds 1', 'process.exit(0)', 4],

@@ -1,9 +1,10 @@
 /** The commands that take a run, on a Node program without etcd. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { recordScenario } from '../../sim/files/run_records.ts';
 import { project } from '../runtimes/node/project.ts';
 import { bin, type CliResult, detcdIn } from './run_here.ts';
 
@@ -83,6 +84,21 @@ it('a swarm records its failure, can be shown and viewed, and does not mention e
   expect(await results.text()).toContain('"detcd swarm"');
 });
 
+it('an earlier failure and a pass know their scenarios, but a copy of a project does not', () => {
+  const { folder, detcd } = newProject();
+  writeFileSync(
+    join(folder, 'ok.mjs'),
+    "import ids from './ids.mjs'; export default { ...ids, check: undefined };",
+  );
+  for (const line of ['./ok.mjs', './ids.mjs --out first', './ids.mjs --seed 2']) detcd(`run ${line}`);
+  for (const run of ['runs/ok-1', 'first/trace.detcd'])
+    expect(JSON.parse(detcd(`replay ${run} --json`).out)).toMatchObject({ same: true });
+  const copy = project({});
+  for (const name of ['runs', ...Object.keys(files)])
+    cpSync(join(folder, name), join(copy, name), { recursive: true, preserveTimestamps: true });
+  expect(detcdIn(copy, 'replay')).toMatchObject({ ...usageError('--scenario FILE'), out: '' });
+});
+
 it('a large swarm without etcd has no canary', () => {
   // The first canary would be in this shard.
   const { out } = newProject().detcd('swarm ./ids.mjs --seeds 200 --shard 1/200 --json');
@@ -100,7 +116,7 @@ it('a simTest records its failure, which later may be untrusted, replaced or del
   const outside = project(files);
   symlinkSync(outside, join(folder, 'link'), 'junction');
   for (const scenario of [join(outside, 'ids.mjs'), './link/ids.mjs']) {
-    writeFileSync(path, JSON.stringify({ directory, scenario }));
+    recordScenario(resolve(folder, directory), scenario);
     expect(detcd('replay')).toMatchObject({ ...usageError('--scenario FILE'), out: '' });
   }
 

@@ -31,7 +31,7 @@ async function seen(url: string): Promise<readonly string[]> {
 }
 
 describe.runIf(hasEtcd)('a data directory shared by etcd and detcd', () => {
-  it('loses nothing when etcd and detcd etcd serve it alternately', async () => {
+  it('loses nothing when etcd and detcd serve it alternately', async () => {
     const root = scratchDirectory();
     const directory = join(root, 'data');
     let last: readonly string[] | null = null;
