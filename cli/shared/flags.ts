@@ -246,17 +246,24 @@ export function writeOutput(flag: string, path: string, text: string): void {
   }
 }
 
+/** The flags that change a run, but not the name of its directory. */
+const variantFlags = ['members', 'clients', 'duration', 'at', 'inject', 'rest', 'property'];
+
 /** Claims and returns the directory to which `saveRun` writes. Returns null with `--no-out`. */
 export function directoryOfRun(
   file: RunFile,
-  { out }: OutputFlags,
+  flags: OutputFlags,
   name: readonly string[],
   path?: string,
 ): string | null {
+  const { out } = flags;
   if (out === false) return null;
-  const { etcd } = file.info.options;
-  const folder = [...name, ...(etcd === undefined ? [] : [basename(resolve(etcd))])].join('-');
-  // Each verdict has a directory of its own, so that a pass never replaces the files of a failure.
-  const owner = [name, file.info.options.source && resolve(path ?? ''), verdictNameOf(file.info.verdict)];
+  const { options, verdict } = file.info;
+  const folder = [...name, ...(options.etcd === undefined ? [] : [basename(resolve(options.etcd))])].join(
+    '-',
+  );
+  // The files of a failure are replaced only if the same command fails again.
+  const variant = verdict.passed ? [] : variantFlags.map((flag): unknown => Reflect.get(flags, flag));
+  const owner = [name, options.source && resolve(path ?? ''), verdictNameOf(verdict), variant];
   return out ?? claimDirectory(join('runs', inFileName(folder)), owner);
 }

@@ -114,6 +114,12 @@ describe('a command', () => {
     expect(readFileSync(join(folder, 'runs/s-1/trace.detcd'))).toEqual(failure);
   });
 
+  it('replaces a failure only with the result of the same flags', { tags: 'slow' }, () => {
+    const folder = project({});
+    for (const flags of [[], ['--duration=2s'], ['--verbose']]) detcd(folder, 1, 'run', ...flags);
+    expect(survivors(join(folder, 'runs'))).toEqual(['s-1', 's-1.2']);
+  });
+
   it('keeps a directory that was named before or after it was a default', { tags: 'slow' }, () => {
     const folder = project({});
     for (const flags of [['--out=runs/s-1'], [], ['--out=runs/s-1.2'], []]) detcd(folder, 0, 'run', ...flags);
