@@ -1,7 +1,7 @@
 /**
- * Turns a failing run into a stored failure. That keeps the scenario's own workload and machines, because a
- * neighbour of a run with three operations would rarely meet the bug. So it starts from a run in which only
- * the faults, the knobs and the duration were shrunk.
+ * Turns a failing run into a stored failure: a seed, and steps that wait for events and inject faults. A test
+ * later replays the steps with other seeds too, where a workload of three operations would rarely meet the
+ * bug. So only the faults, the knobs and the duration are shrunk, and never the workload or the machines.
  */
 import { isAnnotation, withoutRecovery } from '../faults/schedule.ts';
 import { openRun, type RunRequest } from '../run/run.ts';
@@ -44,15 +44,18 @@ export function shrinkToSteps(
   { redact, onRun }: { readonly redact: Redact; readonly onRun?: ShrinkOptions['onRun'] },
 ): StoredFailure | null {
   const faults = withoutRecovery(smallest.info.faultSchedule).filter((each) => !isAnnotation(each));
-  const isShort = faults.length <= reviewableLength;
-  const options = { ...stepsBudget, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
-  const shrunk = isShort ? smallest : shrink(requestOfCase(request, caseOf(smallest.info)), options).file;
+  let shrunk = smallest;
+  if (faults.length > reviewableLength) {
+    const options = { ...stepsBudget, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
+    shrunk = shrink(requestOfCase(request, caseOf(smallest.info)), options).file;
+  }
   const isFailure = hasViolation(smallest.info.verdict.violations[0] as Violation);
   const failsInFirstRun = (stored: StoredFailure): boolean =>
     replayFailure(request, stored, { isFailure, last: 1 }).failing !== undefined;
   // Steps get the full duration, but a shrunk run may fail only by ending early. So try larger ones too.
   for (const { info } of new Set([shrunk, smallest, original])) {
     const exact = anchoredFailure(request, info, redact);
+    // Round sleeps are easier to read, but they move the faults and may lose the bug.
     const rounded = { ...exact, steps: withRoundSleeps(exact.steps) };
     if (failsInFirstRun(rounded)) return rounded;
     if (failsInFirstRun(exact)) return exact;

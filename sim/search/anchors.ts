@@ -5,6 +5,9 @@
  *     run        ... worker-2 logs "charged" at 7.4101 s, and sends to db at 7.4105 s
  *     steps      sleep 7400 ms, until worker-2 logs "charged", until it sends to db, sleep 2.3 ms, pause it
  *
+ * A boundary is a point at which a program does I/O. An anchor describes a boundary for an `until` step, in a
+ * way that survives edits to the program. Unlike a time, it still finds the right moment in a shifted run.
+ *
  * The steps inject each fault at the same instant as the schedule. Time only selects among many occurrences
  * of an anchor, sets how long a fault lasts, and places the faults that degrade a machine for a while.
  */
@@ -67,16 +70,20 @@ interface TimedBoundary extends Boundary {
   readonly leader: number;
 }
 
+/** Machines are numbered from 1. */
+const noLeader = 0;
+
 /**
- * Runs the fault phase of a run that has a fault schedule and has not started, and returns its faults as
- * steps. They end with the repairs that the recovery phase would make, so that they work in a longer run.
+ * Runs the fault phase of `run`, which must not have started, and returns its scheduled faults as steps. The
+ * last steps heal the faults that are still active, which would otherwise last longer in a longer run.
  */
 export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
   const { world, injector } = run;
-  const primary = injector.groups.get(run.services.find(({ isPrimary }) => isPrimary)?.name ?? '');
+  const primaryName = run.services.find(({ isPrimary }) => isPrimary)?.name ?? '';
+  const primary = injector.groups.get(primaryName);
   const boundaries: TimedBoundary[] = [];
   const stopListening = world.boundaries.listen(({ machine, kind, target, text }) => {
-    const leader = primary?.leader() ?? 0;
+    const leader = primary?.leader() ?? noLeader;
     boundaries.push({
       machine,
       kind,
@@ -90,10 +97,20 @@ export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
   run.runUntil(Infinity);
   stopListening();
   const writer = new StepWriter(run, boundaries, options);
-  for (const [index, fault] of injector.record.entries())
-    if (options.isExact === true || !isAnnotation(fault)) writer.addFault(fault, index);
+  for (const [position, fault] of injector.record.entries())
+    if (options.isExact === true || !isAnnotation(fault))
+      writer.addFault(fault, boundaryIndexOfFault(boundaries, position));
   writer.addRepairs(injector.pendingRepairs());
   return writer.steps;
+}
+
+/**
+ * Returns the index of the first boundary that the run passed with the fault at `position` of its schedule
+ * injected. That is the fault's trigger if it has one. Returns the number of boundaries if none follows.
+ */
+function boundaryIndexOfFault(boundaries: readonly TimedBoundary[], position: number): number {
+  const index = boundaries.findIndex(({ faultCount }) => faultCount > position);
+  return index < 0 ? boundaries.length : index;
 }
 
 /**
@@ -113,9 +130,10 @@ class StepWriter {
   private readonly boundaries: readonly TimedBoundary[];
   /** The time at which the steps so far end, and the index of the first boundary after that. */
   private nowNs = 0;
-  private nextIndex = 0;
-  private leader = 0;
-  private hasActiveFault = false;
+  private firstUnpassed = 0;
+  private leader = noLeader;
+  /** Whether the last injection was a fault, which is then still active, rather than a repair or a note. */
+  private wasLastHarmful = false;
 
   constructor(run: Run, boundaries: readonly TimedBoundary[], options: AnchorOptions) {
     this.run = run;
@@ -123,46 +141,46 @@ class StepWriter {
     this.options = options;
   }
 
-  /** Adds the steps that wait for a fault's moment and inject it. `position` is its place in the schedule. */
-  addFault(fault: ScheduledFault, position: number): void {
-    const { atNs, trigger, ...action } = fault;
-    const index = this.boundaryIndexOfFault(position);
+  /**
+   * Adds the steps that wait for a fault's moment and inject it. `boundaryIndex` is the boundary that
+   * triggered the fault, or else the first one after it.
+   */
+  addFault(fault: ScheduledFault, boundaryIndex: number): void {
+    const { atNs: _, trigger, ...action } = fault;
     const isHarmful = isFault(fault, this.run.injector.faults, this.run.world.links);
-    if (trigger === undefined) {
-      const dependsOnTiming = isHarmful && interruptions.has(familyOf(fault));
-      if (dependsOnTiming && this.options.isExact !== true) this.addWaitForVictim(fault, index);
-      this.addSleepUntil(atNs);
-      this.nextIndex = Math.max(this.nextIndex, index);
-    } else if (index >= this.nextIndex) {
-      // Several faults may share a trigger, and only the first one waits for it.
-      this.addWait(index);
-    }
-    if (isHarmful) this.noteLeader(index);
-    this.hasActiveFault = isHarmful;
+    // Several faults may share a trigger, and only the first one waits for it.
+    const isBoundaryAhead = boundaryIndex >= this.firstUnpassed;
+    if (trigger === undefined) this.addWaitForTime(fault, boundaryIndex, isHarmful);
+    else if (isBoundaryAhead) this.addWait(boundaryIndex);
+    if (isHarmful) this.noteLeader(boundaryIndex);
+    this.wasLastHarmful = isHarmful;
     this.addInjection(action);
   }
 
   /**
-   * Returns the index of the boundary that triggered the fault at this position of the schedule, or else of
-   * the first one after it. That is the number of boundaries if none follows.
+   * Adds a sleep until the time of a fault without a trigger. If the instant matters, as for a crash, the
+   * steps first wait for the victim's last I/O, so that the fault follows that I/O in a shifted run too.
    */
-  private boundaryIndexOfFault(position: number): number {
-    const index = this.boundaries.findIndex(({ faultCount }) => faultCount > position);
-    return index < 0 ? this.boundaries.length : index;
+  private addWaitForTime(fault: ScheduledFault, nextBoundary: number, isHarmful: boolean): void {
+    const dependsOnInstant = isHarmful && interruptions.has(familyOf(fault));
+    if (dependsOnInstant && this.options.isExact !== true) {
+      const victims = victimsOf<number>(fault, this.run.injector.faults);
+      const lastIo = this.findLastRecent(nextBoundary, fault.atNs, ({ machine }) =>
+        victims.includes(machine),
+      );
+      if (lastIo !== null) this.addWait(lastIo);
+    }
+    this.addSleepUntil(fault.atNs);
+    // The sleep has passed all boundaries before the fault.
+    this.firstUnpassed = Math.max(this.firstUnpassed, nextBoundary);
   }
 
-  /** Adds a wait for the last I/O of the fault's target before the boundary `end`, if it did any recently. */
-  private addWaitForVictim(fault: ScheduledFault, end: number): void {
-    const victims = victimsOf<number>(fault, this.run.injector.faults);
-    const index = this.findLastRecent(end, fault.atNs, ({ machine }) => victims.includes(machine));
-    if (index >= 0) this.addWait(index);
-  }
-
-  /** Adds repairs at the end of the fault phase. */
+  /** Adds a sleep until the end of the fault phase, and then the actions that heal the remaining faults. */
   addRepairs(repairs: readonly AnyAction[]): void {
     if (repairs.length === 0 || this.steps.length === 0) return;
-    // Not earlier than the end, so that a run of the same length leaves them to its recovery phase.
-    this.steps.push({ sleepMs: Math.floor((this.run.nowNs - this.nowNs) / nsPerMs) + 1 });
+    const remainingMs = (this.run.nowNs - this.nowNs) / nsPerMs;
+    // Wake just after the end, so that a run of the same length leaves the repairs to its recovery phase.
+    this.steps.push({ sleepMs: Math.floor(remainingMs) + 1 });
     for (const action of repairs) this.addInjection(action);
   }
 
@@ -179,25 +197,32 @@ class StepWriter {
     this.nowNs = atNs;
   }
 
-  /** Adds a `leader` step if the leader just before this boundary is not the one that was last noted. */
+  /**
+   * Adds a step that names the leader just before a boundary, if it has changed. A replay that elects another
+   * leader can then aim the faults at that one.
+   */
   private noteLeader(index: number): void {
-    const leader = this.boundaries[index - 1]?.leader ?? 0;
-    if (leader === 0 || leader === this.leader) return;
+    const leader = this.boundaries[index - 1]?.leader ?? noLeader;
+    if (leader === noLeader || leader === this.leader) return;
     this.leader = leader;
     this.steps.push({ leader: this.run.world.nameOf(leader) });
   }
 
   /**
-   * Returns the index of the last accepted boundary before `end`, or -1. It must come after the steps so far,
-   * and at most `recentNs` before `atNs`.
+   * Searches backwards from the index `end` for a boundary that `accepts`, and returns its index or null. It
+   * ignores boundaries that the steps have already passed, and those more than `recentNs` before `atNs`.
    */
-  private findLastRecent(end: number, atNs: number, accepts: (boundary: TimedBoundary) => boolean): number {
-    for (let index = end - 1; index >= this.nextIndex; index--) {
+  private findLastRecent(
+    end: number,
+    atNs: number,
+    accepts: (boundary: TimedBoundary) => boolean,
+  ): number | null {
+    for (let index = end - 1; index >= this.firstUnpassed; index--) {
       const boundary = this.boundaries[index] as TimedBoundary;
       if (atNs - boundary.atNs > recentNs) break;
       if (accepts(boundary)) return index;
     }
-    return -1;
+    return null;
   }
 
   /**
@@ -210,48 +235,54 @@ class StepWriter {
       const isRecognizable = (each: TimedBoundary): boolean =>
         each.machine === boundary.machine && !isUntypedTraffic(each);
       const earlier = this.findLastRecent(index, boundary.atNs, isRecognizable);
-      const isClose = earlier >= 0 && this.similarBoundaries(earlier + 1, index).length <= nthMax;
+      // That event helps only if the boundary is among the first few of its kind after it.
+      const isClose = earlier !== null && this.similarBoundaries(earlier + 1, index).length <= nthMax;
       if (isClose) this.addUntil(earlier);
     }
     this.addUntil(index);
   }
 
-  /**
-   * Adds an `until` step that ends at a boundary. It counts up to `nthMax` similar boundaries, as in "the
-   * second write to the log". If there are more, a sleep skips the earlier ones.
-   */
+  /** Adds an `until` step that ends at a boundary, such as "until the second write to the log". */
   private addUntil(index: number): void {
     const boundary = this.boundaries[index] as TimedBoundary;
-    let similar = this.similarBoundaries(this.nextIndex, index);
-    const previous = similar.findLast(({ atNs }) => atNs < boundary.atNs);
-    if (similar.length > nthMax && previous !== undefined) {
-      this.addSleepUntil(
-        this.nowNs + roundestBetween(previous.atNs - this.nowNs, boundary.atNs - this.nowNs),
-      );
-      similar = similar.filter(({ atNs }) => atNs === boundary.atNs);
-    }
+    const nth = this.skipEarlierOccurrences(index);
     this.noteLeader(index);
     const timeoutMs = this.timeoutMsFor((boundary.atNs - this.nowNs) / nsPerMs);
     const until = {
       ...this.anchorAt(boundary),
-      ...(similar.length > 1 && { nth: similar.length }),
+      ...(nth > 1 && { nth }),
       ...(timeoutMs !== undefined && { timeoutMs }),
     };
     this.steps.push({ until });
     this.nowNs = boundary.atNs;
-    this.nextIndex = index + 1;
+    this.firstUnpassed = index + 1;
+  }
+
+  /**
+   * Adds a sleep past the earlier occurrences of a boundary if there are many, because "the 40th write" would
+   * not survive an edit. Returns how many occurrences are left to wait for, including the boundary itself.
+   */
+  private skipEarlierOccurrences(index: number): number {
+    const { atNs } = this.boundaries[index] as TimedBoundary;
+    const occurrences = this.similarBoundaries(this.firstUnpassed, index);
+    const previous = occurrences.findLast((each) => each.atNs < atNs);
+    if (occurrences.length <= nthMax || previous === undefined) return occurrences.length;
+    const sleepNs = roundestBetween(previous.atNs - this.nowNs, atNs - this.nowNs);
+    this.addSleepUntil(this.nowNs + sleepNs);
+    // No sleep can separate the occurrences of one instant.
+    return occurrences.filter((each) => each.atNs === atNs).length;
   }
 
   /** Returns the timeout of a wait that took `waitMs` in this run, or undefined if the default is enough. */
   private timeoutMsFor(waitMs: number): number | undefined {
     // A longer wait would prolong the active fault beyond what the scenario's script allows.
-    if (this.options.isScripted && this.hasActiveFault) return Math.floor(waitMs) + 1;
+    if (this.options.isScripted && this.wasLastHarmful) return Math.floor(waitMs) + 1;
     // Otherwise allow twice the time, in whole seconds.
     const timeoutMs = Math.ceil((2 * waitMs) / 1000) * 1000;
     return timeoutMs > anchorTimeoutMs ? timeoutMs : undefined;
   }
 
-  /** Returns the boundaries from `first` to `last` that a wait for `last` could not tell from it. */
+  /** Returns the boundaries from the index `first` to `last` that match the anchor of the one at `last`. */
   private similarBoundaries(first: number, last: number): TimedBoundary[] {
     const wanted = this.boundaries[last] as TimedBoundary;
     const anchor = this.anchorAt(wanted);
@@ -264,7 +295,7 @@ class StepWriter {
 
   /** Describes a boundary without the parts that vary: a write to `wal/0007.log` has the target `wal/`. */
   private anchorAt({ machine, kind, target, text }: Boundary): Anchor {
-    const { redact = (each: string): string => each } = this.options;
+    const redact = this.options.redact ?? ((unchanged: string) => unchanged);
     const stableTarget = targetsPeer(kind) ? target : redact(target).replace(variableSuffix, '');
     const stableText = kind === 'log' ? topicOf(text, redact(text)) : text;
     return {

@@ -1,4 +1,9 @@
-/** Stored steps start with the run, but a script starts after the boot and setup phases. */
+/**
+ * Adapts stored fault steps for use in a nemesis script. The steps count their waits from time 0, but a
+ * script starts only after the boot and setup phases. So the waiting that falls into the boot must go.
+ *
+ * An `until` step waits for the `nth` I/O boundary that matches its anchor, such as "n1 writes to wal/".
+ */
 import { nsPerMs } from '../../core/limits.ts';
 import { type Anchor, type FaultStep, hasKindAndText, hasTarget } from '../faults/steps.ts';
 import { openRun, type RunRequest } from '../run/run.ts';
@@ -16,6 +21,7 @@ interface TimedBoundary extends Boundary {
 export function fromNemesisStart(base: RunRequest, steps: readonly FaultStep[]): readonly FaultStep[] {
   const boot = observeBoot(base);
   if (boot.endNs === 0) return steps;
+  // These steps only name the leader. They take no time, and later faults need them.
   const leaderSteps: FaultStep[] = [];
   for (const [index, step] of steps.entries()) {
     if ('leader' in step) {
@@ -58,7 +64,10 @@ class RemainingBoot {
     return null;
   }
 
-  /** Returns a wait for the occurrences that the boot lacks. If it has all, advances to the `nth`. */
+  /**
+   * Returns the part of a wait that outlasts the boot: after a boot with two writes, "the third write"
+   * becomes "the first write". If the wait ends during the boot, advances to its end and returns null.
+   */
   private consumeWait({ nth = 1, ...anchor }: Anchor): FaultStep | null {
     const occurrences = this.boundaries.filter((each) => matchesAnchor(anchor, each));
     const awaited = occurrences[nth - 1];
@@ -77,6 +86,7 @@ function observeBoot(base: RunRequest): RemainingBoot {
   run.world.boundaries.listen(({ machine, kind, target, text }) => {
     boundaries.push({ machine, kind, target, text, name: run.world.nameOf(machine), atNs: run.nowNs });
   });
+  // Advance from event to event, in order to stop exactly where the boot ends.
   while (run.isBooting && run.nextNs < run.world.faultsEndNs)
     run.runUntil(Math.max(run.nextNs, run.nowNs + 1));
   // A script starts 1 ns after a boot that takes any time (`startNemesis` in sim/run/run.ts).

@@ -1,7 +1,9 @@
 /**
- * The shrinker's search state. Each candidate case is run, and is accepted only if it has the same violation
- * and its control run has no violation that is new compared with the original's control run. The control run
- * of a case is that case without its faults.
+ * The shrinker's search state. A case is the editable input of a run: its sizes, faults and operations. A
+ * candidate is a smaller case to try, and the control run of a case is that case without its faults.
+ *
+ * A candidate is accepted only if it has the target violation, which is the one being shrunk, and its control
+ * run has no violation that the original's control run lacks.
  *
  * A candidate runs on after its violation, because an accepted run is saved at once and must be complete.
  */
@@ -39,7 +41,9 @@ export function withOperations(
 
 /** Whether the client has any operations left. */
 export function isActive(runCase: RunCase, client: number): boolean {
-  return operationRangesOf(runCase, client)?.length !== 0;
+  const ranges = operationRangesOf(runCase, client);
+  const runsWholeScript = ranges === null;
+  return runsWholeScript || ranges.length > 0;
 }
 
 /** Returns the numbers of the clients that have operations left. */
@@ -79,24 +83,29 @@ export function numbersIn(ranges: ClientLoad['operations']): number[] {
 export function findViolation({ verdict }: Pick<Outcome, 'verdict'>, target: string): Violation | undefined {
   const violations = verdict?.violations ?? [];
   const found = violations.find((violation) => violationKey(violation) === target);
-  if (found?.location === undefined) return found;
+  if (found === undefined) return undefined;
+  if (found.location === undefined) return found;
   const isFirstOfProperty = found === violations.find(({ id }) => id === found.id);
   return isFirstOfProperty ? found : undefined;
 }
 
-/**
- * Whether two violations show the same bug. All strings that one check returns have the same key, and so do
- * thrown values without a stack. Only their words tell them apart. Words with digits do not count, because
- * they are values, which change as the run shrinks.
- */
+/** Whether two violations show the same bug. */
 function isSameViolation(a: Violation, b: Violation): boolean {
-  const wordsOf = (violation: Violation): string => {
-    const { location, subject, fields } = violation;
-    const text = subject?.kind === 'uncaughtError' ? fields['text'] : verbatimText(violation);
-    if (location !== undefined || typeof text !== 'string') return '';
-    return [...new Set(text.match(/[\p{L}\p{N}_-]+/gu))].filter((word) => !/\d/.test(word)).join(' ');
-  };
-  return violationKey(a) === violationKey(b) && wordsOf(a) === wordsOf(b);
+  return violationKey(a) === violationKey(b) && distinguishingWords(a) === distinguishingWords(b);
+}
+
+/**
+ * Returns the words that identify a violation that has only free text and no source line, such as a string
+ * that a check returned. Values change as the run shrinks, so "job 7 ran twice" gives "job ran twice".
+ * Returns the empty string for other violations, whose key is enough.
+ */
+function distinguishingWords(violation: Violation): string {
+  const { location, subject, fields } = violation;
+  const text = subject?.kind === 'uncaughtError' ? fields['text'] : verbatimText(violation);
+  if (location !== undefined || typeof text !== 'string') return '';
+  const word = /[\p{L}\p{N}_-]+/gu;
+  const digit = /\d/;
+  return [...new Set(text.match(word))].filter((each) => !digit.test(each)).join(' ');
 }
 
 export interface SearchOptions {
@@ -199,50 +208,57 @@ export class Search {
    * Runs a candidate, and makes it the current case if it reproduces the violation. Returns whether it did.
    */
   attempt(candidate: RunCase): boolean {
-    return this.attemptFirst([candidate]) === 0;
+    return this.attemptFirst([candidate]) !== null;
   }
 
   /**
    * Runs candidates in order until one reproduces the violation, and makes that one the current case. Returns
-   * its position, or -1 if none does. The result does not depend on the degree of parallelism. `allows` can
+   * its position, or null if none does. The result does not depend on the degree of parallelism. `allows` can
    * reject a run that reproduces the violation.
    */
-  attemptFirst(candidates: Iterable<RunCase>, allows: RunFilter = () => true): number {
-    const untried = this.untried(candidates);
-    const queue: Candidate[] = [];
-    while (!this.isOutOfBudget) {
-      this.parallel ??= this.options.parallel?.(this);
-      // Look ahead by one candidate for each other thread, within the budget.
-      const queueLength = Math.min(1 + (this.parallel?.width ?? 0), this.options.attempts - this.tried);
-      queue.push(...take(untried, queueLength - queue.length));
-      const next = queue.shift();
-      if (next === undefined) break;
-      const isAccepted = this.acceptOrReject(next, queue, allows);
+  attemptFirst(candidates: Iterable<RunCase>, allows: RunFilter = () => true): number | null {
+    for (const { next, upcoming } of this.withLookahead(this.untried(candidates))) {
+      const file = this.reproduce(next.candidate, upcoming);
+      this.tried++;
+      const isAccepted = file !== null && allows(file) && this.isSameFailure(next.candidate, file);
+      if (isAccepted) this.accept(next.candidate, file);
+      else this.rejected.add(next.key);
       this.options.onRun?.(this);
       if (isAccepted) return next.position;
     }
-    return -1;
+    return null;
   }
 
   /**
-   * Spends one attempt on a candidate, and returns whether it is accepted. Other threads start `upcoming`.
+   * Returns a candidate's run if it has the target violation, or else null. Meanwhile, other threads start on
+   * the `upcoming` candidates.
    */
-  private acceptOrReject(
-    { candidate, key }: Candidate,
-    upcoming: readonly Candidate[],
-    allows: RunFilter,
-  ): boolean {
-    const known = this.replays.known(candidate);
-    const isKnownToMiss = known !== undefined && findViolation(known, this.target) === undefined;
-    // A thread that is left over starts the control run, which is needed if the candidate reproduces.
-    const control = candidate.faultSchedule.every(isAnnotation) ? [] : [withoutFaults(candidate)];
-    const ahead = [...upcoming.map((each) => each.candidate), ...control];
-    const file = isKnownToMiss ? null : this.run(candidate, ahead).file;
-    this.tried++;
-    const isAccepted = file !== null && allows(file) && this.isSameFailure(candidate, file);
-    if (isAccepted) this.accept(candidate, file);
-    else this.rejected.add(key);
-    return isAccepted;
+  private reproduce(candidate: RunCase, upcoming: readonly Candidate[]): RunFile | null {
+    // The cache has no traces, so it saves a run only if that lacks the violation.
+    const cached = this.replays.known(candidate);
+    if (cached !== undefined && findViolation(cached, this.target) === undefined) return null;
+    const ahead = upcoming.map((each) => each.candidate);
+    // A spare thread starts the control run, which is needed if the candidate reproduces.
+    const hasFaults = !candidate.faultSchedule.every(isAnnotation);
+    if (hasFaults) ahead.push(withoutFaults(candidate));
+    return this.run(candidate, ahead).file;
+  }
+
+  /** Yields each candidate while the budget lasts, with one upcoming candidate for each other thread. */
+  private *withLookahead(
+    candidates: Iterator<Candidate, void>,
+  ): Generator<{ next: Candidate; upcoming: readonly Candidate[] }> {
+    const queue: Candidate[] = [];
+    while (!this.isOutOfBudget) {
+      // The other threads may become available only in the middle of a search.
+      this.parallel ??= this.options.parallel?.(this);
+      const threads = 1 + (this.parallel?.width ?? 0);
+      const attemptsLeft = this.options.attempts - this.tried;
+      queue.push(...take(candidates, Math.min(threads, attemptsLeft) - queue.length));
+      const next = queue.shift();
+      if (next === undefined) return;
+      yield { next, upcoming: queue };
+    }
   }
 
   /** Yields the candidates with their positions, but not duplicates, rejected ones or the current case. */
@@ -289,13 +305,15 @@ export class Search {
     const found = findViolation(info, this.target);
     if (found === undefined || !isSameViolation(found, original.violation)) return false;
     this.cacheIfFaultless(candidate);
-    const isInOriginalControl = (violation: Violation): boolean =>
-      this.violationsWithoutFaults(original.case)?.some((other) => isSameViolation(violation, other)) ===
-      true;
-    return this.violationsWithoutFaults(candidate)?.every(isInOriginalControl) ?? false;
+    const inControl = this.violationsWithoutFaults(candidate);
+    // A control run that did not finish proves nothing.
+    if (inControl === null) return false;
+    if (inControl.length === 0) return true;
+    const inOriginalControl = this.violationsWithoutFaults(original.case) ?? [];
+    return inControl.every((each) => inOriginalControl.some((other) => isSameViolation(each, other)));
   }
 
-  /** If no fault took effect in a case's run, caches its outcome for the same case without faults too. */
+  /** Saves a control run: if no fault took effect in a case, its outcome is cached as its control's too. */
   private cacheIfFaultless(runCase: RunCase): void {
     const outcome = this.replays.known(runCase);
     if (outcome?.faultSchedule.every(isAnnotation) === true)
@@ -333,7 +351,7 @@ interface Candidate {
   readonly position: number;
 }
 
-/** Keeps a replay's run only if it has the violation whose `violationKey` is `target`. */
+/** Reduces a replay to its outcome, plus its large trace if it has the violation with the key `target`. */
 export function candidateResultOf({ outcome, file }: Replay, target: string): CandidateResult {
   const isKept = file !== undefined && findViolation(outcome, target) !== undefined;
   return { outcome, file: isKept ? { info: file.info, trace: file.trace } : null };

@@ -149,26 +149,28 @@ export function planCrashPoints(
   const registry = new FaultRegistry();
   const planRun = (point: CrashPoint, fault: CrashPointFault): CrashPointRun => {
     const schedule = scheduleOf(fault, point, lanes, options.downMs ?? defaults.downMs);
-    const description = redact(registry.describeTimed(schedule[0], file.info).message);
+    const [start] = schedule;
     return {
       ...common,
       crashPoint: {
         point: point.number,
         fault,
         site: point.site,
-        description,
+        description: redact(registry.describeTimed(start, file.info).message),
         machines: options.machines,
         downMs: options.downMs,
       },
       faultSchedule: [...upgrades, ...schedule].sort((a, b) => a.atNs - b.atNs),
     };
   };
+  const runWithoutFaults = { ...common, crashPoint: { point: 0 }, faultSchedule: upgrades };
+  // If the run fails even without faults, a failure at a crash point would show nothing.
   const selected = verdict.passed ? selectPoints(scenario, points, options) : [];
   const runCount = points.flatMap((point) => distinctFaultsAt(point, faults)).length;
   return {
     survey: { scenario, passed: verdict.passed, machines, faults, points: points.length, runs: runCount },
     runs: [
-      { ...common, crashPoint: { point: 0 }, faultSchedule: upgrades },
+      runWithoutFaults,
       ...selected.flatMap((point) => distinctFaultsAt(point, faults).map((fault) => planRun(point, fault))),
     ],
   };
@@ -217,19 +219,20 @@ export function checkFaultLanded(run: Partial<Omit<CrashPointRun, 'canary'>>, in
   );
 }
 
-/** Returns the upgrades that the scenario's `versions` make by themselves in a run without other faults. */
+/**
+ * Returns the upgrades that the scenario's `versions` services perform by themselves. It finds them by
+ * running the scenario with a nemesis that injects nothing.
+ */
 function automaticUpgrades(given: RunRequest): ScheduledFault[] {
   const { faultSchedule: _, ...request } = given;
   const hasVersions = ({ kind, parts = {} }: AnyService): boolean =>
     kind === 'versions' || Object.values(parts).some(hasVersions);
   if (!Object.values(request.scenario.machines).some(hasVersions)) return [];
-  const nemesis = { faults: [] };
+  const withoutNemesis = (each: RunRequest['scenario']) => ({ ...each, nemesis: { faults: [] } });
   // A scenario from a file is loaded again for each run, so that copy must lose its nemesis too.
   const reload = originOf(request.scenario)?.reload;
-  const scenario = withOrigin(
-    { ...request.scenario, nemesis },
-    { ...(reload && { reload: () => ({ ...reload(), nemesis }) }) },
-  );
+  const origin = reload === undefined ? {} : { reload: () => withoutNemesis(reload()) };
+  const scenario = withOrigin(withoutNemesis(request.scenario), origin);
   return runScenario({ ...request, scenario }).info.faultSchedule.filter(({ kind }) => kind === 'upgrade');
 }
 
@@ -245,6 +248,7 @@ function listCrashPoints(
     const machines = machinesToCrash(run, request, names);
     const stopListening = run.world.boundaries.listen((boundary) => {
       if (run.isSettingUp || !machines.includes(boundary.machine)) return;
+      // A site is a place in the program. Sites are numbered in the order of their first use.
       const site = siteNumbers.get(boundary.site) ?? siteNumbers.size;
       siteNumbers.set(boundary.site, site);
       const hasUnsynced = run.injector.machine(boundary.machine).disk.hasUnsynced();
@@ -274,8 +278,9 @@ function machinesToCrash(
   { scenario }: RunRequest,
   names: readonly string[] | undefined,
 ): number[] {
+  // This nemesis injects nothing. It only resolves names.
   const nemesis = injector.createNemesis(services[0]?.name ?? '', 'crash points');
-  // Check the names here, because `targetsOf` would blame `nemesis.machines`.
+  // Throws for an unknown name. `targetsOf` would too, but its error would blame the scenario's options.
   nemesis.machines(names);
   const scenarioOptions = typeof scenario.nemesis === 'object' ? scenario.nemesis : {};
   const targets = targetsOf(nemesis, names === undefined ? scenarioOptions : { machines: names }).generic;
@@ -300,7 +305,10 @@ function scheduleOf(
   const end = (action: FaultAction): ScheduledFault => ({ atNs: atNs + downMs * nsPerMs, ...action });
   if (fault === 'partition') {
     // The first lane is the simulator's own.
-    const others = lanes.slice(1).flatMap(({ id }) => (id === member ? [] : id));
+    const others = lanes
+      .slice(1)
+      .map(({ id }) => id)
+      .filter((id) => id !== member);
     return [
       start({ kind: 'partition', from: [member], to: others }),
       start({ kind: 'partition', from: others, to: [member] }),

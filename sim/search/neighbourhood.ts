@@ -6,8 +6,13 @@
  *     neighbours    other seeds and waits. A machine of the same group may stand in for a stored one, and
  *                   the steps may repeat until the fault phase ends
  *
- * A neighbour must stay within the faults that the scenario's nemesis allows. What a script allows is
- * unknown, so its steps are neither repeated nor stretched, and only replicas with a leader are exchanged.
+ * The faults are stored as steps, which sleep, wait for an anchor, name the leader or inject a fault. An
+ * anchor describes an I/O boundary, such as "n1 writes to wal/". A stand-in is the machine that takes a
+ * stored machine's faults in this run. It is settled once a step has used it, and then cannot change.
+ *
+ * A neighbour must stay within the faults that the scenario's nemesis allows. The default nemesis has options
+ * that say so. A scenario's own nemesis script has none, so its steps are neither repeated nor stretched, and
+ * only replicas with a leader are exchanged.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { UsageError } from '../base/input.ts';
@@ -105,7 +110,10 @@ const neighbours: readonly Variation[] = [
 /** The most runs for a stored failure: its seed with the nemesis, the stored run and the neighbours. */
 export const runsPerStoredFailure = 2 + neighbours.length;
 
-/** Runs a stored failure and its neighbours with the scenario and the settings of `base`, until one fails. */
+/**
+ * Runs a stored failure and its neighbours with the scenario and the settings of `base`, until one fails. If
+ * none does, the result also says whether the runs missed something that the failure needs.
+ */
 export function replayFailure(
   base: RunRequest,
   stored: StoredFailure,
@@ -113,37 +121,33 @@ export function replayFailure(
 ): FailureReplay {
   const obstacle = findObstacle(base, stored);
   if (obstacle !== undefined) return { runs: 0, unexercised: obstacle };
-  const unseen = new Set(stored.steps.flatMap((step) => ('until' in step ? step.until : [])));
+  // Each run's player records here how much of the steps it has reached.
+  const coverage: ReplayCoverage = { unseen: new Set(anchorsOf(stored.steps)), isComplete: false };
   let runs = 0;
-  let isComplete = false;
-  let input: string | undefined;
   for (const variation of [storedRun, ...neighbours].slice(first - 1, last)) {
-    const request = {
-      ...base,
-      seed: seedOf(stored, variation),
-      knobs: stored.knobs ?? {},
-      faultSchedule: [],
-    };
+    const seed = seedOf(stored, variation);
+    const request = { ...base, seed, knobs: stored.knobs ?? {}, faultSchedule: [] };
     const run = openRun(request);
-    const player = new StepPlayer(run, base.scenario.nemesis, variation, `stored/${first + runs}`);
+    const label = `stored/${first + runs}`;
+    new StepPlayer(run, base.scenario.nemesis, { variation, label, coverage }).start(stored.steps);
     runs++;
-    player.start(stored.steps, unseen);
-    const failing = (): FailureReplay => ({
-      failing: { ...request, faultSchedule: run.faultSchedule },
-      runs,
-    });
+    let hasFailed: boolean;
     try {
       const { info } = run.close();
-      if (isFailure(info)) return failing();
-      input = info.input;
+      hasFailed = isFailure(info);
+      coverage.input = info.input;
     } catch (error) {
-      // The caller repeats a run that threw, and reports its error.
-      if (!(error instanceof InvalidFault)) return failing();
-      return { runs, unexercised: invalidFault(error) };
+      if (error instanceof InvalidFault) return { runs, unexercised: invalidFault(error) };
+      // The error is not lost: the caller repeats the failing run, and reports it then.
+      hasFailed = true;
     }
-    isComplete ||= player.isComplete;
+    if (hasFailed) return { failing: { ...request, faultSchedule: run.faultSchedule }, runs };
   }
-  return { runs, ...whyUnexercised(stored, { unseen, isComplete, input }) };
+  return { runs, ...whyUnexercised(stored, coverage) };
+}
+
+function anchorsOf(steps: readonly FaultStep[]): Anchor[] {
+  return steps.filter((step) => 'until' in step).map((step) => step.until);
 }
 
 /** Returns the reason for a stored fault that a run has rejected with this error. */
@@ -154,11 +158,11 @@ export function invalidFault({ message }: Error): StructuredMessage {
 /** How much of a stored failure its runs have reached together. */
 interface ReplayCoverage {
   /** The anchors that no run has passed. */
-  readonly unseen: ReadonlySet<Anchor>;
+  readonly unseen: Set<Anchor>;
   /** Whether some run has injected all faults. */
-  readonly isComplete: boolean;
+  isComplete: boolean;
   /** The input that the runs drew. */
-  readonly input: string | undefined;
+  input?: string | undefined;
 }
 
 /** Returns the reason why passing runs did not test a stored failure, if there is one. */
@@ -172,9 +176,8 @@ function whyUnexercised(
       unexercised: msg(
         'stored/no-trigger',
         'its trigger ({trigger}) no longer occurs, so its faults landed elsewhere. No run failed. Change its `until` to what the program does now',
-        {
-          trigger: describeTrigger({ ...anchor, machine: 0 }, () => anchor.machine),
-        },
+        // An anchor has its machine's name, so no number needs to be looked up.
+        { trigger: describeTrigger({ ...anchor, machine: noMachine }, () => anchor.machine) },
       ),
     };
   if (!isComplete)
@@ -193,10 +196,12 @@ function whyUnexercised(
   };
 }
 
-/** Returns the seed of the stored run or a neighbour. With an input it stays, or it would draw another. */
+/** Returns the seed of the stored run or of a neighbour. */
 function seedOf({ seed, input }: StoredFailure, variation: Variation | null): string {
-  const offset = variation?.seedOffset ?? 0;
-  return offset === 0 || input !== undefined ? seed : String(BigInt(seed) + BigInt(offset * seedStride));
+  // Another seed would draw another input than the one that failed.
+  if (input !== undefined) return seed;
+  if (variation === storedRun || variation.seedOffset === 0) return seed;
+  return String(BigInt(seed) + BigInt(variation.seedOffset * seedStride));
 }
 
 /** Returns the reason why the scenario no longer allows one of the stored faults, if there is one. */
@@ -207,18 +212,20 @@ export function findObstacle(
   const { scenario } = base;
   const { lanes } = layoutOf(scenario, base);
   const faults = faultsOf(scenario);
-  const awaited = steps.flatMap((step) => ('until' in step ? step.until.machine : []));
+  const awaited = anchorsOf(steps).map((anchor) => anchor.machine);
   const machine = awaited.find((name) => laneNamed(lanes, name) === undefined);
   if (machine !== undefined)
     return msg('stored/no-anchor-machine', 'the scenario has no machine {machine}', { machine });
-  for (const action of steps.flatMap((step) => ('inject' in step ? step.inject : []))) {
+  for (const { inject: action } of steps.filter((step) => 'inject' in step)) {
     const { kind } = action;
     const named = lanesNamedBy(action, faults, lanes);
     if (named === null)
       return msg('stored/no-machine', 'the scenario no longer has the machines of its {kind}', { kind });
     const fault = action as unknown as ScheduledFault;
-    // `versions` upgrades its machines whatever the nemesis does. The run itself rejects an unknown kind.
-    if (kind === 'upgrade' || faults.find(action) === undefined) continue;
+    // Upgrades come from a `versions` service, so the nemesis cannot rule them out.
+    if (kind === 'upgrade') continue;
+    // The run itself reports an unknown kind of fault.
+    if (faults.find(action) === undefined) continue;
     const isHarmful = isFault(fault, faults, { ...defaultLinks, ...scenario.links });
     if (isHarmful && !nemesisAllows(scenario, fault, named, lanes))
       return msg('stored/ruled-out', '`nemesis` now rules out its {kind}', { kind });
@@ -226,7 +233,10 @@ export function findObstacle(
   return undefined;
 }
 
-/** Returns the machines and clients that a fault names, or null if one of its parameters has none left. */
+/**
+ * Returns those of a fault's machines and clients that still exist. Returns null if the fault is no longer
+ * possible, as when a whole side of a partition is gone.
+ */
 function lanesNamedBy(action: NamedAction, faults: FaultRegistry, lanes: readonly Lane[]): Lane[] | null {
   const named: Lane[] = [];
   const resolved = replaceMachines(action, faults, (name: string) => {
@@ -237,7 +247,10 @@ function lanesNamedBy(action: NamedAction, faults: FaultRegistry, lanes: readonl
   return resolved === null ? null : named;
 }
 
-/** Whether the scenario's nemesis could inject this fault, which involves the `named` ones of all `lanes`. */
+/**
+ * Whether the scenario's nemesis could inject this fault. `named` are the machines and clients that the fault
+ * names, and `lanes` are all of the scenario's.
+ */
 function nemesisAllows(
   scenario: RunRequest['scenario'],
   fault: ScheduledFault,
@@ -245,20 +258,23 @@ function nemesisAllows(
   lanes: readonly Lane[],
 ): boolean {
   const { nemesis = {} } = scenario;
+  // A script that injects any fault at all might inject this one.
   if (typeof nemesis === 'function') return injectsFaults(scenario);
-  const hasFamily = nemesis.faults?.some((family) => family === familyOf(fault)) ?? true;
-  if (!hasFamily) return false;
-  // This kind changes the links of all machines. The first lane is the simulator's own.
+  const isEnabled = nemesis.faults === undefined || nemesis.faults.some((each) => each === familyOf(fault));
+  if (!isEnabled) return false;
+  // This kind affects every machine, so all must be targets. The first lane is the simulator's own.
   if (fault.kind === 'links')
     return lanes.slice(1).every((each) => each.kind === 'client' || isTarget(nemesis, each));
+  if (named.every(({ kind }) => kind === 'client')) return true;
   // One target is enough, because a partition also names the machines on the other side.
-  return named.every(({ kind }) => kind === 'client') || named.some((each) => isTarget(nemesis, each));
+  return named.some((each) => isTarget(nemesis, each));
 }
 
 /** Whether the default nemesis may inject faults into a machine. By default it spares only clients. */
 function isTarget({ machines, exempt = [] }: NemesisOptions, { name, group = name, kind }: Lane): boolean {
   const isIn = (names: readonly string[]): boolean => names.includes(name) || names.includes(group);
-  return !isIn(exempt) && (machines === undefined ? kind !== 'client' : isIn(machines));
+  if (isIn(exempt)) return false;
+  return machines === undefined ? kind !== 'client' : isIn(machines);
 }
 
 /**
@@ -288,13 +304,11 @@ const startDelayMsMax = 1000;
 
 /** Runs fault steps as the nemesis of one run. */
 class StepPlayer {
-  /** Whether all faults have been injected at least once. */
-  isComplete = false;
   private readonly run: Run;
   private readonly nemesis: Nemesis;
   private readonly primary: string;
   /** The options of the scenario's default nemesis. Null if it has a script. */
-  private readonly options: NemesisOptions | null;
+  private readonly defaultNemesis: NemesisOptions | null;
   /** Null for the stored run. */
   private readonly variation: Variation | null;
   /** By stored machine: the machine that stands in for it in this repetition. */
@@ -303,26 +317,27 @@ class StepPlayer {
   private readonly settled = new Set<number>();
   /** Whether the steps name a leader, so that the replicas differ only in their roles. */
   private hasRoles = false;
-  /** The anchors that no run of this failure has passed so far. */
-  private unseen: ReadonlySet<Anchor> = new Set();
+  /** Shared by all runs of this failure. */
+  private readonly coverage: ReplayCoverage;
 
+  /** `label` names the random stream from which the player draws. */
   constructor(
     run: Run,
-    given: RunRequest['scenario']['nemesis'],
-    variation: Variation | null,
-    label: string,
+    scenarioNemesis: RunRequest['scenario']['nemesis'],
+    { variation, label, coverage }: { variation: Variation | null; label: string; coverage: ReplayCoverage },
   ) {
     this.primary = run.services.find(({ isPrimary }) => isPrimary)?.name ?? '';
     this.run = run;
     this.nemesis = run.injector.createNemesis(this.primary, label);
-    this.options = typeof given === 'function' ? null : (given ?? {});
+    this.defaultNemesis = typeof scenarioNemesis === 'function' ? null : (scenarioNemesis ?? {});
+    this.coverage = coverage;
     this.variation = variation;
   }
 
   /** Starts the steps, and removes each anchor from `unseen` as soon as the run passes it anywhere. */
-  start(steps: readonly FaultStep[], unseen: Set<Anchor>): void {
+  start(steps: readonly FaultStep[]): void {
     const { world } = this.run;
-    this.unseen = unseen;
+    const { unseen } = this.coverage;
     this.hasRoles = steps.some((step) => 'leader' in step);
     if (unseen.size > 0)
       world.boundaries.listen((boundary) => {
@@ -331,29 +346,30 @@ class StepPlayer {
     world.startNemesis(this.script(steps));
   }
 
-  /**
-   * The nemesis script: plays the steps as stored, at a random time, or repeatedly, as the variation says.
-   */
+  /** The run's nemesis script. The stored run plays the steps once and unchanged. */
   private *script(steps: readonly FaultStep[]): Script {
-    const { variation } = this;
     this.checkAnchorKinds();
-    if (steps.length === 0) {
-      this.isComplete = true;
-      return;
-    }
-    if (variation === storedRun || variation.startsAsStored) yield* this.play(steps, { variesWaits: false });
-    if (variation === storedRun) return;
-    // The scenario's own nemesis starts only after the boot, too.
+    if (steps.length === 0) this.coverage.isComplete = true;
+    else if (this.variation === storedRun) yield* this.play(steps, { variesWaits: false });
+    else yield* this.playNeighbour(steps, this.variation);
+  }
+
+  /**
+   * Plays the steps at least once: at their stored time if `startsAsStored`, and else at a random one. With
+   * `repeats`, it goes on playing them, unless the scenario has its own nemesis script.
+   */
+  private *playNeighbour(steps: readonly FaultStep[], { startsAsStored, repeats }: Variation): Script {
+    if (startsAsStored) yield* this.play(steps, { variesWaits: false });
+    // Faults at random times wait for the boot, as those of the scenario's nemesis do.
     while (this.run.isBooting) yield* sleep(conditionPollMs);
-    const hasDefaultNemesis = this.options !== null;
-    if (variation.repeats && hasDefaultNemesis) yield* this.playRepeatedly(steps);
-    else if (!variation.startsAsStored) yield* this.playAtRandomTime(steps);
+    if (repeats && this.defaultNemesis !== null) yield* this.playRepeatedly(steps);
+    else if (!startsAsStored) yield* this.playAtRandomTime(steps);
   }
 
   /** Throws InvalidFault if a step waits for a kind of boundary that does not exist, as after a typo. */
   private checkAnchorKinds(): void {
     const kinds = [...boundaryKinds, ...this.run.injector.serviceBoundaryKinds];
-    for (const { kind } of this.unseen)
+    for (const { kind } of this.coverage.unseen)
       if (!kinds.includes(kind))
         throw new InvalidFault(
           `\`until\` has no kind "${kind}". ${hintFor(kind, kinds, `Use ${kinds.join(', ')}.`)}`,
@@ -378,9 +394,9 @@ class StepPlayer {
 
   /** Plays the steps once. Under the default nemesis, it varies their waits two times out of three. */
   private *playVaried(steps: readonly FaultStep[]): Script {
-    // A long outage is sized by a timeout, so another length would miss it.
+    // An outage that extends the fault phase is meant to outlast a timeout, so its length must stay.
     const hasLongOutage = steps.some((step) => 'inject' in step && step.inject.kind === 'extendFaults');
-    const mayVary = this.options !== null && !hasLongOutage;
+    const mayVary = this.defaultNemesis !== null && !hasLongOutage;
     yield* this.play(steps, { variesWaits: mayVary && this.nemesis.random.chance(2, 3) });
   }
 
@@ -390,6 +406,7 @@ class StepPlayer {
     // At first, each machine stands for itself.
     this.standIns = this.run.world.lanes.map(({ id }) => id);
     this.settled.clear();
+    // Cap the sleeps of a repeating run, so that a long fault leaves time for the next repetition.
     const limitMs = variesWaits && this.variation?.repeats === true ? random.pick(sleepLimitsMs) : Infinity;
     const lastFault = steps.findLast((step) => 'inject' in step && this.isHarmful(step.inject));
     for (const step of steps) {
@@ -398,14 +415,15 @@ class StepPlayer {
         const percent = varies ? random.pick(stretchPercents) : 100;
         yield* sleep(Math.min(limitMs, stretchedMs(step.sleepMs, percent)));
       } else if ('until' in step) {
-        const { nth = 1 } = step.until;
-        yield* this.untilAnchor(this.widenIfUnseen(step.until), varies ? random.between(1, nth + 1) : nth);
+        const storedNth = step.until.nth ?? 1;
+        const nth = varies ? random.between(1, storedNth + 1) : storedNth;
+        yield* this.untilAnchor(this.widenIfUnseen(step.until), nth);
       } else if ('leader' in step) yield* this.assignLeader(step.leader);
       else {
         while (this.run.isSettingUp) yield* sleep(conditionPollMs);
         this.inject(step.inject);
-        // The repairs after the last fault may be left to the recovery phase.
-        if (lastFault === undefined || step === lastFault) this.isComplete = true;
+        // Later steps only heal faults, which the recovery phase does too if the run ends first.
+        if (lastFault === undefined || step === lastFault) this.coverage.isComplete = true;
       }
     }
   }
@@ -415,7 +433,7 @@ class StepPlayer {
    * renamed. A neighbour then waits briefly for any boundary of that kind on that machine.
    */
   private widenIfUnseen(anchor: Anchor): Anchor {
-    if (this.variation === storedRun || !this.unseen.has(anchor)) return anchor;
+    if (this.variation === storedRun || !this.coverage.unseen.has(anchor)) return anchor;
     const { machine, kind, timeoutMs = anchorTimeoutMs } = anchor;
     const durationMs = this.run.world.faultsEndNs / nsPerMs;
     return { machine, kind, timeoutMs: Math.min(timeoutMs, repeatedTimeoutMs(durationMs)) };
@@ -434,6 +452,7 @@ class StepPlayer {
   private *untilAnchor(anchor: Anchor, nth: number): Script {
     const { kind, target = '', timeoutMs = anchorTimeoutMs } = anchor;
     const stored = this.numberOf(anchor.machine);
+    // Only network I/O has a peer: the machine at the other end.
     const storedPeer = targetsPeer(kind) ? this.numberOf(target) : noMachine;
     const fitsPeer = (name: string): boolean =>
       storedPeer === noMachine || this.mayStandIn(this.numberOf(name), storedPeer);
@@ -458,11 +477,17 @@ class StepPlayer {
   private matchesWithinGroups(anchor: Anchor, boundary: Boundary): boolean {
     const { kind, target = '' } = anchor;
     if (!hasKindAndText(anchor, boundary)) return false;
-    const isSameGroup = (name: string, stored: string): boolean =>
-      stemOf(name) === stemOf(this.run.world.lanes[this.numberOf(stored)]?.name ?? stored);
-    if (!isSameGroup(this.run.world.nameOf(boundary.machine), anchor.machine)) return false;
+    if (!this.isInGroupOf(this.run.world.nameOf(boundary.machine), anchor.machine)) return false;
+    // The target is either a peer's name or the start of a path.
     const isTargetMachine = targetsPeer(kind) && this.numberOf(target) !== noMachine;
-    return isTargetMachine ? isSameGroup(boundary.target, target) : boundary.target.startsWith(target);
+    return isTargetMachine ? this.isInGroupOf(boundary.target, target) : boundary.target.startsWith(target);
+  }
+
+  /** Whether a machine's name differs from a stored machine's only in its final number. */
+  private isInGroupOf(name: string, storedName: string): boolean {
+    // A stored `worker` is now called `worker-1` if its group has grown.
+    const currentName = this.run.world.lanes[this.numberOf(storedName)]?.name ?? storedName;
+    return stemOf(name) === stemOf(currentName);
   }
 
   /** In a neighbour, waits for a leader, and makes it the stand-in for the stored run's leader `name`. */
@@ -482,8 +507,12 @@ class StepPlayer {
    */
   private inject(action: NamedAction): void {
     const { faults } = this.run.injector;
-    const standInFor = (name: string, isClient: boolean) =>
-      isClient ? name : this.standIns[this.numberOf(name)] || undefined;
+    const standInFor = (name: string, isClient: boolean) => {
+      if (isClient) return name;
+      const standIn = this.standIns[this.numberOf(name)];
+      // A machine that no longer exists is left out of the fault.
+      return standIn === noMachine ? undefined : standIn;
+    };
     for (const name of victimsOf<string>(action, faults)) this.settled.add(this.numberOf(name));
     const retargeted = replaceMachines(action, faults, standInFor) ?? action;
     try {
@@ -500,7 +529,7 @@ class StepPlayer {
   private revivesFinishedJob({ kind, member }: NamedAction): boolean {
     if (kind !== 'restart' || typeof member !== 'number') return false;
     // The scenario's own script may have restarted a finished job on purpose.
-    const repeatsScript = this.options === null && this.variation === storedRun;
+    const repeatsScript = this.defaultNemesis === null && this.variation === storedRun;
     return !repeatsScript && this.run.injector.machine(member).isFinished;
   }
 
@@ -513,20 +542,22 @@ class StepPlayer {
   private mayStandIn(machine: number, stored: number): boolean {
     const { standIns, settled } = this;
     if (standIns[stored] === machine) return true;
-    const isEitherTaken = settled.has(stored) || settled.has(standIns.indexOf(machine));
-    if (this.variation === storedRun || isEitherTaken) return false;
+    if (this.variation === storedRun) return false;
+    // A swap also affects the stored machine that `machine` stands in for so far.
+    const displaced = standIns.indexOf(machine);
+    if (settled.has(stored) || settled.has(displaced)) return false;
     const { lanes } = this.run.world;
     return this.areInterchangeable(lanes[machine] as Lane, lanes[stored] as Lane);
   }
 
   /** Whether two machines are of one group, and the scenario's nemesis would treat them alike. */
   private areInterchangeable(one: Lane, other: Lane): boolean {
-    const { options } = this;
+    const { defaultNemesis } = this;
     if (one.kind !== other.kind || one.group !== other.group) return false;
     if (one.kind === 'client') return true;
     // A script may single out any machine, so only replicas that elect a leader count as equal.
-    if (options === null) return this.hasRoles && one.group === this.primary;
-    return isTarget(options, one) === isTarget(options, other);
+    if (defaultNemesis === null) return this.hasRoles && one.group === this.primary;
+    return isTarget(defaultNemesis, one) === isTarget(defaultNemesis, other);
   }
 
   /**

@@ -5,6 +5,9 @@
  *     if (leader === 0) return;
  *     yield* nemesis.untilBoundary({ machine: leader, kind: 'sync', target: 'wal' }, 5000);
  *     nemesis.partition([leader], nemesis.peers(leader));
+ *
+ * A script refers to a replica by its name, or by its role: a variable such as `leader` or `follower`, which
+ * fits whichever member gets elected. An anchor describes the I/O boundary that a step waits for.
  */
 import type { Lane } from '../base/lane.ts';
 import { Expression, fieldsOf, literal } from '../base/literal.ts';
@@ -65,7 +68,10 @@ export function scriptsFor(
   };
 }
 
-/** Names the machines whose programs may finish. A service that heals itself runs only servers. */
+/**
+ * Names the machines whose programs may exit by themselves, as a batch job does. A service with its own
+ * `heal` method runs only servers, so its machines are left out.
+ */
 function machinesThatMayFinish(base: RunRequest): string[] {
   const run = openRun({ ...base, faultSchedule: [] });
   const machines = run.services
@@ -117,16 +123,20 @@ class ScriptWriter {
     if ('sleepMs' in step) this.lines.push(`yield* nemesis.sleep(${step.sleepMs});`);
     else if ('until' in step) this.addWait(step.until);
     else if ('leader' in step) this.addLeader(step.leader);
-    else if (areOppositePartitions(step, next))
-      this.addCall(
-        `partition(${String(this.referToAll(step.inject['from']))}, ${String(this.referToAll(step.inject['to']))})`,
-      );
-    else if (!areOppositePartitions(step, previous)) this.addFault(step.inject);
+    else if (areOppositePartitions(step, next)) {
+      const from = String(this.referToAll(step.inject['from']));
+      const to = String(this.referToAll(step.inject['to']));
+      this.addCall(`partition(${from}, ${to})`);
+    } else {
+      const isAlreadyWritten = areOppositePartitions(step, previous);
+      if (!isAlreadyWritten) this.addFault(step.inject);
+    }
   }
 
   /** Writes a wait for a leader, whose variable stands for the machine `name` from here on. */
   private addLeader(name: string): void {
-    if (this.options.replicas === null || this.variables.has(name)) return;
+    const usesRoles = this.options.replicas !== null;
+    if (!usesRoles || this.variables.has(name)) return;
     // After a change of leader, wait up to 10 s for another one than the last.
     const parameters = this.leader === undefined ? '' : `10_000, ${this.leader}`;
     this.leader = this.declareVariable(name, 'leader', `yield* nemesis.untilLeader(${parameters})`);
@@ -137,6 +147,7 @@ class ScriptWriter {
   private addWait(anchor: Anchor): void {
     const { nth = 1, timeoutMs: storedMs = anchorTimeoutMs } = anchor;
     const { repeats, durationMs } = this.options;
+    // A loop waits only briefly, so that its faults land even if the boundary never occurs.
     const timeoutMs = repeats ? Math.min(storedMs, repeatedTimeoutMs(durationMs)) : storedMs;
     const filter = {
       machine: this.referTo(anchor.machine),
@@ -153,12 +164,16 @@ class ScriptWriter {
     else this.lines.push(`for (let i = 0; i < ${nth}; i++) {`, ...lines.map((line) => `  ${line}`), '}');
   }
 
-  /** Returns the target of a wait. A general script accepts any peer of the same group: `/^n\d/` for `n2`. */
+  /**
+   * Returns the peer or path that a wait selects. A script that repeats or uses roles accepts any peer of the
+   * same group: `/^n\d/` for `n2`.
+   */
   private targetFilter({ kind, target }: Anchor): string | Expression | undefined {
     const isGeneral = this.options.repeats || this.options.replicas !== null;
     if (target === undefined || !targetsPeer(kind) || !isGeneral) return target;
     const stem = stemOf(target);
-    return stem === target ? target : new Expression(`/^${escapePattern(stem)}\\d/`);
+    const isNumbered = stem !== target;
+    return isNumbered ? new Expression(`/^${escapePattern(stem)}\\d/`) : target;
   }
 
   /** Writes a fault as a call of its own method of the nemesis, or of `inject` if it has none. */
@@ -166,11 +181,13 @@ class ScriptWriter {
     this.addExitGuard(action);
     const source = this.withMachineExpressions(action);
     const { faults } = this.options;
-    // `line` does not quote a field that should be a number, and a stored step may have anything there.
+    // `line` writes the call of the fault's own method, with numeric fields unquoted. Validate them first, or
+    // a stored step could smuggle code into the script.
     const type = hasValidFields(action, faults) ? faults.find(action) : undefined;
     const ownCall = type?.line?.(source, literal) ?? null;
-    const call = ownCall ?? `inject(${literal(source)})`;
-    if (ownCall !== null || call.length <= widthMax) this.addCall(call);
+    const injectCall = `inject(${literal(source)})`;
+    if (ownCall !== null) this.addCall(ownCall);
+    else if (injectCall.length <= widthMax) this.addCall(injectCall);
     else this.lines.push('nemesis.inject({', ...fieldsOf(source).map((field) => `  ${field},`), '});');
   }
 
@@ -178,11 +195,13 @@ class ScriptWriter {
   private withMachineExpressions(action: NamedAction): AnyAction {
     // Each side of a network fault becomes one expression, so hide the sides from `replaceMachines`.
     const sides = ['from', 'to'].filter((side) => Array.isArray(action[side]));
-    const withoutSides = { ...action, ...Object.fromEntries(sides.map((side) => [side, undefined])) };
-    return {
+    const withoutSides = { ...action };
+    for (const side of sides) withoutSides[side] = undefined;
+    const result = {
       ...replaceMachines(withoutSides, this.options.faults, (name: string) => this.referTo(name)),
-      ...Object.fromEntries(sides.map((side) => [side, this.referToAll(action[side])])),
-    } as AnyAction;
+    };
+    for (const side of sides) result[side] = this.referToAll(action[side]);
+    return result as AnyAction;
   }
 
   /**
@@ -214,11 +233,11 @@ class ScriptWriter {
    */
   private referTo(name: string): Expression {
     if (!this.hasRole(name)) return new Expression(literal(name));
+    const variable = this.variables.get(name);
+    if (variable !== undefined) return new Expression(variable);
     const taken = [...this.variables.values()].join(', ');
-    return new Expression(
-      this.variables.get(name) ??
-        this.declareVariable(name, 'follower', `nemesis.random.pick(nemesis.peers(${taken}))`),
-    );
+    const pickAnother = `nemesis.random.pick(nemesis.peers(${taken}))`;
+    return new Expression(this.declareVariable(name, 'follower', pickAnother));
   }
 
   /**
@@ -227,14 +246,14 @@ class ScriptWriter {
    */
   private referToAll(given: unknown): Expression {
     const names = given as readonly string[];
-    const absent = (this.options.replicas ?? [])
-      .map(({ name }) => name)
-      .filter((name) => !names.includes(name));
-    const replicas = names.filter((name) => this.hasRole(name));
-    const isComplement = replicas.length > 1 && absent.every((name) => this.variables.has(name));
-    if (!isComplement) return new Expression(literal(names.map((name) => this.referTo(name))));
-    const peers = `nemesis.peers(${absent.map((name) => this.variables.get(name)).join(', ')})`;
-    const others = names.filter((name) => !replicas.includes(name)).map(literal);
+    const replicas = (this.options.replicas ?? []).map(({ name }) => name);
+    const excluded = replicas.filter((name) => !names.includes(name));
+    const included = names.filter((name) => this.hasRole(name));
+    // `peers(a, b)` means all replicas but a and b, so each excluded one needs a variable.
+    const canUsePeers = included.length > 1 && excluded.every((name) => this.variables.has(name));
+    if (!canUsePeers) return new Expression(literal(names.map((name) => this.referTo(name))));
+    const peers = `nemesis.peers(${excluded.map((name) => this.variables.get(name)).join(', ')})`;
+    const others = names.filter((name) => !included.includes(name)).map(literal);
     return new Expression(others.length === 0 ? peers : `[...${[peers, ...others].join(', ')}]`);
   }
 
@@ -250,12 +269,16 @@ class ScriptWriter {
 
 /** Escapes text for a regular expression literal. `source` escapes the line breaks. */
 function escapePattern(text: string): string {
-  return new RegExp(text.replaceAll(/[^\w\s-]/g, '\\$&')).source;
+  const punctuation = /[^\w\s-]/g;
+  return new RegExp(text.replaceAll(punctuation, '\\$&')).source;
 }
 
 /** Whether a fault matches its schema, whichever machines it names. */
 function hasValidFields(action: NamedAction, faults: FaultRegistry): boolean {
-  return faults.actionIn(JSON.stringify(replaceMachines(action, faults, () => 1))) !== null;
+  // The schema expects machines as numbers, and any number will do.
+  const numbered = replaceMachines(action, faults, () => 1);
+  const parsed = faults.actionIn(JSON.stringify(numbered));
+  return parsed !== null;
 }
 
 /** Whether two steps are the two directions of one partition. */
@@ -271,7 +294,8 @@ function areOppositePartitions({ inject }: { inject: NamedAction }, other: Fault
 }
 
 /**
- * Returns the text of a wait. A message's type must match as a whole, or `append` would select `appended`.
+ * Returns the text that a wait selects. A log line only needs to contain it. A message's type must match as a
+ * whole, or `append` would select `appended`.
  */
 function textFilter({ kind, text }: Anchor): string | Expression | undefined {
   if (text === undefined || kind === 'log') return text;

@@ -15,25 +15,40 @@ import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Violation } from '../trace/violation.ts';
 
-/** Whether the violation may depend on the outcomes that the workload saw. */
+/** Whether code that sees the outcomes of operations may have caused or reported the violation. */
 export function mayDependOnOutcomes(
-  { id, scope, subject, fields, evidence, operations }: Violation,
-  { info: { lanes, activity }, trace }: RunFile,
-  { rejectsVacuousPass, model }: CompleteScenario,
+  violation: Violation,
+  file: RunFile,
+  scenario: CompleteScenario,
 ): boolean {
-  // A crash depends on them only if the process that crashed is a client.
-  if (id === noFailure.id)
-    return lanes.some(({ kind, name }) => kind === 'client' && name === fields['machine']);
-  // Only built-in scenarios lack this flag, and their workloads expect any operation to fail.
-  if (rejectsVacuousPass !== true) return false;
+  // A refusal may crash a client, but no other process sees it.
+  const isProcessCrash = violation.id === noFailure.id;
+  if (isProcessCrash)
+    return file.info.lanes.some(
+      ({ kind, name }) => kind === 'client' && name === violation.fields['machine'],
+    );
+  // A built-in scenario, which is the only kind without this flag, expects any operation to fail.
+  const isBuiltIn = scenario.rejectsVacuousPass !== true;
+  return !isBuiltIn && mayRestOnClientView(violation, file, scenario);
+}
+
+/** Whether a violation in a user's scenario may be based on what the clients believed or logged. */
+function mayRestOnClientView(
+  { id, scope, subject, evidence, operations }: Violation,
+  { info, trace }: RunFile,
+  { model }: CompleteScenario,
+): boolean {
+  const reads = info.activity?.reads ?? [];
   const readsClientLogs = (property: string): boolean =>
-    activity?.reads.some((each) => each.property === property && each.hasClientLines === true) === true;
-  const citesClient = evidence.some((event) => lanes[trace.lanes[event] as number]?.kind === 'client');
-  // A duplicate in a service's own records is real, whatever the workload believed.
-  if (subject?.kind === 'duplicate') return readsClientLogs(id) || citesClient;
+    reads.some((each) => each.property === property && each.hasClientLines === true);
+  const isClientEvent = (event: number): boolean =>
+    info.lanes[trace.lanes[event] as number]?.kind === 'client';
+  // A duplicate, such as a double charge, is real unless it was found in the clients' own records.
+  if (subject?.kind === 'duplicate') return readsClientLogs(id) || evidence.some(isClientEvent);
+  // The properties of the scenario and of its workload may assume anything about outcomes.
   if (scope === 'scenario' || scope === 'workload') return true;
-  // The model checks only the history, which does not contain a removed operation.
-  if (model !== undefined && operations.length > 0) return false;
-  // `check` can return reports with any id.
+  const isFromHistoryChecker = model !== undefined && operations.length > 0;
+  if (isFromHistoryChecker) return false;
+  // Any other violation may come from the scenario's `check` function, which can report under any id.
   return readsClientLogs(checkId);
 }

@@ -19,8 +19,8 @@ import type { Violation } from '../trace/violation.ts';
 import { checkId } from '../run/verdict/reads.ts';
 
 /**
- * Whether the violation might be prevented by more time or more work. A failed `check` usually counts,
- * because it can assert anything. A duplicate that `unique` found does not.
+ * Whether more time or more work might prevent the violation. The scenario's final `check` function can
+ * assert anything, so its failures count, except for a duplicate, which no further progress would undo.
  */
 export function mayBeLackOfProgress(
   { id, kind, scope, subject, atNs, operations }: Violation,
@@ -28,10 +28,13 @@ export function mayBeLackOfProgress(
   durationMs: number,
 ): boolean {
   if (id === checkId) return subject?.kind !== 'duplicate';
-  // A service's liveness does not count: its deadline allows for recovery, however short the run is.
-  if (scope === 'workload' || (scope === 'scenario' && kind === 'liveness')) return true;
-  // A violation after the fault phase that cites no operations may come from a report that `check` returned.
-  return check !== undefined && atNs >= durationMs * nsPerMs && operations.length === 0;
+  if (scope === 'workload') return true;
+  // Only the scenario's own liveness counts. A service's deadline allows for recovery in any run.
+  if (scope === 'scenario' && kind === 'liveness') return true;
+  // `check` can also report under other ids, so suspect it of each late violation that has no other source.
+  const isAfterFaultPhase = atNs >= durationMs * nsPerMs;
+  const isFromHistoryChecker = operations.length > 0;
+  return check !== undefined && isAfterFaultPhase && !isFromHistoryChecker;
 }
 
 /**

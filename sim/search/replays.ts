@@ -38,7 +38,10 @@ export interface RunCase {
   readonly inputPath?: readonly number[];
 }
 
-/** Returns the inputs that repeat a finished run. The recovery phase adds its own faults again. */
+/**
+ * Returns the inputs that repeat a finished run. It omits the recovery phase's faults, which a replay injects
+ * by itself.
+ */
 export function caseOf({ options, faultSchedule, bootMs }: RunInfo): RunCase {
   const { members, clients, durationMs, load, knobs, inputPath } = options;
   return {
@@ -55,6 +58,7 @@ export function caseOf({ options, faultSchedule, bootMs }: RunInfo): RunCase {
 
 /** Builds the request that runs a case, with the scenario and seed of `base`. */
 export function requestOfCase(base: RunRequest, runCase: RunCase): RunRequest {
+  // The case's load replaces the base's even if it is empty. `bootMs` is a result of a run, not an input.
   const { load: _baseLoad, ...fixed } = base;
   const { load, bootMs: _bootMs, ...edited } = runCase;
   return { ...fixed, ...edited, ...(load.length > 0 && { load }) };
@@ -153,8 +157,8 @@ export class Replays {
   }
 
   /**
-   * Simulates a case and caches its outcome. If the last replay with this `capture` was of the same case,
-   * returns that one instead. Throws DeterminismError.
+   * Simulates a case and caches its outcome. `capture` also records the run for an explanation. The last
+   * recording of each kind is kept, and is reused for the same case. Throws DeterminismError.
    */
   run(runCase: RunCase, options: ReplayOptions = {}): Replay {
     const { capture, isDecided } = options;
@@ -196,31 +200,35 @@ export function simulate(
   eventsMax: number,
   { capture, isDecided }: ReplayOptions = {},
 ): Replay {
-  let outcome: Outcome | undefined;
+  let earlyOutcome: Outcome | undefined;
   let events = 0;
   try {
     const run = openRun({ ...requestOfCase(base, runCase), ...(capture && { capture }) });
     const { world, trace, services } = run;
     const pollFailure = watchViolations(run);
+    // After each event, stop the run if it has grown too long or has answered the caller's question.
     world.observe(() => {
       events = world.scheduler.processed + trace.length;
       if (events > eventsMax) throw new RunStopped();
       if (isDecided === undefined) return;
       const soFar = pollFailure();
       if (soFar === undefined || !isDecided(soFar)) return;
-      outcome = soFar;
+      earlyOutcome = soFar;
       throw new RunStopped();
     });
     const file = run.close();
     return { outcome: outcomeOf(file.info), file: { ...file, services, world } };
   } catch (error) {
     if (error instanceof DeterminismError) throw error;
-    outcome ??= { verdict: null, faultSchedule: [], events };
+    const outcome = earlyOutcome ?? { verdict: null, faultSchedule: [], events };
     return error instanceof RunStopped ? { outcome } : { outcome, error };
   }
 }
 
-/** Returns a function to poll. It gives the outcome so far if a new violation has failed the run. */
+/**
+ * Returns a function that scans the trace events added since its last call. If one is a violation that fails
+ * the run, that function returns the outcome so far.
+ */
 function watchViolations(run: Run): () => Outcome | undefined {
   const { trace } = run;
   let row = 0;

@@ -16,9 +16,14 @@
  *     parameters      try each fault's shrink candidates
  *     times           round the times (once, at the end)
  *
- * A violation that may be a lack of progress gets only the passes that leave time alone (recovery.ts). One
- * that the scenario's own code reports loses operations only from the end (outcomes.ts). The budget counts
- * candidates and their events, so the result is a function of the run and the budget.
+ * A case is the editable input of a run, and `search.current` is the smallest failing one so far.
+ * `search.attempt` runs a candidate case, and makes it the current one if the violation reproduces. A repair
+ * is an entry of the fault schedule that ends a fault. A triggered fault waits for an event, not for a time.
+ *
+ * Some parts of a run are kept, because a correct system could fail without them. A violation that may be a
+ * lack of progress keeps the run's times (recovery.ts). One that the scenario's own code reports loses
+ * operations only from the end (outcomes.ts). The budget counts candidates and their events, so the result is
+ * a function of the run and the budget.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { type ScheduledFault, type FaultAction, faultsEndNsOf, isAnnotation } from '../faults/schedule.ts';
@@ -109,7 +114,7 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const search = new Search(replays, original, selectViolation(original, options.check), options);
   options.onStart?.(search.best);
   const before = search.current;
-  const { exhausted, kept } = runSoundPasses(search, request, options);
+  const { isFinished, kept } = runSoundPasses(search, request, options);
   checkDeterminism(search, options);
   const { best: file, current: after, violation, tried, accepted } = search;
   const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : search.violationsWithoutFaults(after);
@@ -121,7 +126,7 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
     after,
     tried,
     accepted,
-    exhausted,
+    exhausted: isFinished,
     abandoned: search.abandoned,
     kept: partsToReport(search, kept),
     replays,
@@ -129,31 +134,38 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
 }
 
 /** Whether the passes finished within the budget, and the parts that they left alone. */
-type PassesResult = Pick<ShrinkResult, 'exhausted' | 'kept'>;
-
-/** Runs the passes that cannot make a correct system have this violation (recovery.ts and outcomes.ts). */
-function runSoundPasses(
-  search: Search,
-  request: RunRequest,
-  { onlyFaults = false }: ShrinkOptions,
-): PassesResult {
-  const { scenario } = request;
-  const { violation, file, current } = search;
-  const needsEarlierOperations = mayDependOnOutcomes(violation, file, scenario);
-  const needsTime = mayBeLackOfProgress(violation, scenario, faultPhaseEndMs(current));
-  const kept: KeptPart[] = needsEarlierOperations ? ['earlierOperations'] : [];
-  if (onlyFaults) endAtViolation(search);
-  if (!needsTime) {
-    const passes = passesFor(request).filter(({ name }) => !onlyFaults || !workloadPassNames.has(name));
-    return { exhausted: runPassesAndRoundTimes(search, passes, kept), kept };
-  }
-  kept.push('time');
-  const exhausted = shrinkFaultsKeepingTime(search, request);
-  if (!exhausted || onlyFaults) return { exhausted, kept };
-  return shrinkWorkloadKeepingTime(search, request, kept);
+interface PassesResult {
+  readonly isFinished: boolean;
+  readonly kept: readonly KeptPart[];
 }
 
-/** Returns the kept parts that are worth a mention: those of which the shrunk run still has something. */
+/** Decides which parts of the run must be kept for this violation, and shrinks the others. */
+function runSoundPasses(search: Search, request: RunRequest, { onlyFaults }: ShrinkOptions): PassesResult {
+  const { scenario } = request;
+  const { violation, file, current } = search;
+  const kept: KeptPart[] = [];
+  if (mayDependOnOutcomes(violation, file, scenario)) kept.push('earlierOperations');
+  if (mayBeLackOfProgress(violation, scenario, faultPhaseEndMs(current))) kept.push('time');
+
+  if (onlyFaults === true) return { isFinished: shrinkKeepingWorkload(search, request, kept), kept };
+  if (!kept.includes('time'))
+    return { isFinished: runPassesAndRoundTimes(search, passesFor(request), kept), kept };
+  const isFinished = shrinkFaultsKeepingTime(search, request);
+  return isFinished ? shrinkWorkloadKeepingTime(search, request, kept) : { isFinished, kept };
+}
+
+/** Ends the run at its violation, then shrinks its faults and knobs. Returns false if the budget ran out. */
+function shrinkKeepingWorkload(search: Search, request: RunRequest, kept: readonly KeptPart[]): boolean {
+  endAtViolation(search);
+  if (kept.includes('time')) return shrinkFaultsKeepingTime(search, request);
+  const passes = passesFor(request).filter(({ name }) => !workloadPassNames.has(name));
+  return runPassesAndRoundTimes(search, passes, kept);
+}
+
+/**
+ * Returns the kept parts that the report should mention. "Kept the operations" is pointless if there are
+ * none, and so is "kept the earlier operations" if no client has more than one.
+ */
 function partsToReport(search: Search, kept: readonly KeptPart[]): KeptPart[] {
   const parts = new Set(kept);
   const counts = activeClients(search.current).map((client) => startedOperations(search, client).length);
@@ -240,18 +252,17 @@ function passesFor(request: RunRequest): readonly Pass[] {
  */
 function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: readonly KeptPart[]): boolean {
   if (!runPasses(search, passes, kept)) return false;
-  const { current } = search;
-  const isLate = ({ atNs }: TimedOperation): boolean => atNs >= current.durationMs * nsPerMs;
-  const hasLateOperations = activeClients(current).some((each) =>
-    startedOperations(search, each).some(isLate),
-  );
+  const unroundedMs = search.current.durationMs;
+  const operations = activeClients(search.current).flatMap((client) => startedOperations(search, client));
+  const hasLateOperations = operations.some(({ atNs }) => atNs >= unroundedMs * nsPerMs);
   search.pass = 'times';
   roundTimes(search);
-  // An operation after the fault phase runs only until its client is served, so it may have blocked the
-  // removal of others. If rounding has made the phase longer, those removals get another try.
-  const isLonger = search.current.durationMs > current.durationMs;
-  const removals = passes.filter(({ run }) => run === removeOperations);
-  if (hasLateOperations && isLonger) runPasses(search, removals, kept);
+  // After the fault phase, a client stops as soon as it is served. Removing one operation can therefore lose
+  // a late one too. If rounding has made the phase longer, such a removal may now work.
+  if (hasLateOperations && search.current.durationMs > unroundedMs) {
+    const removals = passes.filter(({ run }) => run === removeOperations);
+    runPasses(search, removals, kept);
+  }
   return !search.isOutOfBudget;
 }
 
@@ -261,19 +272,16 @@ function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: r
  */
 function shrinkFaultsKeepingTime(search: Search, request: RunRequest): boolean {
   const faults = faultsOf(request.scenario);
-  const repairs: EntryFilter = (entry) => isRepair(entry, faults, request.scenario);
-  const isFault: EntryFilter = (entry) => !repairs(entry);
+  const endsFault: EntryFilter = (entry) => isRepair(entry, faults, request.scenario);
+  const isFault: EntryFilter = (entry) => !endsFault(entry);
+  const behavesSame = ({ trace }: RunFile): boolean => isSameBehaviour(trace, search.file.trace);
   const faultPasses: Pass[] = [
     { name: 'faultSchedule', run: () => search.attempt({ ...search.current, faultSchedule: [] }) },
     { name: 'annotations', run: removeAnnotations },
     { name: 'knobs', run: resetKnobs },
     { name: 'faultSchedule', run: () => removeEntries(search, isFault) },
-    {
-      name: 'repairs',
-      // Remove a repair only if the run behaves the same without it.
-      run: () =>
-        removeEntries(search, repairs, { allows: ({ trace }) => isSameBehaviour(trace, search.file.trace) }),
-    },
+    // A fault lasts longer without its repair, so only a repair without any effect may go.
+    { name: 'repairs', run: () => removeEntries(search, endsFault, { allows: behavesSame }) },
     { name: 'lines', run: removeStalledLines },
     { name: 'parameters', run: () => simplifyFaults(search, faults, isFault) },
   ];
@@ -281,8 +289,9 @@ function shrinkFaultsKeepingTime(search: Search, request: RunRequest): boolean {
 }
 
 /**
- * Shrinks the workload, after the faults. Otherwise a run that fails from too little work could make a fault
- * look unnecessary.
+ * Shrinks the workload of a run that may have failed from a lack of progress. A property such as "40 jobs are
+ * done" fails for any small workload, so a part shrinks only if the property holds with the least of it. Call
+ * it after shrinking the faults, or too little work could make a fault look unnecessary.
  */
 function shrinkWorkloadKeepingTime(
   search: Search,
@@ -291,26 +300,29 @@ function shrinkWorkloadKeepingTime(
 ): PassesResult {
   const { current } = search;
   const kept = [...keptSoFar];
-  const holdsWithoutFaults = (runCase: RunCase): boolean =>
-    search.violationsWithoutFaults(runCase)?.some((each) => violationKey(each) === search.target) === false;
+  const inputPass: Pass = { name: 'input', run: () => shrinkInput(search, request, { movesFaults: false }) };
   const clients = activeClients(current);
-  // If idle clients violate the property even without faults, a smaller workload could fail only because it
-  // does too little, whatever the bug is.
-  const mayRemoveOperations = clients.length > 0 && holdsWithoutFaults(withIdleClients(current, clients));
-  if (!mayRemoveOperations) {
-    kept.push('operations', 'earlierOperations');
-    // The property may demand only the work that the input describes. It then holds for the simplest input.
-    const simplest = withSimplestInput(current, request);
-    if (simplest === null) return { exhausted: true, kept };
-    if (!holdsWithoutFaults(simplest)) kept.push('input');
+  if (clients.length > 0 && holdsWithoutFaults(search, withIdleClients(current, clients))) {
+    const passes: Pass[] = [
+      inputPass,
+      { name: 'clients', run: makeClientsIdle },
+      { name: 'operations', run: endClientsEarly },
+      { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
+    ];
+    return { isFinished: runPasses(search, passes, kept), kept };
   }
-  const workloadPasses: Pass[] = [
-    { name: 'input', run: () => shrinkInput(search, request, { movesFaults: false }), reduces: 'input' },
-    { name: 'clients', run: makeClientsIdle, reduces: 'operations' },
-    { name: 'operations', run: endClientsEarly, reduces: 'operations' },
-    { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
-  ];
-  return { exhausted: runPasses(search, workloadPasses, kept), kept };
+  kept.push('operations', 'earlierOperations');
+  // The input can still shrink if the property demands only the work that the input describes.
+  const simplest = withSimplestInput(current, request);
+  if (simplest === null) return { isFinished: true, kept };
+  if (!holdsWithoutFaults(search, simplest)) return { isFinished: true, kept: [...kept, 'input'] };
+  return { isFinished: runPasses(search, [inputPass], kept), kept };
+}
+
+/** Whether a case without its faults runs to its end, and lacks the violation that is being shrunk. */
+function holdsWithoutFaults(search: Search, runCase: RunCase): boolean {
+  const violations = search.violationsWithoutFaults(runCase);
+  return violations !== null && violations.every((each) => violationKey(each) !== search.target);
 }
 
 /**
@@ -370,15 +382,19 @@ function removeEntries(
       return mayExtend ? withTimeForLastTrigger(candidate) : candidate;
     });
     const position = search.attemptFirst(candidates, allows);
-    return position < 0 ? null : { position, left: search.current.faultSchedule.filter(selects) };
+    // Continue from the accepted run's schedule, which also lacks the faults that no longer have an effect.
+    return position === null ? null : { position, left: search.current.faultSchedule.filter(selects) };
   });
 }
 
-/** Extends the fault phase, if necessary, to `triggerSlackMs` after the last triggered fault. */
+/**
+ * Makes the fault phase last until `triggerSlackMs` after the last triggered fault. Removing other faults
+ * shifts the run, so the trigger may now occur later.
+ */
 function withTimeForLastTrigger(runCase: RunCase): RunCase {
   const { faultSchedule, durationMs, bootMs = 0 } = runCase;
   const last = faultSchedule.findLast(({ trigger }) => trigger !== undefined);
-  // A fault after `durationMs` has the time that its `extendFaults` provides.
+  // A fault beyond the regular end lies in a period that an `extendFaults` entry has already added.
   if (last === undefined || last.atNs > (bootMs + durationMs) * nsPerMs) return runCase;
   const neededMs = Math.ceil(last.atNs / nsPerMs) + triggerSlackMs - bootMs;
   return { ...runCase, durationMs: Math.max(durationMs, neededMs) };
@@ -397,14 +413,15 @@ function keepOneTriggered(search: Search, { scenario }: RunRequest, faults: Faul
   const { current } = search;
   const { faultSchedule: all } = current;
   const triggered = all.filter((each) => each.trigger !== undefined && !isRepair(each, faults, scenario));
-  const times = [...new Set(triggered.map(({ atNs }) => atNs))].slice(-triggeredTriedMax).reverse();
+  // Entries with the same time belong together, as the two directions of a partition do.
+  const times = [...new Set(triggered.map(({ atNs }) => atNs))];
   if (times.length < triggeredTriedMin) return;
-  search.attemptFirst(
-    times.map((timeNs) => {
-      const repairNs = all.find((each) => each.atNs > timeNs && isRepair(each, faults, scenario))?.atNs;
-      return { ...current, faultSchedule: all.filter(({ atNs }) => atNs === timeNs || atNs === repairNs) };
-    }),
-  );
+  const withOnlyFaultAt = (faultNs: number): RunCase => {
+    const repairNs = all.find((each) => each.atNs > faultNs && isRepair(each, faults, scenario))?.atNs;
+    return { ...current, faultSchedule: all.filter(({ atNs }) => atNs === faultNs || atNs === repairNs) };
+  };
+  const latestFirst = times.slice(-triggeredTriedMax).reverse();
+  search.attemptFirst(latestFirst.map(withOnlyFaultAt));
 }
 
 /** Removes two entries of a short schedule at a time, such as a crash and its restart. */
@@ -416,7 +433,7 @@ function removeFaultPairs(search: Search): void {
       mapLazily(subsets, (faultSchedule) => ({ ...current, faultSchedule })),
     );
     // The new schedule also lacks the faults that no longer have an effect.
-    return position < 0 ? null : { position, left: search.current.faultSchedule };
+    return position === null ? null : { position, left: search.current.faultSchedule };
   });
 }
 
@@ -437,8 +454,8 @@ export type TrySubsets<Item> = (subsets: Iterable<readonly Item[]>) => AcceptedR
  * backwards, because later items depend on earlier ones.
  */
 export function removeChunks<Item>(items: readonly Item[], trySubsets: TrySubsets<Item>): readonly Item[] {
-  const needsNone = items.length === 0 || trySubsets([[]]) !== null;
-  if (needsNone) return [];
+  const noItems: Item[] = [];
+  if (items.length === 0 || trySubsets([noItems]) !== null) return noItems;
   let left = items;
   for (let size = items.length; size > 1; size = Math.ceil(size / 2))
     left = removeChunksOfSize(left, size, trySubsets);
@@ -459,11 +476,14 @@ function removeChunksOfSize<Item>(
   let left = items;
   let untriedCount = items.length;
   while (untriedCount > 0) {
+    // Skip a chunk that is the whole list, because the caller has already tried the empty list.
     const chunks = chunksBefore(untriedCount, size).filter(({ length }) => length < left.length);
     const accepted = trySubsets(chunks.map(({ start, length }) => left.toSpliced(start, length)));
     if (accepted === null) break;
     left = accepted.left;
-    untriedCount = Math.min(chunks[accepted.position]?.start ?? 0, left.length);
+    // Continue before the removed chunk. The attempt may have dropped other items too.
+    const removedStart = chunks[accepted.position]?.start ?? 0;
+    untriedCount = Math.min(removedStart, left.length);
   }
   return left;
 }
@@ -480,6 +500,7 @@ function chunksBefore(count: number, size: number): { start: number; length: num
 export function removePairs<Item>(items: readonly Item[], trySubsets: TrySubsets<Item>): readonly Item[] {
   let left = items;
   for (let first = left.length - 2; first >= 0; first--) {
+    // Pair the item with each later one, starting from the end.
     const partners = [...left.keys()].slice(first + 1).reverse();
     const accepted = trySubsets(partners.map((second) => left.filter((_, i) => i !== first && i !== second)));
     if (accepted !== null) left = accepted.left;
@@ -487,7 +508,7 @@ export function removePairs<Item>(items: readonly Item[], trySubsets: TrySubsets
   return left;
 }
 
-/** Maps an iterable lazily. */
+/** Maps on demand, so that the candidates after an accepted one are never built. */
 function* mapLazily<From, To>(
   items: Iterable<From>,
   map: (item: From) => To,
@@ -552,6 +573,7 @@ function endingAt(runCase: RunCase, endMs: number): RunCase {
 
 /** Shortens the gaps between faults and operations, including the gap before the first one. */
 function closeGaps(search: Search): void {
+  // Each accepted shift changes the times, so they are read again for each gap.
   for (let i = 0; i < startTimesOf(search.current).length; i++) {
     if (search.isOutOfBudget) return;
     const { current } = search;
@@ -581,7 +603,8 @@ function startTimesOf({ faultSchedule, load }: RunCase): number[] {
 /** Moves everything at or after `fromNs`, and the end of the run, earlier by `byNs`. */
 function shiftedEarlier(runCase: RunCase, fromNs: number, byNs: number): RunCase {
   const moved = withMovedTimes(runCase, (atNs) => (atNs < fromNs ? atNs : atNs - byNs));
-  return endingAt(moved, Math.max(1, Math.ceil(faultPhaseEndMs(runCase)) - Math.floor(byNs / nsPerMs)));
+  const endMs = Math.ceil(faultPhaseEndMs(runCase)) - Math.floor(byNs / nsPerMs);
+  return endingAt(moved, Math.max(1, endMs));
 }
 
 /** Returns the case with `move` applied to the start time of each fault and each range of operations. */
@@ -657,7 +680,7 @@ function attemptSubsets<Item>(
 ): AcceptedRemoval<Item> | null {
   const all = [...subsets];
   const position = search.attemptFirst(mapLazily(all, caseWith));
-  return position < 0 ? null : { position, left: all[position] as readonly Item[] };
+  return position === null ? null : { position, left: all[position] as readonly Item[] };
 }
 
 /** Finds the shortest prefix of each client's operations that reproduces the violation. */
@@ -665,6 +688,7 @@ function endClientsEarly(search: Search): void {
   for (let client = 1; client <= search.current.clients; client++) {
     if (search.isOutOfBudget) return;
     const operations = startedOperations(search, client);
+    // The result is not needed, because each successful attempt becomes the current case.
     bisect(0, operations.length, (count) =>
       search.attempt(withOperations(search.current, client, rangesOf(operations.slice(0, count)))),
     );
@@ -682,7 +706,10 @@ function removeOperations(search: Search): void {
   }
 }
 
-/** Returns the operations that the client started in the current run. */
+/**
+ * Returns the operations that the client started in the current run, each with its number in the client's
+ * original script. If only 2-3 and 7 are left, the three calls in the trace are numbered 2, 3 and 7.
+ */
 function startedOperations({ current, file }: Search, client: number): TimedOperation[] {
   if (!isActive(current, client)) return [];
   // The clients have the last lanes of the trace.
@@ -722,7 +749,10 @@ function removeMembers(search: Search, numbering: Numbering): void {
   }
 }
 
-/** Returns the case without a member and its faults. */
+/**
+ * Returns the case without a member and its faults. Faults number members, other machines and clients in one
+ * sequence of endpoints, so all later ones move down.
+ */
 function withoutMember(runCase: RunCase, member: number, { otherMachines, faults }: Numbering): RunCase {
   const endpoints = renumberWithout(member, runCase.members + otherMachines + runCase.clients);
   return {
@@ -749,7 +779,10 @@ function removeIdleClients(search: Search, numbering: Numbering): void {
   }
 }
 
-/** Returns the case without a client and its faults. A fault may number it as an endpoint or as a client. */
+/**
+ * Returns the case without a client and its faults. Later clients move down in both numberings that faults
+ * use: among the clients, and among the network's endpoints, where they follow the machines.
+ */
 function withoutClient(runCase: RunCase, removed: number, { otherMachines, faults }: Numbering): RunCase {
   const machineCount = runCase.members + otherMachines;
   const endpoints = renumberWithout(machineCount + removed, machineCount + runCase.clients);
@@ -763,33 +796,49 @@ function withoutClient(runCase: RunCase, removed: number, { otherMachines, fault
 }
 
 /**
- * `removeStalledLines` gives up after this many sets of lines in a row have lost the violation. It then
- * depends on the timing of the whole run, and trying each of a large program's lines would use up the budget.
+ * The most sets of lines in a row that may lose the violation. After that, the violation evidently depends on
+ * the timing of the whole run, and trying each of a large program's lines would use up the budget.
  */
 const lineMissesMax = 24;
 
 /**
- * Restricts each `preempt` fault to as few source lines as possible. The last fault comes first, because a
- * change to it shifts the least of the run.
+ * A `preempt` fault stalls a program at random source lines. This restricts each such fault to as few lines
+ * as possible. The last fault comes first, because a change to it shifts the least of the run.
  */
 function removeStalledLines(search: Search): void {
-  let missesInRow = 0;
+  // All faults share one limit on failed attempts.
+  const misses = { inRow: 0 };
   for (let index = search.current.faultSchedule.length - 1; index >= 0 && !search.isOutOfBudget; index--) {
     const fault = search.current.faultSchedule[index];
     if (fault?.kind !== 'preempt') continue;
-    const allLines = fault.lines ?? search.file.info.stalledLines ?? [];
-    // Naming the lines changes nothing in the run, but it lets the report name them.
-    if (fault.lines === undefined && !attemptStallingAt(search, index, allLines)) continue;
-    removeChunks(allLines, (subsets) => {
-      for (const [position, lines] of [...subsets].entries()) {
-        if (lines.length === 0 || missesInRow >= lineMissesMax) continue;
-        const isAccepted = attemptStallingAt(search, index, lines);
-        missesInRow = isAccepted ? 0 : missesInRow + 1;
-        if (isAccepted) return { position, left: lines };
-      }
-      return null;
-    });
+    const lines = fault.lines ?? search.file.info.stalledLines ?? [];
+    // A fault without a list may stall anywhere. First try to limit it to the lines at which it did stall.
+    const hasList = fault.lines !== undefined || attemptStallingAt(search, index, lines);
+    if (hasList) removeChunks(lines, (subsets) => attemptLineSets(search, index, [...subsets], misses));
   }
+}
+
+/**
+ * Tries the `preempt` fault at `index` with each set of lines, and returns the first that is accepted, or
+ * null. To save the budget, it gives up once `misses` has counted too many rejections in a row.
+ */
+function attemptLineSets(
+  search: Search,
+  index: number,
+  lineSets: readonly (readonly string[])[],
+  misses: { inRow: number },
+): AcceptedRemoval<string> | null {
+  for (const [position, lines] of lineSets.entries()) {
+    if (misses.inRow >= lineMissesMax) break;
+    // Removing the whole fault is another pass's job.
+    if (lines.length === 0) continue;
+    if (attemptStallingAt(search, index, lines)) {
+      misses.inRow = 0;
+      return { position, left: lines };
+    }
+    misses.inRow++;
+  }
+  return null;
 }
 
 /**
@@ -813,9 +862,8 @@ function simplifyFaults(search: Search, faults: FaultRegistry, selects: EntryFil
     while (changed && !search.isOutOfBudget) {
       const fault = search.current.faultSchedule[i];
       if (fault === undefined) return;
-      changed =
-        selects(fault) &&
-        faults.shrinkCandidates(fault).some((action) => attemptReplacement(search, i, action));
+      if (!selects(fault)) break;
+      changed = faults.shrinkCandidates(fault).some((action) => attemptReplacement(search, i, action));
     }
   }
 }

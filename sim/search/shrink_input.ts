@@ -1,5 +1,6 @@
 /**
- * Shrinks a run's input with its arbitrary's own shrink candidates.
+ * Shrinks a run's input. The input is drawn from an arbitrary: a generator, as in fast-check, that also
+ * offers simpler candidates for each value. `inputPath` lists the candidates taken since the seed's value.
  *
  * Sometimes the input and the faults can shrink only together. In this example, the bug needs the fault to
  * hit operation c. Dropping a and b loses the bug, and so does moving the fault earlier. Doing both keeps it:
@@ -31,7 +32,7 @@ export function shrinkInput(
   while (hasShrunk) {
     const input = DrawnInput.draw(arbitrary, root, search.current.inputPath);
     const shiftsNs = movesFaults ? faultShiftsNs(search) : [];
-    hasShrunk = search.attemptFirst(casesWithSimplerInput(search.current, input, shiftsNs)) >= 0;
+    hasShrunk = search.attemptFirst(casesWithSimplerInput(search.current, input, shiftsNs)) !== null;
   }
 }
 
@@ -79,8 +80,9 @@ function* casesWithSimplerInput(
 }
 
 /**
- * Returns how much earlier the faults must land if the operation just after, or just before, the first fault
- * becomes the run's first. With operations at 1, 4 and 6 s and a fault at 5 s, the shifts are 5 s and 3 s.
+ * Returns the amounts by which to try moving the faults earlier. A shorter input may start with one of the
+ * two operations around the first fault, so each amount is that operation's distance from the first one. With
+ * operations at 1, 4 and 9 s and a fault at 5 s, they are 9 - 1 and 4 - 1 s.
  */
 function faultShiftsNs({ current, file }: Search): number[] {
   const [fault] = current.faultSchedule;

@@ -89,6 +89,7 @@ export function describeControlRun({
   if (withoutFaults === null)
     return 'Without these faults, the run did not finish, so they may be unnecessary.';
   if (withoutFaults.length === 0) return 'Without these faults, the run has no violation.';
+  // Prefer to name the violation that was shrunk.
   const other =
     withoutFaults.find((each) => violationKey(each) === violationKey(violation)) ?? withoutFaults[0];
   return `Without these faults, the run also fails: ${other?.id}: ${other?.message}`;
@@ -134,11 +135,13 @@ const kindFields = ['f', 'op', 'type', 'kind'];
 /** Returns the name under which a call is counted, such as `put`. */
 function kindOf({ kind, description = '' }: Invocation): string {
   // A call without a kind has no arguments, so its description is its name.
-  if (kind !== 'other') return kind ?? description;
-  // `client.request` records the serialized request in this field.
+  if (kind === undefined) return description;
+  if (kind !== 'other') return kind;
+  // For a workload's own request, the description is the request as JSON, such as `{"op":"enqueue"}`.
   try {
-    const request = Object(JSON.parse(description)) as Readonly<Record<string, unknown>>;
-    return kindFields.map((name) => request[name]).find((value) => typeof value === 'string') ?? 'request';
+    const request = JSON.parse(description) as Readonly<Record<string, unknown>> | null;
+    const names = kindFields.map((field) => request?.[field]);
+    return names.find((name) => typeof name === 'string') ?? 'request';
   } catch {
     // It has a value that JSON lacks, such as a Set.
     return 'request';
@@ -155,7 +158,7 @@ function summarizeByClient(calls: readonly WorkloadCall[]): string[] {
   });
 }
 
-/** Returns the workload's calls, which end at the final availability check (the write to `finalKey`). */
+/** Returns the workload's calls. They end where the simulator writes `finalKey` to check availability. */
 export function workloadCalls(file: RunFile): readonly WorkloadCall[] {
   const calls: WorkloadCall[] = [];
   for (const { atNs, client, json } of clientEvents(file, 'invoke')) {

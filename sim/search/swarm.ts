@@ -74,9 +74,9 @@ export const canaryInterval = 20;
 export const canaryRunsMin = 200;
 
 /**
- * Yields the runs of one shard. Each round runs every scenario with the same seed, and the next round uses
- * the next seed. A shard takes every `count`th scenario, offset by the round, so every shard covers all
- * scenarios. Canaries are also distributed. Together, the shards perform each run exactly once.
+ * Yields the runs of one shard, which is one machine's part of the plan. A round runs each scenario once, and
+ * the next round uses the next seed. Runs and canaries are dealt to the shards in turn, like cards. Each
+ * round starts dealing one shard later, so that every shard covers all scenarios.
  */
 export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined> {
   const { scenarios, firstSeed, shard, canaryEvery } = plan;
@@ -219,7 +219,7 @@ export function brokenResult(
     reached: [],
     missed: [],
     faults: {},
-    failures: [failure(run.scenario, violation, origin)],
+    failures: [failureOf(run.scenario, violation, origin)],
   };
 }
 
@@ -249,25 +249,22 @@ function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
   if (verdict.violations.length > 0)
     return verdict.violations.slice(0, failuresMax).map((each) => {
       const pattern = patternOf(each);
-      return { ...failure(scenario, each), ...(pattern && { pattern }) };
+      return { ...failureOf(scenario, each), ...(pattern && { pattern }) };
     });
   // The run has no violation but did not pass, so some check was inconclusive.
-  return verdict.checks
-    .filter(({ status }) => status === 'unknown' || status === 'violated')
-    .slice(0, failuresMax)
-    .map(({ id, status, detail = '' }) =>
-      failure(
-        scenario,
-        createViolation({ id }, msg('check/undecided', '{status}: {detail}', { status, detail }), 0),
-      ),
-    );
+  const undecided = verdict.checks.filter(({ status }) => status === 'unknown' || status === 'violated');
+  return undecided.slice(0, failuresMax).map(({ id, status, detail = '' }) => {
+    const message = msg('check/undecided', '{status}: {detail}', { status, detail });
+    const atNs = 0;
+    return failureOf(scenario, createViolation({ id }, message, atNs));
+  });
 }
 
 /**
  * Prepares a violation for a result: adds the key that groups it, and shortens its details. `origin` is the
  * function that threw, if any.
  */
-function failure(scenario: string, violation: Violation, origin?: string): Failure {
+function failureOf(scenario: string, violation: Violation, origin?: string): Failure {
   const key = failureSignature(scenario, violation);
   const signature = origin === undefined ? key : `${key} ${origin}`;
   return { ...violation, signature, details: violation.details.slice(0, linesMax) };
@@ -354,7 +351,7 @@ export function tally(results: readonly SwarmResult[]): SwarmTally {
       // A canary that threw has not detected the bug.
       found: canaries.filter(({ passed, digest }) => !passed && digest !== null).length,
     },
-    disagreements: byRun.flatMap((repetitions) => findDisagreement(repetitions) ?? []),
+    disagreements: byRun.map(findDisagreement).filter((each) => each !== undefined),
   };
 }
 
@@ -393,7 +390,7 @@ export function failureReasons(counted: SwarmTally, goalRuns: number): Reason[] 
 
 /** Returns what the finished runs exercised. */
 export function activitiesOf(results: readonly SwarmResult[]): Activity[] {
-  return results.flatMap(({ activity }) => activity ?? []);
+  return results.map(({ activity }) => activity).filter((activity) => activity !== undefined);
 }
 
 /**
@@ -430,11 +427,13 @@ export function plannedSchedule(runs: readonly SwarmRun[], result: SwarmResult):
 
 /** Identifies a run across campaigns, by all inputs that determine its digest. */
 function runKeyWithSettings(result: SwarmResult): string {
-  const { members, clients, durationMs, bugs, etcd = [] } = result;
-  return [runKey(result), members, clients, durationMs, bugs, etcd].flat().join(' ');
+  const { members, clients, durationMs, bugs, etcd } = result;
+  const parts = [runKey(result), members, clients, durationMs, ...bugs];
+  if (etcd !== undefined) parts.push(etcd);
+  return parts.join(' ');
 }
 
-/** Orders results by scenario, seed and crash point, whichever thread finished first. */
+/** Orders results by scenario, seed and crash point, so that a report does not depend on thread timing. */
 function compareResults(a: SwarmResult, b: SwarmResult): number {
   return (
     compareStrings(a.scenario, b.scenario) ||
@@ -449,7 +448,7 @@ function compareResults(a: SwarmResult, b: SwarmResult): number {
 /** Returns the digests of a run's repetitions if they differ, which shows nondeterminism. */
 function findDisagreement(repetitions: readonly [SwarmResult, ...SwarmResult[]]): Disagreement | undefined {
   const [{ scenario, seed }] = repetitions;
-  const digests = [...new Set(repetitions.flatMap(({ digest }) => digest ?? []))];
+  const digests = [...new Set(repetitions.map(({ digest }) => digest))].filter((digest) => digest !== null);
   return digests.length > 1 ? { scenario, seed, digests } : undefined;
 }
 

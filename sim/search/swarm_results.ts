@@ -183,7 +183,10 @@ const lineSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('end') }),
 ]);
 
-/** Joins the fingerprints of all sessions and runs in these files, by scenario name. */
+/**
+ * Collects the fingerprints (hashes of the tested code) in these files by scenario name, so that the caller
+ * can tell whether all runs tested the same code. Canaries, which only test the checkers, do not count.
+ */
 export function fingerprintsIn(
   files: readonly Pick<ResultsFile, 'sessions' | 'results'>[],
 ): Map<string, FingerprintUnion> {
@@ -208,9 +211,10 @@ export function parseResults(path: string, text: string): ResultsFile {
   let sessionMs = 0;
   let wholeBytes = 0;
   let isCutShort = false;
-  for (const [index, json] of text.split('\n').slice(0, -1).entries()) {
+  const completeLines = text.split('\n').slice(0, -1);
+  for (const [index, json] of completeLines.entries()) {
     const line = parseLine(path, index + 1, json);
-    wholeBytes += fromText(json).length + 1;
+    wholeBytes += fromText(`${json}\n`).length;
     if (line.kind === 'run') {
       const { kind: _, ...result } = line;
       sessionMs = Math.max(sessionMs, result.endedMs);

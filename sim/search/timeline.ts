@@ -10,6 +10,10 @@
  *     k        k        k        k        k        keyframes
  *                       ---> 5 s                   a seek consumes one
  *                       k'                         and refill later replaces it
+ *
+ * The survey is a first complete run. It measures the work, in wall time or in events, of each step of
+ * virtual time, which decides where the keyframes go. A fork equals the run up to some time, and then adds
+ * faults. Its `rest` says which other faults follow: the recorded ones, the nemesis's, or none.
  */
 import { assert } from '../../core/base/assert.ts';
 import { nsPerMs } from '../../core/limits.ts';
@@ -136,7 +140,7 @@ export class Timeline {
   /** The number of copies of the run in memory. */
   get copyCount(): number {
     const paused = this.keyframes.filter(({ run }) => run !== null).length;
-    const advancing = [this.lastSeek, this.rebuilding, this.survey].filter((world) => world !== null).length;
+    const advancing = [this.lastSeek, this.rebuilding, this.survey].filter((copy) => copy !== null).length;
     return paused + advancing;
   }
 
@@ -150,19 +154,16 @@ export class Timeline {
    * forward, or a new run if there is none.
    */
   seek(atNs: number): SeekResult {
-    const world = this.takeNearestRun(atNs);
-    const { trace } = world.run;
-    const fromNs = world.nowNs;
-    const fromEvents = trace.length;
-    world.nowNs = world.run.runUntil(atNs);
-    this.lastSeek = world;
-    const ranEvents = trace.length - fromEvents;
-    return { run: world.run, nowNs: world.nowNs, ranNs: world.nowNs - fromNs, ranEvents };
+    const { run, nowNs: fromNs } = this.takeNearestRun(atNs);
+    const fromEvents = run.trace.length;
+    const nowNs = run.runUntil(atNs);
+    this.lastSeek = { run, nowNs };
+    return { run, nowNs, ranNs: nowNs - fromNs, ranEvents: run.trace.length - fromEvents };
   }
 
   /**
-   * Does a slice of background work: `sliceNs` of virtual time of the first run, which decides where the
-   * keyframes go, or else of a missing keyframe. Returns false if no work is left.
+   * Simulates `sliceNs` of virtual time in the background. It continues the survey until that is complete,
+   * and after that rebuilds the missing keyframes. Returns false if no work is left.
    */
   refill(sliceNs = 1000 * nsPerMs): boolean {
     if (this.survey !== null) {
@@ -183,7 +184,7 @@ export class Timeline {
     return true;
   }
 
-  /** Continues the first run by `sliceNs`, measuring each step. At its end, places the keyframes. */
+  /** Continues the survey by `sliceNs`, measuring each step. At its end, places the keyframes. */
   private advanceSurvey(survey: Survey, sliceNs: number): void {
     const stepNs = Math.ceil(this.endNs / surveySteps);
     const towardsNs = Math.min(this.endNs, survey.nowNs + sliceNs);
@@ -237,10 +238,11 @@ export class Timeline {
       throw new ForkError(
         `expected a time after 0 and no later than the end of the fault phase at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
       );
-    const { run } = this.canReuseKeyframes(fork)
-      ? this.takeNearestRun(fork.atNs - 1)
-      : { run: openRun(requestBeforeFork(this.request, recorded, fork.rest)) };
-    run.runUntil(fork.atNs - 1);
+    const justBeforeNs = fork.atNs - 1;
+    const run = this.canReuseKeyframes(fork)
+      ? this.takeNearestRun(justBeforeNs).run
+      : openRun(requestBeforeFork(this.request, recorded, fork.rest));
+    run.runUntil(justBeforeNs);
     // The copies share one trace in memory, from which the fork is about to diverge.
     run.trace.unshareColumns();
     if (fork.rest === 'nemesis') checkSameBeginning(run, recorded, fork.atNs);
@@ -295,7 +297,10 @@ export function forkRun(request: RunRequest, recorded: readonly ScheduledFault[]
     .close();
 }
 
-/** Estimates the cost, in events, of simulating the trace from row `from` onwards. */
+/**
+ * Estimates the cost, in events, of simulating the trace from row `from` onwards. A restart is a single
+ * event, but also costs time for each log entry that it reads.
+ */
 function estimateWork(trace: Trace, from: number): number {
   let work = trace.length - from;
   for (let row = from; row < trace.length; row++)
@@ -356,8 +361,8 @@ function applyFork(run: Run, { atNs, rest, faultSchedule }: Fork): void {
 }
 
 /**
- * Returns the request that runs the part before a fork: with the nemesis for `nemesis`, else with the
- * recorded schedule.
+ * Returns the request that runs the part before a fork. It replays the recorded schedule, unless the nemesis
+ * is to continue after the fork. The nemesis must then run from the start, which a schedule would prevent.
  */
 export function requestBeforeFork(
   request: RunRequest,

@@ -1,4 +1,8 @@
-/** Replays a failure that was stored as its whole fault schedule, because it had not been shrunk yet. */
+/**
+ * Replays a failure that was stored as its whole fault schedule, because it had not been shrunk yet. An edit
+ * to a program shifts its run, so the faults are also tried in neighbours: runs with other seeds and waits. A
+ * result is `unexercised` if the runs could not test the failure.
+ */
 import { UsageError } from '../base/input.ts';
 import { msg } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
@@ -25,6 +29,7 @@ export function requestOfUnshrunk(
   seeded: RunRequest,
   { seed, machines, faults }: UnshrunkFailure,
 ): RunRequest {
+  // Maps each recorded number, which counts from 1, to the machine's current one.
   const numbers = new Map<number, number>();
   for (const { id, name } of layoutOf(seeded.scenario, seeded).lanes)
     if (machines.includes(name)) numbers.set(machines.indexOf(name) + 1, id);
@@ -32,8 +37,8 @@ export function requestOfUnshrunk(
 }
 
 /**
- * Replays the schedule, converts it to steps, and runs their neighbours until one fails. Most of its faults
- * are unnecessary, so a trigger that no longer occurs is not reported.
+ * Replays the recorded schedule, and converts it to steps on the way. If that run passes, and the scenario
+ * still allows its faults, runs the neighbours until one fails.
  */
 export function replayUnshrunk(
   seeded: RunRequest,
@@ -62,8 +67,11 @@ export function replayUnshrunk(
   if (isFailure(info)) return { failing: request, runs: 1 };
   if (steps.length === 0 && unshrunk.faults.length > 0)
     return { runs: 1, unexercised: msg('stored/no-fault', 'none of its faults could be injected') };
-  // The schedule has served as the first run, so only the neighbours are left.
   const stored = { ...unshrunk, violation: '', steps, knobs: info.options.knobs ?? {} };
+  // The schedule has served as the first run, so only the neighbours are left.
   const { failing, runs, unexercised, isOtherInput } = replayFailure(seeded, stored, { isFailure, first: 2 });
-  return { runs: runs + 1, ...(failing && { failing }), ...(isOtherInput && unexercised && { unexercised }) };
+  if (failing !== undefined) return { runs: runs + 1, failing };
+  // Most of the faults are unnecessary, so missing one is no problem. Only a changed input is reported.
+  if (isOtherInput === true && unexercised !== undefined) return { runs: runs + 1, unexercised };
+  return { runs: runs + 1 };
 }
