@@ -6,7 +6,10 @@ import type { FailedStart } from '../machines/start_record.ts';
 import type { World } from '../world/world.ts';
 import type { QuietPeriod } from './fault_counts.ts';
 
-/** Returns the programs that never stayed up. One is suspect if it also failed while no fault was active. */
+/**
+ * Returns the programs that never stayed up, each with one failed start as an example. A program is suspect
+ * if it also failed in a `quiet` period, where no fault can be the cause.
+ */
 export function findDownPrograms(
   world: World,
   machines: readonly ProcessMachine[],
@@ -18,7 +21,7 @@ export function findDownPrograms(
         quiet.some(({ fromNs, toNs }) => startedNs >= fromNs && endedNs < toNs),
       );
       const failure = withoutFault ?? (failures.at(-1) as FailedStart);
-      // A job's last line may only look like an error. A property that reads its logs has checked it.
+      // An exit with code 0 may be a job that has finished. If a property reads its logs, that decides.
       if (failure.code === 0 && wereLogsRead(world, world.nameOf(machine.number))) return [];
       return {
         program,
@@ -31,7 +34,9 @@ export function findDownPrograms(
 
 /** Whether a property has read a log topic in which the machine with this name has a line. */
 function wereLogsRead({ logs }: World, name: string): boolean {
-  const read = new Set(logs.topicsRead.flatMap(({ topic }) => (topic === '' ? [] : logs.eventsOf(topic))));
+  // The empty topic is a read of the whole log, which shows no interest in this machine.
+  const namedTopics = logs.topicsRead.filter(({ topic }) => topic !== '');
+  const read = new Set(namedTopics.flatMap(({ topic }) => logs.eventsOf(topic)));
   return logs.lines.some(({ event, machine }) => machine === name && read.has(event));
 }
 

@@ -1,5 +1,7 @@
 /**
  * Turns what a user's invariant or check returns or throws into violations. The user's text is never changed.
+ * A finding is a message with the log records that prove it. The assertions `unique` and `none` throw an
+ * error that carries one. They also record their calls, which shows later whether they had any data to check.
  */
 import { UsageError } from '../../base/input.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
@@ -90,6 +92,7 @@ export function none(items: object | string | null): void {
     return;
   }
   const list = itemsOf(value);
+  // A log record is quoted by its line, and any other item as data.
   const { text } = Object(list[0]) as Partial<LogRecord>;
   const finding = about('unexpectedItem').msg(
     'scenario/unexpected',
@@ -148,6 +151,7 @@ export function evaluate(
   let results: unknown[];
   let context: ViolationContext = {};
   try {
+    // The function may return one result, or lists of them at any depth.
     results = [call()].flat(Infinity);
   } catch (error) {
     if (error instanceof UsageError) throw error;
@@ -156,7 +160,10 @@ export function evaluate(
     results = [finding ?? message ?? dataText(error)];
     context = locate(stack);
   }
-  const failures = results.flatMap((result) => (isReport(result) ? [] : (failureOf(result, logs) ?? [])));
+  const failures = results
+    .filter((result) => !isReport(result))
+    .map((result) => failureOf(result, logs))
+    .filter((failure) => failure !== null);
   return {
     failures: failures.map((failure) => ({ ...failure, ...context })),
     reports: results.filter(isReport),
@@ -185,8 +192,9 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
   if (result instanceof Error) return { ...verbatim(result.message), ...locate(result.stack) };
   if (discardPromise(result))
     return msg('scenario/returned-promise', 'it returned a Promise: it must be synchronous');
-  // A passing `expect` returns an instance of its own class.
-  if (typeof result === 'object' && !isPlainObject(result) && !(Symbol.iterator in result)) return null;
+  // `() => expect(a).toBe(b)` passes by returning an instance of the test library's own class.
+  const isClassInstance = typeof result === 'object' && !isPlainObject(result);
+  if (isClassInstance && !(Symbol.iterator in result)) return null;
   const finding: ReturnedFinding = result;
   if (typeof finding.message !== 'string') return describeReturned(result);
   const subject: ViolationSubject =
@@ -202,6 +210,7 @@ export function describeReturned(result: unknown): ViolationMessage {
 
 /** Returns the first log lines that a finding cites, both as trace events and as quotes. */
 function logEvidenceOf({ logs: cited, comparedValues }: ReturnedFinding, logs: Logs): ViolationContext {
+  // If `unique` compared bare values, the log records that they came from must be found first.
   const records = cited ?? (comparedValues === undefined ? [] : findDuplicateRecords(comparedValues, logs));
   const lines = records.slice(0, evidenceMax).flatMap((record) => logs.lineOf(record) ?? []);
   return {
@@ -217,19 +226,27 @@ function logEvidenceOf({ logs: cited, comparedValues }: ReturnedFinding, logs: L
  */
 function findDuplicateRecords(values: readonly unknown[], logs: Logs): LogRecord[] {
   const keys = values.map((value) => toExactJson(value));
-  const seen = new Set<string>();
-  // A key is a repetition if adding it does not grow the set.
-  const secondAt = keys.findIndex((key) => seen.size === seen.add(key).size);
-  const firstAt = keys.indexOf(keys[secondAt] ?? '');
+  const duplicatePositions = findFirstDuplicate(keys);
   const hasValuesInOneField = (records: readonly LogRecord[]): boolean =>
     Object.keys(records[0] ?? {}).some((field) =>
       records.every((record, at) => toExactJson(record[field]) === keys[at]),
     );
-  const [pair = [], ...otherPairs] = logs.topicsRead
+  const [pair, ...otherPairs] = logs.topicsRead
     .filter(({ count }) => count === keys.length)
     .map(({ topic }) => logs.find(topic))
     .filter(hasValuesInOneField)
-    .map((records) => [records[firstAt], records[secondAt]] as LogRecord[]);
+    .map((records) => duplicatePositions.map((at) => records[at] as LogRecord));
+  if (pair === undefined) return [];
   const isUnambiguous = otherPairs.every(([first, second]) => first === pair[0] && second === pair[1]);
   return isUnambiguous ? pair : [];
+}
+
+/** Returns both positions of the first key that occurs again: [0, 2] for a, b, a. Empty if all differ. */
+function findFirstDuplicate(keys: readonly string[]): number[] {
+  const seen = new Set<string>();
+  for (const [at, key] of keys.entries()) {
+    if (seen.has(key)) return [keys.indexOf(key), at];
+    seen.add(key);
+  }
+  return [];
 }

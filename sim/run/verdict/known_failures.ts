@@ -10,6 +10,9 @@
  *
  * Any other violation is new, even if a known failure has caused it. To report a symptom costs the user one
  * more word in an entry, whereas to hide a second bug defeats the test.
+ *
+ * An entry is a pattern with a reason. A pattern selects violations by their property (`id`), by how
+ * it was violated (`subject`, such as `duplicate`), their source lines, and the `fields` of their message.
  */
 import { type MessageField, msg, renderField, verbatimText } from '../../base/message.ts';
 import { entriesBesides, type FailurePattern, type KnownFailure } from '../../trace/known_failure.ts';
@@ -51,9 +54,9 @@ function matchesCallChain(
   lines: readonly SourceLine[],
   textAt: (line: SourceLine) => string | undefined,
 ): boolean {
-  return [wanted ?? []]
-    .flat()
-    .every((text, at) => lines[at] !== undefined && textAt(lines[at]) === text.trim());
+  if (wanted === undefined) return true;
+  const texts = typeof wanted === 'string' ? [wanted] : wanted;
+  return texts.every((text, at) => lines[at] !== undefined && textAt(lines[at]) === text.trim());
 }
 
 /** Whether each wanted value equals the value with its name. A wanted string may have wildcards. */
@@ -65,7 +68,8 @@ function matchesValues(wanted: FailurePattern['fields'], values: Violation['fiel
 
 /** Whether the whole text matches a pattern in which `*` stands for any text. */
 function matchesWildcards(pattern: string, text: string | undefined): boolean {
-  const escapedParts = pattern.split('*').map((part) => part.replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&'));
+  const regExpSyntax = /[$()+.?[\\\]^{|}]/g;
+  const escapedParts = pattern.split('*').map((part) => part.replaceAll(regExpSyntax, '\\$&'));
   return text !== undefined && new RegExp(`^${escapedParts.join('.*')}$`, 's').test(text);
 }
 
@@ -90,7 +94,7 @@ export class KnownFailures {
   private readonly listed: readonly KnownFailure[];
   private readonly entries: readonly KnownFailure[];
 
-  /** The user has `listed` some, and services have `supplied` others. */
+  /** The user has `listed` some, and services have `supplied` others. `entriesBesides` drops duplicates. */
   constructor(listed: readonly KnownFailure[], supplied: readonly KnownFailure[]) {
     this.listed = entriesBesides(listed);
     this.entries = entriesBesides([...listed, ...supplied]);
@@ -110,17 +114,14 @@ export class KnownFailures {
     );
     const userMatches = matches.filter(({ entry }) => this.listed.includes(entry));
     const violations = verdict.violations.filter((each) => findToleratingEntry(each, matches) === undefined);
-    // A failure that the user has listed can end a run before a check is decided. That must not stop the
-    // search. A run goes on after those of a service, so they explain no undecided check.
+    // A failure that the user has listed can end a run early, so an undecided check is then excused. A
+    // service's known failures never end a run, so they excuse none.
     const checks = verdict.checks.map((check): CheckResult =>
       check.status === 'unknown' && userMatches.length > 0
         ? { ...check, status: 'not exercised' }
         : withKnownStatus(check, verdict.violations, matches),
     );
-    // The user cannot remove a service's entry, so it is listed only if it occurred.
-    const knownFailures = this.entries
-      .map((entry) => ({ entry, runs: matches.some((match) => match.entry === entry) ? 1 : 0 }))
-      .filter(({ entry, runs }) => runs > 0 || this.listed.includes(entry));
+    const knownFailures = this.countEntries(matches);
     const isDecided = checks.every(({ status }) => status !== 'violated' && status !== 'unknown');
     return {
       ...verdict,
@@ -129,6 +130,13 @@ export class KnownFailures {
       violations: violations.map((each) => withConsequenceHint(each, userMatches)),
       ...(knownFailures.length > 0 && { knownFailures }),
     };
+  }
+
+  /** Counts 1 run for each entry that matched. The user's other entries get 0, since they may be obsolete. */
+  private countEntries(matches: readonly Match[]) {
+    return this.entries
+      .map((entry) => ({ entry, runs: matches.some((match) => match.entry === entry) ? 1 : 0 }))
+      .filter(({ entry, runs }) => runs > 0 || this.listed.includes(entry));
   }
 }
 
@@ -161,7 +169,7 @@ function withKnownStatus(
 /** If a known failure of another property came first, adds a hint that it may be the violation's cause. */
 function withConsequenceHint(violation: Violation, matches: readonly Match[]): Violation {
   const earlier = matches.find(({ known }) => known.atNs <= violation.atNs && known.id !== violation.id);
-  // A crash is better served by its own entry, which is narrower.
+  // A program that could not be simulated is never tolerated, and a crash should get an entry of its own.
   if (earlier === undefined || [fullySimulated.id, noFailure.id].includes(violation.id)) return violation;
   const hint = msg(
     'known/earlier',
@@ -179,7 +187,8 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   const { id, location, cause, operations } = violation;
   if (id === fullySimulated.id) return undefined;
   // A history checker describes one bug as a stale read in one seed, and as a lost write in the next.
-  if (operations.length > 0 && location === undefined) return { id, ...(cause && { cause }) };
+  const isFromHistoryChecker = operations.length > 0 && location === undefined;
+  if (isFromHistoryChecker) return { id, ...(cause && { cause }) };
   const lines = sourceLinesOf(location);
   const code = quotableCodeOf(lines);
   const functions = lines.map((line) => line.function ?? '');
@@ -200,30 +209,42 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
 function failureKindOf(violation: Violation): Pick<FailurePattern, 'subject' | 'message' | 'fieldNames'> {
   const { scope, fields } = violation;
   const subject = violation.subject?.kind ?? null;
-  // These two are identified by their code or by their fields.
-  if (subject === 'uncaughtError' || (subject === null && verbatimText(violation) !== undefined)) return {};
+  // An uncaught error or a string from the user needs nothing here: the pattern quotes its code or its text.
+  const isUserString = subject === null && verbatimText(violation) !== undefined;
+  if (subject === 'uncaughtError' || isUserString) return {};
   if (subject === 'userMessage') return { message: withoutFieldValues(violation) };
-  // In these scopes, a subject is exact. A checker's failures may share a subject, or have none.
-  const isExact = subject !== null && (scope === 'process' || scope === 'workload' || scope === 'scenario');
-  return isExact ? { subject } : { subject, fieldNames: Object.keys(fields) };
+  // The runner gives each kind of failure its own subject. A checker may reuse a subject or give none, so its
+  // failures are also told apart by the names of their fields.
+  const isFromRunner = scope === 'process' || scope === 'workload' || scope === 'scenario';
+  return isFromRunner && subject !== null ? { subject } : { subject, fieldNames: Object.keys(fields) };
 }
 
-/** Returns patterns for those fields of a violation that should be the same in every seed with its bug. */
+/**
+ * Returns patterns for those fields of a violation that should be the same in every seed with its bug:
+ *
+ *     first           the log topic that `none` found, unless the line of code already implies it
+ *     name            the class of an uncaught error
+ *     text, reason    the user's text, which may vary, so only if the code does not identify the failure
+ */
 function stableFieldsOf({ subject, location, fields }: Violation): Record<string, string> {
   const lines = sourceLinesOf(location);
   const stable: Record<string, string> = {};
-  if (subject?.kind === 'unexpectedItem') {
-    // One line may call `none` for several log topics. A topic is the first word of the unexpected item.
-    const callsOfNone = lines[0] && codeAt(lines[0])?.match(/none\(/g)?.length;
-    const topic = /^[a-z][a-z_-]*/i.exec(redactText(textOf(fields['first']) ?? ''))?.[0];
-    if (topic !== undefined && callsOfNone !== 1) stable['first'] = `${topic}*`;
+  if (subject?.kind === 'unexpectedItem' && !callsNoneOnce(lines[0])) {
+    const firstWord = /^[a-z][a-z_-]*/i;
+    const unexpectedLine = redactText(textOf(fields['first']) ?? '');
+    const topic = firstWord.exec(unexpectedLine)?.[0];
+    if (topic !== undefined) stable['first'] = `${topic}*`;
   }
   if (subject?.kind === 'uncaughtError') stable['name'] = textOf(fields['name']) ?? '*';
-  // The user's text may vary with the seed, so it is used only if the code does not identify the failure.
   const textField = subject?.kind === 'missedDeadline' ? 'reason' : 'text';
   const text = textOf(fields[textField]);
   if (text !== undefined && !isIdentifiedByCode(lines)) stable[textField] = withWildcards(text);
   return stable;
+}
+
+/** Whether the source line can be read and has exactly one call of `none`, so that it checks one topic. */
+function callsNoneOnce(line: SourceLine | undefined): boolean {
+  return line !== undefined && codeAt(line)?.match(/none\(/g)?.length === 1;
 }
 
 /** Returns the source text of each line. Undefined if there is none, or one is unreadable or has a secret. */
@@ -261,6 +282,7 @@ function withoutFieldValues({ message, fields }: Violation): string {
 function withWildcards(text: string): string {
   const [line = ''] = text.split('\n');
   const redacted = redactText(line);
+  // The first credential starts where redaction first changes the line.
   let safeLength = 0;
   while (safeLength < line.length && line[safeLength] === redacted[safeLength]) safeLength++;
   const kept = line.slice(0, safeLength) + (safeLength < text.length ? '*' : '');

@@ -10,7 +10,8 @@
  *     skipped a duplicate                        inside any other line                only a hint
  *     no duplicate, duplicates: 0                a denial                             no match
  *
- * A line of another topic that a property reads is never suspect, because the test accounts for it.
+ * A suspect line makes a passing test inconclusive. A line of another topic that a property reads is never
+ * suspect, because the test accounts for it. Below, `wanted` is the topic in lower-case words.
  */
 import { msg } from '../../base/message.ts';
 import { editDistance } from '../../base/near_name.ts';
@@ -19,16 +20,19 @@ import { argument, logLevelNames } from '../../trace/kinds.ts';
 import type { LogLine, LogRecord } from '../world/logs.ts';
 import type { World } from '../world/world.ts';
 
+/** Matches a prefix such as `TypeError: ` or `[warn] `. */
 const errorLabel =
   /^\W*(?:(?:uncaught|\w{0,30}(?:error|exception)|err|fatal|panic|bug|warn(?:ing)?|assertion failed|(?:invariant )?violat(?:ion|ed))\b(?: \[\w+\])?\W+){1,3}/i;
 const denialBefore = /\b(?:no|not|never|non|without|zero|0)[ -](?:an? |any )?$/;
 const denialAfter =
   /^\w*["']?(?:\s?[:=]\s?| )(?:['"]?0(?![.\d])|false\b|null\b|undefined\b|none\b|\[\]|''|"")/;
-const harmless = /\b(?:check(?:s|ing)?|detection|protection|handling|policy|enabled|disabled|passed|ok)\b/i;
-const endings = /^(?:e?[sd]|ing|ion)?(?![a-z\d])/;
+const featureWord =
+  /\b(?:check(?:s|ing)?|detection|protection|handling|policy|enabled|disabled|passed|ok)\b/i;
+const wordEnding = /^(?:e?[sd]|ing|ion)?(?![a-z\d])/;
 /** Shorter words are often one edit away from an unrelated one: `lost` and `last`. */
 const misspeltLengthMin = 7;
 const exampleLengthMax = 200;
+const settingName = /(?:log_?level|mode|policy|strategy)$/i;
 const denialLengthMax = 16;
 const fieldDepthMax = 2;
 const levelArgument = argument('log', 'level');
@@ -38,63 +42,92 @@ const levelArgument = argument('log', 'level');
  * topic. The top of this file has examples of both.
  */
 export function findNearMatch(
-  { logs, trace }: World,
+  world: World,
   topic: string,
   firstFaultNs: number,
 ): Pick<NearMatch, 'hint' | 'isSuspect'> | undefined {
   const wanted = normalize(topic);
-  // A search for the first three letters rules out most lines, so that a passing run hardly pays for this.
-  const stem = new RegExp(/^[a-z\d]{0,3}/.exec(wanted)?.[0] ?? '', 'i');
-  if (!logs.lines.some(({ text }) => stem.test(text)) || logs.find(topic).length > 0) return undefined;
-  const [records, messages] = [logs.find(), logs.messages()];
-  const read = new Set(logs.topicsRead.flatMap((each) => (each.topic === '' ? [] : logs.find(each.topic))));
-  let mention: LogLine | undefined;
-  for (const [at, line] of logs.lines.entries()) {
-    const [record, message] = [records[at] as LogRecord, messages[at] as string];
-    if (!stem.test(line.text) || read.has(record)) continue;
-    const unlabelled = message.replace(errorLabel, '');
-    const isError = unlabelled !== message || logLevelNames[trace.arg(line.event, levelArgument)] === 'error';
-    const startsWithTopic = [message, unlabelled].some((text) => startsLike(normalize(text), wanted));
-    const namesFeature = !isError && harmless.test(message);
-    if (startsWithTopic && !namesFeature) return { isSuspect: true, hint: describeMatch(topic, line) };
-    if (!mentions(normalize(line.text), wanted)) continue;
-    const isErrorBeforeFaults = isError && line.atNs < firstFaultNs;
-    if (isErrorBeforeFaults || hasTopicInField(record, wanted))
+  let firstMention: LogLine | undefined;
+  for (const candidate of findCandidates(world, topic)) {
+    const { line } = candidate;
+    if (isSuspect(candidate, wanted, firstFaultNs))
       return { isSuspect: true, hint: describeMatch(topic, line) };
-    mention ??= line;
+    if (firstMention === undefined && mentions(normalize(line.text), wanted)) firstMention = line;
   }
-  return mention && { isSuspect: false, hint: describeMatch(topic, mention) };
+  if (firstMention === undefined) return undefined;
+  return { isSuspect: false, hint: describeMatch(topic, firstMention) };
+}
+
+/** A log line with its parsed fields (`record`), and its text without prefixes and colours (`message`). */
+interface Candidate {
+  readonly line: LogLine;
+  readonly record: LogRecord;
+  readonly message: string;
+  readonly hasErrorLevel: boolean;
+}
+
+/**
+ * Yields the lines that contain the topic's first three letters, and that no property has read by a topic.
+ * That cheap test spares a passing run most of the work. Yields nothing if the topic itself was logged.
+ */
+function* findCandidates({ logs, trace }: World, topic: string): Generator<Candidate> {
+  const firstLetters = /^[a-z\d]{0,3}/.exec(normalize(topic))?.[0] ?? '';
+  const stem = new RegExp(firstLetters, 'i');
+  if (!logs.lines.some(({ text }) => stem.test(text)) || logs.find(topic).length > 0) return;
+  // Both lists have one item for each line.
+  const records = logs.find();
+  const messages = logs.messages();
+  const namedTopics = logs.topicsRead.filter((each) => each.topic !== '');
+  const alreadyRead = new Set(namedTopics.flatMap((each) => logs.find(each.topic)));
+  for (const [at, line] of logs.lines.entries()) {
+    const record = records[at] as LogRecord;
+    if (!stem.test(line.text) || alreadyRead.has(record)) continue;
+    const hasErrorLevel = logLevelNames[trace.arg(line.event, levelArgument)] === 'error';
+    yield { line, record, message: messages[at] as string, hasErrorLevel };
+  }
+}
+
+/** Whether a line probably reports the wanted topic, by the table at the top of this file. */
+function isSuspect(candidate: Candidate, wanted: string, firstFaultNs: number): boolean {
+  const { line, record, message, hasErrorLevel } = candidate;
+  const isError = hasErrorLevel || errorLabel.test(message);
+  const unlabelled = message.replace(errorLabel, '');
+  const startsWithTopic = [message, unlabelled].some((text) => startsLike(normalize(text), wanted));
+  const namesFeature = !isError && featureWord.test(message);
+  if (startsWithTopic && !namesFeature) return true;
+  if (!mentions(normalize(line.text), wanted)) return false;
+  const isErrorBeforeFaults = isError && line.atNs < firstFaultNs;
+  return isErrorBeforeFaults || hasTopicInField(record, wanted);
 }
 
 /** Gives `lostUpdate`, `LOST_UPDATE` and `lost-update` the same form. */
 function normalize(text: string): string {
-  return text
-    .replaceAll(/(?<=[a-z])(?=[A-Z])|[_-]/g, ' ')
-    .toLowerCase()
-    .trim();
+  const wordBreak = /(?<=[a-z])(?=[A-Z])|[_-]/g;
+  return text.replaceAll(wordBreak, ' ').toLowerCase().trim();
 }
 
 /** Whether the text starts with the topic, allowing for another ending or one typo, and does not deny it. */
 function startsLike(text: string, wanted: string): boolean {
   if (text.startsWith(wanted)) return isAffirmed(text.slice(wanted.length));
   if (wanted.length < misspeltLengthMin || text[0] !== wanted[0]) return false;
-  // One typo makes the word at most one letter shorter or longer than the topic.
-  const rest = text.slice(wanted.length - 1).replace(/^[a-z]{0,2}/, '');
-  const start = text.slice(0, text.length - rest.length);
-  const isWholeWord = !/^[a-z]/.test(rest);
-  return isWholeWord && !denialAfter.test(rest) && editDistance(start, wanted) <= 1;
+  // One typo makes the word at most one letter shorter or longer than the topic, as in `duplicte ticket`.
+  const possibleEnds = [wanted.length - 1, wanted.length, wanted.length + 1];
+  const wordEnd = possibleEnds.find((at) => !/[a-z]/.test(text.charAt(at)));
+  if (wordEnd === undefined || denialAfter.test(text.slice(wordEnd))) return false;
+  return editDistance(text.slice(0, wordEnd), wanted) <= 1;
 }
 
-/** Whether the text after a topic ends its word, and does not deny it. */
+/** Whether the text after a topic ends its word, perhaps with `s` or `ed`, and is no denial like `: 0`. */
 function isAffirmed(rest: string): boolean {
-  return endings.test(rest) && !denialAfter.test(rest);
+  return wordEnding.test(rest) && !denialAfter.test(rest);
 }
 
 /** Whether the topic's first occurrence in the text is a word, and is not denied as in `no duplicate`. */
 function mentions(text: string, wanted: string): boolean {
   const at = text.indexOf(wanted);
+  if (at < 0) return false;
   const before = text.slice(Math.max(0, at - denialLengthMax), at);
-  const startsWord = at >= 0 && !/[a-z]$/.test(before);
+  const startsWord = !/[a-z]$/.test(before);
   return startsWord && !denialBefore.test(before) && isAffirmed(text.slice(at + wanted.length));
 }
 
@@ -104,8 +137,9 @@ function hasTopicInField(fields: object, wanted: string, depth = 0): boolean {
     // detcd adds these fields to every record.
     if (depth === 0 && ['machine', 'process', 'text'].includes(key)) return false;
     // A setting such as `logLevel: 'error'` reports nothing.
-    if (/(?:log_?level|mode|policy|strategy)$/i.test(key)) return false;
-    if (normalize(key).replace(/^(?:is|has|was) /, '') === wanted) return value === true;
+    if (settingName.test(key)) return false;
+    const flagName = normalize(key).replace(/^(?:is|has|was) /, '');
+    if (flagName === wanted) return value === true;
     if (typeof value === 'string') return startsLike(normalize(value.replace(errorLabel, '')), wanted);
     const isObject = typeof value === 'object' && value !== null;
     return isObject && depth < fieldDepthMax && hasTopicInField(value, wanted, depth + 1);

@@ -43,45 +43,50 @@ const responseCharsMax = 120;
 const warmUpNsMax = 5 * nsPerSecond;
 
 /**
- * Counts the outcomes of each kind of operation, and of each common HTTP route. Throws UsageError if
+ * Counts the outcomes of each kind of operation, and of each common HTTP route. `attempts` has the clients'
+ * details of the operations in `history`, such as HTTP statuses. Throws UsageError if the user's
  * `operationKind` returns neither a string nor null.
  */
 export function countOperations(
   world: World,
-  recorded: readonly AnyOperation[],
+  history: readonly AnyOperation[],
   operationKind: Scenario['operationKind'],
-  periods: readonly QuietPeriod[],
+  quietPeriods: readonly QuietPeriod[],
   attempts: readonly Attempt[] = [],
 ): KindOutcomes[] {
-  if (recorded.length === 0) return [];
-  const byId = new Map(attempts.map((each) => [each.id, each]));
-  const history = recorded.map((each) => ({ ...each, attempt: byId.get(each.id) }));
-  const countKind = (kind: string, operations: readonly AnyOperation[]): KindOutcomes => {
-    // By kind, because reads may work again well before writes do.
-    const quiet = periods.flatMap((period) => operationsWithin(period, operations));
-    return {
-      ...countSuccesses(world, kind, operations, isSuccess),
-      ...(quiet.length > 0 && { quiet: countUnknown(quiet) }),
-    };
-  };
+  if (history.length === 0) return [];
+  const attemptsById = new Map(attempts.map((each) => [each.id, each]));
+  const detailed = history.map((each) => ({ ...each, attempt: attemptsById.get(each.id) }));
+  const outcomes: KindOutcomes[] = [];
+  for (const [kind, operations] of groupByKind(detailed, operationKind)) {
+    const counts = countSuccesses(world, kind, operations, isSuccess);
+    // The operations that no fault disturbed are found per kind, because reads may recover before writes.
+    const quiet = quietPeriods.flatMap((period) => operationsWithin(period, operations));
+    outcomes.push(quiet.length > 0 ? { ...counts, quiet: countUnknown(quiet) } : counts);
+    // Kinds that the user has named are not divided further.
+    if (operationKind === undefined) outcomes.push(...countCommonRoutes(world, kind, operations));
+  }
+  return outcomes;
+}
+
+/** Groups by the user's `operationKind`, or else by name. If there are too many names, it groups by shape. */
+function groupByKind(operations: readonly AnyOperation[], operationKind: Scenario['operationKind']) {
   if (operationKind !== undefined)
-    return [...groupByInput(history, (input) => checkKind(operationKind(input)))].map((group) =>
-      countKind(...group),
-    );
-  const byName = groupByInput(history, kindOf);
-  const kinds = byName.size > kindsMax ? groupByInput(history, shapeOf) : byName;
-  return [...kinds].flatMap(([kind, operations]) => {
-    const routes = [...groupByInput(operations, routeOf)];
-    const common =
-      routes.length > kindsMax ? [] : routes.filter(([, { length }]) => length >= significantAttempts);
-    return [
-      countKind(kind, operations),
-      ...common.map(([route, own]) => ({
-        ...countSuccesses(world, `${kind} ${route}`, own, isRouteServed),
-        parent: kind,
-      })),
-    ];
-  });
+    return groupByInput(operations, (input) => checkKind(operationKind(input)));
+  const byName = groupByInput(operations, kindOf);
+  return byName.size > kindsMax ? groupByInput(operations, shapeOf) : byName;
+}
+
+/** Counts the successes of a kind's often used routes, unless there are so many that they must be keys. */
+function countCommonRoutes(world: World, kind: string, operations: readonly AnyOperation[]): KindOutcomes[] {
+  const byRoute = groupByInput(operations, routeOf);
+  if (byRoute.size > kindsMax) return [];
+  return [...byRoute]
+    .filter(([, own]) => own.length >= significantAttempts)
+    .map(([route, own]) => ({
+      ...countSuccesses(world, `${kind} ${route}`, own, isRouteServed),
+      parent: kind,
+    }));
 }
 
 /** Counts the attempts and the successes of one kind. If none succeeded, it adds the reason. */
@@ -106,16 +111,28 @@ export function createKindClassifier(
   world: World,
 ): (input: unknown) => string | null {
   if (operationKind !== undefined) return (input) => checkKind(operationKind(input));
+  const hasFewKinds = (classify: typeof kindOf): boolean =>
+    new Set(inputs.map(classify)).size <= finestKindsMax;
+  const byRoute = createRouteClassifier(inputs, world);
+  if (hasFewKinds(byRoute)) return byRoute;
+  return hasFewKinds(kindOf) ? kindOf : shapeOf;
+}
+
+/**
+ * Returns a function that names a request by its route: `GET /orders/*`, or `GET shop/orders/*` if the inputs
+ * go to several services. An input without a route keeps its plain kind.
+ */
+function createRouteClassifier(inputs: readonly unknown[], world: World): (input: unknown) => string {
   const hasSeveralServices = new Set(inputs.map((input) => serviceOf(world, input))).size > 1;
-  // For example, ['GET shop', 'orders', '*'].
-  const pathOf = (input: unknown): string[] => {
-    const segments = routeOf(input)?.split('/').slice(1, segmentsMax) ?? [];
-    if (segments.length === 0) return [kindOf(input)];
-    return [`${kindOf(input)} ${hasSeveralServices ? serviceOf(world, input) : ''}`, ...segments];
+  // For example, ['GET shop', 'orders', 'latest'].
+  const segmentsOf = (input: unknown): string[] => {
+    const route = routeOf(input);
+    if (route === null) return [kindOf(input)];
+    const service = hasSeveralServices ? serviceOf(world, input) : '';
+    return [`${kindOf(input)} ${service}`, ...route.split('/').slice(1, segmentsMax)];
   };
-  const nameRoute = inferRoutes(inputs.map(pathOf));
-  const classifiers = [(input: unknown) => nameRoute(pathOf(input)), kindOf];
-  return classifiers.find((classify) => new Set(inputs.map(classify)).size <= finestKindsMax) ?? shapeOf;
+  const fixedNames = findFixedNames(inputs.map(segmentsOf));
+  return (input) => joinWithoutKeys(segmentsOf(input), fixedNames);
 }
 
 /** Returns the name of the service that an HTTP request goes to, or '' if there is none. */
@@ -125,33 +142,44 @@ function serviceOf({ dns, lanes }: World, input: unknown): string {
   return machine === undefined ? '' : (lanes[machine]?.group ?? '');
 }
 
+/** For each path that has keys below it, the segments there that are not keys: `posts` to `latest`. */
+type FixedNames = Map<string, Set<string | undefined>>;
+
+/** Joins a path with `*` for each key. Below a parent in `fixedNames`, each unlisted segment is a key. */
+function joinWithoutKeys(path: readonly string[], fixedNames: FixedNames): string {
+  return path.reduce((parent, segment) => {
+    const names = fixedNames.get(parent);
+    const isKey = names !== undefined && !names.has(segment);
+    return `${parent}/${isKey ? '*' : segment}`;
+  });
+}
+
 /**
- * Learns from the requested paths which segments are keys, and returns a function that joins a path with `*`
- * for those. Among many siblings, a segment is a key unless it recurs over more than a quarter of the run:
+ * Tells fixed names from keys in the requested paths, which are in order of time. If a parent has many
+ * children, only those that recur over more than a quarter of the run are fixed names:
  *
  *     posts/hello, posts/my-cat, ... each used briefly     posts/*
  *     posts/latest, used throughout                        posts/latest
  */
-function inferRoutes(paths: readonly string[][]): (path: readonly string[]) => string {
-  // For each parent with many children, those children that are not keys.
-  const fixedChildren = new Map<string, Set<string | undefined>>();
-  const isKey = (parent: string, child: string): boolean => fixedChildren.get(parent)?.has(child) === false;
-  const nameRoute = (path: readonly string[]): string =>
-    path.reduce((parent, child) => `${parent}/${isKey(parent, child) ? '*' : child}`);
+function findFixedNames(paths: readonly string[][]): FixedNames {
+  const fixedNames: FixedNames = new Map();
   const requests = paths.map((path, position) => ({ path, position }));
   const recurs = (uses: typeof requests): boolean => {
     const span = (uses.at(-1)?.position ?? 0) - (uses[0]?.position ?? 0);
     return uses.length > siblingsMax && span > requests.length / 4;
   };
+  // It works from the root down, so that the keys within a parent's own path are already known.
   for (let depth = 1; depth < segmentsMax; depth++) {
     const deeper = requests.filter(({ path }) => path.length > depth);
-    for (const [parent, below] of groupBy(deeper, ({ path }) => nameRoute(path.slice(0, depth)))) {
-      const children = [...groupBy(below, ({ path }) => path[depth])];
-      if (children.length > siblingsMax)
-        fixedChildren.set(parent, new Set(children.flatMap(([name, uses]) => (recurs(uses) ? name : []))));
+    const byParent = groupBy(deeper, ({ path }) => joinWithoutKeys(path.slice(0, depth), fixedNames));
+    for (const [parent, below] of byParent) {
+      const byChild = groupBy(below, ({ path }) => path[depth]);
+      if (byChild.size <= siblingsMax) continue;
+      const recurring = [...byChild].filter(([, uses]) => recurs(uses)).map(([name]) => name);
+      fixedNames.set(parent, new Set(recurring));
     }
   }
-  return nameRoute;
+  return fixedNames;
 }
 
 /**
@@ -160,7 +188,8 @@ function inferRoutes(paths: readonly string[][]): (path: readonly string[]) => s
  * for at most `warmUpNsMax`.
  */
 function operationsWithin({ fromNs, toNs }: QuietPeriod, history: readonly AnyOperation[]): AnyOperation[] {
-  const warmUpEndNs = fromNs === 0 ? (history[0]?.callNs ?? 0) + warmUpNsMax : Infinity;
+  const isStartOfRun = fromNs === 0;
+  const warmUpEndNs = isStartOfRun ? (history[0]?.callNs ?? 0) + warmUpNsMax : Infinity;
   const served = new Set<string | undefined>();
   const within: AnyOperation[] = [];
   for (const operation of history) {
@@ -216,17 +245,20 @@ function isHttp(input: unknown): input is HttpRequest {
   return typeof method === 'string' && typeof url === 'string';
 }
 
+/** Matches a first word such as `SET`. A word with a digit, such as `c1-17`, is a value instead. */
+const leadingName = /^[a-z][a-z_.-]*(?=\s|$)/i;
+
+/** Returns the first word of a string, if it has no digit and so can be the name of an operation. */
+function leadingNameOf(value: unknown): string | undefined {
+  return typeof value === 'string' ? leadingName.exec(value)?.[0] : undefined;
+}
+
 /** Names an input by its HTTP method, its first word or a field such as `op`, or else by its shape. */
 function kindOf(input: unknown): string {
   if (isHttp(input)) return input.method.toUpperCase();
-  const candidates: unknown[] =
-    typeof input === 'string' || Array.isArray(input)
-      ? [[input].flat()[0]]
-      : kindFields.map((field) => Reflect.get(Object(input), field));
-  // A word with a digit is a value, such as `c1-17`.
-  const names = candidates.map((each) =>
-    typeof each === 'string' ? /^[a-z][a-z_.-]*(?=\s|$)/i.exec(each)?.[0] : undefined,
-  );
+  if (typeof input === 'string') return leadingNameOf(input) ?? otherKind;
+  if (Array.isArray(input)) return leadingNameOf(input[0]) ?? otherKind;
+  const names = kindFields.map((field) => leadingNameOf(Reflect.get(Object(input), field)));
   return names.find((name) => name !== undefined) ?? shapeOf(input);
 }
 
@@ -249,16 +281,16 @@ const requestPath = /^(?:[A-Z]+ )?(?:\w+:\/\/[^/?#]*|(?=\/))([^?#\s]*)/;
  */
 function routeOf(input: unknown): string | null {
   // An async workload may describe a request as `GET /orders` or `{ path: '/orders' }`.
-  const { url, path: target = url ?? input } = Object(input) as Record<string, unknown>;
+  const { url, path } = Object(input) as Record<string, unknown>;
+  const target = path === undefined ? (url ?? input) : path;
   const found = typeof target === 'string' ? requestPath.exec(target) : null;
   if (found === null) return null;
-  // Next to a name such as `op: 'set'`, a path is a key.
+  // In `{ op: 'set', path: '/a' }`, the path is a key in a store, and not a route.
   const hasName = kindFields.some((field) => field !== 'method' && field in Object(input));
   if (hasName && url === undefined) return null;
-  const path = found[1] || '/';
-  return path.replaceAll(/[^/]+/g, (segment) =>
-    /\d/.test(segment) && !/^v\d+$/.test(segment) ? '*' : segment,
-  );
+  const isId = (segment: string): boolean => /\d/.test(segment) && !/^v\d+$/.test(segment);
+  const segments = (found[1] || '/').split('/');
+  return segments.map((segment) => (isId(segment) ? '*' : segment)).join('/');
 }
 
 // --- Deciding whether an operation succeeded, and explaining failures
@@ -288,18 +320,17 @@ function explainFailure(world: World, operations: readonly AnyOperation[]): Stru
       request: requestText(response.input),
       response: dataText(response.outcome.output).slice(0, responseCharsMax),
     });
+  const noListener = explainNoListener(world, operations.at(-1)?.input);
+  if (noListener !== undefined) return noListener;
   const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;
   const counts = { refusals, timeouts: operations.length - refusals };
-  const error = operations.flatMap(({ attempt }) => attempt?.outcome ?? []).at(-1);
-  return (
-    explainNoListener(world, operations.at(-1)?.input) ??
-    (error === undefined
-      ? msg('operations/no-response', '{refusals} got refused, and {timeouts} timed out or threw', counts)
-      : msg(
-          'operations/last-error',
-          '{refusals} got refused, and {timeouts} timed out or threw. The last error: {error}',
-          { ...counts, error },
-        ))
+  const error = operations.map(({ attempt }) => attempt?.outcome).findLast((text) => text !== undefined);
+  if (error === undefined)
+    return msg('operations/no-response', '{refusals} got refused, and {timeouts} timed out or threw', counts);
+  return msg(
+    'operations/last-error',
+    '{refusals} got refused, and {timeouts} timed out or threw. The last error: {error}',
+    { ...counts, error },
   );
 }
 
@@ -308,14 +339,17 @@ function requestText(input: unknown): string {
   return isHttp(input) ? `${input.method} ${input.url}` : dataText(input).slice(0, responseCharsMax);
 }
 
+const hostAndPort = /^http:\/\/(?<name>[^/:]+)(?::(?<port>\d+))?/;
+
 /** Explains the failure of an HTTP request to an address that no client could ever reach. */
 export function explainNoListener(world: World, input: unknown): StructuredMessage | undefined {
   if (!isHttp(input)) return undefined;
-  const { name, port = '80' } = /^http:\/\/(?<name>[^/:]+)(?::(?<port>\d+))?/.exec(input.url)?.groups ?? {};
+  const { name, port = '80' } = hostAndPort.exec(input.url)?.groups ?? {};
   if (name === undefined) return undefined;
   const machines = world.dns.resolve(name);
   const bound = [...tcpOf(world).everBound.values()].filter(({ machine }) => machines.includes(machine));
-  if (bound.some((each) => each.port === Number(port) && !each.isLocal)) return undefined;
+  const wasReachable = bound.some((each) => each.port === Number(port) && !each.isLocal);
+  if (wasReachable) return undefined;
   const address = `${name}:${port}`;
   if (bound.length === 0)
     return msg('operations/no-listener', 'nothing ever listened on {address}', { address });

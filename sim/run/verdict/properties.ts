@@ -38,7 +38,7 @@ function failuresOf(world: World, id: string, call: () => unknown): Failure[] {
   return reports.length === 0 ? failures : [...failures, ...reports.flatMap(({ violations }) => violations)];
 }
 
-/** The interval for an invariant that has a known failure, because to throw after every event is slow. */
+/** The interval for an invariant that has a known failure. */
 const recheckMs = 100;
 
 /** Checks an invariant after every event, until it is violated in a way that is not known. */
@@ -53,8 +53,10 @@ export function watchInvariant(world: World, invariant: Invariant): void {
     for (const failure of failures) {
       world.report(invariant, failure);
       const violation = createViolation(invariant, failure, world.scheduler.nowNs);
-      if (world.knownFailuresOf(violation).length === 0) return world.endFaultsEarly();
+      const isNew = world.knownFailuresOf(violation).length === 0;
+      if (isNew) return world.endFaultsEarly();
     }
+    // All failures were known. Resume after a break, because to fail after every event is slow.
     world.after(recheckMs * nsPerMs, () => (isWatched = true));
   });
 }
@@ -70,13 +72,6 @@ function requireTrue(result: unknown): unknown {
 /**
  * Starts the deadlines of `eventually` now. Returns a function that runs the world, with the workload, until
  * they are decided.
- *
- * One property needs the workload ("a request succeeds again"), and another needs its absence ("every job is
- * done"). So unless the user has set the deadline, the workload runs for a tenth of it, is held for half of
- * the rest, and then runs again:
- *
- *     workload   |--|          |--------|
- *     deadline   |----------------------|
  */
 export function watchLiveness(
   world: World,
@@ -87,6 +82,7 @@ export function watchLiveness(
   const { scheduler, counts } = world;
   const startNs = scheduler.nowNs;
   const successesBefore = counts.operations.ok;
+  // A workload that never winds down can keep a property such as "every job is done" from holding.
   const hasNewWork = (): boolean =>
     workload !== undefined && windDownMs === 0 && counts.operations.ok > successesBefore;
   const properties = Object.entries(eventually).map(([name, given]) => {
@@ -99,15 +95,36 @@ export function watchLiveness(
     return { goal, hasUserDeadline: withinMs !== undefined || goals.hasUserLimit };
   });
   return () => {
-    const all = properties.map(({ goal }) => goal);
-    const leftNs = (): number => startNs + goals.deadlineMs * nsPerMs - scheduler.nowNs;
+    // A deadline that the user has set applies under full load, so those properties are decided first.
     goals.settle(properties.filter(({ hasUserDeadline }) => hasUserDeadline).map(({ goal }) => goal));
-    const areDecided = goals.settle(all, scheduler.nowNs + leftNs() / 10);
-    if (areDecided) return;
-    world.workloadHeldUntilNs = scheduler.nowNs + Math.floor(leftNs() / 2);
-    goals.settle(all);
-    world.workloadHeldUntilNs = 0;
+    const all = properties.map(({ goal }) => goal);
+    settleWithWorkloadBreak(world, goals, all, startNs);
   };
+}
+
+/**
+ * Runs the world until the `watched` properties, whose deadline began at `startNs`, are decided. One property
+ * needs the workload ("a request succeeds again"), and another needs its absence ("every job is done"). So
+ * the workload runs for a tenth of the time left, is held for half of the rest, and then runs again:
+ *
+ *     workload   |--|          |--------|
+ *     deadline   |----------------------|
+ */
+function settleWithWorkloadBreak(
+  world: World,
+  goals: RecoveryGoals,
+  watched: readonly ReturnType<RecoveryGoals['watch']>[],
+  startNs: number,
+): void {
+  const { scheduler } = world;
+  const leftNs = (): number => startNs + goals.deadlineMs * nsPerMs - scheduler.nowNs;
+  const breakStartNs = scheduler.nowNs + leftNs() / 10;
+  const areDecided = goals.settle(watched, breakStartNs);
+  if (areDecided) return;
+  world.workloadHeldUntilNs = scheduler.nowNs + Math.floor(leftNs() / 2);
+  goals.settle(watched);
+  // Release the workload, in case the properties were decided during the break.
+  world.workloadHeldUntilNs = 0;
 }
 
 /** Declares one `eventually` property. Returns its goal, which reports its last failure at the deadline. */
@@ -129,6 +146,7 @@ function declareEventually(
       return lastFailure === undefined;
     },
     onMissed(waitedMs) {
+      // The violation keeps the last failure's location and evidence, and wraps its message and subject.
       const { subject: inner, details = [], ...failure } = lastFailure as Failure;
       const message = msg(
         'scenario/deadline',
@@ -146,7 +164,7 @@ const newWorkHint = msg(
   'New work kept arriving from the workload. If it has to end first, set `windDownMs`, and let it return on `client.over`.',
 );
 
-/** Reports the properties that were declared to the world. */
+/** Gives each property that was checked during the run its status: violated, undecided or passed. */
 export function reportDeclared({ properties, violations, undecided }: World): CheckReport {
   const checks = [...properties.values()].map((property): CheckResult => {
     const detail = undecided.get(property.id);
@@ -177,8 +195,10 @@ export function checkModel(
     workload !== undefined
       ? msg('scenario/model-without-response', 'no operation succeeded, so the model checked nothing')
       : msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
-  // Another seed may have a successful operation, so vacuity.ts decides over all of them.
-  const status = workload !== undefined && rejectsVacuousPass === true ? 'not exercised' : 'unknown';
+  // Another seed may have a successful operation. If all seeds are checked together for a vacuous pass, this
+  // run alone need not be inconclusive.
+  const isLeftToAllSeeds = workload !== undefined && rejectsVacuousPass === true;
+  const status = isLeftToAllSeeds ? 'not exercised' : 'unknown';
   const checks = report.checks.map((check): CheckResult => ({ ...check, status, detail }));
   return { checks, violations: [], ...(workload && { uncheckedIds: checks.map(({ id }) => id) }) };
 }
@@ -194,28 +214,31 @@ export function checkFinalState(
   { isGuaranteed }: { readonly isGuaranteed: boolean },
 ): CheckReport {
   if (check === undefined) return { checks: [], violations: [] };
-  const { trace, logs } = world;
   const { failures, reports } = evaluateProperty(world, 'scenario/check', () => check(state));
   // A `check` that only returns the reports of checkers is not listed as a property of its own.
-  if (failures.length > 0 || reports.length === 0) {
-    const topics = logs.topicsRead.map(({ topic, count }) => `${count} ${topic || '*'}`);
-    reports.push({
-      id: 'scenario/check',
-      scope: 'scenario',
-      guarantee: "The scenario's final assertion holds.",
-      ...(topics.length > 0 && { detail: msg('scenario/logs-read', 'log lines read: {topics}', { topics }) }),
-      violations: failures.map((failure) => ({
-        ...failure,
-        // A failure dates from the last event that it cites, or else from now.
-        atNs: trace.timesNs[failure.evidence?.at(-1) ?? -1] ?? trace.nowNs,
-      })),
-    });
-  }
+  if (failures.length > 0 || reports.length === 0) reports.push(reportOfCheck(world, failures));
   const checks = reports.map((report) => resultOf(report, isGuaranteed ? 'violated' : 'not guaranteed'));
   const found = reports.flatMap((report) =>
     report.violations.map((each) => createViolation(report, each, each.atNs)),
   );
   return isGuaranteed ? { checks, violations: found } : { checks, violations: [], expected: found };
+}
+
+/** Returns the report of the scenario's `check`: its failures, and the number of lines it read per topic. */
+function reportOfCheck({ trace, logs }: World, failures: readonly Failure[]): PropertyReport {
+  const topics = logs.topicsRead.map(({ topic, count }) => `${count} ${topic || '*'}`);
+  return {
+    id: 'scenario/check',
+    scope: 'scenario',
+    guarantee: "The scenario's final assertion holds.",
+    ...(topics.length > 0 && { detail: msg('scenario/logs-read', 'log lines read: {topics}', { topics }) }),
+    violations: failures.map((failure) => {
+      // A failure dates from the last event that it cites, or else from now.
+      const lastEvent = failure.evidence?.at(-1);
+      const citedNs = lastEvent === undefined ? undefined : trace.timesNs[lastEvent];
+      return { ...failure, atNs: citedNs ?? trace.nowNs };
+    }),
+  };
 }
 
 /** Derives the status of a property from its checker's report. */

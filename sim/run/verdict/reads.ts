@@ -1,7 +1,10 @@
 /**
  * Records what a scenario's properties read. `unique(logs('chargd'))` holds for any program, so a property
  * that only ever saw empty data has checked nothing. Each property gets a view of the run's state that notes
- * whether each log topic, file and collection was empty.
+ * whether each log topic, file and collection was empty. Such a thing is a source, and is named as the user
+ * wrote it: `logs('paid')`.
+ *
+ * Properties assert with `unique(list)`, which rejects duplicates, and `none(list)`, which rejects any item.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -18,6 +21,9 @@ export const checkId = 'scenario/check';
 
 /** The source of a property that reads nothing from the run's state, but passes a list to `unique`. */
 const ownList = 'the list given to unique()';
+
+/** The topic of `logs()` without an argument. */
+const wholeLog = '';
 
 const topicsShown = 5;
 const excerptMax = 60;
@@ -54,7 +60,10 @@ export class Reads {
     };
   }
 
-  /** Lists the reads so far. If a property found no data at all, its reads of log topics come with hints. */
+  /**
+   * Lists each source that each property has read. For a log topic, it adds whether the workload's clients
+   * logged it, and a hint at the cause if the property found no data anywhere.
+   */
   list(world: World): PropertyRead[] {
     return this.properties.flatMap(({ id: property, sources, hasData }) =>
       [...sources].map(([source, { isEmpty, topic, hint }]) => ({
@@ -135,32 +144,36 @@ class PropertyReads {
       this.view ??= this.stateView(state);
       const assertions = watchAssertions();
       const result = property(this.view);
-      this.classifyPendingReads(assertions, result);
+      const hasReports = Array.isArray(result) ? result.some(isReport) : isReport(result);
+      this.classifyPendingReads(assertions, hasReports);
       return result;
     };
   }
 
-  /** Decides for each read of a finished call whether it gave the property any data to check. */
-  private classifyPendingReads({ expectedEmpty, uniqueLengths }: Assertions, result: unknown): void {
-    const hasReports = [result].flat().some(isReport);
-    // The argument of `unique` shows whether a selection, such as a filter of `logs()`, found anything.
-    const isOnlyUnique = uniqueLengths.length > 0 && expectedEmpty.length === 0 && !hasReports;
-    const comparedNothing = isOnlyUnique && uniqueLengths.every((length) => length === 0);
-    if (isOnlyUnique && this.pending.length === 0)
-      this.updateSource(ownList, {
-        isEmpty: comparedNothing,
-        hint: comparedNothing ? noStateRead : undefined,
-      });
-    const selectedNothing =
-      comparedNothing &&
-      this.pending.every(({ value, isUnfiltered }) => isUnfiltered === true || isEmptyState(value));
+  /**
+   * Decides for each read of a finished call whether it gave the property any data to check. `hasReports` is
+   * set if the call returned a checker's report. If `unique` was the only assertion, its argument counts too:
+   *
+   *     unique(logs('paid'), 'id')             has data if the topic has lines
+   *     unique(logs().filter(isPaid), 'id')    has data only if the filter found something
+   *     unique(ids), without any read          has data if the list has items
+   */
+  private classifyPendingReads({ expectedEmpty, uniqueLengths }: Assertions, hasReports: boolean): void {
+    let filterFoundNothing = false;
+    const assertedOnlyUnique = uniqueLengths.length > 0 && expectedEmpty.length === 0 && !hasReports;
+    if (assertedOnlyUnique) {
+      const isEmpty = uniqueLengths.every((length) => length === 0);
+      if (this.pending.length === 0)
+        this.updateSource(ownList, { isEmpty, hint: isEmpty ? noStateRead : undefined });
+      filterFoundNothing = isEmpty && !this.pending.some(hasSpecificData);
+    }
     for (const read of this.pending) {
       const { source, value, topic } = read;
       if (isEmptyState(value)) {
         // Checkers select their violations from the whole log, so for them an empty log is normal.
-        const isCheckerLog = hasReports && topic === '';
+        const isCheckerLog = hasReports && topic === wholeLog;
         if (!isCheckerLog) this.noteEmptyRead(read, expectedEmpty);
-      } else if (selectedNothing)
+      } else if (filterFoundNothing)
         this.updateSource(source, { isEmpty: true, hint: describeEmptySelection(source) });
       else this.updateSource(source, { isEmpty: false, topic });
     }
@@ -170,13 +183,15 @@ class PropertyReads {
   private noteEmptyRead({ source, value, topic }: Read, expectedEmpty: readonly unknown[]): void {
     const isExpected = [value, ...partsOf(value)].some((each) => expectedEmpty.includes(each));
     if (!isExpected) this.updateSource(source, { isEmpty: true, topic });
-    else if (topic) this.absentTopics.add(topic);
+    // Remember the topic, so that the log can be searched for other spellings of it.
+    if (isExpected && topic) this.absentTopics.add(topic);
   }
 
   /** Stores the latest read of a source, unless an earlier read has found data in it. */
   private updateSource(source: string, read: Source): void {
     this.hasData ||= !read.isEmpty;
-    if (this.sources.get(source)?.isEmpty !== false) this.sources.set(source, read);
+    const earlier = this.sources.get(source);
+    if (earlier === undefined || earlier.isEmpty) this.sources.set(source, read);
   }
 
   /** Adds a read to those of the current call, and returns its value. */
@@ -194,7 +209,7 @@ class PropertyReads {
       services,
       logs: (topic) =>
         this.record(callText('logs', [topic]), state.logs(topic), {
-          topic: topic ?? '',
+          topic: topic ?? wholeLog,
           isUnfiltered: !topic,
         }),
       file: (...args) => {
@@ -204,9 +219,10 @@ class PropertyReads {
       },
     };
     return viewOf(state, (key, value) => {
+      if (key in replaced) return Reflect.get(replaced, key);
       // `input`, `summary`, and numbers such as `nowMs` describe the run, and not what the system did.
       const isSystemData = typeof value === 'object' && key !== 'input' && key !== 'summary';
-      return Reflect.get(replaced, key) ?? (isSystemData ? this.record(key, value) : value);
+      return isSystemData ? this.record(key, value) : value;
     });
   }
 
@@ -247,6 +263,11 @@ function hasClientLines({ lanes, logs }: World, topic: string): boolean {
   // Use the raw lines, because in a parsed record a logged field named `machine` hides the real one.
   const events = new Set(logs.eventsOf(topic));
   return logs.lines.some(({ event, machine }) => events.has(event) && clients.has(machine));
+}
+
+/** Whether a read found data by name, as with a log topic, and not in the whole of a log or a service. */
+function hasSpecificData({ value, isUnfiltered }: Read): boolean {
+  return isUnfiltered !== true && !isEmptyState(value);
 }
 
 /** Whether a value is empty, or is an object such as `{ orders: [] }` whose fields all are. */
@@ -299,7 +320,7 @@ function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hin
   const isLooping = world.exits.some(({ code, atMs }) => code !== 0 && atMs * nsPerMs > world.healedNs);
   if (exit !== undefined) return { hint: exit, isSuspect: isLooping };
   if (messages.length === 0) return { hint: explainEmptyLog(world), isSuspect: true };
-  const quotes = messages.map((each) => `\`${excerpt(each, '')}\``);
+  const quotes = messages.map((each) => `\`${excerpt(each)}\``);
   const fields = { topic, lines: [...countByFrequency(quotes).keys()].slice(0, topicsShown) };
   return {
     hint: msg(
@@ -361,10 +382,11 @@ function firstWords(message: string, count: number): string {
   return message.split(/\s+/, count).join(' ').replace(/\W+$/, '');
 }
 
-/** Returns the start of the message, or the part of it that ends with the topic. */
-function excerpt(message: string, topic: string): string {
+/** Shortens a message to the start of its first line. The excerpt moves right if needed to show `topic`. */
+function excerpt(message: string, topic = ''): string {
   const line = message.split('\n', 1)[0] ?? '';
-  const end = Math.max(excerptMax, line.toLowerCase().indexOf(topic.toLowerCase()) + topic.length);
+  const topicEnd = line.toLowerCase().indexOf(topic.toLowerCase()) + topic.length;
+  const end = Math.max(excerptMax, topicEnd);
   const start = end - excerptMax;
   return `${start > 0 ? '...' : ''}${line.slice(start, end)}${end < line.length ? '...' : ''}`;
 }

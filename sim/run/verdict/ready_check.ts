@@ -1,6 +1,8 @@
 /**
  * Checks `service/ready` for the processes that have a readiness condition (machines/readiness.ts). Each must
  * become ready in the boot phase, where no fault is injected, and must be ready again after the faults.
+ *
+ * Such a process is called gated. Its field `readiness` is the state of its latest start, if it has started.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
@@ -22,6 +24,7 @@ const defaultWithinMs = 120_000;
 /** Without a fault, further starts would fail in the same way, and each costs real time. */
 const failedStartsMax = 5;
 const linesShown = 5;
+const noMachine = 0;
 
 /** Returns the longest time that any of the processes may take to become ready. */
 const limitMsOf = (processes: readonly GatedProcess[]): number =>
@@ -29,7 +32,8 @@ const limitMsOf = (processes: readonly GatedProcess[]): number =>
 
 /** Whether a process has ended for good, or has exited in so many starts that another would not help. */
 function cannotStart({ isFinished, startCount, readiness: start }: GatedProcess): boolean {
-  return isFinished || (startCount >= failedStartsMax && start?.host.hasEnded === true);
+  const hasExited = start?.host.hasEnded === true;
+  return isFinished || (hasExited && startCount >= failedStartsMax);
 }
 
 /** The readiness of the services of one run. */
@@ -99,24 +103,29 @@ export class ReadyCheck {
 
   /** Starts the deadline by which each process must be ready again. By default it allows for another boot. */
   watchRecovery(goals: RecoveryGoals, bootMs: number): void {
-    if (this.world.violations.some(({ id }) => id === readiness.id)) return;
+    const isAlreadyViolated = this.world.violations.some(({ id }) => id === readiness.id);
+    if (isAlreadyViolated) return;
     for (const { name, machine, readiness: start } of this.processesOf(this.groups)) {
+      // The process is looked up each time, because it may have restarted.
       const findIfNotReady = (): GatedProcess | undefined => {
         const { gatedProcesses } = this.world.endpoints[machine] as ProcessMachine;
         const gated = gatedProcesses.find((each) => each.name === name);
         return gated?.readiness?.holds === true ? undefined : gated;
       };
+      // If the condition is a URL, request it again, because its earlier response says nothing now.
       start?.probe();
       goals.watch({
         subject: name,
+        // A getter, because the default deadline can grow during the run.
         get defaultMs() {
           return goals.defaultMs + bootMs;
         },
         isMet: () => {
           const gated = findIfNotReady();
+          if (gated === undefined) return true;
           // A process that has ended for good is reported at once, which ends the wait.
-          if (gated?.isFinished === true) this.reportNotReady(gated, goals);
-          return gated === undefined || gated.isFinished;
+          if (gated.isFinished) this.reportNotReady(gated, goals);
+          return gated.isFinished;
         },
         onMissed: () => {
           const gated = findIfNotReady();
@@ -240,9 +249,9 @@ function describeCondition(condition: ReadyCondition): StructuredMessage {
 function describeProcess(world: World, { readiness: start }: GatedProcess): StructuredMessage[] {
   if (start === undefined || start.host.hasEnded) return [];
   const ports = start.ports.map(({ port, ip }) => (isLoopback(ip) ? `localhost:${port}` : `port ${port}`));
-  const peers = [...start.host.tcp.open].flatMap(({ isAccepted, remote }) =>
-    isAccepted || remote.machine === 0 ? [] : `${world.nameOf(remote.machine)}:${remote.port}`,
-  );
+  const peers = [...start.host.tcp.open]
+    .filter(({ isAccepted, remote }) => !isAccepted && remote.machine !== noMachine)
+    .map(({ remote }) => `${world.nameOf(remote.machine)}:${remote.port}`);
   const lines = [
     ports.length === 0
       ? msg('ready/no-ports', 'It is running, and listens on no port.')

@@ -32,15 +32,22 @@ export function rootCauseFirst(world: World, violations: readonly Violation[]): 
   const ofConsensus = violations.filter((each) =>
     [...world.consensus.values()].some(({ violations: own }) => own.has(each)),
   );
-  const ordered = [...withId(readiness), ...ofConsensus, ...violations].filter(
+  const others = [...withId(readiness), ...ofConsensus, ...violations].filter(
     (each) => !crashes.includes(each),
   );
-  // A crash may have caused the violations from its time on, so it goes before the first of those.
-  for (const crash of crashes) {
-    const at = ordered.findIndex((each) => !crashes.includes(each) && each.atNs >= crash.atNs);
-    ordered.splice(at < 0 ? ordered.length : at, 0, crash);
-  }
+  const ordered = insertCrashes(others, crashes);
   const failedServers = crashes.filter((each) => world.rootCauses.has(each));
   // A violation that is in several of these lists keeps its first place.
   return [...new Set([...withId(fullySimulated), ...failedServers, ...withId(setupCompletes), ...ordered])];
+}
+
+/** Puts each crash before the first other violation that is no earlier, because it may have caused that. */
+function insertCrashes(others: readonly Violation[], crashes: readonly Violation[]): Violation[] {
+  const ordered = [...others];
+  for (const crash of crashes) {
+    const effect = others.find(({ atNs }) => atNs >= crash.atNs);
+    if (effect === undefined) ordered.push(crash);
+    else ordered.splice(ordered.indexOf(effect), 0, crash);
+  }
+  return ordered;
 }

@@ -15,6 +15,10 @@
  *     GET      ok  x  x  x  ok                 |         served again
  *     PUT      ok  x  x  x  x  x  x  x  x  x   |  x      violation
  *     POST     ok  x  x                        |         unchecked
+ *
+ * An attempt is one operation. It is answered if it gets any response, and served if that is a success or a
+ * rejection such as a 404. Otherwise it has failed. An obligation is a kind that must be served again. A goal
+ * is a condition with a deadline: its `isMet` is polled after every event, and ends the wait if it is true.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -69,7 +73,7 @@ interface Obligation {
   readonly server: number;
   /** In the order in which they ended. */
   readonly attempts: Attempt[];
-  /** Set if it has missed its deadline with the status 429. */
+  /** Set if it has missed its deadline with the status 429. It then gets a second deadline after a pause. */
   isLimited?: true;
 }
 
@@ -78,20 +82,22 @@ const hasFailed = (attempt: Attempt | undefined): boolean => attempt !== undefin
 const hasSucceeded = ({ disposition }: Attempt): boolean => disposition === 'succeeded';
 const wasAnswered = ({ disposition }: Attempt): boolean => disposition !== 'unanswered';
 
-/** Returns the failures since the last success, except unanswered writes, which may have taken effect. */
+/** Returns the failures since the kind was last served that the runner can safely send again. */
 function retryableFailuresOf({ attempts }: Obligation): Attempt[] {
-  return attempts
-    .slice(attempts.findLastIndex(wasServed) + 1)
-    .filter(
-      (each) => each.repeat !== undefined && (wasAnswered(each) || Object(each.input).method === 'GET'),
-    );
+  const failures = attempts.slice(attempts.findLastIndex(wasServed) + 1);
+  // An unanswered write may have taken effect, so a correct server could fail its retry as a duplicate.
+  const isSafe = (each: Attempt): boolean => wasAnswered(each) || Object(each.input).method === 'GET';
+  return failures.filter((each) => each.repeat !== undefined && isSafe(each));
 }
 
-/** Whether a kind was ever served, and in at least half of its attempts before the first fault (`early`). */
+/**
+ * Whether at least half of a kind's attempts before the first fault (`early`) were served. If none of them
+ * was, the system may still have been booting, so one served attempt at any time is enough.
+ */
 function wasServedRegularly(attempts: readonly Attempt[], early: readonly Attempt[]): boolean {
+  if (!early.some(wasServed)) return attempts.some(wasServed);
   const first = early.findIndex(wasServed);
   const last = early.findLastIndex(wasServed);
-  if (first < 0) return attempts.some(wasServed);
   // Failures before the first success are due to the boot. Those after the last one may be the bug, so they
   // do not count either, unless the operation worked only once.
   const steady = last > first ? early.slice(first, last + 1) : early.slice(first);
@@ -101,16 +107,24 @@ function wasServedRegularly(attempts: readonly Attempt[], early: readonly Attemp
 /** Returns the machines that served these attempts side by side. Empty for one machine, or with a standby. */
 function findReplicas(attempts: readonly Attempt[]): number[] {
   const byServer = groupBy(attempts, ({ server }) => (server === anyServer ? null : server));
-  const lists = [...byServer.values()];
-  // When the last machine first served an attempt, the others must still have been serving theirs.
-  const allServedNs = Math.max(...lists.map((own) => own.find(wasServed)?.endNs ?? Infinity));
-  const wereAllServing = lists.every((own) => !hasFailed(own.findLast(({ endNs }) => endNs <= allServedNs)));
-  return byServer.size > 1 && wereAllServing ? [...byServer.keys()] : [];
+  if (byServer.size < 2) return [];
+  const perServer = [...byServer.values()];
+  const firstServedNs = perServer.map((own) => own.find(wasServed)?.endNs ?? Infinity);
+  // If one machine was failing when the last one began to serve, they only took turns.
+  const lastBeganNs = Math.max(...firstServedNs);
+  const tookTurns = perServer.some((own) => hasFailed(own.findLast(({ endNs }) => endNs <= lastBeganNs)));
+  return tookTurns ? [] : [...byServer.keys()];
 }
 
 /** Whether the attempt went to the machine that an obligation requires. */
 const wentTo = (server: number, attempt: Attempt): boolean =>
   server === anyServer || server === attempt.server;
+
+/** Returns the kind's last attempt, if the workload generated it from a route and so it may be repeated. */
+function generatedProbesOf({ attempts }: Obligation): Attempt[] {
+  const last = attempts.at(-1);
+  return last?.route === undefined ? [] : [last];
+}
 
 /** The state of waiting for one kind of operation to be served again. */
 interface KindWatch {
@@ -139,6 +153,7 @@ export class ServedAgain {
   private readonly goals: RecoveryGoals;
   private readonly clients: ScriptClients;
   private readonly firstFaultNs: number;
+  /** Names an attempt's kind. Returns null if the attempt need not be served again. */
   private readonly kindOf: (attempt: Attempt) => string | null;
   private readonly obligations: readonly Obligation[];
   /** The kinds that have no obligation, because they were not served regularly. */
@@ -170,22 +185,28 @@ export class ServedAgain {
     );
     this.kindOf = ({ route, input }) => {
       if (route === undefined) return nameOf(input);
+      // A route that has not accepted duplicates of generated requests may fail without any bug.
       return route.isRepeatable() ? route.name : null;
     };
     const { obligations, irregular } = this.classifyKinds();
     this.obligations = obligations;
     this.irregular = irregular;
-    const byKind = groupBy([...this.obligations, ...this.irregular], ({ kind }) => kind);
-    clients.onEnd = (attempt) => {
-      if (wasServed(attempt)) this.servedCount++;
-      if (wasAnswered(attempt)) this.waiting.delete(attempt.client);
-      for (const { server, attempts } of byKind.get(this.kindOf(attempt) ?? '') ?? [])
-        if (wentTo(server, attempt)) attempts.push(attempt);
-    };
+    this.trackEndingAttempts();
     world.declare(progress);
     if (this.obligations.length > 0) world.declare(servesAgain);
     this.watchClients(clients.running);
     this.obligations.forEach((each, index) => this.watchKind(each, index));
+  }
+
+  /** From now on, notes each attempt that ends: for its client's progress, and in the lists of its kind. */
+  private trackEndingAttempts(): void {
+    const byKind = groupBy([...this.obligations, ...this.irregular], ({ kind }) => kind);
+    this.clients.onEnd = (attempt) => {
+      if (wasServed(attempt)) this.servedCount++;
+      if (wasAnswered(attempt)) this.waiting.delete(attempt.client);
+      const ofSameKind = byKind.get(this.kindOf(attempt) ?? '') ?? [];
+      for (const { server, attempts } of ofSameKind) if (wentTo(server, attempt)) attempts.push(attempt);
+    };
   }
 
   /** Runs the world until the checks are decided. */
@@ -223,10 +244,9 @@ export class ServedAgain {
    */
   conclude(resume: () => void): void {
     const { world } = this;
-    const isDecided = (): boolean => world.violations.length + world.undecided.size > 0;
-    const failing = isDecided()
-      ? []
-      : this.obligations.filter((each) => retryableFailuresOf(each).length >= retriesMin);
+    const cannotPass = (): boolean => world.violations.length > 0 || world.undecided.size > 0;
+    if (cannotPass()) return;
+    const failing = this.obligations.filter((each) => retryableFailuresOf(each).length >= retriesMin);
     if (failing.length > 0) {
       resume();
       // The retries need running clients, so start them with an empty script.
@@ -234,9 +254,11 @@ export class ServedAgain {
       failing.forEach((each, index) => this.watchKind(each, index, retryableFailuresOf(each)));
       this.settle();
     }
-    if (this.firstFaultNs === Infinity || isDecided()) return;
-    for (const each of [...this.obligations, ...this.irregular]) {
-      const warning = each.server === anyServer ? this.explainUnchecked(each) : undefined;
+    const hadFaults = this.firstFaultNs < Infinity;
+    if (!hadFaults || cannotPass()) return;
+    const onePerKind = [...this.obligations, ...this.irregular].filter(({ server }) => server === anyServer);
+    for (const each of onePerKind) {
+      const warning = this.explainUnchecked(each);
       if (warning !== undefined) world.warn(warning, { kind: 'unchecked' });
     }
   }
@@ -246,13 +268,15 @@ export class ServedAgain {
   /** Says why the run has not shown that a kind recovered. Undefined if it has, or does not need to. */
   private explainUnchecked({ kind, attempts }: Obligation): StructuredMessage | undefined {
     const scripted = attempts.filter(({ isScripted }) => isScripted);
-    // Each client may do something once, such as logging in.
-    if (scripted.length <= new Set(scripted.map(({ client }) => client)).size) return undefined;
+    // An operation that each client's script performs only once, such as logging in, need not recur.
+    const clientCount = new Set(scripted.map(({ client }) => client)).size;
+    if (scripted.length <= clientCount) return undefined;
     const served = attempts.filter(wasServed);
-    if (served.some(({ startNs }) => startNs >= this.world.healedNs)) {
-      const lastSuccess = served.findLastIndex(hasSucceeded);
-      const rejectionsSince = served.length - lastSuccess - 1;
-      if (lastSuccess < 0 || rejectionsSince < significantAttempts) return undefined;
+    const wasServedAgain = served.some(({ startNs }) => startNs >= this.world.healedNs);
+    if (wasServedAgain) {
+      const turnedToRejections =
+        served.some(hasSucceeded) && !served.slice(-significantAttempts).some(hasSucceeded);
+      if (!turnedToRejections) return undefined;
       return msg(
         'workload/only-rejected',
         '`{kind}` succeeded at first, but was only rejected in the end, as with a 4xx status. If that is wrong, state its success in `eventually`.',
@@ -276,14 +300,17 @@ export class ServedAgain {
   private classifyKinds(): { obligations: Obligation[]; irregular: Obligation[] } {
     const { ended } = this.clients;
     const isEarly = ({ endNs }: Attempt): boolean => endNs < this.firstFaultNs;
-    // The first fault can come before the first operation, and break the service for good.
-    const hadNoChance = !ended.some((each) => wasServed(each) || (isEarly(each) && wasAnswered(each)));
+    // The first fault can come before any response, and break the service for good. No kind then had a chance
+    // to be served regularly, so all must recover.
+    const hadNoChance = !ended.some(wasServed) && !ended.filter(isEarly).some(wasAnswered);
     const obligations: Obligation[] = [];
     const irregular: Obligation[] = [];
     for (const [kind, attempts] of groupBy(ended, this.kindOf)) {
       const early = attempts.filter(isEarly);
-      const stoppedBeforeFaults = !attempts.slice(early.length - 1).some(wasServed);
-      const hasUsedUpQuota = attempts[0].route?.mayUseUpQuota === true && stoppedBeforeFaults;
+      // The workload's own data can fill a quota. That is assumed if the kind has only failed from its last
+      // early attempt on. Without an early attempt, its latest one decides.
+      const deciding = early.length > 0 ? attempts.slice(early.length - 1) : attempts.slice(-1);
+      const hasUsedUpQuota = attempts[0].route?.mayUseUpQuota === true && deciding.every(hasFailed);
       const mustRecover = !hasUsedUpQuota && (hadNoChance || wasServedRegularly(attempts, early));
       if (mustRecover)
         for (const server of [anyServer, ...findReplicas(early)])
@@ -294,55 +321,66 @@ export class ServedAgain {
   }
 
   /**
-   * Starts the deadline by which a kind must be served again. Meanwhile the runner repeats the `probes`: by
-   * default the last request, if it was generated from a route. `position` staggers the kinds' first probes.
+   * Starts the deadline by which a kind must be served again. Meanwhile the runner repeats the requests in
+   * `probes`. Without any, it relies on the workload to try the kind. `position` staggers the kinds' probes.
    */
-  private watchKind(
-    obligation: Obligation,
-    position: number,
-    probes = obligation.attempts.slice(-1).filter(({ route }) => route !== undefined),
-  ): void {
+  private watchKind(obligation: Obligation, position: number, probes = generatedProbesOf(obligation)): void {
     const { attempts } = obligation;
+    const reliesOnWorkload = probes.length === 0;
     const watch: KindWatch = {
       obligation,
       fromNs: this.world.scheduler.nowNs,
-      // A 404 for one key says little about the others. But generated requests may never succeed again.
-      needsSuccess: probes.length === 0 && attempts.some(hasSucceeded),
+      // A 404 for one key says little about the others. But a repeated request may never succeed again.
+      needsSuccess: reliesOnWorkload && attempts.some(hasSucceeded),
       failures: [],
       servedInRow: [],
       examined: attempts.length,
       isDone: false,
     };
+    // Once this many operations are served, a workload that still uses the kind would have tried it.
     const dueCount = this.servedCount + missedTurnsMax * this.spacingOf(attempts);
-    const isMet = (): boolean => {
+    const pollIsDone = (): boolean => {
       this.examineNewAttempts(watch);
-      if (probes.length === 0) watch.isDone ||= this.isAbandoned(watch, dueCount);
+      if (reliesOnWorkload && !watch.isDone) watch.isDone = this.isAbandoned(watch, dueCount);
       return watch.isDone;
     };
-    if (probes.length > 0) this.sendProbes(watch, probes, (position + 1) * firstRepeatMs);
-    this.watch({ isMet, onMissed: (waitedMs) => this.awaitLateFailure(watch, isMet, waitedMs) });
+    if (!reliesOnWorkload) this.sendProbes(watch, probes, (position + 1) * firstRepeatMs);
+    this.addGoal({
+      isMet: pollIsDone,
+      onMissed: (waitedMs) => this.awaitLateFailure(watch, pollIsDone, waitedMs),
+    });
   }
 
-  /** Updates a watch with the attempts that have ended. Records the recovery time once it is served. */
+  /** Updates a watch with the attempts that have ended since the last call. */
   private examineNewAttempts(watch: KindWatch): void {
-    const { kind, attempts } = watch.obligation;
+    const { attempts } = watch.obligation;
     while (watch.examined < attempts.length && !watch.isDone) {
       const attempt = attempts[watch.examined++] as Attempt;
+      const beganDuringWatch = attempt.startNs >= watch.fromNs;
       if (hasFailed(attempt)) {
         watch.failures.push(attempt);
         watch.servedInRow = [];
-      } else if (attempt.startNs >= watch.fromNs) {
-        watch.servedInRow.push(attempt);
-        watch.isDone =
-          hasSucceeded(attempt) || !watch.needsSuccess || watch.servedInRow.length >= significantAttempts;
-        const firstServed = watch.servedInRow[0] as Attempt;
-        const waitStartNs = watch.failures.length > 0 ? this.world.healedNs : firstServed.startNs;
-        if (watch.isDone) this.goals.record(kind, firstServed.endNs - waitStartNs);
-      }
+      } else if (beganDuringWatch) this.noteServed(watch, attempt);
     }
   }
 
-  /** Whether the workload no longer tries a kind, which was due when `servedCount` reached `dueCount`. */
+  /** Ends the watch and records the recovery time, unless the watch is still waiting for a success. */
+  private noteServed(watch: KindWatch, attempt: Attempt): void {
+    const { obligation, servedInRow, failures, needsSuccess } = watch;
+    servedInRow.push(attempt);
+    // Many rejections in a row count as much as a success.
+    if (needsSuccess && !hasSucceeded(attempt) && servedInRow.length < significantAttempts) return;
+    watch.isDone = true;
+    const firstServed = servedInRow[0] as Attempt;
+    // If nothing failed, the time until the workload happened to try the kind was no outage.
+    const outageStartNs = failures.length > 0 ? this.world.healedNs : firstServed.startNs;
+    this.goals.record(obligation.kind, firstServed.endNs - outageStartNs);
+  }
+
+  /**
+   * Whether it is pointless to wait for the workload to try a kind: its clients have finished, or `dueCount`
+   * operations were served and none of this kind failed. An attempt that is still open is always awaited.
+   */
   private isAbandoned({ obligation, failures }: KindWatch, dueCount: number): boolean {
     const isOverdue = failures.length === 0 && this.servedCount >= dueCount;
     return (this.clients.running.length === 0 || isOverdue) && this.pendingOf(obligation) === undefined;
@@ -359,38 +397,51 @@ export class ServedAgain {
   }
 
   /**
-   * After a missed deadline, waits for proof that the kind is still broken, and reports it. Proof is a new
-   * failure that is not the first, or an attempt that hangs for as long as the deadline (`waitedMs`).
+   * After a deadline of `waitedMs` was missed, waits for proof that the kind is still broken: one more failed
+   * attempt, or one that hangs for that long. `pollIsDone` says whether it has recovered or been abandoned.
    */
-  private awaitLateFailure(watch: KindWatch, isMet: () => boolean, waitedMs: number): void {
-    const { obligation, failures } = watch;
-    const failuresTolerated = Math.max(1, failures.length);
-    // A client that gets no response at all violates `workload/progress` instead.
-    const isOfStuckClient = (attempt?: Attempt): boolean => this.waiting.has(attempt?.client ?? '');
-    const tryToDecide = (): boolean => {
-      if (isMet() || isOfStuckClient(failures.at(-1))) return true;
-      const pending = this.pendingOf(obligation);
-      const isHung =
-        pending !== undefined && this.world.scheduler.nowNs - pending.startNs >= waitedMs * nsPerMs;
-      const hasFailedAgain = failures.length > failuresTolerated;
-      if (hasFailedAgain) this.concludeFailingKind(obligation, failures);
-      else if (isHung && !isOfStuckClient(pending))
-        this.concludeFailingKind(obligation, [...failures, pending]);
-      return hasFailedAgain || isHung;
-    };
-    this.watch({
+  private awaitLateFailure(watch: KindWatch, pollIsDone: () => boolean, waitedMs: number): void {
+    // A single failure proves nothing, because it may be due to a dead connection in a pool.
+    const failuresNeeded = Math.max(2, watch.failures.length + 1);
+    this.addGoal({
       withinMs: this.goals.defaultMs,
-      isMet: () => (watch.isDone = tryToDecide()),
+      isMet: () => {
+        watch.isDone = pollIsDone() || this.concludeIfBroken(watch, failuresNeeded, waitedMs);
+        return watch.isDone;
+      },
       onMissed: () => (watch.isDone = true),
     });
   }
 
+  /**
+   * Concludes that a kind fails if it has `failuresNeeded` failures, or an attempt has hung for `hungMs`.
+   * Returns false if the caller must keep waiting.
+   */
+  private concludeIfBroken(
+    { obligation, failures }: KindWatch,
+    failuresNeeded: number,
+    hungMs: number,
+  ): boolean {
+    // A client that gets no response at all is reported under `workload/progress` instead.
+    const isOfStuckClient = (attempt?: Attempt): boolean =>
+      attempt !== undefined && this.waiting.has(attempt.client);
+    if (isOfStuckClient(failures.at(-1))) return true;
+    if (failures.length >= failuresNeeded) {
+      this.concludeFailingKind(obligation, failures);
+      return true;
+    }
+    const pending = this.pendingOf(obligation);
+    const isHung = pending !== undefined && this.world.scheduler.nowNs - pending.startNs >= hungMs * nsPerMs;
+    if (isHung && !isOfStuckClient(pending)) this.concludeFailingKind(obligation, [...failures, pending]);
+    return isHung;
+  }
+
   /** Starts a goal's deadline, and adds the goal to those that `settle` waits for. */
-  private watch(goal: RecoveryGoal): void {
+  private addGoal(goal: RecoveryGoal): void {
     this.watched.push(this.goals.watch(goal));
   }
 
-  /** Returns the mean number of operations from one of these to the next. */
+  /** Returns how far apart these attempts are on average: 3 if they were every third of all operations. */
   private spacingOf(attempts: readonly Attempt[]): number {
     const { ended } = this.clients;
     const span = ended.lastIndexOf(attempts.at(-1) as Attempt) - ended.indexOf(attempts[0] as Attempt);
@@ -402,17 +453,24 @@ export class ServedAgain {
     return [...this.clients.pending].find((each) => wentTo(server, each) && this.kindOf(each) === kind);
   }
 
-  /** Reports a kind that still fails. If a rate limit or a quota may explain that, the check is undecided. */
+  /**
+   * Reports a kind that still fails. If a rate limit or a quota may explain that, the check is undecided,
+   * unless the user has set the deadline. A rate-limited kind is tried again after a long pause. If it then
+   * comes here a second time, the limit never expires, which is a violation.
+   */
   private concludeFailingKind(obligation: Obligation, failures: readonly Attempt[]): void {
     const { kind } = obligation;
     // An error response says more than a timeout.
     const example =
       failures.findLast(({ disposition }) => disposition === 'errored') ?? (failures.at(-1) as Attempt);
-    const { status = 0 } = example;
-    const isAtLimit = status > 0 && failures.every((each) => limitStatuses.includes(each.status ?? status));
-    const isLeak = obligation.isLimited === true && this.haveLimitsOutlastedPause();
+    const { status } = example;
+    // Failures without a status, such as timeouts, count neither for nor against a limit.
+    const statuses = failures.map((each) => each.status).filter((each) => each !== undefined);
+    const isAtLimit = status !== undefined && statuses.every((each) => limitStatuses.includes(each));
+    const isSecondTime = obligation.isLimited === true;
+    const neverExpires = isSecondTime && this.haveLimitsOutlastedPause();
     if (isAtLimit && status === tooManyRequests) obligation.isLimited = true;
-    if (!isAtLimit || isLeak || this.goals.hasUserLimit)
+    if (!isAtLimit || neverExpires || this.goals.hasUserLimit)
       return this.reportKind(kind, example, failures.length);
     this.world.leaveUndecided(
       servesAgain,
@@ -426,10 +484,9 @@ export class ServedAgain {
 
   /** Whether the workload was paused to let rate limits expire, and no limited kind was served afterwards. */
   private haveLimitsOutlastedPause(): boolean {
+    const wasPaused = this.pausedNs < Infinity;
     const attempts = this.obligations.filter(({ isLimited }) => isLimited).flatMap((each) => each.attempts);
-    return (
-      this.pausedNs < Infinity && !attempts.some((each) => each.startNs > this.pausedNs && wasServed(each))
-    );
+    return wasPaused && !attempts.some((each) => each.startNs > this.pausedNs && wasServed(each));
   }
 
   /** Reports a violation of `workload/serves-again`, with one of the kind's `count` failed attempts. */
@@ -469,18 +526,20 @@ export class ServedAgain {
     };
     const onMissed = (waitedMs: number): void => {
       const stuck = this.findStuckClients(fromNs);
+      // The other clients were only sleeping, so they no longer count as waiting for a response.
       for (const name of waiting) if (!stuck.some((client) => client.name === name)) waiting.delete(name);
       stuck.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
       // Clients that wait for different operations may have met different bugs.
       for (const [operation, group] of groupBy(stuck, ({ attempts }) => this.awaitedKindOf(attempts, fromNs)))
         this.reportClients(operation, group, waitedMs);
     };
-    this.watch({ isMet, onMissed });
+    this.addGoal({ isMet, onMissed });
   }
 
   /** Returns the waiting clients that had an open operation after `fromNs`. The others were only sleeping. */
   private findStuckClients(fromNs: number): StuckClient[] {
     const { ended, pending } = this.clients;
+    // The user exempts an operation by returning null from `operationKind`, which routes do not go through.
     const isExempt = (each: Attempt): boolean => each.route === undefined && this.kindOf(each) === null;
     const all = [...ended, ...pending].filter((each) => this.waiting.has(each.client) && !isExempt(each));
     return [...groupBy(all, ({ client }) => client)]
@@ -491,8 +550,10 @@ export class ServedAgain {
   /** Returns the kind of a client's attempts since `fromNs` (or of its last one). `several` if it varies. */
   private awaitedKindOf(attempts: readonly Attempt[], fromNs: number): string {
     const recent = attempts.filter(({ startNs }) => startNs >= fromNs);
-    const [kind, ...others] = new Set((recent.length > 0 ? recent : attempts.slice(-1)).map(this.kindOf));
-    return kind && others.length === 0 ? kind : 'several';
+    const awaited = recent.length > 0 ? recent : attempts.slice(-1);
+    const [kind, ...otherKinds] = new Set(awaited.map(this.kindOf));
+    if (!kind || otherKinds.length > 0) return 'several';
+    return kind;
   }
 
   /** Reports a violation of `workload/progress`, with each client's last error and the length of its wait. */
@@ -504,20 +565,19 @@ export class ServedAgain {
       attempts.slice(attempts.findLastIndex((each) => hasEnded(each) && wasAnswered(each)) + 1),
     );
     const errors = unanswered.flatMap((own) => {
-      const { client = '', outcome: reason } = own.findLast(hasEnded) ?? {};
-      return reason === undefined
-        ? []
-        : msg('workload/last-error', 'The last error of {client}: {reason}', { client, reason });
+      const last = own.findLast(hasEnded);
+      if (last?.outcome === undefined) return [];
+      const { client, outcome: reason } = last;
+      return msg('workload/last-error', 'The last error of {client}: {reason}', { client, reason });
     });
-    const waits = unanswered
-      .flatMap((own) => own.slice(0, 1))
-      .map(({ client, startNs }) =>
-        msg('workload/waited', '{client} has waited for {seconds} s in all, since {time}.', {
-          client,
-          seconds: Math.floor((world.scheduler.nowNs - startNs) / nsPerSecond),
-          time: formatShortTime(startNs),
-        }),
-      );
+    const oldestOfEach = unanswered.map((own) => own[0]).filter((each) => each !== undefined);
+    const waits = oldestOfEach.map(({ client, startNs }) =>
+      msg('workload/waited', '{client} has waited for {seconds} s in all, since {time}.', {
+        client,
+        seconds: Math.floor((world.scheduler.nowNs - startNs) / nsPerSecond),
+        time: formatShortTime(startNs),
+      }),
+    );
     world.report(
       progress,
       about('workload:noResponse').msg(

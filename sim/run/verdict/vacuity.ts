@@ -13,10 +13,11 @@
  *
  * verdict.ts applies these rules. One seed may miss a rare event. So if only some of a
  * test's seeds ran (the scope `sample`), they are inconclusive only if more seeds are unlikely to help.
+ * Evidence is called suspect if it points to an error in the test, and not to an unlucky seed.
  */
 import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
-import type { Activity, KindOutcomes, NearMatch, PropertyRead } from '../../trace/activity.ts';
+import type { Activity, KindOutcomes, NearMatch, PropertyRead, QuietOutcomes } from '../../trace/activity.ts';
 import type { Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property } from '../../trace/violation.ts';
 import { significantAttempts } from './operation_kinds.ts';
@@ -100,25 +101,26 @@ export function markVacuousChecks(
   activity: Activity,
   reasons: readonly InconclusiveReason[],
 ): CheckResult[] {
-  const unexercised = findEmptyReads([activity], 'test');
+  // The scope `test` lists every property that read nothing, whether or not that is suspect.
+  const emptyReads = findEmptyReads([activity], 'test');
   const checks = verdict.checks.map((check): CheckResult => {
-    const reason = [...reasons, ...unexercised].find(({ id }) => id === check.id);
+    const reason = reasons.find(({ id }) => id === check.id);
+    if (reason !== undefined) return { ...check, status: 'unknown', detail: messageOf(reason) };
+    const emptyRead = emptyReads.find(({ id }) => id === check.id);
+    if (emptyRead !== undefined) return { ...check, status: 'not exercised', detail: messageOf(emptyRead) };
+    // A log line that merely resembles a topic given to `none` adds a hint, and leaves the status.
     const near = activity.nearMatches?.find(({ property }) => property === check.id);
-    if (reason === undefined) return near === undefined ? check : { ...check, detail: near.hint };
-    const status = reasons.some(({ id }) => id === check.id) ? 'unknown' : 'not exercised';
-    return { ...check, status, detail: messageOf(reason) };
+    return near === undefined ? check : { ...check, detail: near.hint };
   });
-  // These properties are listed only if they make a run inconclusive.
-  const unlisted = [operationsSucceed, outcomesKnown, staysUp, currentBuild, hasSubject];
-  const added = reasons
-    .filter(({ id }) => !checks.some((check) => check.id === id))
-    .map((reason): CheckResult => ({
-      guarantee: unlisted.find(({ id }) => id === reason.id)?.guarantee ?? reason.message,
-      id: reason.id,
-      status: 'unknown',
-      detail: messageOf(reason),
-    }));
-  return [...added, ...checks];
+  const withoutCheck = reasons.filter(({ id }) => !checks.some((check) => check.id === id));
+  return [...withoutCheck.map(createUndecidedCheck), ...checks];
+}
+
+/** Creates the check of a property that a verdict lists only if it makes the run inconclusive. */
+function createUndecidedCheck(reason: InconclusiveReason): CheckResult {
+  const properties = [operationsSucceed, outcomesKnown, staysUp, currentBuild, hasSubject];
+  const guarantee = properties.find(({ id }) => id === reason.id)?.guarantee ?? reason.message;
+  return { guarantee, id: reason.id, status: 'unknown', detail: messageOf(reason) };
 }
 
 /**
@@ -136,10 +138,9 @@ export function propertiesOf(
     ...Object.keys(always).map((name) => `always/${name}`),
     ...Object.keys(eventually).map((name) => `eventually/${name}`),
   ];
-  return {
-    properties:
-      written.length > 0 ? written : all.map(({ id }) => id).filter((id) => id !== fullySimulated.id),
-  };
+  if (written.length > 0) return { properties: written };
+  // That the programs could be simulated says nothing about their correctness.
+  return { properties: all.map(({ id }) => id).filter((id) => id !== fullySimulated.id) };
 }
 
 /**
@@ -151,7 +152,8 @@ export function findNeverHeld(runs: readonly RunFacts[]): InconclusiveReason[] {
   for (const { activity, checks = {} } of runs)
     for (const id of activity?.properties ?? []) {
       // `checks` lists the ids by status, and leaves out those that passed.
-      const [status] = Object.entries(checks).find(([, ids]) => ids.includes(id)) ?? ['passed'];
+      const listing = Object.entries(checks).find(([, ids]) => ids.includes(id));
+      const status = listing === undefined ? 'passed' : listing[0];
       const reads = activity?.reads.filter(({ property }) => property === id) ?? [];
       const readOnlyEmptyData = reads.length > 0 && reads.every(({ isEmpty }) => isEmpty);
       if (status === 'passed' && !readOnlyEmptyData) return [];
@@ -237,20 +239,17 @@ function findMissedSymptoms(runs: readonly Activity[]): InconclusiveReason[] {
  * Such operations test nothing, because an unknown outcome satisfies any model.
  */
 function findUnknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
+  // `quiet` counts the operations of one kind and run while no fault was active.
   const all = runs
     .flatMap(({ operations }) => operations)
     .flatMap(({ kind, quiet }) => (quiet ? { kind, ...quiet } : []));
-  const total = (counts: typeof all) => ({
-    attempts: counts.reduce((sum, { attempts }) => sum + attempts, 0),
-    unknown: counts.reduce((sum, { unknown }) => sum + unknown, 0),
-  });
-  const exceeds = ({ attempts, unknown }: ReturnType<typeof total>, share: number): boolean =>
-    attempts >= significantAttempts && unknown > share * attempts;
-  const isMostOfAll = exceeds(total(all), unknownShareMax.ofAllKinds);
+  const hasTooManyOverall = exceedsUnknownShare(sumOutcomes(all), unknownShareMax.ofAllKinds);
   return [...groupBy(all, ({ kind }) => kind)].flatMap(([kind, own]) => {
-    const counts = total(own);
+    const counts = sumOutcomes(own);
+    const hasTooMany = hasTooManyOverall || exceedsUnknownShare(counts, unknownShareMax.ofOneKind);
+    // Only a run in which most outcomes of this kind were unknown has a cause.
     const cause = own.find((each) => each.cause)?.cause;
-    if (cause === undefined || !(isMostOfAll || exceeds(counts, unknownShareMax.ofOneKind))) return [];
+    if (!hasTooMany || cause === undefined) return [];
     const reason = msg(
       'earned/unknown-outcomes',
       '{unknown} of {attempts} `{kind}` operations had an unknown outcome although no fault was active. In one run, {cause}. If that is expected, return null for them from `operationKind`',
@@ -260,7 +259,19 @@ function findUnknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
   });
 }
 
-/** Returns a reason for each property that read only empty data. A sample also needs a sign of a mistake. */
+function sumOutcomes(counts: readonly QuietOutcomes[]): { attempts: number; unknown: number } {
+  return {
+    attempts: counts.reduce((sum, { attempts }) => sum + attempts, 0),
+    unknown: counts.reduce((sum, { unknown }) => sum + unknown, 0),
+  };
+}
+
+/** Whether more than this share of the outcomes is unknown, in enough attempts to rule out bad luck. */
+function exceedsUnknownShare({ attempts, unknown }: QuietOutcomes, share: number): boolean {
+  return attempts >= significantAttempts && unknown > share * attempts;
+}
+
+/** Returns a reason for each property that read only empty data. In a sample, a read must also be suspect. */
 function findEmptyReads(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
   const all = runs.flatMap(({ reads }) => reads);
   return [...groupBy(all, ({ property }) => property).values()]
@@ -272,7 +283,8 @@ function findEmptyReads(runs: readonly Activity[], scope: Scope): InconclusiveRe
 /** Names the empty sources that a property read, with the most useful hint about why they were empty. */
 function describeEmptyReads(reads: readonly PropertyRead[]): StructuredMessage {
   const sources = [...new Set(reads.map(({ source }) => source))].slice(0, sourcesShown);
-  const { hint } = reads.find(({ isSuspect }) => isSuspect) ?? reads.find((read) => read.hint) ?? {};
+  const bestRead = reads.find(({ isSuspect }) => isSuspect) ?? reads.find((read) => read.hint);
+  const hint = bestRead?.hint;
   if (hint === undefined)
     return msg(
       'earned/empty-reads',
@@ -293,15 +305,16 @@ function findFailedKinds(runs: readonly Activity[], scope: Scope): InconclusiveR
     counts.reduce((sum, { attempts }) => sum + attempts, 0);
   // Faults can make all of a few attempts fail. So a kind counts as failed only after many attempts, or if
   // every run attempted it. In a sample, those runs must also have had no faults.
-  const isSignificant = (counts: readonly KindOutcomes[]): boolean =>
-    attemptsOf(counts) >= significantAttempts ||
-    (counts.length === runs.length && (scope === 'test' || !runs.some(hasFaults)));
+  const isEveryRunEnough = scope === 'test' || !runs.some(hasFaults);
+  const isSignificant = (perRun: readonly KindOutcomes[]): boolean =>
+    attemptsOf(perRun) >= significantAttempts || (isEveryRunEnough && perRun.length === runs.length);
   const failed = [...groupBy(all, ({ kind }) => kind).values()].filter(
     (counts) => counts.every(({ successes }) => successes === 0) && isSignificant(counts),
   );
   // A route such as `PUT /kv/*` is left out if its parent `PUT` is listed.
+  const failedKinds = new Set<string | undefined>(failed.map((counts) => counts[0].kind));
   return failed
-    .filter(([{ parent }]) => !failed.some(([{ kind }]) => kind === parent))
+    .filter((counts) => !failedKinds.has(counts[0].parent))
     .map((counts) => ({
       id: operationsSucceed.id,
       ...msg('earned/kind-failed', '`{kind}` never succeeded (attempts: {attempts}). In one run, {failure}', {

@@ -1,4 +1,7 @@
-/** The one function that turns the results of runs into a verdict, for every command, test and page. */
+/**
+ * The one function that turns the results of runs into a verdict, for every command, test and page. The scope
+ * says whether the runs are all seeds of a test (`test`), or only some (`sample`).
+ */
 import { groupBy } from '../../base/group_by.ts';
 import { msg } from '../../base/message.ts';
 import type { RunFile } from '../../trace/codec.ts';
@@ -50,17 +53,22 @@ export function verdictOf(
   scope: Scope,
   ofSearch: readonly Reason[] = [],
 ): TestVerdict {
-  const unpassed = groupBy(runs, ({ passed, outcome = 'failed' }) => (passed ? null : outcome));
+  const notPassed = runs.filter(({ passed }) => !passed);
+  const byOutcome = groupBy(notPassed, ({ outcome }) => outcome ?? 'failed');
   const reasons = [
-    ...[...unpassed].map(([outcome, { length }]) => ({
+    ...[...byOutcome].map(([outcome, { length }]) => ({
       outcome,
       ...describeRuns(outcome, length, runs.length),
     })),
     ...ofSearch,
     // A run that did not pass may have ended early, so its lack of activity means nothing.
-    ...(unpassed.size > 0 ? [] : findVacuity(runs, scope)),
+    ...(notPassed.length > 0 ? [] : findVacuity(runs, scope)),
   ].sort((a, b) => precedence.indexOf(a.outcome) - precedence.indexOf(b.outcome));
-  // A scenario gets a warning if all of its runs had a known failure.
+  return { outcome: outcomeOf(reasons), reasons, ...collectNotes(runs) };
+}
+
+/** Sums the runs' notes, such as warnings. It also warns if each run of a scenario had a known failure. */
+function collectNotes(runs: readonly RunResult[]): VerdictNotes {
   const scenariosWithCleanRun = new Set(
     runs.filter((run) => !hasKnownFailure(run)).map(({ scenario }) => scenario),
   );
@@ -71,7 +79,7 @@ export function verdictOf(
         : { ...run, warnings: [...(run.warnings ?? []), alwaysKnown] },
     ),
   );
-  return { outcome: outcomeOf(reasons), reasons, ...sumNotes(notes) };
+  return sumNotes(notes);
 }
 
 /** Returns the result of a finished run. */
@@ -80,16 +88,14 @@ export function runResultOf(info: RunInfo): RunResult {
   return { ...factsOf(info), passed: outcome === 'passed', ...(outcome === 'inconclusive' && { outcome }) };
 }
 
-/** Applies `verdictOf` to a single run, and records the result in its checks. */
+/** Makes a single passing run inconclusive if it has tested nothing, and marks the checks that show why. */
 export function withVacuityCheck(file: RunFile): RunFile {
   const { verdict, activity } = file.info;
   if (!verdict.passed || activity === undefined) return file;
   const { outcome, reasons } = verdictOf([runResultOf(file.info)], 'sample');
-  const checks = markVacuousChecks(
-    verdict,
-    activity,
-    reasons.map((reason) => ({ id: '', ...reason })),
-  );
+  // A reason that is about no particular property gets an empty id.
+  const reasonsWithId = reasons.map((reason) => ({ id: '', ...reason }));
+  const checks = markVacuousChecks(verdict, activity, reasonsWithId);
   return { ...file, info: { ...file.info, verdict: { ...verdict, passed: outcome === 'passed', checks } } };
 }
 
@@ -106,18 +112,13 @@ function describeRuns(outcome: Reason['outcome'], count: number, runs: number) {
 function findVacuity(runs: readonly RunResult[], scope: Scope): Reason[] {
   const outcome = 'inconclusive';
   if (runs.length === 0) return [{ outcome, ...msg('earned/no-run', 'no seed ran') }];
-  return [...groupBy(runs, ({ scenario }) => scenario)].flatMap(([scenario, own]) =>
-    [
-      ...findStaleBuild(own),
-      ...lostSubject(own),
-      ...inconclusiveReasons(
-        own.flatMap(({ activity }) => activity ?? []),
-        scope,
-      ),
-      // One seed that meets a known failure says nothing about the others.
-      ...(scope === 'test' ? findNeverHeld(own) : []),
-    ].map((reason): Reason => ({ ...reason, outcome, scenario })),
-  );
+  return [...groupBy(runs, ({ scenario }) => scenario)].flatMap(([scenario, own]) => {
+    const activities = own.map(({ activity }) => activity).filter((each) => each !== undefined);
+    const reasons = [...findStaleBuild(own), ...lostSubject(own), ...inconclusiveReasons(activities, scope)];
+    // In a sample, a property that never held may still hold in the other seeds.
+    if (scope === 'test') reasons.push(...findNeverHeld(own));
+    return reasons.map((reason): Reason => ({ ...reason, outcome, scenario }));
+  });
 }
 
 /** Returns a reason if a run has warned that a program was not built from its current source. */
