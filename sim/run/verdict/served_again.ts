@@ -307,10 +307,9 @@ export class ServedAgain {
     const irregular: Obligation[] = [];
     for (const [kind, attempts] of groupBy(ended, this.kindOf)) {
       const early = attempts.filter(isEarly);
-      // The workload's own data can fill a quota. That is assumed if the kind has only failed from its last
-      // early attempt on. Without an early attempt, its latest one decides.
-      const deciding = early.length > 0 ? attempts.slice(early.length - 1) : attempts.slice(-1);
-      const hasUsedUpQuota = attempts[0].route?.mayUseUpQuota === true && deciding.every(hasFailed);
+      // The workload's own data can fill a quota. Assume that only if the failures began before any fault.
+      const stoppedBeforeFaults = early.length > 0 && attempts.slice(early.length - 1).every(hasFailed);
+      const hasUsedUpQuota = attempts[0].route?.mayUseUpQuota === true && stoppedBeforeFaults;
       const mustRecover = !hasUsedUpQuota && (hadNoChance || wasServedRegularly(attempts, early));
       if (mustRecover)
         for (const server of [anyServer, ...findReplicas(early)])
