@@ -2,7 +2,8 @@
  * An action is something that a reader would call one step of a run: a call with its response, a log line, a
  * write to a file. It may span many trace events. An explanation shows a selection of a run's actions.
  *
- * A lane is the number of a machine or a client. An order is a position among the trace's events.
+ * A lane is the number of a machine or a client. An event is an index into the trace. An order is a position
+ * among the events: 7.5 is after event 7 and before event 8.
  */
 import { type ByteString, printable, toText } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
@@ -124,19 +125,22 @@ export function momentOf(trace: Trace, event: number): Moment {
   return { atNs: trace.timesNs[event] as number, order: event, cause: trace.causes[event] as number };
 }
 
+/** Returns the last trace event at or before an order. Something without an event of its own links to it. */
+export const lastEventAt = (order: number): number => Math.floor(order);
+
 /** Returns the time, the lane and the source line of an action that consists of one trace event. */
 export function actionAt({ trace, recorder }: Capture, event: number): ActionBase {
   const lane = trace.lanes[event] as number;
   return { ...momentOf(trace, event), lane, events: [event], source: recorder.sources.get(event) };
 }
 
-/** Returns a row for something without a trace event, such as a wait. It links to the event before it. */
+/** Creates the action for a row that has no trace event, such as a wait. `shownAs` is the row's style. */
 export function noteAt(
   place: Moment & Pick<ActionBase, 'lane'> & Partial<ActionBase>,
   shownAs: LocalStep['kind'],
   label: StructuredMessage,
 ): LocalAction {
-  return { events: [Math.floor(place.order)], ...place, kind: 'note', shownAs, label };
+  return { events: [lastEventAt(place.order)], ...place, kind: 'note', shownAs, label };
 }
 
 /** Sorts things in the order in which they happened. */
@@ -154,8 +158,9 @@ export const changesDirectory = ({ kind }: FileChange): boolean => kind === 'ren
 export function shownContentOf(action: LocalAction): string {
   if (action.kind === 'log') return action.summary;
   if (action.kind === 'operation') return `${action.summary} ${action.outcome}`;
-  // A service's event is opaque here, so its label stands for it, as a program's log line does.
-  return 'change' in action ? JSON.stringify(action.change) : action.label.message;
+  if (action.kind === 'file' || action.kind === 'process') return JSON.stringify(action.change);
+  // A service's event or a note has no data but its label.
+  return action.label.message;
 }
 
 /** Returns an action's data, without a response to it, as a string to compare or to search. */
@@ -169,7 +174,7 @@ export function identityOf(action: Action): string {
   return `${action.lane} ${contentOf(action)} ${body}`;
 }
 
-/** The outcome of an action that its machine has seen by `endNs`. Empty if there is none. */
+/** Returns the error or the response that a caller has seen by `endNs`, as text, or '' if none. */
 export function outcomeOf(action: Action, endNs = Infinity): string {
   if (action.kind !== 'message') return '';
   const { failure, response } = action;
@@ -184,7 +189,9 @@ export function shapeOf(action: Action): string {
 
 /** Masks the numbers and hexadecimal ids in a text: `GET /jobs/7f3a` becomes `GET /jobs/#`. */
 export function withoutNumbers(text: string): string {
-  return text.replaceAll(/[\da-f-]+/g, (word) => (/\d/.test(word) ? '#' : word));
+  const hexOrUuid = /[\da-f-]+/g;
+  // A match without a digit, such as `added`, is ordinary text.
+  return text.replaceAll(hexOrUuid, (word) => (/\d/.test(word) ? '#' : word));
 }
 
 /** Rounds a time to whole milliseconds, which are much easier to read. */
@@ -216,7 +223,8 @@ export function isHousekeeping(action: Action): boolean {
  */
 export function isText(bytes: string): boolean {
   // oxlint-disable-next-line no-control-regex
-  return !/[\0-\x08\x0e-\x1f]/.test(bytes);
+  const controlExceptWhitespace = /[\0-\x08\x0e-\x1f]/;
+  return !controlExceptWhitespace.test(bytes);
 }
 
 const replacementCharacter = '\ufffd';
@@ -245,7 +253,7 @@ const scannedPerShown = 4;
  */
 export function abridge(text: string, length: number): string {
   const oneLine = (part: string): string => printable(part.replaceAll(/\s+/g, ' ')).trim();
-  // The start of a long text is enough, unless it is mostly indentation.
+  // For speed, try only the start of a long text. That is enough, unless it is mostly whitespace.
   const start = oneLine(text.slice(0, scannedPerShown * length));
   const line = start.length > length ? start : oneLine(text);
   if (line.length <= length) return line;

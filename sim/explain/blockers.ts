@@ -1,4 +1,8 @@
-/** Finds what blocks each process in the snapshot of a hang. */
+/**
+ * Finds what blocks each process in the snapshot of a hang. A lane is the number of a machine or a client. A
+ * task is a pending `await` or a blocked goroutine. A connection is dead if it looks open, but nothing can
+ * arrive on it.
+ */
 import { groupBy } from '../base/group_by.ts';
 import type { BlockedTask, ProcessSnapshot, Snapshot } from '../run/world/snapshot.ts';
 import type { Action } from './action.ts';
@@ -111,7 +115,10 @@ export class HangState {
     return sortByPreference(dead, isOutgoing, hasPendingRequest)[0];
   }
 
-  /** Whether a client uses a newer connection instead of this one, and nothing can still wait on it. */
+  /**
+   * Whether a client has given up a dead connection, which then cannot explain the hang. It has if it
+   * recently read from a newer connection to the same server, and nothing can still wait on the old one.
+   */
   private isAbandoned(connection: Connection): boolean {
     const { lane, address, opened } = connection;
     const isReplaced = this.connectionsOf(lane)
@@ -126,12 +133,16 @@ export class HangState {
   stuckTasksOf(lane: number): StuckTask[] {
     const tasks = this.processesOf(lane).flatMap((each) => each.tasks);
     const oldestFirst = tasks.sort((a, b) => waitStartNs(a) - waitStartNs(b));
-    const stuck = [...groupBy(oldestFirst, ({ source }) => placeOf(source)).values()]
-      .map((atLine) => ({ ...atLine[0], count: atLine.length }))
-      .filter((task) => waitStartNs(task) <= this.cutoffNs);
+    const tasksByLine = groupBy(oldestFirst, ({ source }) => placeOf(source));
+    const oldestOfEachLine = [...tasksByLine.values()].map((atLine) => ({
+      ...atLine[0],
+      count: atLine.length,
+    }));
+    const stuck = oldestOfEachLine.filter((task) => waitStartNs(task) <= this.cutoffNs);
+    // A server's main task waits from its start, so of two lines the later one is the likelier cause.
+    const newestFirst = stuck.sort((a, b) => waitStartNs(b) - waitStartNs(a));
     return sortByPreference(
-      // A server's main task waits from its start, so of two waits the later one is the likelier cause.
-      stuck.sort((a, b) => waitStartNs(b) - waitStartNs(a)),
+      newestFirst,
       isContended,
       ({ isInLibrary }) => !isInLibrary,
       ({ since }) => since !== undefined,

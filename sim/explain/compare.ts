@@ -3,6 +3,9 @@
  *
  * Behaviour is compared for each program: the sequence of what it does, with the outcomes that it sees. Times
  * are ignored, because a fault shifts all that follows it.
+ *
+ * An action is something that a program did, and a step is a row of the diagram that shows it. A leg is a
+ * request or a response. An action is disrupted if it failed, or was lost or held up.
  */
 import { groupBy } from '../base/group_by.ts';
 import { type MessageField, msg, type StructuredMessage } from '../base/message.ts';
@@ -65,6 +68,7 @@ export function firstDifference(
     const passing = passingByLane.get(lane) ?? [];
     let index = 0;
     while (isSameBehaviour(failing[index], passing[index], endNs)) index++;
+    // An action after the violation cannot have caused it, so it counts as missing.
     const isInTime = (failing[index]?.atNs ?? Infinity) <= endNs;
     return { lane, failing: isInTime ? failing[index] : undefined, passing: passing[index] };
   });
@@ -74,9 +78,8 @@ export function firstDifference(
 }
 
 /**
- * Returns the passing run's actions to show. Up to the first difference, and for disrupted actions, these
- * are the same occurrences of the same actions. Evidence that has no such counterpart gets the next action of
- * its kind, such as the next line of the same topic, with the message that caused it.
+ * Returns the passing run's actions to show next to the selected ones of the failing run. After the runs
+ * diverge, only evidence and disrupted actions are worth comparing.
  */
 export function counterparts(
   { actions, evidence }: Selection,
@@ -93,40 +96,57 @@ export function counterparts(
     const same = sameOccurrence(action, failing, passing);
     if (same !== undefined) found.push(same);
     else if (evidence.has(action)) {
-      const lastOrder = Math.max(...found.map(({ order }) => order));
-      const later = passing.all.filter(({ order, atNs }) => order > lastOrder && atNs >= divergedNs);
-      const similar = later.find(
-        (each) => withoutNumbers(contentOf(each)) === withoutNumbers(contentOf(action)),
+      // Search only after the counterparts so far, to keep the sequence of the failing run.
+      const later = passing.all.filter(
+        ({ order, atNs }) => atNs >= divergedNs && found.every((each) => each.order < order),
       );
-      const cause = similar && passing.causeOf(similar);
-      if (cause?.kind === 'message') found.push(cause);
-      if (similar !== undefined) found.push(similar);
+      found.push(...findSimilar(action, later, passing));
     }
   }
   return [...new Set([difference?.passing, ...found])].filter((action) => action !== undefined);
+}
+
+/**
+ * Finds a substitute for an action that the passing run lacks: the first candidate that differs only in
+ * numbers and ids. Returns it after the message that caused it, if one did.
+ */
+function findSimilar(action: Action, candidates: readonly Action[], passing: RunActions): Action[] {
+  const content = withoutNumbers(contentOf(action));
+  const similar = candidates.find((each) => withoutNumbers(contentOf(each)) === content);
+  if (similar === undefined) return [];
+  const cause = passing.causeOf(similar);
+  return cause?.kind === 'message' ? [cause, similar] : [similar];
 }
 
 /** Maps an action to the passing run: a machine's third `GET /a` corresponds to its third `GET /a` there. */
 function sameOccurrence(action: Action, failing: RunActions, passing: RunActions): Action | undefined {
   const identity = identityOf(action);
   const isSame = (other: Action): boolean => other.lane === action.lane && identityOf(other) === identity;
-  return passing.all.filter(isSame)[failing.all.filter(isSame).indexOf(action)];
+  const occurrence = failing.all.filter(isSame).indexOf(action);
+  return passing.all.filter(isSame)[occurrence];
 }
 
 // --- Aligning the steps of both runs
 
 /** Returns a key that is equal for the steps of both runs that may share a row. */
-function alignmentKey({ step, action, legs: [leg] = [] }: PlacedStep): string {
+function alignmentKey({ step, action, legs }: PlacedStep): string {
   if (step.kind === 'fault') return `fault ${step.fault}`;
-  if (step.kind === 'message') return `message ${step.from} ${step.to} ${leg?.attempt} ${leg?.summary}`;
+  if (step.kind === 'message') {
+    const sent = legs?.[0];
+    return `message ${step.from} ${step.to} ${sent?.attempt} ${sent?.summary}`;
+  }
+  // The violation's step has no action.
   if (action === undefined) return step.kind;
   if (action.kind === 'log') return `log ${withoutNumbers(action.summary)}`;
-  const content =
-    action.kind === 'message' ? `${contentOf(action)} ${outcomeOf(action)}` : shownContentOf(action);
-  return `${step.kind} ${action.lane} ${content}`;
+  if (action.kind !== 'message') return `${step.kind} ${action.lane} ${shownContentOf(action)}`;
+  // This step belongs to a call but is no arrow: it shows the call's error, or a call within one machine.
+  return `${step.kind} ${action.lane} ${contentOf(action)} ${outcomeOf(action)}`;
 }
 
-/** Returns a key that is equal for two steps of one row if they also turn out the same. */
+/**
+ * Returns a key for the details in which two steps that share a row can still differ: how a message was
+ * delivered and answered, a log line's exact text, or whether a write was synced.
+ */
 function outcomeKey({ step, action, legs = [] }: PlacedStep): string {
   const [sent, reply] = legs;
   if (step.kind === 'message' && sent !== undefined)
@@ -137,10 +157,13 @@ function outcomeKey({ step, action, legs = [] }: PlacedStep): string {
 
 /** Returns a key that is equal for messages that are delivered in the same way. */
 function deliveryKey({ framing, arrival, torn, obstacle }: Leg): string {
-  return [framing?.kind, arrival && 'arrived', torn && 'torn', obstacle && 'obstructed'].join();
+  return [framing?.kind, arrival !== undefined, torn !== undefined, obstacle !== undefined].join();
 }
 
-/** Tabulates the length of the longest common subsequence of each `a.slice(i)` and `b.slice(j)`. */
+/**
+ * Returns a function that gives the length of the longest common subsequence of `a.slice(i)` and
+ * `b.slice(j)`. This is the textbook dynamic program, which fills its table from the ends of the lists.
+ */
 function commonSubsequenceLengths(
   a: readonly string[],
   b: readonly string[],
@@ -166,8 +189,10 @@ export function align(failing: readonly PlacedStep[], passing: readonly PlacedSt
       continue;
     }
     // One step gets a row to itself: the one that leaves more matches, or else the earlier one.
-    const advantage = matchesFrom(i + 1, j) - matchesFrom(i, j + 1);
-    const isLeftNext = advantage === 0 ? timeOf(left) <= timeOf(right) : advantage > 0;
+    const matchesWithoutLeft = matchesFrom(i + 1, j);
+    const matchesWithoutRight = matchesFrom(i, j + 1);
+    const isTie = matchesWithoutLeft === matchesWithoutRight;
+    const isLeftNext = isTie ? timeOf(left) <= timeOf(right) : matchesWithoutLeft > matchesWithoutRight;
     rows.push(isLeftNext ? { failing: i++, isSame: false } : { passing: j++, isSame: false });
   }
   return rows;
@@ -202,7 +227,7 @@ export function describeDifference(
       '{machine} ends before this step of the passing run: {passing}',
       ofPassing,
     );
-  // A call that got no connection has only the caller's description, which cannot be compared.
+  // A request without a payload never got a connection, so it has no content to compare.
   if (failing.kind === 'message' && failing.request.payload === undefined && passing.kind === 'message')
     return msg('explain/unsent', '{machine} gets no connection for: {failing}', ofFailing);
   if (identityOf(failing) !== identityOf(passing)) return describeOtherAction(failing, passing, machine);
@@ -245,5 +270,6 @@ function quoteOutcome(action: Action, endNs: number): MessageField {
   const outcome = outcomeInTime(action, endNs);
   if (outcome === '') return msg('explain/no-response', 'no response in time');
   // A response that is a string has its quotes already.
-  return `"${abridge(outcome.replace(/^"(.*)"$/, '$1'), phraseMax)}"`;
+  const unquoted = outcome.replace(/^"(.*)"$/, '$1');
+  return `"${abridge(unquoted, phraseMax)}"`;
 }

@@ -34,11 +34,13 @@ export function connectionsOf(
   { all, capture: { recorder, world } }: RunActions,
   { order, processes }: Pick<Snapshot, 'order' | 'processes'>,
 ): Connection[] {
-  const open = new Map(processes.flatMap(({ sockets }) => sockets.map((state) => [keyOf(state), state])));
+  const openSockets = processes.flatMap(({ sockets }) => sockets);
+  const statesAtSnapshot = new Map(openSockets.map((state) => [keyOf(state), state]));
   const messages = all.filter((each): each is MessageAction => each.kind === 'message' && each.order < order);
   const byStream = groupBy(messages, ({ stream }) => stream);
   const sockets = recorder.sockets.filter((each) => each.order < order);
   return sockets.map((opened) => {
+    // The run is over, so this is the socket's final state. The snapshot has only the open sockets.
     const final = opened.inspect();
     const { local, remote, isAccepted } = final;
     const incoming = recorder.streamOf(remote, local);
@@ -48,8 +50,8 @@ export function connectionsOf(
       peer: remote.machine,
       address: isAccepted ? name : `${name}:${remote.port}`,
       opened,
-      state: open.get(keyOf(final)) ?? final,
-      isOpen: open.has(keyOf(final)),
+      state: statesAtSnapshot.get(keyOf(final)) ?? final,
+      isOpen: statesAtSnapshot.has(keyOf(final)),
       sent: byStream.get(recorder.streamOf(local, remote)) ?? [],
       received: byStream.get(incoming) ?? [],
       lastRead: incoming.reads.findLast((read) => read.order < order),
@@ -60,9 +62,10 @@ export function connectionsOf(
 /** Whether this end is the client, which has opened the connection. */
 export const isOutgoing = ({ state }: Connection): boolean => !state.isAccepted;
 
-/** Returns the requests without a response at a moment. In an unknown protocol, any later read is one. */
+/** Returns a connection's requests whose responses have not arrived by a moment. */
 export function unansweredOn({ sent, lastRead }: Connection, moment: Moment): MessageAction[] {
   return sent.filter(({ isUnpaired, order, response }) => {
+    // In an unknown protocol, any read after the request counts as its response.
     if (isUnpaired) return lastRead === undefined || lastRead.order < order;
     return response?.arrival === undefined || response.arrival.order > moment.order;
   });
@@ -92,6 +95,7 @@ export function findDeath(trace: Trace, { peer, state }: Connection): Death {
   if (isPathBroken && faultNs <= peerEndedNs) return { cause: fault, atNs: faultNs, fault: faultEvent };
   const peerCrashes = eventsOfKind(trace, 'crash').filter((event) => trace.lanes[event] === peer);
   const crash = peerCrashes.find((event) => trace.timesNs[event] === peerEndedNs);
+  // A `crash` event is a power loss, and its cause is the fault that injected it.
   if (crash === undefined) return { cause: 'peerEnded', atNs: peerEndedNs, fault: faultEvent };
   return { cause: 'peerLostPower', atNs: peerEndedNs, fault: trace.causes[crash] };
 }

@@ -1,6 +1,9 @@
 /**
  * Explains a run whose machines publish their consensus state. Any violation gets a grid of their logs.
  * A violation of a consensus check also gets the history of the entry, or of the election, that it is about.
+ *
+ * An account is a service's part of an explanation: steps and figures. A change is one update of a member's
+ * published state, and `isRecovery` if a restart restored it. The flaw is the change that broke a rule.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
@@ -20,7 +23,9 @@ type Change = StateChange & Moment;
 const stepsMax = 8;
 /** The most restarts, or elections, that come before less important steps. */
 const examplesMax = 2;
-/** Changes between two trace events are spread over this fraction of an order, to stay in sequence. */
+/** The vote of a member that has not voted. Members are numbered from 1. */
+const noVote = 0;
+/** The part of the gap between two trace events over which `distinctOrderOf` spreads changes. */
 const orderSpread = 0.25;
 
 /** Returns the accounts of the groups that publish their state, by the group's name. */
@@ -35,8 +40,8 @@ export function consensusAccounts(world: World, violation: Violation): (ServiceA
 
 /** Returns the grid of a group's logs, and the steps to the violation if the group's checks found it. */
 function accountOf(world: World, group: GroupConsensus, violation: Violation) {
-  const [, report] =
-    [...group.violations].find(([each]) => violationKey(each) === violationKey(violation)) ?? [];
+  const own = [...group.violations.keys()].find((each) => violationKey(each) === violationKey(violation));
+  const report = own === undefined ? undefined : group.violations.get(own);
   if (report === undefined) {
     const changes = group.changes.filter(({ atNs }) => atNs <= violation.atNs);
     return { steps: [], figures: [logGrid(world, group, changes, violation.atNs)] };
@@ -47,7 +52,7 @@ function accountOf(world: World, group: GroupConsensus, violation: Violation) {
   const steps = shown.map((change): ServiceStep => ({
     lane: change.member,
     atNs: change.atNs,
-    order: change.order + (orderSpread * changes.indexOf(change)) / changes.length,
+    order: distinctOrderOf(change, changes),
     label: describeChange(change, world),
     isMessage: false,
     isFlaw: change === flaw,
@@ -55,14 +60,27 @@ function accountOf(world: World, group: GroupConsensus, violation: Violation) {
   return { steps, figures: [logGrid(world, group, changes, violation.atNs, subjectOf(violation).index)] };
 }
 
+/**
+ * Returns the number by which a change's row is sorted. Changes between the same two trace events can tie,
+ * so each gets a small offset that grows with its position in the list.
+ */
+function distinctOrderOf(change: Change, changes: readonly Change[]): number {
+  return change.order + (orderSpread * changes.indexOf(change)) / changes.length;
+}
+
 /** Returns the log index, the election's term and the member that a consensus violation names. */
-function subjectOf({ fields: { index, term, leaderTerm = term, member } }: Violation) {
-  return { index: typeof index === 'number' ? index : undefined, term: leaderTerm, member };
+function subjectOf({ fields }: Violation) {
+  const { index, term, leaderTerm, member } = fields;
+  const electionTerm = leaderTerm === undefined ? term : leaderTerm;
+  return { index: typeof index === 'number' ? index : undefined, term: electionTerm, member };
 }
 
 // --- Steps
 
-/** Returns the change that broke a rule, and the history of its entry or election. `reporter` revealed it. */
+/**
+ * Returns the flaw, and the history of the entry or the election that it concerns. The flaw is normally the
+ * last change of `reporter`, the member whose published state failed the check.
+ */
 function findCause(world: World, violation: Violation, changes: readonly Change[], reporter: number) {
   const { index, term, member: voter } = subjectOf(violation);
   // A wrong vote shows only when its candidate wins, so the flaw is not the reporter's.
@@ -88,14 +106,17 @@ function electionHistory(changes: readonly Change[], term: unknown): Change[] {
 /** Returns the changes that matter for a log index, by importance. A change may be listed more than once. */
 function entryHistory(changes: readonly Change[], index: number): Change[] {
   const newestFirst = changes.toReversed();
+  // A log change replaces `removed` entries, from its own index on, with one entry for each of its `terms`.
   const writes = newestFirst
     .filter((each) => each.kind === 'log')
-    .filter(
-      ({ index: first, terms, removed }) => first <= index && index < first + Math.max(terms.length, removed),
-    );
+    .filter((write) => {
+      const affectedCount = Math.max(write.terms.length, write.removed);
+      return write.index <= index && index < write.index + affectedCount;
+    });
   const proposals = writes.filter(({ isLeader, isRecovery }) => isLeader && !isRecovery);
   const overwrites = writes.filter(({ removed }) => removed > 0);
   const firstCommit = changes.filter((each) => each.kind === 'commit' && each.index >= index).slice(0, 1);
+  // The elections that matter are those of the terms that proposed or committed it, and of the last change.
   const relevantTerms = [...proposals, ...firstCommit, ...changes.slice(-1)].map(({ term }) => term);
   const elections = newestFirst.filter(({ kind, term }) => kind === 'lead' && relevantTerms.includes(term));
   return [firstCommit, proposals, overwrites, elections.slice(0, examplesMax), writes, elections].flat();
@@ -116,7 +137,7 @@ function describeChange(change: Change, world: World): StructuredMessage {
           });
     case 'term':
       if (!change.isRecovery) return msg('consensus-step/term', 'enters term {term}', { term });
-      return change.vote === 0
+      return change.vote === noVote
         ? msg('consensus-step/starts-without-vote', 'starts in term {term}, without a vote', { term })
         : msg('consensus-step/starts', 'starts in term {term}', { term });
     case 'commit':
@@ -170,11 +191,15 @@ const lastIndexOf = ({ terms, snapshotIndex }: MemberState): number =>
 
 /** Replays a member's changes, and returns its final state. */
 function stateAfter(changes: readonly Change[], member: number): MemberState {
-  const state: MemberState = { term: 0, vote: 0, commitIndex: 0, snapshotIndex: 0, terms: [0] };
+  const state: MemberState = { term: 0, vote: noVote, commitIndex: 0, snapshotIndex: 0, terms: [0] };
   for (const change of changes) {
     if (change.member !== member) continue;
-    if (change.kind === 'term') [state.term, state.vote] = [change.term, change.vote ?? 0];
-    if (change.kind === 'term' && change.isRecovery) state.commitIndex = 0;
+    if (change.kind === 'term') {
+      state.term = change.term;
+      state.vote = change.vote ?? noVote;
+      // The commit index does not survive a restart.
+      if (change.isRecovery) state.commitIndex = 0;
+    }
     if (change.kind === 'vote') state.vote = change.vote;
     if (change.kind === 'commit') state.commitIndex = change.index;
     if (change.kind === 'snapshot') state.snapshotIndex = change.index;
@@ -189,7 +214,11 @@ function stateAfter(changes: readonly Change[], member: number): MemberState {
 /** The columns for entries, if the grid shows the logs at one time, and for each of two times. */
 const gridWidth = { single: 7, double: 3 };
 
-/** Returns a table of the members' final logs around `index`, or of their ends. Its commit is shown too. */
+/**
+ * Returns a table with a row for each member: its log entries around `index` (default: the last ones) at
+ * `endNs`, then its last index, term and vote. If `index` was committed earlier, a first group of columns
+ * shows the same entries at the time of that commit, for comparison.
+ */
 function logGrid(
   world: World,
   { checker }: GroupConsensus,
@@ -211,7 +240,7 @@ function logGrid(
     const final = stateAfter(changes, member);
     const states = commit ? [stateAfter(commit.changes, member), final] : [final];
     const entries = states.flatMap((state) => indexes.map((each) => entryCell(state, each)));
-    const vote = final.vote === 0 ? '' : world.nameOf(final.vote);
+    const vote = final.vote === noVote ? '' : world.nameOf(final.vote);
     const cells = [...entries, ...[lastIndexOf(final), final.term, vote].map(textCell)];
     return { label: verbatim(world.nameOf(member)), cells };
   });
@@ -237,9 +266,10 @@ function findEarlierCommit(changes: readonly Change[], index: number, nowNs: num
 
 /** Returns `width` log indexes around `center`, or without one the last indexes that exist. */
 function shownIndexes(center: number | undefined, lastIndex: number, width: number): number[] {
-  const length = center === undefined ? Math.min(width, lastIndex) : width;
-  const first = center === undefined ? lastIndex - length + 1 : Math.max(1, center - Math.floor(width / 2));
-  return Array.from({ length }, (_, offset) => first + offset);
+  const range = (first: number, length: number) => Array.from({ length }, (_, offset) => first + offset);
+  if (center !== undefined) return range(Math.max(1, center - Math.floor(width / 2)), width);
+  const count = Math.min(width, lastIndex);
+  return range(lastIndex - count + 1, count);
 }
 
 /** Returns the heads of the columns that show the state at one time. */

@@ -36,12 +36,13 @@ type Crash = Pick<Action, 'lane' | 'atNs' | 'order'>;
 /** A warning or an error in a program's log, with the changes to files right after it. */
 type Warning = Readonly<{ line: Action; changes: readonly Action[] }>;
 
-/** Returns the diagnosis of a crash, or undefined if the violation is none or nothing was found. */
+/** Returns the diagnosis of a crash, or undefined if the violation is no crash or nothing was found. */
 export function diagnoseCrash(run: RunActions, violation: Violation): DraftDiagnosis | undefined {
   const lane = run.failedLaneOf(violation);
   if (violation.id !== noFailure.id || lane === undefined) return undefined;
   const crash = { lane, atNs: violation.atNs, order: violation.evidence.at(-1) ?? Infinity };
   const connection = findEndedConnection(run, crash);
+  // The runtime has already described how the error got out, for example as an unhandled rejection.
   const crashKinds = violation.details.filter(({ role }) => role === 'crashKind');
   const findings = [
     ...crashKinds.map((detail) => ({ label: messageOf(detail) })),
@@ -59,23 +60,30 @@ const hasJustFailed = ({ state }: Connection, { atNs }: Crash): boolean =>
 
 /** Finds the connection whose failure or close the process was handling when it crashed. */
 function findEndedConnection(run: RunActions, crash: Crash): Connection | undefined {
-  const own = connectionsOf(run, { ...crash, processes: [] }).filter(({ lane }) => lane === crash.lane);
+  // A crash has no snapshot of the processes, so each connection comes with its final state.
+  const connections = connectionsOf(run, { order: crash.order, processes: [] });
+  const own = connections.filter(({ lane }) => lane === crash.lane);
   const isJustBefore = (atNs: number | null | undefined): boolean =>
     typeof atNs === 'number' && atNs <= crash.atNs && crash.atNs - atNs < wakeNs;
-  // It is routine that a client closes its connection, or a server right after its response.
+  // Only a server's FIN without a response is suspicious. It is routine that a client closes its connection,
+  // or that a server does right after its response.
   const isJustClosed = (each: Connection): boolean =>
     isOutgoing(each) && isJustBefore(each.state.finNs) && !isJustBefore(each.lastRead?.atNs);
   return own.findLast((each) => hasJustFailed(each, crash)) ?? own.findLast(isJustClosed);
 }
 
-/** Finds the last distinct warnings and errors that the process logged, also before its last restart. */
+/**
+ * Finds a few distinct warnings and errors that the crashed process logged, in time order. The process before
+ * it on that machine counts too, because it may have left damaged files behind.
+ */
 function findWarnings({ all, capture: { trace } }: RunActions, crash: Crash): Warning[] {
   const own = all.filter(({ lane, order }) => lane === crash.lane && order < crash.order);
   const previousStart = own.filter((action) => isProcessChange(action, 'start', 'restart')).at(-2);
   const lines = own.filter(
     (action) => action.order > (previousStart?.order ?? 0) && isWarning(trace, action),
   );
-  const newestFirst = lastOfEach(lines, shapeOf).sort(byOrder).slice(-warningsExaminedMax).reverse();
+  const distinct = lastOfEach(lines, shapeOf).sort(byOrder);
+  const newestFirst = distinct.slice(-warningsExaminedMax).reverse();
   const preferred = sortByPreference(
     newestFirst.map((line) => ({ line, changes: changesAfter(line, own) })),
     ({ line }) => line === newestFirst[0],
@@ -87,11 +95,14 @@ function findWarnings({ all, capture: { trace } }: RunActions, crash: Crash): Wa
 
 /** Whether an action is the first line of a warning or an error in a program's log. */
 function isWarning(trace: Trace, action: Action): boolean {
-  if (action.kind !== 'log' || trace.kinds[action.order] !== Kind.log) return false;
+  if (action.kind !== 'log') return false;
+  const event = action.events[0] as number;
+  // A line can also come from another kind of event, which has no level.
+  if (trace.kinds[event] !== Kind.log) return false;
   const text = contentOf(action);
   // The level alone would mislead, because programs also write their debug output to stderr.
   if (continuationLine.test(text) || debugLine.test(text)) return false;
-  const level = logLevelNames[trace.arg(action.order, argument('log', 'level'))];
+  const level = logLevelNames[trace.arg(event, argument('log', 'level'))];
   return level === 'warning' || level === 'error' || warningLine.test(text);
 }
 
@@ -138,7 +149,9 @@ function describeEndedConnection(run: RunActions, connection: Connection, crash:
         fields,
       );
   const lastMessage = [...sent, ...received].sort(byOrder).at(-1);
-  const fault = run.capture.trace.kinds[state.faultEvent ?? -1] === Kind.fault ? state.faultEvent : undefined;
+  const { faultEvent } = state;
+  const isInjected = faultEvent !== undefined && run.capture.trace.kinds[faultEvent] === Kind.fault;
+  const fault = isInjected ? faultEvent : undefined;
   return { label, fault, source: opened.source, actions: [openingOf(connection), lastMessage] };
 }
 

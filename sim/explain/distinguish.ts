@@ -19,10 +19,11 @@ const afterSeparator = /(?<=[\s,{(?&/])/;
 
 /** Shortens each text so that it shows where it first differs from the text that is most like it. */
 export function abridgeApart(texts: readonly string[]): string[] {
-  // The middle that is cut may have the name by which redaction would recognize a credential.
+  // Redact first: cutting the middle could remove the `password=` by which a credential is recognized.
   const wordLists = texts.map((text) => abridge(redactText(text), textMax).split(afterSeparator));
   return wordLists.map((words) => {
     const differences = wordLists.map((other) => indexOfDifference(words, other));
+    // The most similar text is the one that differs latest. Equal texts give -1, and so do not count.
     return abridgeAround(words, Math.max(0, ...differences));
   });
 }
@@ -41,6 +42,7 @@ function abridgeAround(words: readonly string[], index: number): string {
   while (start < index && lengthFrom(start) >= differenceMax) start++;
   const head = words.slice(0, start).join('');
   const rest = words.slice(start).join('');
+  // A very long word at `index` may exceed the usual limit, because it must stay visible.
   const restMax = Math.max(differenceMax, lengthFrom(start) + ellipsis.length);
   // A short head stays whole, and leaves its spare room to the rest.
   if (head.length <= headMax) return head + abridge(rest, restMax + headMax - head.length);
@@ -51,7 +53,7 @@ function abridgeAround(words: readonly string[], index: number): string {
 /** Returns new summaries for those actions, requests and responses that differ but would read the same. */
 export function distinctSummaries(shown: readonly (Action | Leg)[]): Map<Action | Leg, string> {
   const summaries = new Map<Action | Leg, string>();
-  const truncated = shown.flatMap((owner) => truncationOf(owner) ?? []);
+  const truncated = shown.map(truncationOf).filter((each) => each !== undefined);
   for (const alike of groupBy(truncated, ({ summary }) => summary).values()) {
     const fullTexts = alike.map(({ fullText }) => fullText);
     if (new Set(fullTexts).size === 1) continue;
@@ -61,7 +63,10 @@ export function distinctSummaries(shown: readonly (Action | Leg)[]): Map<Action 
   return summaries;
 }
 
-/** Returns a summary with its full text, if it is that text's start. That of a JSON log line is not. */
+/**
+ * Returns a summary that was cut short, with the full text from which it can be cut differently. Returns
+ * undefined if the summary is complete, or is not the start of the text, as with a reformatted JSON log line.
+ */
 function truncationOf(owner: Action | Leg) {
   if (!('summary' in owner) || !owner.summary.endsWith(ellipsis)) return undefined;
   const { summary, text = '' } = owner;

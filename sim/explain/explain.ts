@@ -7,6 +7,9 @@
  *
  * A long run gets fewer of the optional replays, and each ends at the violation that decides it. The budget
  * counts events and not wall time, so the same run always gets the same explanation.
+ *
+ * An action is something that a program did, and a step is a row of the diagram. A lane is the number of a
+ * machine or a client. A fault group is what a reader sees as one fault, such as all links of a partition.
  */
 import { messageOf } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
@@ -24,7 +27,15 @@ import type {
   Step,
 } from '../trace/explanation.ts';
 import { type SourceFile, type SourceLine, type Violation, violationKey } from '../trace/violation.ts';
-import { type Action, byOrder, type Capture, lanesOf, type Leg, type MessageAction } from './action.ts';
+import {
+  type Action,
+  byOrder,
+  type Capture,
+  lanesOf,
+  lastEventAt,
+  type Leg,
+  type MessageAction,
+} from './action.ts';
 import { align, counterparts, describeDifference, firstDifference } from './compare.ts';
 import { completeDiagnosis, diagnose } from './diagnose.ts';
 import { distinctSummaries } from './distinguish.ts';
@@ -95,7 +106,10 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   return { ...file, info: { ...info, explanation, detail } };
 }
 
-/** Analyzes the recorded run. A service's account of its own violation replaces the diagnosis. */
+/**
+ * Collects the recorded run's actions and faults, and diagnoses the violation. If a service, such as etcd,
+ * explains the violation with steps of its own (its account), the generic diagnosis is skipped.
+ */
 function analyze(capture: Capture, violation: Violation, allFaults: readonly FaultGroup[]): Failure {
   const run = new RunActions(capture);
   const faultGroups = allFaults.filter(({ inRecovery, atNs }) => !inRecovery || atNs < violation.atNs);
@@ -147,7 +161,8 @@ function findFaultWindow(
     trialsMax: Math.min(budget.left, movesMax),
     tryAt: (atNs) => {
       const moved = withFaultGroupMoved(schedule, faultGroup, faultGroups, atNs - faultGroup.atNs);
-      const outcome = budget.outcomeOf(moved, (soFar) => trialResultOf(soFar, violation, atNs) === 'fails');
+      const canStopEarly = (soFar: Outcome): boolean => trialResultOf(soFar, violation, atNs) === 'fails';
+      const outcome = budget.outcomeOf(moved, canStopEarly);
       return outcome === undefined ? 'unknown' : trialResultOf(outcome, violation, atNs);
     },
   });
@@ -174,9 +189,9 @@ function drawDiagram(
   excerptOf: Layout['excerptOf'],
 ): Pick<Explanation, 'columns' | 'steps' | 'passing'> {
   const { run, faultGroups, accounts, passing, isInService } = failure;
-  // A service's steps have no counterparts, and a blank next to each would say that they do not happen.
-  const compared = isInService ? undefined : passing;
-  const passingActions = compared ? counterparts(selection, run, compared.run, compared.difference) : [];
+  // A service's own steps are known only for the failing run, so they cannot be compared.
+  const isSideBySide = passing !== undefined && !isInService;
+  const passingActions = isSideBySide ? counterparts(selection, run, passing.run, passing.difference) : [];
   const columns = columnsOf(failure, selection, passingActions);
   const draft = {
     ...selection,
@@ -186,20 +201,34 @@ function drawDiagram(
     excerptOf,
     faultGroups,
   };
-  const failingSteps = (layout: Layout) => layOut(layout, selection.actions, selection.faultGroups);
-  const passingSteps = (layout: Layout) => layOut({ ...layout, endNs: Infinity }, passingActions, []);
-  // A first pass finds the texts that are shown, so that the second can shorten them distinguishably.
-  const shown = [...failingSteps(draft), ...passingSteps(draft)].flatMap<Action | Leg>(
-    ({ legs, action }) => legs ?? action ?? [],
-  );
-  const final = { ...draft, summaries: distinctSummaries(shown) };
-  const steps = [...failingSteps(final), violationStep(final, failure)];
+  const layout = withDistinctSummaries(draft, selection, passingActions);
+  const steps = [...layOut(layout, selection.actions, selection.faultGroups), violationStep(layout, failure)];
   const diagram = { columns: columns.list, steps: steps.map(({ step }) => step) };
   if (passing === undefined) return diagram;
-  const comparison = compared
-    ? compareSteps(final, compared, steps, passingSteps(final))
-    : { steps: [], rows: [] };
-  return { ...diagram, passing: { withoutFault: faultGroups.indexOf(passing.faultGroup), ...comparison } };
+  const withoutFault = faultGroups.indexOf(passing.faultGroup);
+  if (!isSideBySide) return { ...diagram, passing: { withoutFault, steps: [], rows: [] } };
+  const comparison = compareSteps(layout, passing, steps, layOutPassing(layout, passingActions));
+  return { ...diagram, passing: { withoutFault, ...comparison } };
+}
+
+/** Lays out the passing run's actions, without faults. That run has no violation to end the diagram. */
+function layOutPassing(layout: Layout, actions: readonly Action[]): PlacedStep[] {
+  return layOut({ ...layout, endNs: Infinity }, actions, []);
+}
+
+/** Does a trial layout of both runs, and replaces the shortened labels that would wrongly read the same. */
+function withDistinctSummaries(draft: Layout, failing: Selection, passingActions: readonly Action[]): Layout {
+  const steps = [
+    ...layOut(draft, failing.actions, failing.faultGroups),
+    ...layOutPassing(draft, passingActions),
+  ];
+  const labelled: (Action | Leg)[] = [];
+  for (const { legs, action } of steps) {
+    // An arrow takes its labels from its request and response (its legs), and another step from its action.
+    if (legs !== undefined) labelled.push(...legs);
+    else if (action !== undefined) labelled.push(action);
+  }
+  return { ...draft, summaries: distinctSummaries(labelled) };
 }
 
 /** Returns a column for each participant of the shown actions and faults, and for the machine that failed. */
@@ -213,44 +242,56 @@ function columnsOf(
     ...selection.faultGroups.flatMap(({ targets }) => (targets.length > faultColumnsMax ? [] : targets)),
     run.failedLaneOf(violation),
   ].filter((lane) => lane !== undefined);
-  // The members of a service are easier to find in the order of their names.
+  // The owners are the services that explain the violation. Their members are easier to find if sorted.
   if (accounts.owners.length > 0) lanes.sort((a, b) => a - b);
+  // A service's machines normally share one column. Those of the owners and of these services do not.
   const expanded = run.capture.services.filter(({ machines }) => needsSeparateColumns(machines, selection));
   return new Columns(run.capture, lanes, new Set([...accounts.owners, ...expanded.map(({ name }) => name)]));
 }
 
 /** Whether it matters which of a service's machines is called: several are, and a fault affects only some. */
 function needsSeparateColumns(machines: readonly number[], { actions, faultGroups }: Selection): boolean {
-  const countIn = (lanes: readonly number[]): number =>
+  const countMachinesIn = (lanes: readonly number[]): number =>
     machines.filter((lane) => lanes.includes(lane)).length;
-  const called = actions.flatMap((action) => (action.kind === 'message' ? action.to : []));
-  const affectsOnlySome = ({ targets, lanes, isOnLinks }: FaultGroup): boolean =>
-    countIn(targets) > 0 && countIn(targets) < countIn(isOnLinks ? lanes : machines);
-  return countIn(called) > 1 && faultGroups.some(affectsOnlySome);
+  const called = actions.filter((action) => action.kind === 'message').map(({ to }) => to);
+  const affectsOnlySome = ({ targets, lanes, isOnLinks }: FaultGroup): boolean => {
+    // For a fault on links, `targets` is the smaller side, and `lanes` is both sides.
+    const affected = countMachinesIn(targets);
+    const total = isOnLinks ? countMachinesIn(lanes) : machines.length;
+    return affected > 0 && affected < total;
+  };
+  return countMachinesIn(called) > 1 && faultGroups.some(affectsOnlySome);
 }
 
 /** Puts the steps of both runs side by side, and marks the row of their first difference if it is shown. */
 function compareSteps(
   { faultGroups, endNs }: Layout,
   { run, faultGroup: removed, difference }: Passing,
-  failing: readonly PlacedStep[],
+  failingSteps: readonly PlacedStep[],
   passingWithoutFaults: readonly PlacedStep[],
 ): Omit<PassingRun, 'withoutFault'> {
-  // The other faults are at the same times in both runs, but not at the same events.
-  const faults = failing.filter(({ step }) => step.kind === 'fault' && faultGroups[step.fault] !== removed);
-  const passing = [...passingWithoutFaults, ...faults].sort(
+  // The passing run has the other faults at the same times, so their steps are copied and merged in by time.
+  const faults = failingSteps.filter(
+    ({ step }) => step.kind === 'fault' && faultGroups[step.fault] !== removed,
+  );
+  const passingSteps = [...passingWithoutFaults, ...faults].sort(
     (a, b) => a.step.atNs - b.step.atNs || byOrder(a, b),
   );
-  const rows = align(failing, passing);
-  const steps = passing.map(({ step }): Step => ({ ...step, events: [] }));
+  const rows = align(failingSteps, passingSteps);
+  // The passing run's trace is not stored, so its steps link to no events.
+  const steps = passingSteps.map(({ step }): Step => ({ ...step, events: [] }));
   if (difference === undefined) return { steps, rows };
-  const isDiffering = (placed: PlacedStep | undefined): boolean =>
-    placed?.action !== undefined && [difference.failing, difference.passing].includes(placed.action);
+  const showsDifference = (side: readonly PlacedStep[], index: number | undefined): boolean => {
+    const action = index === undefined ? undefined : side[index]?.action;
+    return action !== undefined && (action === difference.failing || action === difference.passing);
+  };
   const row = rows.findIndex(
-    (each) => !each.isSame && [failing[each.failing ?? -1], passing[each.passing ?? -1]].some(isDiffering),
+    ({ isSame, failing: leftIndex, passing: rightIndex }) =>
+      !isSame && (showsDifference(failingSteps, leftIndex) || showsDifference(passingSteps, rightIndex)),
   );
+  if (row < 0) return { steps, rows };
   const label = describeDifference(difference, run.nameOf(difference.lane), endNs);
-  return { steps, rows, ...(row >= 0 && { firstDifference: { row, label } }) };
+  return { steps, rows, firstDifference: { row, label } };
 }
 
 /** Returns the last row, which shows the violation. */
@@ -293,9 +334,9 @@ function excerptAround(
 /** Returns the source lines, payloads and service events that the viewer shows for the events of a trace. */
 function detailOf(run: RunActions, endNs: number, excerptOf: Layout['excerptOf']): CapturedDetail {
   const detailed = detailedActions(run, endNs);
-  const sources = [
-    ...new Set([...detailed.values()].flatMap(({ source }) => (source ? excerptOf(source) : []))),
-  ];
+  const lines = [...detailed.values()].map(({ source }) => source).filter((line) => line !== undefined);
+  // Each excerpt is stored once, and events refer to it by index. `excerptOf` returns one object per line.
+  const sources = [...new Set(lines.map(excerptOf))];
   const events: Record<number, EventDetail> = {};
   for (const [event, action] of detailed) {
     const source = action.source && { source: sources.indexOf(excerptOf(action.source)) };
@@ -304,13 +345,16 @@ function detailOf(run: RunActions, endNs: number, excerptOf: Layout['excerptOf']
   const serviceEvents = run.capture.recorder.serviceEvents.map(({ atNs, lane, order, label }) => ({
     atNs,
     lane,
-    event: Math.floor(order),
+    event: lastEventAt(order),
     label,
   }));
   return { events, sources, serviceEvents };
 }
 
-/** Returns the actions around `endNs` that have a source line or a receiver, by their main event. */
+/**
+ * Returns the actions for which the viewer has more to show, a source line or a message's content, by their
+ * main trace event. If there are too many, those that lead up to `endNs` are kept.
+ */
 function detailedActions({ all, capture: { trace } }: RunActions, endNs: number): Map<number, Action> {
   const candidates = all.filter((each) => each.source || (each.kind === 'message' && each.to !== each.lane));
   const countBeforeEnd = candidates.findLastIndex(({ atNs }) => atNs <= endNs) + 1;

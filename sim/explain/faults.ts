@@ -1,10 +1,14 @@
-/** Finds a run's fault groups, and edits fault schedules to remove a group or to move it in time. */
+/**
+ * Finds a run's fault groups, and edits fault schedules to remove a group or to move it in time. A group is
+ * what a reader sees as one fault, such as all links of a partition. Its repairs are the entries that end it.
+ */
 import { isRepair } from '../faults/classify.ts';
 import type { FaultRegistry } from '../faults/registry.ts';
 import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from '../faults/schedule.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { type FaultGroup, groupFaults } from '../trace/fault_groups.ts';
+import { argument } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 
 /** Returns the run's fault groups in time order. */
@@ -12,7 +16,7 @@ export function faultGroupsOf({ trace, info }: RunFile, registry: FaultRegistry)
   const traced = eventsOfKind(trace, 'fault').map((event) => ({
     event,
     atNs: trace.timesNs[event] as number,
-    action: JSON.parse(trace.text(event, 0)) as FaultAction,
+    action: JSON.parse(trace.text(event, argument('fault', 'text'))) as FaultAction,
   }));
   return groupFaults(traced, info, registry);
 }
@@ -36,7 +40,7 @@ export function withoutFaultGroup(
   faultGroup: FaultGroup,
 ): ScheduledFault[] {
   const rest = schedule.filter((entry) => !faultGroup.entries.includes(entry));
-  // With no other fault, this is the shrinker's control run, which need not be repeated.
+  // If only its repairs remain, drop them too: the shrinker has already run the empty schedule.
   return rest.every((entry) => faultGroup.repairs.includes(entry)) ? [] : rest;
 }
 

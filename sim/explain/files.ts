@@ -44,17 +44,23 @@ function changeOf(capture: Capture, event: number): FileChange | undefined {
   switch (trace.kinds[event]) {
     case Kind.write:
       return writeOf(capture, event);
-    case Kind.truncate:
-      return { kind: 'truncate', path: trace.text(event, 0), bytes: trace.arg(event, 1) };
-    case Kind.rename:
-      return { kind: 'rename', from: trace.text(event, 0), path: trace.text(event, 1) };
+    case Kind.truncate: {
+      const path = trace.text(event, argument('truncate', 'file'));
+      return { kind: 'truncate', path, bytes: trace.arg(event, argument('truncate', 'size')) };
+    }
+    case Kind.rename: {
+      const from = trace.text(event, argument('rename', 'file'));
+      return { kind: 'rename', from, path: trace.text(event, argument('rename', 'toFile')) };
+    }
     case Kind.remove:
-      return { kind: 'remove', path: trace.text(event, 0) };
-    case Kind.diskFault:
-      return { kind: 'diskFault', fault: trace.text(event, 0), path: trace.text(event, 1) };
+      return { kind: 'remove', path: trace.text(event, argument('remove', 'file')) };
+    case Kind.diskFault: {
+      const fault = trace.text(event, argument('diskFault', 'text'));
+      return { kind: 'diskFault', fault, path: trace.text(event, argument('diskFault', 'file')) };
+    }
     case Kind.syncDone: {
-      const path = trace.text(event, 0);
-      const error = diskErrorNames[trace.arg(event, 1)] ?? '';
+      const path = trace.text(event, argument('syncDone', 'file'));
+      const error = diskErrorNames[trace.arg(event, argument('syncDone', 'error'))] ?? '';
       return error === 'none' ? { kind: 'sync', path } : { kind: 'failedSync', path, error };
     }
     default:
@@ -64,10 +70,10 @@ function changeOf(capture: Capture, event: number): FileChange | undefined {
 
 /** Returns the change of a `write` event, with the start of its data if that is safe to show. */
 function writeOf({ trace, recorder }: Capture, event: number): FileChange | undefined {
-  const path = trace.text(event, 0);
+  const path = trace.text(event, argument('write', 'file'));
   const bytes = trace.arg(event, argument('write', 'bytes'));
   const start = recorder.fileWrites.get(event);
-  // The creation of a file says nothing that the write which follows it does not.
+  // A write without data only creates the file, which the next write shows anyway.
   if (start === undefined || bytes === 0) return undefined;
   const data = isText(start) && !secretPath.test(path) ? abridge(toText(start), dataLabelMax) : '';
   return data === '' ? { kind: 'write', path, bytes } : { kind: 'writeText', data, path };

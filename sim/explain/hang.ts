@@ -12,6 +12,9 @@
  *     otherwise          its blocked code, its connections, and what it keeps repeating
  *
  * blockers.ts classifies the processes, this module collects the facts, and hang_text.ts renders them.
+ *
+ * A lane is the number of a machine or a client, and a task is a pending `await` or a blocked goroutine. A
+ * wait is stuck if it began by `cutoffNs`. A dead connection looks open, but nothing can arrive on it.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { noFailure } from '../run/machines/process.ts';
@@ -42,6 +45,8 @@ const findingsMax = 7;
 /** The most waiting lines of code that are reported for one process. */
 const tasksMax = 2;
 const waitNsMin = 250 * nsPerMs;
+/** The key of the snapshot for the final check. Other snapshots are stored by the id of their property. */
+const finalSnapshotKey = '';
 
 /** The facts that explain a hang, in reading order. */
 interface HangAnalysis {
@@ -50,7 +55,7 @@ interface HangAnalysis {
   readonly lanes: readonly number[] | undefined;
 }
 
-/** Returns the diagnosis of a hang, or undefined if the violation is none or nothing was found. */
+/** Returns the diagnosis of a hang, or undefined if the violation is no hang or nothing was found. */
 export function diagnoseHang(run: RunActions, violation: Violation): DraftDiagnosis | undefined {
   const snapshot = snapshotOf(run, violation);
   if (snapshot === undefined) return undefined;
@@ -68,18 +73,23 @@ const isFinalCheck = ({ id }: Violation): boolean => id === 'scenario/check';
 /** Returns the snapshot of the processes at a violation, or undefined if the violation cannot be a hang. */
 function snapshotOf({ capture: { recorder } }: RunActions, violation: Violation): Snapshot | undefined {
   if (isFinalCheck(violation)) {
-    // A check that cites only its own event may be about progress. Its snapshot has the empty key.
-    const final = violation.evidence.length <= 1 ? recorder.snapshots.get('') : undefined;
+    // One piece of evidence is the check's own event. Any more point to wrong data, and not to a hang.
+    if (violation.evidence.length > 1) return undefined;
+    const final = recorder.snapshots.get(finalSnapshotKey);
     return final !== undefined && final.atNs <= violation.atNs ? final : undefined;
   }
   const snapshot = recorder.snapshots.get(violation.id);
-  // Go crashes when all its goroutines are blocked, and takes a snapshot at that instant.
-  return violation.kind === 'liveness' || snapshot?.atNs === violation.atNs ? snapshot : undefined;
+  if (violation.kind === 'liveness') return snapshot;
+  // A crash is a hang only if it took a snapshot, as Go does when it finds all its goroutines blocked.
+  return snapshot?.atNs === violation.atNs ? snapshot : undefined;
 }
 
-/** Returns the latest start of a stuck wait: halfway from the end of the faults to the snapshot. */
+/**
+ * Returns the time by which a wait must have begun to count as stuck. It must have lasted for half of the
+ * time since the faults were healed, or for half of the run if they were not.
+ */
 function cutoffNsOf({ capture: { world } }: RunActions, { atNs }: Snapshot, violation: Violation): number {
-  // Go has itself detected a deadlock, so every wait counts.
+  // A hang that is also a crash is a deadlock that Go has detected itself, so every wait counts.
   if (violation.id === noFailure.id) return atNs;
   const sinceFaultsNs = world.healedNs <= atNs ? atNs - world.healedNs : atNs;
   return atNs - Math.max(waitNsMin, sinceFaultsNs / 2);
@@ -96,30 +106,38 @@ function analyzeDeadlock({ graph }: HangState): HangAnalysis | undefined {
 
 /** Follows the waits of the process that most likely caused the violation. */
 function analyzeWaits(hang: HangState, violation: Violation): HangAnalysis {
-  // A final check need not be about progress. Only a dead connection suggests that it is.
+  // A final check can fail for any reason, so it counts as a hang only if a suspect has a dead connection.
   const suspect = suspectsOf(hang, violation).find(
     (lane) => !isFinalCheck(violation) || hang.blockerOf(lane).kind === 'deadConnection',
   );
   if (suspect === undefined) return { facts: [], lanes: undefined };
   const collector = new FactCollector(hang);
-  const { facts, visited } = collector;
-  const hasDefiniteCause = (): boolean => [...visited].some((lane) => hang.isDefinitelyStuck(lane));
+  const hasDefiniteCause = (): boolean => [...collector.visited].some((lane) => hang.isDefinitelyStuck(lane));
   collector.visit(suspect);
-  // The process that the property watches may only be a victim of one that it never talks to.
-  const unvisited = hang.programs().filter((lane) => !visited.has(lane));
-  const other = unvisited.find(
-    (lane) => hang.isDefinitelyStuck(lane) || hang.blockerOf(lane).kind === 'deadClient',
-  );
-  if (other !== undefined && !hasDefiniteCause()) collector.visit(other);
+  if (!hasDefiniteCause()) {
+    // The suspect may only be a victim of a stuck process that it never talks to.
+    const unvisited = hang.programs().filter((lane) => !collector.visited.has(lane));
+    const other = unvisited.find(
+      (lane) => hang.isDefinitelyStuck(lane) || hang.blockerOf(lane).kind === 'deadClient',
+    );
+    if (other !== undefined) collector.visit(other);
+  }
+  const { facts, visited } = collector;
   return { facts: facts.slice(0, findingsMax), lanes: hasDefiniteCause() ? [...visited] : undefined };
 }
 
-/** Returns the programs that the violation names, or else those that should log what its property reads. */
+/**
+ * Returns the programs that may be hanging. These are the ones that the violation names. If it names none,
+ * its property probably waits for a log line, so they are the ones that have stopped logging that topic, or
+ * else those whose code mentions it, or else all.
+ */
 function suspectsOf(hang: HangState, violation: Violation): number[] {
   const programs = hang.programs();
   const { clients, machine } = violation.fields;
-  const names = isFinalCheck(violation) ? [] : [clients ?? machine ?? []].flat();
-  if (names.length > 0) return programs.filter((lane) => names.includes(hang.run.nameOf(lane)));
+  const named = clients ?? machine ?? [];
+  const names: readonly unknown[] = Array.isArray(named) ? named : [named];
+  if (names.length > 0 && !isFinalCheck(violation))
+    return programs.filter((lane) => names.includes(hang.run.nameOf(lane)));
   const { topics } = hang.run.readsOf(violation);
   const silent = programs.filter((lane) => topics.some((topic) => hasStoppedLogging(hang, lane, topic)));
   if (silent.length > 0) return silent;
@@ -136,10 +154,11 @@ function hasStoppedLogging(hang: HangState, lane: number, topic: string): boolea
 
 /** Whether a string literal in a lane's code starts with a log topic, so that it probably logs it. */
 function hasTopicInSource(hang: HangState, lane: number, topics: readonly string[]): boolean {
-  const sources = [...hang.stuckUserTasksOf(lane), ...hang.actionsOf(lane)].flatMap(
-    ({ source }) => source ?? [],
-  );
-  const lines = lastOfEach(sources, ({ file }) => file).flatMap((file) => readSourceLines(file) ?? []);
+  const sources = [...hang.stuckUserTasksOf(lane), ...hang.actionsOf(lane)]
+    .map(({ source }) => source)
+    .filter((source) => source !== undefined);
+  const files = lastOfEach(sources, ({ file }) => file);
+  const lines = files.flatMap((file) => readSourceLines(file) ?? []);
   const literals = topics.flatMap((topic) => ["'", '"', '`'].map((quoteMark) => quoteMark + topic));
   return lines.some((line) => literals.some((literal) => line.includes(literal)));
 }
@@ -179,13 +198,14 @@ class FactCollector {
     this.addDeath(connection);
   }
 
-  /** Returns the stuck tasks that may be waiting on a connection. No runtime records which ones are. */
+  /** Guesses which stuck tasks wait on a connection, because no runtime records that. */
   private tasksWaitingOn({ lane, address, opened }: Connection): StuckTask[] {
     const userTasks = this.hang.stuckUserTasksOf(lane);
     const onNetwork = userTasks.filter(({ reason }) => reason === 'network');
     if (onNetwork.length > 0) return onNetwork;
+    // The user's code is stuck, but nothing shows on what, so no task can be ruled out.
     if (userTasks.length > 0) return this.hang.stuckTasksOf(lane);
-    // A library's promise from before the connection, and before its DNS lookup, does not wait for it.
+    // Only libraries wait. Rule out the waits from before the attempt to connect, which starts with DNS.
     const lookups = this.hang.run.capture.recorder.lookups.filter((each) => each.lane === lane);
     const lookup = lookups.findLast(
       ({ order, name }) => order < opened.order && address.startsWith(`${name}:`),
@@ -207,6 +227,7 @@ class FactCollector {
 
   /** Adds a wait, the waits that it depends on, and the reason why the last of them does not end. */
   private addWaitChain(first: Waiter): void {
+    // A long poll is pending by design, so also show where the code got stuck after sending it.
     if (first.kind === 'call' && this.mayBeLongPoll(first.call))
       this.addTasks(first.lane, this.tasksStuckAfter(first.lane, first.call.atNs));
     const chain = this.hang.graph.chainFrom(first);
@@ -237,6 +258,7 @@ class FactCollector {
   /** Adds why a SQL session that holds a lock or a pooled connection sends no further statement. */
   private addWhyIdle(session: Connection): void {
     const { lane, state, sent, isOpen } = session;
+    // If the client lost power, only the server's end is left, and that keeps the session alive.
     const serverEnds = this.hang.connections.filter((each) => each.state.remote === state.local);
     const dead = [session, ...serverEnds].find(isDead);
     if (dead !== undefined) return this.addDeath(dead);
@@ -269,9 +291,10 @@ class FactCollector {
     const loop = findLoop(hang, lane);
     this.addTasks(lane);
     this.add(findFullBuffer(hang, lane), ...findConnectionProblems(hang, lane), loop);
-    // A process that only loops lacks no timeout.
+    // The timers show whether a wait has a timeout, which is irrelevant for a process that only loops.
     const isWaiting = this.selectTasks(hang.stuckTasksOf(lane)).length > 0;
     if (isWaiting || loop === undefined) this.addTimers(lane);
+    // Go on to the server that it keeps calling, or else to that of its newest connection if that waits too.
     if (loop?.first.kind === 'message') return this.visit(loop.first.to);
     const server = hang.connectionsOf(lane).findLast((each) => each.isOpen && isOutgoing(each))?.peer;
     if (server !== undefined && hang.blockerOf(server).kind !== 'none') this.visit(server);
@@ -290,6 +313,7 @@ class FactCollector {
     const tasks = this.facts.some(({ kind }) => kind === 'poolWait')
       ? candidates.filter(({ reason, isInLibrary }) => reason !== 'pool' && !isInLibrary)
       : candidates;
+    // The first task is the likeliest cause, so it decides between the two.
     return tasks.filter(({ isInLibrary }) => isInLibrary === tasks[0]?.isInLibrary).slice(0, tasksMax);
   }
 

@@ -1,4 +1,8 @@
-/** The facts about a hang. hang.ts chooses among them, and hang_text.ts renders them. */
+/**
+ * The facts about a hang. hang.ts chooses among them, and hang_text.ts renders them. A lane is the number of
+ * a machine or a client. Anything after `hang.cutoffNs` is recent, and a wait from before it is stuck.
+ * Housekeeping is a client library's handshakes and pings.
+ */
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { ArmedTimer } from '../run/world/snapshot.ts';
@@ -65,6 +69,7 @@ export function findEnd(hang: HangState, lane: number): HangFact | undefined {
   const end = actions.findLast((action) => action.kind === 'process');
   if (end === undefined || !isProcessChange(end, 'exit', 'failure')) return undefined;
   const before = actions.findLast(({ order }) => order < end.order);
+  // Node exits when its event loop is empty, even if an `await` is still pending.
   const idle = hang.run.capture.recorder.idleExits.find(
     (each) => each.lane === lane && each.atNs === end.atNs,
   );
@@ -86,11 +91,19 @@ export function findIgnoredRequests(hang: HangState, lane: number): FactOf<'igno
   const sent = hang.connectionsOf(lane).flatMap((each) => (isOutgoing(each) ? each.sent : []));
   const calls = sent.filter((call) => !call.isUnpaired && !isHousekeeping(call)).sort(byOrder);
   const toServer = calls.filter(({ to }) => to === calls.at(-1)?.to);
-  const answeredAt = toServer.findLastIndex(({ response }) => response !== undefined);
-  const ignored = toServer.slice(answeredAt + 1).filter(({ request }) => request.arrival !== undefined);
+  const lastAnsweredIndex = toServer.findLastIndex(({ response }) => response !== undefined);
+  const ignored = toServer
+    .slice(lastAnsweredIndex + 1)
+    .filter(({ request }) => request.arrival !== undefined);
   const [first] = ignored;
   if (first === undefined || first.atNs > hang.cutoffNs || ignored.length < repeatsMin) return undefined;
-  return { kind: 'ignoredRequests', lane, first, count: ignored.length, lastAnswered: toServer[answeredAt] };
+  return {
+    kind: 'ignoredRequests',
+    lane,
+    first,
+    count: ignored.length,
+    lastAnswered: toServer[lastAnsweredIndex],
+  };
 }
 
 /** Finds the action that a lane keeps repeating instead of making progress. */
@@ -99,24 +112,27 @@ export function findLoop(hang: HangState, lane: number): FactOf<'loop'> | undefi
   const loops = [...groupBy(actions, shapeOf).values()].filter(
     (similar) => similar.filter(({ atNs }) => atNs > hang.cutoffNs).length >= repeatsMin,
   );
-  // The loop that began last shows what has changed. A log line says more than a message, so it wins over one
-  // that follows within a millisecond.
-  const startNs = ({ atNs, kind }: Action): number => (kind === 'log' ? atNs + nsPerMs : atNs);
-  const [newest] = loops.sort((a, b) => startNs(b[0]) - startNs(a[0]));
-  return newest && { kind: 'loop', lane, first: newest[0], repetitions: newest };
+  // The loop that began last shows what has changed. A log line says more than the message that it
+  // announces, so it gets a bonus of a millisecond.
+  const recencyOf = ({ atNs, kind }: Action): number => (kind === 'log' ? atNs + nsPerMs : atNs);
+  const [newest] = loops.sort(([firstOfA], [firstOfB]) => recencyOf(firstOfB) - recencyOf(firstOfA));
+  if (newest === undefined) return undefined;
+  return { kind: 'loop', lane, first: newest[0], repetitions: newest };
 }
 
 /** Returns a lane's armed timers, the likeliest timeouts first, or undefined if they are not known. */
 export function findTimers(hang: HangState, lane: number): Timer[] | undefined {
   const processes = hang.processesOf(lane);
   if (processes.length === 0 || processes.some(({ timers }) => timers === undefined)) return undefined;
-  // A very long timer is background maintenance, and no timeout.
-  const timeoutMs = ({ durationMs }: ArmedTimer): number => (durationMs > timeoutMsMax ? 0 : durationMs);
-  const timers = processes.flatMap((each) => each.timers ?? []).sort((a, b) => timeoutMs(b) - timeoutMs(a));
+  // Longer timers come first, except that a very long one is background maintenance and comes last.
+  const rankOf = ({ durationMs }: ArmedTimer): number => (durationMs > timeoutMsMax ? 0 : durationMs);
+  const timers = processes.flatMap((each) => each.timers ?? []).sort((a, b) => rankOf(b) - rankOf(a));
   return timers.map((timer) => {
-    // `starts` also counts the other timers of this duration.
-    const armed = timers.filter(({ durationMs }) => durationMs === timer.durationMs).length;
-    return { ...timer, isPostponed: timer.starts / armed >= repeatsMin };
+    // A timer is postponed if it keeps being restarted before it fires. The runtime counts the starts of all
+    // timers with one duration together, so take their average.
+    const sameDuration = timers.filter(({ durationMs }) => durationMs === timer.durationMs);
+    const startsPerTimer = timer.starts / sameDuration.length;
+    return { ...timer, isPostponed: startsPerTimer >= repeatsMin };
   });
 }
 
@@ -128,8 +144,11 @@ export function findLastUse({ snapshot }: HangState, connection: Connection): Ha
   const lastDelivered = delivered.at(-1);
   const [first, ...later] = pending;
   if (first !== undefined) return { kind: 'unanswered', connection, first, later, lastDelivered };
-  const arrivals = delivered.flatMap(({ request, response }) => response?.arrival ?? request.arrival ?? []);
-  const sinceNs = arrivals.reduce((latestNs, { atNs }) => Math.max(latestNs, atNs), connection.opened.atNs);
+  let sinceNs = connection.opened.atNs;
+  for (const { request, response } of delivered) {
+    const lastArrival = response?.arrival ?? request.arrival;
+    if (lastArrival !== undefined) sinceNs = Math.max(sinceNs, lastArrival.atNs);
+  }
   return { kind: 'silent', connection, sinceNs, lastDelivered };
 }
 
@@ -157,6 +176,7 @@ export function findConnectionProblems(hang: HangState, lane: number): HangFact[
 /** Finds a loop of reconnects among a process's connections to one server. */
 function findReconnects(hang: HangState, newest: Connection, toServer: Connection[]): HangFact | undefined {
   const count = toServer.filter(({ opened }) => opened.atNs > hang.cutoffNs).length;
+  // Attempts that all fail or carry no message are not reconnects.
   const isInUse = toServer.some(({ isOpen }) => isOpen) && newest.received.length + newest.sent.length > 0;
   if (count < repeatsMin || !isInUse) return undefined;
   return { kind: 'reconnects', connection: newest, count, sinceNs: hang.cutoffNs };
@@ -174,16 +194,23 @@ function findWhyQuiet(hang: HangState, connection: Connection, toServer: Connect
     : undefined;
 }
 
-/** Finds the first request of an earlier connection, such as SUBSCRIBE, that the current one lacks. */
+/**
+ * Finds a request that the program forgot to repeat after it reconnected, such as SUBSCRIBE: the first
+ * request of an earlier connection, if the current one has none like it.
+ */
 function findOmittedRequest(current: Connection, toServer: readonly Connection[]): Action | undefined {
   const sentAgain = new Set(current.sent.map(({ request }) => withoutNumbers(request.summary)));
   return toServer
     .filter(({ isOpen, opened }) => !isOpen && opened.order < current.opened.order)
-    .flatMap(({ sent }) => sent.find((call) => !isHousekeeping(call)) ?? [])
+    .map(({ sent }) => sent.find((call) => !isHousekeeping(call)))
+    .filter((call) => call !== undefined)
     .find(({ request }) => !sentAgain.has(withoutNumbers(request.summary)));
 }
 
-/** Whether a connection closed without an error, and the program sent messages after its last response. */
+/**
+ * Whether a program was simply done with a connection: its last request was answered, it closed without an
+ * error, and the program went on to send other messages.
+ */
 function hasEndedNormally(hang: HangState, { lane, sent, state }: Connection): boolean {
   const answered = sent.at(-1)?.response?.arrival;
   if (state.failure !== null || answered === undefined) return false;

@@ -34,7 +34,6 @@ const asSentence = (text: StructuredMessage): StructuredMessage => msg('hang/sen
 
 // --- Processes
 
-/** Returns the finding that states a fact about a process. */
 function describeProcessFact(fact: ProcessFact, hang: HangState): DraftFinding {
   const machine = hang.run.nameOf(fact.lane);
   switch (fact.kind) {
@@ -105,12 +104,13 @@ function describePendingCall(
 
 /** States where a process waits for a connection from its pool. */
 function describePoolWait({ lane, task, openCount }: FactOf<'poolWait'>, machine: string): DraftFinding {
-  const { source, inside = source, since } = task;
+  const { source, since } = task;
+  const lineInPool = task.inside ?? source;
   const time = formatShortTime(waitStartNs(task));
   const label = msg(
     'hang/pool',
     '{machine} has waited at {place} since {time} for a connection from its pool ({pool}). Its pools have {count} open.',
-    { machine, place: placeOf(source), pool: placeOf(inside), time, count: openCount },
+    { machine, place: placeOf(source), pool: placeOf(lineInPool), time, count: openCount },
   );
   const row = msg('explain/waits-for-pool', 'waits for a connection from its pool');
   return { label, source, actions: [since && noteAt({ ...since, lane, source }, 'operation', row)] };
@@ -216,7 +216,7 @@ function describeTimers(timers: readonly Timer[], machine: string): StructuredMe
   const count = timers.length;
   if (count === 0) return msg('hang/no-timer', '{machine} has no timeout or other timer armed', { machine });
   const keyOf = ({ durationMs, source, isPostponed, starts }: Timer): string =>
-    [formatShortDuration(durationMs * nsPerMs), source && placeOf(source), isPostponed && starts].join(' ');
+    `${formatShortDuration(durationMs * nsPerMs)}${placeSuffix(source)} ${isPostponed ? starts : ''}`;
   const names = lastOfEach(timers, keyOf).map(describeTimer);
   if (names.length <= timersListedMax)
     return msg('hang/timers', '{machine} has only these timers armed: {timers}', { machine, timers: names });
@@ -256,7 +256,6 @@ function describeRepeated(action: Action): StructuredMessage {
 
 // --- Connections
 
-/** Returns the finding that states a fact about a connection. */
 function describeConnectionFact(fact: ConnectionFact, { run, snapshot }: HangState): DraftFinding {
   const { lane, peer, address, opened, sent } = fact.connection;
   const machine = run.nameOf(lane);

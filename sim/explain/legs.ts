@@ -1,4 +1,8 @@
-/** Builds the legs of messages: payloads, arrivals, and the obstacles that lost or delayed them. */
+/**
+ * Builds the legs of messages. A leg is one request, response or datagram on its way: its payload, its
+ * arrival, and the obstacle that lost or delayed it. An event is an index into the trace, and the `order` of
+ * a write or a read is its position among those indexes.
+ */
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ByteStream, Moment } from '../run/world/recorder.ts';
@@ -78,7 +82,10 @@ export class Deliveries {
     return this.obstacleAtReceiver(to.machine, sent, arrival);
   }
 
-  /** Whether a dropped segment belongs to a write. Its `send` then comes later, with the same cause. */
+  /**
+   * Whether a dropped segment belongs to a write. The trace does not link the two, so it counts if it was
+   * sent after the write, while the sender was still handling the same event (their `cause`).
+   */
   private isDropOf(drop: number, write: Moment): boolean {
     const { causes } = this.capture.trace;
     const send = causes[drop] as number;

@@ -4,6 +4,9 @@
  *     TCP connections       the recorded bytes (tcp_messages.ts)
  *     datagrams             `send` events, with their recorded contents
  *     client operations     `invoke`, `requestSend` and the events that follow them
+ *
+ * An event is an index into the trace, so a smaller one is earlier. A leg is one request, response or
+ * datagram on its way, and its ends are the events that deliver or drop it.
  */
 import { fromBytes } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -61,10 +64,16 @@ function datagramActions(capture: Capture, deliveries: Deliveries): MessageActio
 /** Returns the summary and the payload of a datagram, which is a UDP packet or any plain data. */
 function datagramContent(data: unknown): Pick<Leg, 'summary' | 'payload'> {
   const { type, bytes } = (data ?? {}) as { readonly type?: unknown; readonly bytes?: unknown };
-  const isUdp = type === 'udp' && bytes instanceof Uint8Array;
-  const body = isUdp ? `UDP ${textOrSize(fromBytes(bytes)) || '(0 bytes)'}` : dataText(data);
-  const isLongData = !isUdp && compactJson(body).length > requestSummaryMax;
-  const line = compactJson(isLongData ? formatScalarsFirst(data) : body);
+  let body: string;
+  let line: string;
+  if (type === 'udp' && bytes instanceof Uint8Array) {
+    body = `UDP ${textOrSize(fromBytes(bytes)) || '(0 bytes)'}`;
+    line = compactJson(body);
+  } else {
+    body = dataText(data);
+    line = compactJson(body);
+    if (line.length > requestSummaryMax) line = compactJson(formatScalarsFirst(data));
+  }
   const [title = ''] = line.split(' ', 1);
   return { summary: abridge(line, requestSummaryMax), payload: boundedPayload({ title, body }) };
 }
@@ -77,7 +86,10 @@ function formatScalarsFirst(data: unknown): string {
   return `{${fields.map(([name, value]) => `${dataText(name)}: ${dataText(value)}`).join(', ')}}`;
 }
 
-/** Returns the messages of these `send` events, which a service has described. */
+/**
+ * Converts the messages in a service's own explanation to actions, by looking up in the trace whether each
+ * arrived. The `order` of such a step is its `send` event.
+ */
 export function tracedMessages(capture: Capture, sends: readonly ServiceStep[]): MessageAction[] {
   const { trace } = capture;
   const deliveries = new Deliveries(capture);
@@ -95,11 +107,15 @@ export function tracedMessages(capture: Capture, sends: readonly ServiceStep[]):
 const jsonToken = /"(?:type|kind|op|f)": "([\w-]+)"(?:, )?|"(?:\\.|[^"\\])*"|[{}[\]]/g;
 const quotedKey = /"([A-Za-z_]\w*)": /g;
 
-/** Splits the JSON of an object into the value of the top-level field that names its kind, and the rest. */
+/**
+ * Cuts out the top-level field that names an object's kind: `{"type": "put", "key": "x"}` has the tag `put`
+ * and the rest `{"key": "x"}`. A nested field of that name does not count.
+ */
 function extractTag(json: string): { tag?: string; rest: string } {
   if (!json.startsWith('{')) return { rest: json };
   let depth = 0;
   for (const match of json.matchAll(jsonToken)) {
+    // A token is a bracket, a string, or a whole field that names a kind. Only the last has a `tag`.
     const [token, tag] = match;
     if (token === '{' || token === '[') depth++;
     if (token === '}' || token === ']') depth--;
@@ -175,7 +191,7 @@ function resultOf(trace: Trace, event: number, call: string): Operation['result'
   const text = trace.text(event, argument('return', 'text'));
   const isObject = text.startsWith('{"') || text === '{}';
   if (isObject) return { event, status, text: formatResult(JSON.parse(text) as EventJson, status) };
-  // The null of an operation that its workload names `get` is a missing key. Any other null is no value.
+  // From a `get`, null means that the key is absent. Another operation just has nothing to return.
   if (status === 'ok' && text === 'null')
     return { event, status, text: call.startsWith('get ') ? 'absent' : status };
   return { event, status, text };
@@ -203,11 +219,15 @@ function localAction(capture: Capture, { id, invoke, call, result, sql }: Operat
   };
 }
 
-/** Returns the action of an operation with its requests and its response, or undefined if it sent none. */
+/**
+ * Returns the action of an operation with its requests and its response, or undefined if it sent none. The
+ * last attempt becomes the action's own request, and the earlier ones its `attempts`.
+ */
 function remoteAction(capture: Capture, deliveries: Deliveries, operation: Operation): Action | undefined {
   const { trace } = capture;
   const { id, invoke, call, result, packets } = operation;
-  const { requests, response, isAnswered } = findAttempts(trace, operation);
+  const { response, isReturned } = findResponse(trace, operation);
+  const requests = requestsUpTo(trace, operation, response);
   const legOf = (send: number, text: string, summaryMax: number): Leg => {
     const to = receiverOf(trace, send);
     const ends = packets.filter((event) => trace.causes[event] === send && trace.lanes[event] === to);
@@ -218,35 +238,41 @@ function remoteAction(capture: Capture, deliveries: Deliveries, operation: Opera
     to: receiverOf(trace, send),
     request: { ...legOf(send, call, requestSummaryMax), ...(requests.length > 1 && { attempt: index + 1 }) },
   }));
-  const deciding = attempts.at(-1);
-  if (deciding === undefined) return undefined;
+  const lastAttempt = attempts.at(-1);
+  if (lastAttempt === undefined) return undefined;
   // The content of a response is known only if the client returned it.
-  const responseText = isAnswered && result ? result.text : 'response';
+  const responseText = isReturned && result ? result.text : 'response';
   return {
     kind: 'message',
     ...actionAt(capture, invoke),
-    ...deciding,
+    ...lastAttempt,
     operation: id,
     events: [invoke, result?.event, requests.at(-1), response].filter((event) => event !== undefined),
     attempts: attempts.slice(0, -1),
     response: response === undefined ? undefined : legOf(response, responseText, responseSummaryMax),
-    failure: result && !isAnswered ? { ...momentOf(trace, result.event), text: result.text } : undefined,
+    failure: result && !isReturned ? { ...momentOf(trace, result.event), text: result.text } : undefined,
   };
 }
 
 /**
- * Finds the events that sent an operation's response, and its requests up to the one with that response. A
- * client may try several servers. The response is the one that it returned, or else the last that was sent.
+ * Finds the event that sent an operation's response. With retries there can be several. It is the one that
+ * the client returned (`isReturned`), or else the last one that was sent, which was lost or came too late.
  */
-function findAttempts(trace: Trace, { packets, result }: Operation) {
-  const ofKind = (kind: number): number[] => packets.filter((event) => trace.kinds[event] === kind);
-  const hasOutcome = result !== undefined && result.status !== 'unknown';
-  const accepted = ofKind(Kind.responseDeliver).findLast((event) => hasOutcome && event < result.event);
-  const isAnswered = accepted !== undefined;
-  const response = isAnswered ? trace.causes[accepted] : ofKind(Kind.responseSend).at(-1);
-  const requests = ofKind(Kind.requestSend);
-  if (response === undefined) return { requests, response, isAnswered };
+function findResponse(trace: Trace, { packets, result }: Operation) {
+  if (result !== undefined && result.status !== 'unknown') {
+    const deliveries = packets.filter((event) => trace.kinds[event] === Kind.responseDeliver);
+    const lastBeforeReturn = deliveries.findLast((event) => event < result.event);
+    if (lastBeforeReturn !== undefined) return { response: trace.causes[lastBeforeReturn], isReturned: true };
+  }
+  const lastSent = packets.findLast((event) => trace.kinds[event] === Kind.responseSend);
+  return { response: lastSent, isReturned: false };
+}
+
+/** Returns the events that sent an operation's requests, up to the one that `response` answers, if any. */
+function requestsUpTo(trace: Trace, { packets }: Operation, response: number | undefined): number[] {
+  const requests = packets.filter((event) => trace.kinds[event] === Kind.requestSend);
+  if (response === undefined) return requests;
   const server = trace.lanes[response];
-  const answeredAt = requests.findLastIndex((send) => send < response && receiverOf(trace, send) === server);
-  return { requests: requests.slice(0, answeredAt + 1), response, isAnswered };
+  const lastIndex = requests.findLastIndex((send) => send < response && receiverOf(trace, send) === server);
+  return requests.slice(0, lastIndex + 1);
 }

@@ -32,7 +32,10 @@ export function diagnoseRace(run: RunActions, violation: Violation): DraftDiagno
   return findings.length === 0 ? undefined : { kind: 'race', findings };
 }
 
-/** Finds the last stall up to `endNs` during which other goroutines ran in the same source file. */
+/**
+ * Finds the last stall up to `endNs` during which other goroutines ran in the same source file. Returns it
+ * with the lines that they reached (`overtakings`) nearest to the stalled line.
+ */
 function findOvertakenStall({ all, capture }: RunActions, endNs: number): OvertakenStall | undefined {
   const stalls = all.filter(({ isStall, atNs }) => isStall && atNs <= endNs);
   for (const stall of stalls.toReversed()) {
@@ -54,27 +57,35 @@ function findOvertakenStall({ all, capture }: RunActions, endNs: number): Overta
 
 /** Returns the requests behind the first two pieces of evidence, if one process handled them concurrently. */
 function findInterleavedRequests(run: RunActions, { evidence }: Violation): Handling[] {
-  const cited = evidence.slice(0, 2).flatMap((event) => run.all.find(({ order }) => order === event) ?? []);
-  const handlings = cited.flatMap((end) => handlingOf(run, end) ?? []);
+  const handlings: Handling[] = [];
+  for (const event of evidence.slice(0, 2)) {
+    const cited = run.all.find(({ order }) => order === event);
+    const handling = cited === undefined ? undefined : handlingOf(run, cited);
+    if (handling !== undefined) handlings.push(handling);
+  }
   const [first, second] = handlings.sort((a, b) => byOrder(a.arrival, b.arrival));
   if (first === undefined || second === undefined || first.request === second.request) return [];
   const isInterleaved = first.end.lane === second.end.lane && second.arrival.order <= first.end.order;
-  // Transactions that race are shown as such.
+  // A race between SQL transactions has its own explanation (transactions.ts).
   const isInDatabase = [...first.steps, ...second.steps].some(({ sql }) => sql !== undefined);
   return isInterleaved && !isInDatabase ? handlings : [];
 }
 
-/** Returns the handling of the request that led to an action, or undefined if no request did. */
+/**
+ * Traces the action `end` back to the request from another machine that led to it. Returns that request with
+ * the steps that its handler took before `end`, or undefined if there is no such request.
+ */
 function handlingOf(run: RunActions, end: Action): Handling | undefined {
   const request = run.ancestorsOf(end, hopsMax).find(({ lane }) => lane !== end.lane);
   if (request?.kind !== 'message' || request.to !== end.lane) return undefined;
   const { arrival } = request.request;
+  if (arrival === undefined) return undefined;
   const descendantsOf = (action: Action): Action[] =>
     run
       .childrenOf(action)
       .filter(({ lane, order }) => lane === end.lane && order < end.order)
       .flatMap((child) => [child, ...descendantsOf(child)]);
-  return arrival && { request, arrival, steps: descendantsOf(request), end };
+  return { request, arrival, steps: descendantsOf(request), end };
 }
 
 // --- Rendering

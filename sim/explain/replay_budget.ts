@@ -45,7 +45,7 @@ export class ReplayBudget {
 
   /** Records the run with other faults. Returns undefined unless it passes. */
   recordIfPassing(faultSchedule: readonly ScheduledFault[]): Capture | undefined {
-    // Any violation decides that it does not pass.
+    // `isDecided` stops the replay at its first violation, after which it cannot pass.
     const replay = this.runOptional(faultSchedule, { capture: 'messages', isDecided: () => true });
     return replay?.outcome.verdict?.passed === true ? captureOf(replay) : undefined;
   }
@@ -63,6 +63,7 @@ export class ReplayBudget {
     if (this.left <= 0) return undefined;
     const edited = { ...caseOf(this.failing.info), faultSchedule };
     const known = this.replays.known(edited);
+    // A known outcome has no recording, so a passing run is repeated if the caller wants one.
     const needsRecording = options.capture !== undefined && known?.verdict?.passed === true;
     const needsRun = known === undefined || needsRecording;
     const replay = needsRun ? this.attempt(() => this.replays.run(edited, options)) : { outcome: known };

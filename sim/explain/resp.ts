@@ -17,7 +17,9 @@ const hashLengthShown = 8;
  * Returns a command as one line of text. A script is shortened, so that its keys and arguments are in view.
  */
 export function describeCommand(command: RespValue): string {
-  const [name = null, script, ...rest] = isRespList(command) ? command : [];
+  if (!isRespList(command)) return describeResp(command);
+  // The first argument of EVAL is a script, and that of EVALSHA is a script's hash.
+  const [name = null, script, ...rest] = command;
   const verb = verbOf(command);
   if (typeof script !== 'string') return describeResp(command);
   if (verb.startsWith('evalsha')) return describeResp([name, script.slice(0, hashLengthShown), ...rest]);

@@ -6,6 +6,8 @@
  *
  * Here the log line and the put are both children of the get. A timer has no event of its own: its callback
  * inherits the cause of the code that armed it.
+ *
+ * A lane is the number of a machine or a client. An input is a trace event that wakes a process.
  */
 import { groupBy } from '../base/group_by.ts';
 import { msg } from '../base/message.ts';
@@ -23,6 +25,7 @@ import {
   byOrder,
   type Capture,
   isHousekeeping,
+  lastEventAt,
   type LocalAction,
   type ProcessChange,
 } from './action.ts';
@@ -70,7 +73,11 @@ export class RunActions {
     return action.kind !== 'service' && action.kind !== 'process';
   }
 
-  /** Fills `byInput` with the events by which a process learns of each action, such as a delivery. */
+  /**
+   * Fills `byInput`, with which `causeOf` gets from a trace event to its action. An action wakes its own
+   * process when it starts or completes. A message also wakes the receiver of its request and of its
+   * response.
+   */
   private indexInputs(): void {
     const { trace } = this.capture;
     const returnByInvoke = new Map(
@@ -78,12 +85,16 @@ export class RunActions {
     );
     const isInput = (event: number): boolean => inputKinds.has(trace.kinds[event] as number);
     const index = (action: Action, lane: number, events: readonly number[]): void => {
-      for (const key of events.map((event) => `${lane}:${event}`))
-        this.byInput.set(key, [...(this.byInput.get(key) ?? []), action]);
+      for (const event of events) {
+        const key = `${lane}:${event}`;
+        const earlier = this.byInput.get(key) ?? [];
+        this.byInput.set(key, [...earlier, action]);
+      }
     };
-    // A chain of causes leads through a library's handshake to what the program did before it.
+    // Skip a library's handshakes, so that a chain of causes leads on to what the program did before them.
     for (const action of this.all.filter((each) => !isHousekeeping(each))) {
-      const events = action.events.concat(returnByInvoke.get(action.events[0]) ?? []);
+      const returned = returnByInvoke.get(action.events[0]);
+      const events = returned === undefined ? action.events : [...action.events, returned];
       index(action, action.lane, events.filter(isInput));
       if (action.kind !== 'message') continue;
       index(action, action.to, action.request.deliveries);
@@ -105,9 +116,9 @@ export class RunActions {
   readsOf({ id }: Violation) {
     const reads = this.capture.recorder.failedReads.get(id) ?? [];
     return {
-      topics: [...new Set(reads.flatMap((read) => ('topic' in read ? read.topic : [])))],
+      topics: [...new Set(reads.filter((read) => 'topic' in read).map(({ topic }) => topic))],
       files: reads.filter((read) => 'path' in read),
-      queries: reads.flatMap((read) => ('sql' in read ? read.sql : [])),
+      queries: reads.filter((read) => 'sql' in read).map(({ sql }) => sql),
     };
   }
 
@@ -115,6 +126,7 @@ export class RunActions {
   causeOf({ cause, order }: Pick<Moment, 'cause' | 'order'>): Action | undefined {
     const { trace } = this.capture;
     let event = cause;
+    // The chain ends at a negative event, which stands for no cause.
     for (let hops = 0; event >= 0 && hops < hopsMax; hops++) {
       const actions = this.byInput.get(`${trace.lanes[event]}:${event}`);
       const found = actions?.findLast((each) => each.order < order);
@@ -164,7 +176,7 @@ function logActions(capture: Capture): LocalAction[] {
   return lines.map((line) => ({
     kind: 'log',
     ...actionAt(capture, line.event),
-    // A `client.log` call is an event of lane 0.
+    // The trace puts a `client.log` call on the scenario's lane, 0, so find the client's lane by its name.
     lane: lanes.get(line.machine) ?? 0,
     ...summarizeLog(line),
   }));
@@ -172,7 +184,8 @@ function logActions(capture: Capture): LocalAction[] {
 
 /** Returns a line's summary, text and fields. The summary of `{"msg":"paid","id":7}` is `paid id=7`. */
 function summarizeLog({ text, fields: json }: LogLine) {
-  const { message, fields } = parseLogLine(text, json, () => []);
+  const noFollowingLines = (): string[] => [];
+  const { message, fields } = parseLogLine(text, json, noFollowingLines);
   const asText = (value: unknown): string => (typeof value === 'string' ? value : dataText(value));
   const entries = Object.entries(fields)
     .slice(0, fieldsMax)
@@ -193,23 +206,21 @@ function summarizeLog({ text, fields: json }: LogLine) {
 function processActions(capture: Capture): LocalAction[] {
   const { trace } = capture;
   const changes = new Map<number, ProcessChange>();
-  for (const [first, ...later] of groupBy(
-    eventsOfKind(trace, 'boot'),
-    (boot) => trace.lanes[boot],
-  ).values()) {
+  const bootsByLane = groupBy(eventsOfKind(trace, 'boot'), (boot) => trace.lanes[boot]);
+  for (const [first, ...later] of bootsByLane.values()) {
     changes.set(first, { kind: 'start' });
     for (const event of later) changes.set(event, { kind: 'restart' });
   }
   for (const event of eventsOfKind(trace, 'process')) {
-    const name = trace.text(event, 0);
-    const change = processChangeNames[trace.arg(event, 1)];
-    const code = trace.arg(event, 2);
+    const name = trace.text(event, argument('process', 'text'));
+    const change = processChangeNames[trace.arg(event, argument('process', 'change'))];
+    const code = trace.arg(event, argument('process', 'code'));
     if (change === 'started') changes.set(event, { kind: 'childStart', name });
     if (change === 'exited') changes.set(event, { kind: 'childExit', name, code });
   }
   for (const event of eventsOfKind(trace, 'stopped')) changes.set(event, { kind: 'exit' });
   for (const event of eventsOfKind(trace, 'failed')) {
-    const reason = trace.text(event, 0);
+    const reason = trace.text(event, argument('failed', 'text'));
     if (reason !== 'killed') changes.set(event, { kind: 'failure', reason: abridge(reason, labelMax) });
   }
   return [...changes].map(([event, change]) => ({ kind: 'process', ...actionAt(capture, event), change }));
@@ -224,7 +235,7 @@ function serviceActions(capture: Capture, internalLanes: ReadonlySet<number>): L
   const reported = recorder.serviceEvents.map((each): LocalAction => ({
     ...each,
     kind: 'service',
-    events: [Math.floor(each.order)],
+    events: [lastEventAt(each.order)],
   }));
   return [...elections, ...reported];
 }
@@ -233,12 +244,12 @@ function serviceActions(capture: Capture, internalLanes: ReadonlySet<number>): L
 function electionAction(capture: Capture, event: number, internalLanes: ReadonlySet<number>): LocalAction {
   const action = { kind: 'service' as const, ...actionAt(capture, event) };
   const term = capture.trace.arg(event, argument('role', 'term'));
-  const what =
-    term === 0
-      ? msg('explain/leads', 'becomes the leader')
-      : msg('explain/leads-term', 'becomes the leader of term {term}', { term });
+  const hasNoTerms = term === 0;
+  const what = hasNoTerms
+    ? msg('explain/leads', 'becomes the leader')
+    : msg('explain/leads-term', 'becomes the leader of term {term}', { term });
   if (!internalLanes.has(action.lane)) return { ...action, label: what };
-  // The machines of such a service share a column, and a line of its code would explain nothing.
+  // A service with hidden internals has one column, so name the machine, and omit the line of its code.
   const machine = capture.world.nameOf(action.lane);
   return {
     ...action,

@@ -14,6 +14,10 @@
  *
  * The rules know nothing about any program or service. They decide only what is shown: each row states a fact
  * of the run, whether or not it matters.
+ *
+ * A lane is the number of a machine or a client, and an order is a position among the trace's events. An
+ * action is disrupted if it failed, or was lost or held up. Actions have the same shape if they differ only
+ * in numbers and ids. A failure `isInService` if a service explains it with steps of its own, its account.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { isMessage, type MessageField, msg } from '../base/message.ts';
@@ -30,6 +34,7 @@ import {
   isHousekeeping,
   isProcessChange,
   lanesOf,
+  lastEventAt,
   noteAt,
   outcomeOf,
   shapeOf,
@@ -222,7 +227,7 @@ class Selector {
   private addEvidence(action: Action, score: number): void {
     this.evidence.add(action);
     this.nominate(action, score);
-    // A client's previous operation merely came first.
+    // The cause of a client's operation is just its previous operation, which explains nothing.
     if (action.operation === undefined) this.addCauses(action, score - Penalty.context);
     if (action.kind === 'log') this.addRecentChanges(action, score - Penalty.recentChange);
     this.addSiblings(action, score);
@@ -236,17 +241,19 @@ class Selector {
       this.nominate(next, score - (isDisrupted(next) ? Penalty.consequence : Penalty.ordinarySibling));
   }
 
-  /** Nominates the changes to files just before an action. They stand in for the program's untraced state. */
+  /** Nominates the file changes just before an action. Memory is not traced, so they best show its state. */
   private addRecentChanges({ lane, order, atNs }: Action, score: number): void {
     const earlier = this.actionsOf(lane).filter((action) => action.order < order);
-    for (const [age, action] of earlier.slice(-recent.actions).reverse().entries())
+    const newestFirst = earlier.slice(-recent.actions).reverse();
+    for (const [age, action] of newestFirst.entries())
       if (action.kind === 'file' && atNs - action.atNs < recent.ns)
         this.nominate(action, score - age * Penalty.perOlderChange);
   }
 
   /** Nominates the chain of causes of an action or event. It ends where it repeats, as polling does. */
   private addCauses(effect: Action | Pick<Action, 'cause' | 'order'>, firstScore: number): void {
-    const shapes = new Set('kind' in effect ? [shapeOf(effect)] : []);
+    const isAction = 'kind' in effect;
+    const shapes = new Set(isAction ? [shapeOf(effect)] : []);
     for (const [distance, cause] of this.run.ancestorsOf(effect, chainMax).entries()) {
       if (shapes.has(shapeOf(cause)) || isProcessChange(cause, 'start')) return;
       shapes.add(shapeOf(cause));
@@ -276,10 +283,10 @@ class Selector {
   /** Nominates the log lines and file changes that the property read. They stand in for cited evidence. */
   private addReads(): void {
     const read = this.actionsRead();
-    // The diagnosis says more than a series of lines from before the hang.
+    // For a hang, the last one is enough: it shows where progress stopped.
     if (this.failure.diagnosis?.kind === 'hang') return this.nominate(read.at(-1), Score.readByProperty);
     for (const [position, action] of likelyEvidence(read, this.failure).entries()) {
-      // All of them are shown, but the context of the later ones counts less.
+      // The action itself gets the full score. Only its causes and effects lose score with its position.
       this.nominate(action, Score.readByProperty);
       this.addEvidence(action, Score.readByProperty - position * Penalty.perRead);
     }
@@ -317,9 +324,11 @@ class Selector {
     this.nominateEach(own.slice(-chainMax).reverse(), Score.onNamedMachine, Penalty.context);
     const report = this.failure.violation.evidence.find((event) => trace.kinds[event] === Kind.violation);
     if (report === undefined) return;
-    const lastEvent = report - 1;
-    if (trace.lanes[lastEvent] === lane)
-      this.addCauses({ cause: lastEvent, order: report }, Score.cited - Penalty.perStep);
+    // A failure is reported at once, so the event just before the report is the last thing that happened.
+    // If it happened on this machine, its causes are those of the failure.
+    const eventBeforeReport = report - 1;
+    if (trace.lanes[eventBeforeReport] === lane)
+      this.addCauses({ cause: eventBeforeReport, order: report }, Score.cited - Penalty.perStep);
   }
 
   /** Nominates the SQL transactions behind the violation. `mentions` are the actions with its values. */
@@ -330,7 +339,7 @@ class Selector {
     const penaltyOf = (action: Action): number => (isBegin(action) ? Penalty.context : 0);
     for (const action of suspects) this.nominate(action, Score.transaction - penaltyOf(action));
     for (const action of rivals) this.nominate(action, Score.rivalTransaction - penaltyOf(action));
-    // The transactions say more about what the property queried than the log lines that it also read.
+    // If the property queried the database, the transactions explain more than anything nominated so far.
     const restsOnQueries = queries.length > 0 && this.cited.length === 0;
     if (restsOnQueries && suspects.length > 0) this.demoteAllBut([...suspects, ...rivals]);
   }
@@ -348,7 +357,8 @@ class Selector {
       ({ lane, kind }) => !this.run.internalLanes.has(lane) && kind !== 'service',
     );
     for (const last of lastOfEach(own, ({ lane }) => lane)) {
-      const score = involved.has(last.lane) || involved.size === 0 ? Score.lastAction : Score.min;
+      const isBystander = involved.size > 0 && !involved.has(last.lane);
+      const score = isBystander ? Score.min : Score.lastAction;
       this.nominate(last, isDisrupted(last) ? score + disruptionBonus : score);
       this.addCauses(last, score - Penalty.perStep);
       if (this.fallsSilentAfter(last)) this.addSilence(last);
@@ -365,10 +375,10 @@ class Selector {
       .filter((each) => this.isInTime(each));
     const hasSent = messages.some((each) => each.lane === lane && each.atNs > atNs);
     const hasResponded = messages.some(({ to, response }) => to === lane && response && response.atNs > atNs);
+    if (hasSent || hasResponded) return false;
+    // The two runs are identical up to the fault, so only an action after it counts.
     const sinceNs = Math.max(atNs, passing.faultGroup.atNs);
-    return (
-      !hasSent && !hasResponded && passing.run.all.some((each) => each.lane === lane && each.atNs > sinceNs)
-    );
+    return passing.run.all.some((each) => each.lane === lane && each.atNs > sinceNs);
   }
 
   /** Nominates a final row which says that a program has done nothing since this action. */
@@ -380,12 +390,16 @@ class Selector {
 
   // --- Faults and services
 
-  /** Nominates the actions that show a fault's effects. A less likely fault has a higher `penalty`. */
+  /**
+   * Nominates the actions that show a fault's effects: a disrupted message, lost or failed local work, calls
+   * that a failover may undo, and interrupted programs. A less likely fault has a higher `penalty`.
+   */
   private addConsequences(fault: FaultGroup, penalty: number): void {
     const disrupted = this.actions.filter((action) => disrupts(fault, action));
     this.addDisruptedMessage(disrupted, penalty);
     const losses = disrupted.filter(({ kind }) => kind !== 'message').slice(-lossesExaminedMax);
-    this.nominateEach(lastOfEach(losses, shapeOf).sort(byOrder).slice(-chainMax), Score.disrupted - penalty);
+    const distinctLosses = lastOfEach(losses, shapeOf).sort(byOrder);
+    this.nominateEach(distinctLosses.slice(-chainMax), Score.disrupted - penalty);
     this.nominateEach(this.callsBeforeFailover(fault).slice(-examplesMax), Score.beforeFault - penalty);
     const programs = fault.targets.filter((lane) => !this.run.internalLanes.has(lane));
     if (interruptsProcess(fault)) for (const lane of programs) this.addInterruption(fault, lane, penalty);
@@ -403,6 +417,7 @@ class Selector {
     this.nominate(message, Score.disrupted - penalty);
     const later = this.actions.filter((each) => each.order > message.order && !isDisrupted(each));
     const retry = later.find((each) => identityOf(each) === identityOf(message));
+    // A repetition is a retry only if the caller saw the first call fail.
     if (message.failure !== undefined) this.nominate(retry, Score.retry - penalty);
     const calls = retry !== undefined && this.scores.has(retry) ? [message, retry] : [message];
     for (const call of calls) {
@@ -413,6 +428,7 @@ class Selector {
 
   /** Returns the calls that a faulty server confirmed before a failover, which may lose them. */
   private callsBeforeFailover({ event, targets }: FaultGroup): Action[] {
+    // The first event of a service after the fault, such as an election, is taken for the failover.
     const failover = this.actions.find((action) => isServiceEvent(action) && action.order > event);
     if (failover === undefined) return [];
     const servers = targets.filter((lane) => this.run.internalLanes.has(lane));
@@ -426,7 +442,8 @@ class Selector {
     const after = this.actionsOf(lane).filter(({ atNs, order }) => order > event && atNs >= endNs);
     const last = before.at(-1);
     this.nominateEach(before.slice(-chainMax).reverse(), Score.beforeFault - penalty, Penalty.perStep);
-    this.nominate(last && this.run.causeOf(last), Score.beforeFault - penalty - Penalty.perStep);
+    if (last !== undefined)
+      this.nominate(this.run.causeOf(last), Score.beforeFault - penalty - Penalty.perStep);
     this.nominateEach(after.slice(0, chainMax), Score.afterFault - penalty, Penalty.perStep);
   }
 
@@ -480,11 +497,12 @@ function endOfViolation({ run, violation, accounts }: Failure, cited: readonly A
   const actions = [...cited, ...accounts.steps];
   const arrivals = cited
     .filter((each) => each.kind === 'message')
-    .flatMap(({ response }) => response?.arrival ?? []);
+    .map(({ response }) => response?.arrival)
+    .filter((arrival) => arrival !== undefined);
   const atNs = Math.max(...[violation, ...actions, ...arrivals].map((each) => each.atNs));
-  // The program may go on in that same instant, so the last evidence within it is the end.
+  // Many events can share that time. Stop at the last evidence among them, or else include them all.
   const orders = [...violation.evidence, ...actions.map(({ order }) => order)];
-  const inLastInstant = orders.filter((order) => trace.timesNs[Math.floor(order)] === atNs);
+  const inLastInstant = orders.filter((order) => trace.timesNs[lastEventAt(order)] === atNs);
   return { atNs, order: inLastInstant.length > 0 ? Math.max(...inLastInstant) : trace.length };
 }
 
@@ -507,7 +525,7 @@ function likelyEvidence(read: readonly Action[], { violation, passing, faultGrou
     ...read.filter(isDisrupted).slice(-examplesMax),
     ...findDuplicate(read, faultNs),
     ...actionsMentioning(idsIn(valuesIn(violation)), read).slice(-examplesMax),
-    passing && read.find((action) => !inPassingRun.has(identityOf(action))),
+    passing === undefined ? undefined : read.find((action) => !inPassingRun.has(identityOf(action))),
     // The two around the fault, and the final state.
     read.findLast(({ atNs }) => atNs <= faultNs),
     read.find(({ atNs }) => atNs > faultNs),
@@ -517,13 +535,20 @@ function likelyEvidence(read: readonly Action[], { violation, passing, faultGrou
   return [...new Set(guesses)].filter((action) => action !== undefined).slice(0, evidenceMax);
 }
 
-/** Finds the first duplicate from `fromNs` on. Returns it with its original, unless duplicates are common. */
+/**
+ * Looks for work that was done twice. Returns `[original, duplicate]` for the first action from `fromNs` on
+ * that repeats an earlier one's content, or `[]` if there is none or repetition seems normal.
+ */
 function findDuplicate(actions: readonly Action[], fromNs: number): Action[] {
   const originals = new Map<string, Action>();
   for (const action of actions) {
     const original = originals.get(contentOf(action));
     if (original === undefined) originals.set(contentOf(action), action);
-    else if (action.atNs >= fromNs) return originals.size > actions.length / 2 ? [original, action] : [];
+    else if (action.atNs >= fromNs) {
+      // A duplicate stands out only if the distinct actions before it make up most of the whole list.
+      const standsOut = originals.size > actions.length / 2;
+      return standsOut ? [original, action] : [];
+    }
   }
   return [];
 }
@@ -535,7 +560,10 @@ function isServiceEvent({ kind, lockWait, isStall }: Action): boolean {
 
 // --- Searching for values
 
-/** Returns the actions that mention one of the ids. If many do, only the first, which introduced it. */
+/**
+ * Returns the actions that mention one of the ids. A rare id gives all its actions, a frequent one only the
+ * first, which introduced it, and a very frequent one none.
+ */
 function actionsMentioning(ids: readonly string[], among: readonly Action[]): Action[] {
   const byId = new Map(ids.map((id) => [id, [] as Action[]]));
   for (const action of among) for (const id of idsOfAction(action)) byId.get(id)?.push(action);
@@ -546,7 +574,9 @@ function actionsMentioning(ids: readonly string[], among: readonly Action[]): Ac
 
 /** Returns the words that may identify something: those with a digit, such as `order-17` or `2.5`. */
 function idsIn(texts: readonly string[]): string[] {
-  return [...new Set(texts.join(' ').match(/[\w-]+(?:\.\d+)?/g))].filter((word) => /\d/.test(word));
+  const wordOrDecimal = /[\w-]+(?:\.\d+)?/g;
+  const words = new Set(texts.join(' ').match(wordOrDecimal));
+  return [...words].filter((word) => /\d/.test(word));
 }
 
 /** Returns the ids in an action's content, its outcome and the bodies of its messages. */

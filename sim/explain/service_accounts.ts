@@ -1,7 +1,10 @@
-/** Turns the accounts with which services explain their own violations into actions. */
+/**
+ * Turns the accounts with which services explain their own violations into actions. An account lists the
+ * steps that led to the violation, the client operations involved, the failpoints that fired, and figures.
+ */
 import type { ServiceAccount, ServiceStep } from '../run/scenario/service.ts';
 import type { Violation } from '../trace/violation.ts';
-import { type Action, type Capture, momentOf } from './action.ts';
+import { type Action, type Capture, lastEventAt, momentOf } from './action.ts';
 import { consensusAccounts } from './consensus.ts';
 import { tracedMessages } from './messages.ts';
 import type { RunActions } from './run_actions.ts';
@@ -16,7 +19,7 @@ export interface ServiceAccounts extends Pick<ServiceAccount, 'firings' | 'figur
   readonly owners: readonly string[];
 }
 
-/** Asks each service to explain the violation. */
+/** Asks each service and each consensus group to explain the violation, and merges their accounts. */
 export function serviceAccountsOf({ capture, all }: RunActions, violation: Violation): ServiceAccounts {
   const ofServices = capture.services.flatMap(({ name, instance }) => {
     const account = instance.explain?.(violation) ?? null;
@@ -41,6 +44,6 @@ export function serviceAccountsOf({ capture, all }: RunActions, violation: Viola
 
 /** Converts a service's step on one machine to an action, linked to the last trace event before it. */
 function localActionOf({ trace }: Capture, { lane, atNs, order, label }: ServiceStep): Action {
-  const event = Math.floor(order);
+  const event = lastEventAt(order);
   return { kind: 'service', cause: momentOf(trace, event).cause, atNs, order, lane, events: [event], label };
 }

@@ -2,6 +2,9 @@
  * Lays out selected actions as the steps of a sequence diagram. A call takes one row if nothing that is shown
  * happens between its request and its response. Otherwise the response gets a row of its own, and so does a
  * call's failure.
+ *
+ * A step is one row. A leg is a request or a response, drawn as an arrow. A lane is the number of a machine
+ * or a client, and an order is a position among the trace's events, by which the rows are sorted.
  */
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { ServiceAccount } from '../run/scenario/service.ts';
@@ -142,7 +145,8 @@ export function layOut(
   const waitsAndFaults = [...actions.filter(({ lockWait }) => lockWait), ...faults].map(({ order }) => order);
   const names = nameTransactions(actions);
   const steps = actions.flatMap((action) => {
-    // Statements overlap all the time. A result is easier to read in its statement's row, unless it waited.
+    // A separator between a request and its response puts them in two rows. SQL statements overlap all the
+    // time, so only a lock wait or a fault separates a statement from its result.
     const separators = action.sql === undefined ? starts : waitsAndFaults;
     return stepsOf(layout, action, separators).map((placed) => withTransactionName(placed, names));
   });
@@ -173,11 +177,12 @@ export function shownEndOf(faultGroup: FaultGroup): { endNs?: number } {
 
 /** Adds the name of a step's transaction to its label, if it has one: `T1: COMMIT`, or `T1 waits for T2`. */
 function withTransactionName(placed: PlacedStep, names: ReadonlyMap<number, string>): PlacedStep {
-  const { sql, lockWait } = placed.action ?? {};
-  const transaction = (sql ?? lockWait)?.transaction;
+  const lockWait = placed.action?.lockWait;
+  const transaction = placed.action?.sql?.transaction ?? lockWait?.transaction;
   const name = transaction === undefined ? undefined : names.get(transaction);
   if (name === undefined) return placed;
-  const holders = lockWait?.holders.flatMap((holder) => names.get(holder) ?? []) ?? [];
+  const holderNumbers = lockWait?.holders ?? [];
+  const holders = holderNumbers.map((number) => names.get(number)).filter((each) => each !== undefined);
   const lock = lockWait?.lock.name ?? '';
   const label =
     holders.length > 0
@@ -243,23 +248,27 @@ function outcomeLabel(call: string, outcome: string): StructuredMessage {
   return describeOutcome(abridge(call, callLengthMax), abridge(outcome, outcomeLengthMax));
 }
 
-/** Returns the arrows of a call up to `endNs`. They share a row, unless another row belongs between them. */
+/**
+ * Returns the arrows of a call up to `endNs`. The request and the response share a row, unless the caller's
+ * error or one of the `separators`, the orders of other rows, comes between them.
+ */
 function arrowSteps(layout: Layout, action: MessageAction, separators: readonly number[]): PlacedStep[] {
-  const { request, response, failure, attempts } = action;
-  // An operation may wait, or try other servers, before it sends the request that decides its outcome.
-  const { order, atNs } = attempts === undefined ? action : request;
+  const { request, response, failure } = action;
+  // A client operation may wait, or try other servers, so its arrow starts only with its last request.
+  const isClientOperation = action.attempts !== undefined;
+  const { order, atNs } = isClientOperation ? request : action;
   if (atNs > layout.endNs) return [];
-  const payload = request.payload && { request: request.payload };
-  const arrow = { ...requestArrow(layout, action, request, action.to), ...payload, atNs };
-  if (response === undefined || response.atNs > layout.endNs)
-    return [{ order, action, legs: [request], step: arrow }];
-  const step = { ...arrow, ...(response.payload && { response: response.payload }) };
+  const showsResponse = response !== undefined && response.atNs <= layout.endNs;
+  let arrow: MessageStep = { ...requestArrow(layout, action, request, action.to), atNs };
+  if (request.payload) arrow = { ...arrow, request: request.payload };
+  if (showsResponse && response.payload) arrow = { ...arrow, response: response.payload };
+  const requestRow = { order, action, legs: [request], step: arrow };
+  if (!showsResponse) return [requestRow];
   const hasFailedFirst = failure !== undefined && failure.order < response.order;
-  if (hasFailedFirst || separators.some((other) => other > order && other < response.order))
-    return [{ order, action, legs: [request], step }, responseStep(layout, action, response, step)];
-  return [
-    { order, action, legs: [request, response], step: { ...step, reply: labelAndFate(layout, response) } },
-  ];
+  const hasRowBetween = separators.some((other) => other > order && other < response.order);
+  if (hasFailedFirst || hasRowBetween) return [requestRow, responseStep(layout, action, response, arrow)];
+  const roundTrip = { ...arrow, reply: labelAndFate(layout, response) };
+  return [{ order, action, legs: [request, response], step: roundTrip }];
 }
 
 /** Returns the arrow of a call's request to a receiver. */
@@ -291,6 +300,7 @@ function responseStep(layout: Layout, action: MessageAction, response: Leg, arro
     atNs: response.atNs,
   };
   const hasSucceeded = step.fate.status === 'delivered' && action.failure === undefined;
+  // A routine row is left out if the diagram is short of room.
   const isRoutine = hasSucceeded && action.sql === undefined && !layout.evidence.has(action);
   return { order: response.order, action, legs: [response], step, isRoutine };
 }
@@ -315,6 +325,7 @@ function failureSteps(layout: Layout, action: MessageAction): PlacedStep[] {
 function firstAttemptSteps(layout: Layout, action: MessageAction): PlacedStep[] {
   if (action.attempts?.[0] === undefined) return [];
   const { to, request } = action.attempts[0];
+  // The row links to the event that sent this request, and to the one that invoked the operation.
   const events = [request.order, ...action.events.slice(0, 1)];
   const step = { ...requestArrow(layout, action, request, to), atNs: request.atNs, events };
   return [{ order: request.order, legs: [request], step }];

@@ -1,4 +1,9 @@
-/** Estimates which faults have caused a failure. Replays without them then test the likeliest ones. */
+/**
+ * Estimates which faults have caused a failure. Replays without them then test the likeliest ones. A lane is
+ * the number of a machine or a client. A fault's `lanes` are all that it names. Its `targets` are the same,
+ * except that for a fault on links they are only the smaller side. `passing` is a replay that passed without
+ * one fault.
+ */
 import { nsPerMs } from '../../core/limits.ts';
 import { ordinaryOutageMsMax } from '../faults/outage_length.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
@@ -28,11 +33,15 @@ export function suspectFaults(failure: Failure, actions: readonly Action[], endN
     .map((fault) => ({ fault, score: scoreOf(fault, failure, actions, endNs) }))
     .sort((a, b) => b.score - a.score || b.fault.event - a.fault.event);
   const relevant = ranked.filter(({ fault, score }, position) => {
+    // Always keep a fault that a replay, the diagnosis or several signs point to.
     if (score >= Weight.decisive) return true;
+    // Once a replay has found the cause, a fault on unrelated machines only distracts.
     if (failure.passing !== undefined && missesDiagnosedLanes(fault, failure)) return false;
+    // The remaining rules only save room, so they do not apply if all faults fit.
     if (faults.length <= faultsMax) return true;
     // A fault after the one that killed a connection cannot be the cause of the hang.
     if (fault.atNs > blamedNs) return false;
+    // Keep a fault that at least coincides with the actions, and the best few in any case.
     return score >= Weight.sameTime + Weight.samePlace || position < faultsMin;
   });
   return relevant.slice(0, faultsMax).map(({ fault }) => fault);
@@ -42,6 +51,7 @@ export function suspectFaults(failure: Failure, actions: readonly Action[], endN
 function scoreOf(fault: FaultGroup, failure: Failure, actions: readonly Action[], endNs: number): number {
   const { run, passing, accounts, faultGroups } = failure;
   const startNs = Math.min(endNs, ...actions.map(({ atNs }) => atNs));
+  // A fault that arms a failpoint takes effect only when that fires.
   const firings = accounts.firings.filter((firing) => firing.fault === fault.event);
   const isCauseKnown = passing !== undefined || faultGroups.some((each) => isBlamed(failure, each));
   let score = 0;
@@ -67,7 +77,8 @@ function missesDiagnosedLanes({ lanes, isOnLinks }: FaultGroup, { diagnosis }: F
   // A fault without lanes affects the whole network.
   if (diagnosis?.lanes === undefined || lanes.length === 0) return false;
   const diagnosed = lanes.filter((lane) => diagnosis.lanes?.has(lane));
-  return diagnosed.length < (isOnLinks ? 2 : 1);
+  const endsOfLink = 2;
+  return isOnLinks ? diagnosed.length < endsOfLink : diagnosed.length === 0;
 }
 
 /** Whether something went wrong with an action while a fault was active on its machines or their link. */

@@ -1,6 +1,10 @@
 /**
  * Finds the messages on a run's TCP connections. It decodes the recorded bytes (wire.ts), and joins them with
  * the calls that the runtime reported. A message has arrived once its receiver has been given its last byte.
+ *
+ * A stream is one direction of a connection. A transfer is one write or read, and its `end`, like that of a
+ * message, is the offset after its last byte. An exchange is a request with its response, and each of the two
+ * is a leg. An order is a position among the trace's events. A lane is the number of a machine or a client.
  */
 import { type ByteString, toBytes, toText } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -8,7 +12,15 @@ import type { ByteStream, CallFacts, HeaderList, RecordedCall, Transfer } from '
 import type { Payload } from '../trace/explanation.ts';
 import { argument, Kind, statusNames } from '../trace/kinds.ts';
 import { eventsOfKind, type Trace } from '../trace/trace.ts';
-import { abridge, type Capture, isText, type Leg, type MessageAction, momentOf } from './action.ts';
+import {
+  abridge,
+  type Capture,
+  isText,
+  lastEventAt,
+  type Leg,
+  type MessageAction,
+  momentOf,
+} from './action.ts';
 import {
   bodyLengthMax,
   boundedPayload,
@@ -40,7 +52,7 @@ export function tcpMessages(capture: Capture, deliveries: Deliveries): MessageAc
   for (const exchange of exchangesOf(capture)) {
     const message = actionOfExchange(capture, deliveries, exchange);
     const { call, request } = exchange;
-    // A call's start and end describe only its first exchange.
+    // A streaming call has many exchanges. Only the first gets the call's start and its error.
     const startsCall = call !== undefined && request !== undefined && unmatched.has(call);
     messages.push(startsCall ? withCall(trace, message, call, timeouts.get(call.event)) : message);
     if (call !== undefined) unmatched.delete(call);
@@ -48,7 +60,10 @@ export function tcpMessages(capture: Capture, deliveries: Deliveries): MessageAc
   return [...messages, ...[...unmatched].flatMap((call) => unsentAction(trace, call) ?? [])];
 }
 
-/** Returns the timeouts of operations, by `invoke` event. Only the trace has those of a script's requests. */
+/**
+ * Returns the timeouts of client operations, by `invoke` event. An operation that returns the status
+ * `unknown` has timed out, which the runtime's report of its call may not show.
+ */
 function timeoutsOf(trace: Trace): Map<number, MessageAction['failure']> {
   const status = argument('return', 'status');
   const returns = eventsOfKind(trace, 'return').filter(
@@ -60,6 +75,7 @@ function timeoutsOf(trace: Trace): Map<number, MessageAction['failure']> {
 
 /** Decodes every connection, except those of clients whose calls the trace already has as operations. */
 function exchangesOf({ recorder }: Capture): CallExchange[] {
+  // A call is sent when it gets its connection (`linked`), which can be long after it started.
   const inSendOrder = recorder.calls.toSorted((a, b) => (a.linked?.order ?? 0) - (b.linked?.order ?? 0));
   const callsBySocket = groupBy(inSendOrder, ({ lane, facts }) => `${lane}:${facts.port}`);
   const serverStreams = new Set<ByteStream>();
@@ -67,6 +83,7 @@ function exchangesOf({ recorder }: Capture): CallExchange[] {
   return [...recorder.streams.values()].flatMap((client) => {
     const { from, to } = client;
     const isTraced = recorder.traced.has(from.machine) || recorder.traced.has(to.machine);
+    // Each connection is listed twice, once for each direction.
     if (serverStreams.has(client) || isTraced) return [];
     const server = recorder.streamOf(to, from);
     serverStreams.add(server);
@@ -79,10 +96,11 @@ function exchangesOn({ client, server }: Streams, calls: readonly RecordedCall[]
   const byStream = new Map(calls.map((call) => [call.facts.stream, call]));
   const isGrpc = (stream: number): boolean =>
     headerOf(byStream.get(stream)?.facts.requestHeaders, 'content-type')?.includes('grpc') === true;
-  const statements = calls.flatMap(({ facts }) => facts.sql ?? []);
+  const statements = calls.map(({ facts }) => facts.sql).filter((sql) => sql !== undefined);
+  const serverBytes = server.writes.at(-1)?.end ?? 0;
   const exchanges =
     statements.length > 0
-      ? sqlExchanges(statements, server.writes.at(-1)?.end ?? 0)
+      ? sqlExchanges(statements, serverBytes)
       : decodeConnection(wireInputOf(client), wireInputOf(server), isGrpc);
   return exchanges.map((exchange, index) => {
     const call = exchange.stream === undefined ? calls[index] : byStream.get(exchange.stream);
@@ -103,7 +121,7 @@ function actionOfExchange(capture: Capture, deliveries: Deliveries, exchange: Ca
   const contents = contentsOf(capture, exchange);
   const isUnpaired = exchange.protocol === 'other';
   const legOf = (stream: ByteStream, message: WireMessage, content: Content, summaryMax: number): Leg => {
-    const { text = `${content.title} ${content.body ?? ''}` } = content;
+    const text = content.text ?? `${content.title} ${content.body ?? ''}`;
     const framing = framingOf(stream, message, exchange.protocol);
     const summary = abridge(text, summaryMax);
     return {
@@ -129,7 +147,7 @@ function actionOfLegs(trace: Trace, stream: ByteStream, request: Leg, response?:
   const { atNs, order, cause, source } = request;
   const lane = stream.from.machine;
   // A write has no trace event. Its first packet stands for it, or else the event before it.
-  const before = Math.floor(order);
+  const before = lastEventAt(order);
   const isSentAtOnce = trace.kinds[before + 1] === Kind.send && trace.lanes[before + 1] === lane;
   const main = isSentAtOnce ? before + 1 : before;
   const events = distinctEvents([main, ...request.deliveries, ...(response?.deliveries ?? [])]);
@@ -137,9 +155,11 @@ function actionOfLegs(trace: Trace, stream: ByteStream, request: Leg, response?:
   return { kind: 'message', atNs, order, cause, source, lane, to, events, request, response, stream };
 }
 
-/** Removes the repetitions from a list of events, and the -1 that stands for no event. */
-const distinctEvents = (events: readonly number[]): number[] =>
-  [...new Set(events)].filter((event) => event >= 0);
+/** Whether a number is a trace event. The recorder uses -1 for none, as for a call that is no operation. */
+const isEvent = (event: number): boolean => event >= 0;
+
+/** Returns each trace event of a list once. */
+const distinctEvents = (events: readonly number[]): number[] => [...new Set(events)].filter(isEvent);
 
 /** Adds the caller's view to a message: the call's start, and its error if no response came first. */
 function withCall(
@@ -148,7 +168,8 @@ function withCall(
   call: RecordedCall,
   timeout: MessageAction['failure'],
 ): MessageAction {
-  const { atNs, order, cause, source = message.source, facts } = call;
+  const { atNs, order, cause, facts } = call;
+  const source = call.source ?? message.source;
   const error = failureOf(call) ?? timeout;
   const answeredOrder = message.response?.arrival?.order ?? Infinity;
   const failure = error !== undefined && error.order <= answeredOrder ? error : undefined;
@@ -164,16 +185,21 @@ function failureOf({ ended, facts: { outcome } }: RecordedCall): MessageAction['
 
 /** Returns the id of the client operation that a call is, if it is one. */
 function operationOf(trace: Trace, { event }: RecordedCall): number | undefined {
-  return event < 0 ? undefined : trace.arg(event, argument('invoke', 'operation'));
+  return isEvent(event) ? trace.arg(event, argument('invoke', 'operation')) : undefined;
 }
 
-/** Returns the action of a call that never got a connection. Its own lane stands for the receiver. */
+/**
+ * Returns the action of a call that matches no message on the wire, to show that it never got a connection.
+ * Its receiver is unknown, so it is addressed to its own lane.
+ */
 function unsentAction(trace: Trace, call: RecordedCall): MessageAction | undefined {
   const { atNs, order, cause, lane, event, source, facts } = call;
   const failure = failureOf(call);
   // A call that succeeded did have a connection, in a protocol that could not be decoded.
   const hasSucceeded = call.ended !== undefined && failure === undefined;
-  if (hasSucceeded || facts.description === undefined) return undefined;
+  if (hasSucceeded) return undefined;
+  // With neither bytes nor a description, its row would have no text.
+  if (facts.description === undefined) return undefined;
   const request = {
     atNs,
     order,
@@ -181,7 +207,8 @@ function unsentAction(trace: Trace, call: RecordedCall): MessageAction | undefin
     summary: abridge(facts.description, requestSummaryMax),
     deliveries: [],
   };
-  const events = [event < 0 ? Math.floor(order) : event];
+  // Every row links to a trace event. A call without one of its own takes the last one before it.
+  const events = [isEvent(event) ? event : lastEventAt(order)];
   const operation = operationOf(trace, call);
   return { kind: 'message', atNs, order, cause, lane, to: lane, events, source, request, failure, operation };
 }
@@ -210,7 +237,7 @@ function contentsOf(capture: Capture, exchange: CallExchange): Contents {
 
 /** Returns a message with the start of its body as text, or with the body's size if it is binary. */
 function decodeContent({ title = '', headers = [], body = '' }: Partial<WireMessage> = {}): Content {
-  // One character beyond the limit shows that the body is truncated.
+  // Decode enough bytes for one character more than is stored, so that the body is later marked as cut.
   const start = body.slice(0, utf8BytesMax * (bodyLengthMax + 1));
   return { title, headers, body: isText(start) ? toText(start as ByteString) : `(${body.length} bytes)` };
 }
@@ -243,59 +270,71 @@ function grpcContents({ services }: Capture, exchange: CallExchange): Contents {
   };
 }
 
-/** Returns the error of a gRPC response without a message. `headers` is empty if it never arrived. */
+/** Returns the error text of a gRPC response, or undefined if it is no error. An error has no body. */
 function grpcErrorOf(response: WireMessage | undefined, headers: HeaderList): string | undefined {
-  const isKnownOk = headers.length > 0 && (headerOf(headers, 'grpc-status') ?? grpcOk) === grpcOk;
-  if (response?.body !== '' || isKnownOk) return undefined;
+  if (response === undefined || response.body !== '') return undefined;
+  // The headers are known only if the response arrived. Otherwise it gets the neutral text `response`.
+  const hasArrived = headers.length > 0;
+  const status = headerOf(headers, 'grpc-status') ?? grpcOk;
+  if (hasArrived && status === grpcOk) return undefined;
   return (headerOf(headers, 'grpc-message') ?? 'response').replaceAll('%20', ' ');
 }
 
 // --- Writes and reads
 
 /** Returns when a message was written and read, or how much of it was, and what held it up. */
-function transitOf(deliveries: Deliveries, stream: ByteStream, message: WireMessage): Omit<Leg, 'summary'> {
+function transitOf(network: Deliveries, stream: ByteStream, message: WireMessage): Omit<Leg, 'summary'> {
   const { writes, reads } = stream;
   const { start, end, marks, isUnfinished } = message;
   const firstWrite = transferOfByte(writes, start) as Transfer;
-  const lastWrite = transferOfByte(writes, end - 1) ?? firstWrite;
-  const arrival = transferOfByte(reads, end - 1);
-  const inputs = [
-    ...readsOf(stream, message),
-    ...marks.flatMap((mark) => transferOfByte(reads, mark - 1) ?? []),
-  ];
+  const lastWrite = transferReaching(writes, end) ?? firstWrite;
+  const arrival = transferReaching(reads, end);
+  // The receiver may act on each piece of the message, and at each mark, such as the end of its trailers.
+  const readsOfMarks = marks
+    .map((mark) => transferReaching(reads, mark))
+    .filter((read) => read !== undefined);
+  const deliveryEvents = [...readsOf(stream, message), ...readsOfMarks].map(({ cause }) => cause);
   const readBytes = (reads.at(-1)?.end ?? 0) - start;
+  const isPartlyRead = arrival === undefined && readBytes > 0;
+  const writeAhead = oldestUnreadWrite(stream, message, firstWrite.order);
   return {
     ...firstWrite,
     arrival,
-    deliveries: [...new Set(inputs.map(({ cause }) => cause))],
+    deliveries: [...new Set(deliveryEvents)],
     isUnfinished,
-    torn: arrival === undefined && readBytes > 0 ? { readBytes, bytes: end - start } : undefined,
-    obstacle: deliveries.obstacleOnStream(
-      stream,
-      lastWrite,
-      arrival,
-      oldestUnreadWrite(stream, firstWrite, start),
-    ),
+    torn: isPartlyRead ? { readBytes, bytes: end - start } : undefined,
+    obstacle: network.obstacleOnStream(stream, lastWrite, arrival, writeAhead),
   };
 }
 
-/** Returns the oldest write before the byte `offset` that was not yet fully read at the time of `write`. */
+/**
+ * Returns the write at the head of the queue that a message joined when it was sent, if there was a queue.
+ * TCP delivers in order, so whatever holds up that write holds up the message too.
+ */
 function oldestUnreadWrite(
-  { writes, reads }: ByteStream,
-  write: Transfer,
-  offset: number,
+  stream: ByteStream,
+  message: WireMessage,
+  sentOrder: number,
 ): Transfer | undefined {
-  const earlierReadCount = binarySearch(reads, ({ order }) => order >= write.order);
-  const bytesRead = reads[earlierReadCount - 1]?.end ?? 0;
-  return bytesRead < offset ? transferOfByte(writes, bytesRead) : undefined;
+  const earlierReadCount = binarySearch(stream.reads, ({ order }) => order >= sentOrder);
+  const firstUnreadByte = stream.reads[earlierReadCount - 1]?.end ?? 0;
+  const hasQueue = firstUnreadByte < message.start;
+  return hasQueue ? transferOfByte(stream.writes, firstUnreadByte) : undefined;
 }
 
-/** Finds whether a read ended within one of a message's writes, or included a neighbouring message. */
+/**
+ * Finds whether TCP split a message's write over several reads, or joined the message with another in one
+ * read. Either breaks a parser that expects one read for each write.
+ */
 function framingOf(stream: ByteStream, message: WireMessage, protocol: Exchange['protocol']): Leg['framing'] {
   const { start, end } = message;
   const pieces = readsOf(stream, message);
-  if (pieces.slice(0, -1).some((read) => !isBoundary(stream.writes, read.end))) {
-    const sizes = pieces.map((read, index) => Math.min(read.end, end) - (pieces[index - 1]?.end ?? start));
+  const endsWithinWrite = (read: Transfer): boolean => !isBoundary(stream.writes, read.end);
+  if (pieces.slice(0, -1).some(endsWithinWrite)) {
+    const sizes = pieces.map((read, index) => {
+      const pieceStart = pieces[index - 1]?.end ?? start;
+      return Math.min(read.end, end) - pieceStart;
+    });
     return { kind: 'split', sizes };
   }
   const isReadAlone = isBoundary(stream.reads, start) && isBoundary(stream.reads, end);
@@ -305,7 +344,7 @@ function framingOf(stream: ByteStream, message: WireMessage, protocol: Exchange[
 
 /** Whether a byte offset is the start of the stream or the end of one of the writes or reads. */
 function isBoundary(transfers: readonly Transfer[], offset: number): boolean {
-  return offset === 0 || transferOfByte(transfers, offset - 1)?.end === offset;
+  return offset === 0 || transferReaching(transfers, offset)?.end === offset;
 }
 
 /** Returns the reads that include a part of a message. */
@@ -320,7 +359,12 @@ function transferOfByte(transfers: readonly Transfer[], offset: number): Transfe
   return transfers[binarySearch(transfers, ({ end }) => end > offset)];
 }
 
-/** Returns the index from which on all transfers meet a condition. It is their number if none does. */
+/** Returns the write, or the read, that completes the first `length` bytes of a stream. */
+function transferReaching(transfers: readonly Transfer[], length: number): Transfer | undefined {
+  return transferOfByte(transfers, length - 1);
+}
+
+/** Returns the index of the first transfer that meets a monotonic condition, or the length if none does. */
 function binarySearch(transfers: readonly Transfer[], isReached: (transfer: Transfer) => boolean): number {
   let [low, high] = [0, transfers.length];
   while (low < high) {

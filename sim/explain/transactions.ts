@@ -67,7 +67,8 @@ const overlap = (a: Transaction, b: Transaction): boolean => a !== b && a.start 
 
 /** Whether an action only opens a transaction, and so says least about it. */
 export function isBegin({ sql }: Action): boolean {
-  return sql !== undefined && /^\s*(?:begin|start\s+transaction)\s*;?\s*$/i.test(sql.text);
+  const bareBegin = /^\s*(?:begin|start\s+transaction)\s*;?\s*$/i;
+  return sql !== undefined && bareBegin.test(sql.text);
 }
 
 /** The transactions among the actions up to a violation. */
@@ -111,38 +112,50 @@ export class Transactions {
     return guesses.find(({ length }) => length > 0) ?? writers.slice(-1);
   }
 
-  /** Builds a transaction from its statements. An autocommitted write includes the read that led to it. */
-  private transactionOf(number: number, own: readonly Statement[]): Transaction {
-    const first = own[0] as Statement;
-    const last = own.at(-1) as Statement;
-    const written = own.flatMap(({ sql }) => tablesIn(sql.text, writePattern));
-    const parent = own.length === 1 && written.length > 0 ? this.run.causeOf(first) : undefined;
-    const statements = isStatement(parent) && isRead(parent) ? [parent, first] : own;
+  /**
+   * Builds a transaction from the statements that the database executed in it. An autocommitted write also
+   * gets the read that led to it, because the two can race with others like one read-modify-write.
+   */
+  private transactionOf(number: number, executed: readonly Statement[]): Transaction {
+    const first = executed[0] as Statement;
+    const last = executed.at(-1) as Statement;
+    const written = executed.flatMap(({ sql }) => tablesIn(sql.text, writePattern));
+    const isAutocommitWrite = executed.length === 1 && written.length > 0;
+    const cause = isAutocommitWrite ? this.run.causeOf(first) : undefined;
+    const statements = isStatement(cause) && isRead(cause) ? [cause, ...executed] : executed;
+    const lastResponse = last.kind === 'message' ? last.response : undefined;
     const { result } = last.sql;
     const isRolledBack = result?.error !== undefined || /^rollback/i.test(result?.summary ?? '');
     return {
       number,
       statements,
       start: (statements[0] as Statement).order,
-      end: (last.kind === 'message' ? last.response?.order : undefined) ?? last.order,
+      end: (lastResponse ?? last).order,
       tables: statements.flatMap(({ sql }) => tablesIn(sql.text, tablePattern)),
       written: isRolledBack ? [] : written,
     };
   }
 
-  /** Finds the transaction that an action follows from, also if a server ran it for a request. */
+  /**
+   * Finds the transaction of the nearest statement among a piece of evidence and its causes. A statement that
+   * produced the result of one of them counts too, such as a server's query for an HTTP response.
+   */
   private transactionBehind(evidence: Action): Transaction | undefined {
     const chain = [evidence, ...this.run.ancestorsOf(evidence, hopsMax)];
     const statement = chain.flatMap((action) => [action, this.lastStatementFor(action)]).find(isStatement);
     return statement && this.byNumber.get(statement.sql.transaction);
   }
 
-  /** Returns the action that may be the statement behind a response, a log line or an operation's result. */
+  /**
+   * Returns the action that produced another's result: the cause of a call's response, the last statement
+   * during an operation, or the last one before a log line. The first of these need not be a statement.
+   */
   private lastStatementFor(action: Action): Action | undefined {
     if (action.kind === 'message') return action.response && this.run.causeOf(action.response);
     const statements = this.actions.filter((each) => isStatement(each) && each.lane === action.lane);
     if (action.kind === 'operation') {
-      const [invoke = 0, returned = 0] = action.events;
+      const [invoke, returned] = action.events;
+      if (invoke === undefined || returned === undefined) return undefined;
       return statements.findLast(({ order }) => order > invoke && order < returned);
     }
     if (action.kind !== 'log') return undefined;
@@ -191,11 +204,12 @@ function findRace(writers: readonly Transaction[]): Transaction[] {
 }
 
 /**
- * Names the transactions of which several statements are shown `T1`, `T2`, ..., by their numbers. One machine
- * may run several at once. Returns no names if there is only one.
+ * Returns the names `T1`, `T2`, ... by transaction number, so that a reader can tell interleaved statements
+ * apart. Only a transaction with several shown statements gets a name, and only if there are at least two.
  */
 export function nameTransactions(actions: readonly Action[]): Map<number, string> {
   const byNumber = groupBy(actions.filter(isStatement).sort(byOrder), ({ sql }) => sql.transaction);
   const named = [...byNumber].filter(([, statements]) => statements.length > 1);
-  return new Map(named.length > 1 ? named.map(([number], index) => [number, `T${index + 1}`]) : []);
+  if (named.length < 2) return new Map();
+  return new Map(named.map(([number], index) => [number, `T${index + 1}`]));
 }

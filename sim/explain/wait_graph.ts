@@ -7,10 +7,13 @@
  *
  * "Its handler" and "what followed" are the trace's causes. A node is deadlocked if it can only ever wait for
  * nodes that are deadlocked too.
+ *
+ * A lane is the number of a machine or a client, and an order is a position among the trace's events. A task
+ * is a pending `await` or a blocked goroutine.
  */
 import { groupBy } from '../base/group_by.ts';
 import type { BlockedTask, Moment, Snapshot } from '../run/world/snapshot.ts';
-import type { LockWait } from '../trace/sql.ts';
+import type { LockWait, SqlFacts } from '../trace/sql.ts';
 import { type Action, type MessageAction, shapeOf } from './action.ts';
 import { type Connection, isDead, isOutgoing, unansweredOn } from './connections.ts';
 import { placeOf } from './diagnosis.ts';
@@ -63,7 +66,9 @@ function findWaiters(snapshot: Snapshot, connections: readonly Connection[], cut
   const outgoing = connections.filter(isOutgoing);
   const calls = outgoing
     .filter(({ isOpen }) => isOpen)
-    .flatMap((connection) => unansweredOn(connection, snapshot)[0] ?? [])
+    // Only the oldest pending request of a connection counts, because later ones usually queue behind it.
+    .map((connection) => unansweredOn(connection, snapshot)[0])
+    .filter((call) => call !== undefined)
     .filter(({ atNs, isUnpaired }) => atNs <= cutoffNs && !isUnpaired);
   const sessions = outgoing.filter(({ sent }) => sent.some(({ sql }) => sql !== undefined));
   const pools = snapshot.processes.flatMap(({ lane, tasks }): Waiter[] => {
@@ -79,13 +84,42 @@ function findWaiters(snapshot: Snapshot, connections: readonly Connection[], cut
   ];
 }
 
-/** Whether one of the statements releases a lock, by unlocking it or ending a transaction that holds it. */
-function releasesLock(statements: readonly Action[], { lock, holders }: LockWait): boolean {
-  return statements.some(({ sql }) => {
-    if (sql === undefined) return false;
-    if (lock.isAdvisory && releasesSessionLock.test(sql.text)) return true;
-    return holders.includes(sql.transaction) && endsTransaction.test(sql.text);
-  });
+/** Whether one of the statements explicitly unlocks a lock, which only an advisory lock allows. */
+function unlocks(statements: readonly Action[], { isAdvisory }: LockWait['lock']): boolean {
+  if (!isAdvisory) return false;
+  return statements.some(({ sql }) => sql !== undefined && releasesSessionLock.test(sql.text));
+}
+
+/** Whether one of the statements commits or rolls back one of the transactions. */
+function endsAny(statements: readonly Action[], transactions: readonly number[]): boolean {
+  return statements.some(
+    ({ sql }) =>
+      sql !== undefined && transactions.includes(sql.transaction) && endsTransaction.test(sql.text),
+  );
+}
+
+/** Whether the database reported a session as a lock's holder, and no `later` statement has released it. */
+function keepsReportedLock(session: Connection, report: LockWait, later: readonly Action[]): boolean {
+  const { machine, port } = session.state.local;
+  const wasHolder = report.sessions.some((holder) => holder.machine === machine && holder.port === port);
+  return wasHolder && !unlocks(later, report.lock) && !endsAny(later, report.holders);
+}
+
+/** Whether a session still holds the lock that one of its statements acquired, after the `later` ones. */
+function keepsAcquiredLock(
+  session: Connection,
+  lock: LockWait['lock'],
+  acquiring: SqlFacts,
+  later: readonly Action[],
+): boolean {
+  if (unlocks(later, lock)) return false;
+  // A session's advisory lock outlasts its transaction.
+  if (takesSessionLock.test(acquiring.text)) return true;
+  // Any other lock ends with its transaction, which without a BEGIN is that one statement.
+  const hasBegin = session.sent.some(
+    ({ sql }) => sql?.transaction === acquiring.transaction && opensTransaction.test(sql.text),
+  );
+  return hasBegin && !endsAny(later, [acquiring.transaction]);
 }
 
 /** The waits of one snapshot that began before `cutoffNs`. */
@@ -163,18 +197,23 @@ export class WaitGraph {
   /** Returns the last statements of a session that holds a resource, and whether its transaction is open. */
   private holderFact({ lane, sent }: Connection, holds: Resource): WaitFact {
     const completed = sent.filter(
-      ({ response }) => (response?.arrival?.order ?? Infinity) < this.snapshot.order,
+      ({ response }) => response?.arrival !== undefined && response.arrival.order < this.snapshot.order,
     );
     const last = completed.at(-1) ?? (sent[0] as MessageAction);
     const beginAt = completed.findLastIndex(({ sql }) => opensTransaction.test(sql?.text ?? ''));
     const endAt = completed.findLastIndex(({ sql }) => endsTransaction.test(sql?.text ?? ''));
+    // An index is -1 if there is no such statement, so a BEGIN without any end counts too.
     const isInTransaction = beginAt > endAt;
     const beforeLast = isInTransaction ? completed.slice(beginAt, -1) : [];
+    // As context, add the transaction's previous statements, unless they only repeat the last one.
     const earlier = beforeLast.slice(-earlierStatementsMax).filter((each) => shapeOf(each) !== shapeOf(last));
     return { kind: 'holder', lane, holds, isInTransaction, last, earlier };
   }
 
-  /** Whether a task holds a pooled connection: its wait follows from that connection's last statement. */
+  /**
+   * Whether a task that waits for a pool already holds one of its connections. It does if the last statement
+   * that the task ran is also the last one that was sent on that connection.
+   */
   private holdsConnection({ since }: BlockedTask, pool: Waiter): boolean {
     const statement = since && this.statementBefore(pool.lane, since);
     const sessions = this.dependenciesOf(pool).filter((each) => each.kind === 'session');
@@ -204,6 +243,8 @@ export class WaitGraph {
     const { call } = node;
     const wait = this.lockWaitOf(call);
     if (wait !== undefined) return sessions.filter(({ connection }) => this.holdsLock(connection, wait));
+    // Otherwise the call depends on the waits that its server began while handling it. The request that a
+    // server is handling is the nearest cause that comes from another machine.
     const requestHandledAt = (moment: Moment): Action | undefined =>
       this.ancestorsOf(call.to, moment).find(({ lane }) => lane !== call.to);
     return this.waitersByStart(call.to, (start) => requestHandledAt(start) === call);
@@ -222,27 +263,18 @@ export class WaitGraph {
    * Whether a session holds the lock that `wait` is about. The database reports the holders only as a wait
    * begins. Since then they may have released the lock, and a session that was ahead in the queue got it.
    */
-  private holdsLock({ state: { local }, sent }: Connection, { lockWait, order }: LockWaitAction): boolean {
-    const completedSince = sent.filter(
+  private holdsLock(session: Connection, wait: LockWaitAction): boolean {
+    const { lockWait, order } = wait;
+    const completedSince = session.sent.filter(
       ({ response }) => response && response.order > order && response.order < this.snapshot.order,
     );
+    // A statement that waited for the same lock, and then succeeded, has acquired it.
     const acquiring = completedSince
       .filter(({ sql }) => sql?.result?.error === undefined)
       .findLast((call) => this.lockWaitOf(call)?.lockWait.lock.object === lockWait.lock.object);
-    if (acquiring?.sql === undefined) {
-      const wasHolder = lockWait.sessions.some(
-        ({ machine, port }) => machine === local.machine && port === local.port,
-      );
-      return wasHolder && !releasesLock(completedSince, lockWait);
-    }
-    const { text, transaction } = acquiring.sql;
+    if (acquiring?.sql === undefined) return keepsReportedLock(session, lockWait, completedSince);
     const later = completedSince.filter((call) => call.order > acquiring.order);
-    // A session's advisory lock outlasts its transaction.
-    if (takesSessionLock.test(text)) return !releasesLock(later, { ...lockWait, holders: [] });
-    const isAutocommit = !sent.some(
-      ({ sql }) => sql?.transaction === transaction && opensTransaction.test(sql.text),
-    );
-    return !isAutocommit && !releasesLock(later, { ...lockWait, holders: [transaction] });
+    return keepsAcquiredLock(session, lockWait.lock, acquiring.sql, later);
   }
 
   /** Returns a lane's calls and pools with a wait whose start meets a condition. */

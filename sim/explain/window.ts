@@ -43,7 +43,10 @@ export function findWindow(search: WindowSearch): FaultWindow | undefined {
   return { fault, fromNs: Math.min(...failingNs), toNs: Math.max(...failingNs), trials, label };
 }
 
-/** Bisects a list of times for the last one that still fails, with half of the allowed trials. */
+/**
+ * Bisects times, which are sorted by distance from the original one, for the farthest that still fails.
+ * Returns the trials that had a result. Each of the two directions gets half of the allowed trials.
+ */
 function bisect({ limitNs, trialsMax, tryAt }: WindowSearch, timesNs: readonly number[]): Trial[] {
   const trials: Trial[] = [];
   let untried = timesNs.filter((ns) => ns > 0 && ns < limitNs);

@@ -9,6 +9,9 @@
  *     other      each write is a message, and none is paired
  *
  * The input is whatever a program wrote, so the decoders (sim/protocols) stop at the first malformed message.
+ *
+ * A message's `start` and `end` are byte offsets in its direction. Its `marks` are further offsets at which
+ * the receiver may act on it, such as the end of its headers.
  */
 import { type ByteString, fromBytes, toBytes } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -78,7 +81,8 @@ const tlsHeader = { handshakeStart: '\x16\x03', lengthAt: 3, bytes: 5 };
 function handshakeLength(bytes: string): number {
   const { handshakeStart, lengthAt } = tlsHeader;
   if (!bytes.startsWith(handshakeStart) || bytes.length < tlsHeader.bytes) return 0;
-  return tlsHeader.bytes + (bytes.charCodeAt(lengthAt) << 8) + bytes.charCodeAt(lengthAt + 1);
+  const contentLength = bytes.charCodeAt(lengthAt) * 256 + bytes.charCodeAt(lengthAt + 1);
+  return tlsHeader.bytes + contentLength;
 }
 
 /** Returns a stream's bytes without its TLS handshake. */
@@ -114,7 +118,10 @@ function pairInOrder(
 
 // --- SQL
 
-/** Returns the exchanges of a connection's statements. The server has written `serverBytes` in all. */
+/**
+ * Returns the exchanges of a connection's SQL statements, which already have the byte ranges of their
+ * requests and responses. `serverBytes` is the total that the server has written.
+ */
 export function sqlExchanges(statements: readonly SqlFacts[], serverBytes: number): Exchange[] {
   let responsesEnd = 0;
   return statements.map(({ text, request, result, isSetup, ...statement }) => {
@@ -165,19 +172,21 @@ function decodeHttp(client: WireInput, server: WireInput): Exchange[] {
 /** Reads the next message, or as much of its body as was sent before the offset `inputEnd`. */
 function readHttp(decoder: HttpDecoder, inputEnd: number): WireMessage | undefined {
   const head = decoder.next();
-  if (typeof head === 'string' || head.kind !== 'head') return undefined;
+  if (head === 'incomplete' || head === 'malformed' || head.kind !== 'head') return undefined;
   const { start, end, title, headers } = head;
   const message = { start, end, marks: [end], title, headers, body: '' };
   for (const part of decoder) {
-    // If the trailers after the last chunk are cut off, the message extends to the end of the input.
-    message.end = part.kind === 'lastChunk' ? inputEnd : part.end;
-    if (part.kind === 'end') return message;
-    if (part.kind !== 'body') continue;
-    message.body += fromBytes(part.bytes);
-    if (!head.isChunked) continue;
-    // The receiver can act on each chunk, which ends with a line break.
-    message.end = Math.min(inputEnd, part.end + '\r\n'.length);
-    message.marks.push(message.end);
+    if (part.kind === 'end') return { ...message, end: part.end };
+    if (part.kind === 'body') message.body += fromBytes(part.bytes);
+    // Keep track of how far the message reaches, in case the input stops before its end.
+    if (part.kind === 'body' && head.isChunked) {
+      // The receiver can act on each chunk, which ends with a line break.
+      message.end = Math.min(inputEnd, part.end + '\r\n'.length);
+      message.marks.push(message.end);
+    } else if (part.kind === 'lastChunk') {
+      // Only trailers can follow. If they are cut off, they take up the rest of the input.
+      message.end = inputEnd;
+    } else message.end = part.end;
   }
   return { ...message, isUnfinished: true };
 }
@@ -211,12 +220,16 @@ function grpcMessages(frames: readonly Http2Frame[]): WireMessage[] {
   const decoder = new GrpcDecoder();
   let start = 0;
   for (const frame of frames) {
-    if (decoder.unreadBytes === 0) start = frame.start;
+    const continuesMessage = decoder.unreadBytes > 0;
+    if (!continuesMessage) start = frame.start;
     if (hasData(frame)) decoder.push(frame.content);
-    // The caller of a unary call gets its response only with the trailers.
-    else messages.at(-1)?.marks.push(frame.end);
+    else {
+      // This frame may be the trailers, and only with those does a unary call return the message before.
+      messages.at(-1)?.marks.push(frame.end);
+    }
     for (const message of decoder) {
       messages.push({ start, end: frame.end, marks: [], title: '', body: fromBytes(message) });
+      // Any bytes that are left in this frame begin the next message.
       start = frame.start;
     }
   }
@@ -248,7 +261,8 @@ const setupCommand = /^(?:hello|auth|client|select|info|ping|command|sentinel|re
 
 /** Whether a Redis command only sets up or probes its connection. A rejected password is more than that. */
 function isRespSetup({ request, response }: Exchange): boolean {
-  return setupCommand.test(request?.title ?? '') && !/^(?:WRONGPASS|NOAUTH) /.test(response?.title ?? '');
+  const isRejected = /^(?:WRONGPASS|NOAUTH) /.test(response?.title ?? '');
+  return setupCommand.test(request?.title ?? '') && !isRejected;
 }
 
 /** Decodes Redis's commands and their replies. A push, such as a published message, stands alone. */
@@ -268,8 +282,9 @@ function decodeResp(client: string, server: string): Exchange[] {
   }
   for (const reply of respFrames(server)) {
     const response = messageOf(reply, describeResp(reply.value));
-    const index = pairing.take(reply) ?? exchanges.length;
-    exchanges[index] = { ...exchanges[index], protocol: 'resp', response };
+    const commandIndex = pairing.take(reply);
+    if (commandIndex === undefined) exchanges.push({ protocol: 'resp', response });
+    else exchanges[commandIndex] = { ...exchanges[commandIndex], protocol: 'resp', response };
   }
   return exchanges.map((each) => ({ ...each, isSetup: isRespSetup(each) }));
 }
