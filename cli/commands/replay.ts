@@ -130,7 +130,7 @@ function printComparison(
       : [
           formatRow(
             'violation',
-            `${violation.id} did not recur. To test a fix, use \`detcd export\` or run more seeds.`,
+            `${violation.id} did not recur. To test a fix, run more seeds, or a test that you exported before it.`,
           ),
         ]),
     ...(build === version ? [] : [formatRow('build', `recorded by ${build}, replayed by ${version}`)]),

@@ -4,10 +4,11 @@ import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { styleFor } from '../../sim/report/format.ts';
 import { formatSwarmReport, reportJson } from '../../sim/report/swarm_report.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
+import { shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import type { VerboseFlags } from '../shared/flags.ts';
-import { formatFooter, formatRunReport, runJson } from '../shared/run_report.ts';
+import { formatFooter, formatRow, formatRunReport, runJson } from '../shared/run_report.ts';
 import { namesSwarm, readRun, readSwarm, runHelp, type SavedRun } from '../shared/saved_run.ts';
 
 type ShowFlags = JsonFlags & VerboseFlags;
@@ -31,6 +32,9 @@ export function defineShow(command: CliCommand): void {
 function showRun({ path, file: { info }, scenario }: SavedRun, { json, verbose }: ShowFlags): number {
   const reproduce = replayCommand(path, info, { scenario });
   const footer = formatFooter(reproduce, null);
+  // A swarm explains only its first failure.
+  if (info.verdict.violations.length > 0 && info.explanation === undefined)
+    footer.push(formatRow('explain', `npx detcd shrink ${shellQuote(path)}`));
   if (json) printJson({ ...runJson(info), files: { trace: path }, reproduce });
   else print(formatRunReport(info, { verbose, footer }, styleFor(process.stdout)));
   return runExitCode(info.verdict);

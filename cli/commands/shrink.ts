@@ -83,6 +83,9 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
   let threads: PoolThread[] = [];
   let reproduce: string | null = null;
   let original: Violation | undefined;
+  // The smaller runs replace the original in the directory that it has claimed.
+  let directory: string | null = null;
+  const withDirectory = (): ShrinkFlags => (directory === null ? flags : { ...flags, out: directory });
   try {
     const shrunk = shrink(request, {
       parallel(search) {
@@ -97,12 +100,12 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
       onStart(file) {
         original = redactedInfo(request.scenario, file).verdict.violations[0];
         reproduce = reportAtOnce(request, file, {
-          directory: () => directoryOfRun(file, flags, nameOf(file), named.scenario),
+          directory: () => (directory = directoryOfRun(file, flags, nameOf(file), named.scenario)),
           reproduce: (trace) => trace && replayCommand(trace, file.info, named),
           isShrunk: attempts > 0,
         });
       },
-      onShrunk: (file) => save(redacted(request, file), flags, named),
+      onShrunk: (file) => save(redacted(request, file), withDirectory(), named),
       onRun: ({ tried, pass, current }) =>
         progress.show(
           `${sizeText(current, request.scenario)}, ${pass}, attempt ${grouped(tried)} of ${grouped(attempts)}`,
@@ -115,7 +118,7 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
     );
     const { violation, withoutFaults } = shrunk;
     const shown = redactorOf(request.scenario, shrunk.file)({ violation, withoutFaults });
-    return finish({ ...shrunk, ...shown, file }, flags, named, {
+    return finish({ ...shrunk, ...shown, file }, withDirectory(), named, {
       wallMs: elapsedMs,
       original,
       scenario: request.scenario,

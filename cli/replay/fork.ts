@@ -27,6 +27,7 @@ import { formatEvent, formatScheduledFault } from '../../sim/report/events_text.
 import { seconds, styleFor } from '../../sim/report/format.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
+import { printError } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { replayCommand } from '../../sim/report/command_lines.ts';
 import { formatFooter, formatRow, formatRunReport, runJson } from '../shared/run_report.ts';
@@ -68,12 +69,20 @@ export function forkOptions(): Option[] {
 }
 
 /** Forks a run at `atNs`, prints the fork's report, and writes its files. Returns the exit code. */
-export function runFork({ request, paths }: SelectedRun, atNs: number | 'end', flags: ForkFlags): number {
+export function runFork(
+  { request, paths, recorded }: SelectedRun,
+  atNs: number | 'end',
+  flags: ForkFlags,
+): number {
   if (atNs === 'end' || atNs === 0)
     throw new UsageError('--at: expected the virtual time of the fork, such as 12.5s or 800ms.');
   const { rest, label: name = `fork-${atNs / nsPerSecond}s`, inject = [] } = flags;
   const faultSchedule = parseFaults(inject, request, atNs);
   const original = runScenario(request);
+  if (recorded !== undefined && recorded.digest !== original.info.digest)
+    printError(
+      'warning: the recorded run no longer replays exactly, so this forks a different run. `detcd replay` shows why.\n',
+    );
   const fork = forked(request, original.info, { atNs, rest, faultSchedule });
   const folder = [fork.info.scenario, fork.info.seed, ...fork.info.options.bugs, name];
   const reproduce = reportAtOnce(request, fork, {

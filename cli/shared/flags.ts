@@ -246,24 +246,20 @@ export function writeOutput(flag: string, path: string, text: string): void {
   }
 }
 
-/** The flags that change a run, but not the name of its directory. */
-const variantFlags = ['members', 'clients', 'duration', 'at', 'inject', 'rest', 'property'];
-
 /** Claims and returns the directory to which `saveRun` writes. Returns null with `--no-out`. */
 export function directoryOfRun(
   file: RunFile,
-  flags: OutputFlags,
+  { out }: OutputFlags,
   name: readonly string[],
   path?: string,
 ): string | null {
-  const { out } = flags;
   if (out === false) return null;
-  const { options, verdict } = file.info;
+  const { options, verdict, digest } = file.info;
   const folder = [...name, ...(options.etcd === undefined ? [] : [basename(resolve(options.etcd))])].join(
     '-',
   );
-  // The files of a failure are replaced only if the same command fails again.
-  const variant = verdict.passed ? [] : variantFlags.map((flag): unknown => Reflect.get(flags, flag));
-  const owner = [name, options.source && resolve(path ?? ''), verdictNameOf(verdict), variant];
+  // The files of a failure are replaced only by those of the very same run.
+  const outcome = verdictNameOf(verdict);
+  const owner = [name, options.source && resolve(path ?? ''), outcome, outcome === 'failed' && digest];
   return out ?? claimDirectory(join('runs', inFileName(folder)), owner);
 }

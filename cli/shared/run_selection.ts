@@ -15,6 +15,7 @@ import { withUpstream } from '../../sim/services/etcd/upstream/service.ts';
 import { scenarioExtensions } from '../../sim/load/scenario_file.ts';
 import { importsFor } from '../data_directory/import_directory.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { CommandPaths } from '../../sim/report/command_lines.ts';
 import {
   type DeclaredTest,
@@ -123,6 +124,8 @@ export interface SelectedRun {
   readonly request: LoadedRequest;
   /** The scenario's file and the data directories, for the reproduce command. */
   readonly paths: CommandPaths;
+  /** Set if the run comes from a trace. */
+  readonly recorded?: RunInfo;
 }
 
 /** Returns the run that `name` (a scenario, or as for `readRun`) and the flags select. Throws UsageError. */
@@ -158,7 +161,7 @@ export function loadRecording(saved: SavedRun, flags: TraceFlags): SelectedRun {
     scenario: recordedScenario(loader, info, path, paths.scenario),
     ...(imports.length === 0 ? {} : { imported: imports.map(({ directory }) => directory) }),
   };
-  return { request, paths };
+  return { request, paths, recorded: info };
 }
 
 /** Builds the programs that runs of these scenarios need, unless they are cached. Throws UsageError. */

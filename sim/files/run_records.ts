@@ -46,7 +46,7 @@ export function recordScenario(directory: string, given: string): void {
   replaceFile(directory, scenarioFileName, JSON.stringify({ address, stamp: stampOf(directory) }));
 }
 
-/** Returns what `recordScenario` has recorded in this very directory, and not in one of which it is a copy. */
+/** Returns what `recordScenario` has recorded in this very directory, and not in the original of a copy. */
 export function readScenario(directory: string): string | undefined {
   return ignoringErrors(() => {
     const record = scenarioSchema.parse(JSON.parse(readOpened(join(directory, scenarioFileName), String)));

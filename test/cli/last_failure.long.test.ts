@@ -99,6 +99,14 @@ it('an earlier failure and a pass know their scenarios, but a copy of a project 
   expect(detcdIn(copy, 'replay')).toMatchObject({ ...usageError('--scenario FILE'), out: '' });
 });
 
+it('a fork warns if the code no longer gives the recorded run', () => {
+  const { folder, detcd } = newProject();
+  detcd('run ./ids.mjs');
+  expect(detcd('replay --at 10ms --no-out').err).not.toContain('no longer replays');
+  writeFileSync(join(folder, 'app.mjs'), files['app.mjs'].replace('20', '30'));
+  expect(detcd('replay --at 10ms --no-out').err).toContain('no longer replays');
+});
+
 it('a large swarm without etcd has no canary', () => {
   // The first canary would be in this shard.
   const { out } = newProject().detcd('swarm ./ids.mjs --seeds 200 --shard 1/200 --json');

@@ -114,10 +114,11 @@ describe('a command', () => {
     expect(readFileSync(join(folder, 'runs/s-1/trace.detcd'))).toEqual(failure);
   });
 
-  it('replaces a failure only with the result of the same flags', { tags: 'slow' }, () => {
+  it('replaces a failure or its shrunk run only with the same run', { tags: 'slow' }, () => {
     const folder = project({});
     for (const flags of [[], ['--duration=2s'], ['--verbose']]) detcd(folder, 1, 'run', ...flags);
-    expect(survivors(join(folder, 'runs'))).toEqual(['s-1', 's-1.2']);
+    for (const run of ['runs/s-1', 'runs/s-1.2']) detcdIn(folder, 'shrink', run, '--attempts=3');
+    expect(survivors(join(folder, 'runs'))).toEqual(['s-1', 's-1.2', 'shrunk-s-1', 'shrunk-s-1.2']);
   });
 
   it('keeps a directory that was named before or after it was a default', { tags: 'slow' }, () => {

@@ -463,6 +463,8 @@ export interface FailedRun {
   readonly clients: number;
   readonly durationMs: number;
   readonly bugs: readonly string[];
+  /** In a search of crash points, the run's fault and its place. */
+  readonly fault?: string | undefined;
   /** The command that reproduces the run. */
   readonly again: string;
   /**

@@ -342,12 +342,12 @@ function group(failure: FailureRow): HTMLElement {
       { class: 'failed-runs', 'aria-label': t`Runs with this failure: ${signature}` },
       ...runs.slice(0, runsShown).map(runLink),
     ),
-    more > 0 ? h('p', { class: 'quiet' }, t`and ${more.toLocaleString('en-US')} more seeds`) : null,
+    more > 0 ? h('p', { class: 'quiet' }, t`and ${more.toLocaleString('en-US')} more runs`) : null,
   );
 }
 
 function runLink(run: FailedRun): HTMLElement {
-  const label = `${run.scenario} ${run.seed}`;
+  const label = `${run.scenario} ${run.seed}${run.fault === undefined ? '' : `, ${run.fault}`}`;
   if (!run.known)
     return h('li', { title: t`This run uses a scenario file: reproduce it with the command` }, label);
   return h('li', {}, h('a', { href: failedRunAddress(run), class: 'seed' }, label));

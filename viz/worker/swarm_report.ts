@@ -30,7 +30,8 @@ export function swarmReport({ files }: SwarmRequest): SwarmReport {
             findScenario(scenario) !== undefined && !Object.hasOwn(collected.sources, scenario);
           // A link has only the seed, which would run the nemesis.
           const known = isBuiltIn && crashPoint === undefined;
-          return { scenario, seed, members, clients, durationMs, bugs, again, known };
+          const fault = crashPoint?.description;
+          return { scenario, seed, members, clients, durationMs, bugs, fault, again, known };
         }),
       };
     }),
