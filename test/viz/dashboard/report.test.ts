@@ -8,6 +8,7 @@ import { translatedMessage } from '../../../viz/model/text.ts';
 import { failedRunAddress, spanText } from '../../../viz/page/dashboard.ts';
 import { parseResults } from '../../../sim/search/swarm_results.ts';
 import { swarmReport } from '../../../viz/worker/swarm_report.ts';
+import { failing } from '../../search/swarm/results.ts';
 import { inChinese } from '../languages.ts';
 import { resultsText } from './results.ts';
 
@@ -24,6 +25,13 @@ describe('the report of a swarm', () => {
     } finally {
       rmSync(folder, { recursive: true, force: true });
     }
+  });
+
+  it('tells the runs of one seed apart by their crash points', () => {
+    const crashPoint = { point: 2, fault: 'kill', description: 'kill app' } as const;
+    const text = resultsText([{ ...failing('a', 1, 'a/b', 'wrong'), crashPoint }]);
+    const { failures } = swarmReport({ type: 'swarm', files: [{ name: 'r.jsonl', text }] });
+    expect(failures).toMatchObject([{ runs: [{ fault: 'kill app' }] }]);
   });
 
   it('needs no `process`, which a browser lacks', () => {
