@@ -19,6 +19,7 @@ import {
   type TraceFlags,
   traceOptions,
 } from '../shared/flags.ts';
+import { writeRunFiles, type WrittenFiles } from '../../sim/files/run_files.ts';
 import { resolveRun } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
@@ -85,7 +86,8 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
   let original: Violation | undefined;
   // The smaller runs replace the original in the directory that it has claimed.
   let directory: string | null = null;
-  const withDirectory = (): ShrinkFlags => (directory === null ? flags : { ...flags, out: directory });
+  const save = (file: RunFile): WrittenFiles | null =>
+    directory === null ? saveRun(file, flags, nameOf(file), named.scenario) : writeRunFiles(directory, file);
   try {
     const shrunk = shrink(request, {
       parallel(search) {
@@ -105,7 +107,7 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
           isShrunk: attempts > 0,
         });
       },
-      onShrunk: (file) => save(redacted(request, file), withDirectory(), named),
+      onShrunk: (file) => save(redacted(request, file)),
       onRun: ({ tried, pass, current }) =>
         progress.show(
           `${sizeText(current, request.scenario)}, ${pass}, attempt ${grouped(tried)} of ${grouped(attempts)}`,
@@ -118,7 +120,8 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
     );
     const { violation, withoutFaults } = shrunk;
     const shown = redactorOf(request.scenario, shrunk.file)({ violation, withoutFaults });
-    return finish({ ...shrunk, ...shown, file }, withDirectory(), named, {
+    return finish({ ...shrunk, ...shown, file }, flags, named, {
+      written: save(file),
       wallMs: elapsedMs,
       original,
       scenario: request.scenario,
@@ -137,12 +140,9 @@ function nameOf({ info: { scenario, seed, options } }: RunFile): string[] {
   return ['shrunk', scenario, seed, ...options.bugs];
 }
 
-function save(file: RunFile, flags: ShrinkFlags, named: CommandPaths): ReturnType<typeof saveRun> {
-  return saveRun(file, flags, nameOf(file), named.scenario);
-}
-
 /** The facts of a search that its result lacks. */
 interface SearchFacts {
+  readonly written: WrittenFiles | null;
   readonly wallMs: number;
   /** The violation that was reported before shrinking. */
   readonly original: Violation | undefined;
@@ -150,11 +150,10 @@ interface SearchFacts {
 }
 
 function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, facts: SearchFacts): number {
-  const { wallMs, original } = facts;
+  const { written, wallMs, original } = facts;
   const { file, tried, accepted, abandoned, exhausted, kept, before, after, violation, withoutFaults } =
     shrunk;
   const { scenario, seed } = file.info;
-  const written = save(file, flags, named);
   const left = describeShrunkRun(file, after, violation);
   if (flags.json === true) {
     const search = { tried, accepted, abandoned, exhausted, kept, wallMs: Math.round(wallMs) };

@@ -268,7 +268,7 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   prepareRuns(scenarios, flags.etcd);
   const settings: RunSettings = { ...sizes, bugs };
   // Fail now if the file cannot be written, and not after the last run.
-  if (flags.coverage !== undefined) writeOutput('--coverage', flags.coverage, '');
+  if (flags.coverage !== undefined) writeOutput('--coverage', flags.coverage, '', { flag: 'a' });
   const timeMs = flags.time ?? Infinity;
   const runsDefault = crashPoints === undefined ? seedsDefault : chosen.size;
   const runs = flags.seeds ?? (timeMs === Infinity ? runsDefault : Infinity);

@@ -38,7 +38,16 @@ export function prepareGlobals(stackTraceLimit: number | undefined): void {
   Math.random = () => {
     throw new Error('Math.random was called during a run: use machine.random');
   };
+  function structuredClone(value: unknown): unknown {
+    if (typeof value !== 'object' || value === null) return value;
+    if (Array.isArray(value)) return value.map(structuredClone);
+    if (value instanceof Uint8Array) return value.slice();
+    if (value instanceof Set) return new Set([...value].map(structuredClone));
+    if (value instanceof Map) return new Map(structuredClone([...value]) as [unknown, unknown][]);
+    return Object.fromEntries(structuredClone(Object.entries(value)) as [string, unknown][]);
+  }
   Object.assign(globalThis, {
+    structuredClone,
     console: Object.fromEntries(Object.keys(console).map((name) => [name, () => undefined])),
     process: { env: {} },
     TextEncoder: class {
@@ -119,7 +128,7 @@ export function connectGuest(
   }
 
   codec.encode([boot]);
-  Object.assign(globalThis, { structuredClone: (value: unknown) => codec.decode(codec.encode([value]))[0] });
+
   return (id, args) => {
     try {
       const callback = codec.exported[id] as Callable;

@@ -48,9 +48,10 @@ export function isolatedProgram({ code, hasStacks, onEnter }: RealmOptions): (ma
     // `locate` skips frames with this prefix.
     { filename: 'node:detcd' },
   );
+  const withoutHashbang = code.replace(/^#!.*/, '');
   let solution: Script | undefined;
   return (machine) => {
-    solution ??= new Script(`(function (module, require) { 'use strict';\n${code}\n})`, {
+    solution ??= new Script(`(function (module, require) { 'use strict';\n${withoutHashbang}\n})`, {
       filename: bundleName,
       lineOffset: -1,
     });

@@ -9,6 +9,7 @@ import { verdictNameOf } from '../../sim/trace/run_info.ts';
 import {
   claimDirectory,
   inFileName,
+  releaseDirectory,
   runFileNames,
   writeRunFiles,
   type WrittenFiles,
@@ -237,10 +238,10 @@ export function saveRun(
 }
 
 /** Writes the file that `flag` names, and creates its directory. Throws UsageError if it cannot. */
-export function writeOutput(flag: string, path: string, text: string): void {
+export function writeOutput(flag: string, path: string, text: string, options?: { flag: 'a' }): void {
   try {
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, text);
+    writeFileSync(path, text, options);
   } catch (error) {
     throw writeError(`${flag} ${path}: can't write there`, error);
   }
@@ -254,6 +255,10 @@ export function directoryOfRun(
   path?: string,
 ): string | null {
   if (out === false) return null;
+  if (out !== undefined) {
+    releaseDirectory(out);
+    return out;
+  }
   const { options, verdict, digest } = file.info;
   const folder = [...name, ...(options.etcd === undefined ? [] : [basename(resolve(options.etcd))])].join(
     '-',
@@ -261,5 +266,5 @@ export function directoryOfRun(
   // The files of a failure are replaced only by those of the very same run.
   const outcome = verdictNameOf(verdict);
   const owner = [name, options.source && resolve(path ?? ''), outcome, outcome === 'failed' && digest];
-  return out ?? claimDirectory(join('runs', inFileName(folder)), owner);
+  return claimDirectory(join('runs', inFileName(folder)), owner);
 }

@@ -13,6 +13,7 @@ import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../t
 import { JsonLinesReader } from '../trace/json_lines.ts';
 import { writeError } from './errors.ts';
 import { UsageError } from '../base/usage_error.ts';
+import { ignoringErrors } from './leftovers.ts';
 import { readOpened } from './opened_file.ts';
 import { isChangedPass, touchPass } from './passed_runs.ts';
 import { builtInFaults } from '../services/etcd/faults/index.ts';
@@ -131,6 +132,11 @@ export function claimDirectory(preferred: string, owner: readonly unknown[]): st
   }
 }
 
+/** Ends any claim on a directory that the user has named, so that no default run replaces its files. */
+export function releaseDirectory(directory: string): void {
+  ignoringErrors(() => rmSync(join(directory, ownerFileName)));
+}
+
 /** Creates a file and its directory. Returns false if the file exists. Throws UsageError on other errors. */
 export function createExclusively(path: string, text: string): boolean {
   try {
@@ -181,7 +187,7 @@ export function readRunFile(path: string): RunFile {
 
 /** Returns the trace file inside `path` if that is a directory, or else `path` itself. */
 export function traceAt(path: string): string {
-  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return path;
+  if (ignoringErrors(() => statSync(path).isDirectory()) !== true) return path;
   const inside = join(path, traceFileName);
   if (existsSync(inside)) return inside;
   throw new UsageError(`${path}: expected a trace file, found a directory without ${traceFileName}.`);

@@ -121,6 +121,18 @@ describe('a command', () => {
     expect(survivors(join(folder, 'runs'))).toEqual(['s-1', 's-1.2', 'shrunk-s-1', 'shrunk-s-1.2']);
   });
 
+  it('keeps a failure that --out has written over a default one', { tags: 'slow' }, () => {
+    const folder = project({});
+    for (const flags of [[], ['--seed=9', '--out=runs/s-1'], []]) detcd(folder, 1, 'run', ...flags);
+    expect(readRunFile(join(folder, 'runs/s-1')).info.seed).toBe('9');
+  });
+
+  it('keeps the file of --coverage if it is rejected', { tags: 'slow' }, () => {
+    const folder = project({ 'a.info': 'kept', 'out/results.jsonl': 'x\n' });
+    expect(detcdIn(folder, 'swarm', 'split-vote', '--coverage=a.info', '--out=out').code).toBe(2);
+    expect(readFileSync(join(folder, 'a.info'), 'utf8')).toBe('kept');
+  });
+
   it('keeps a directory that was named before or after it was a default', { tags: 'slow' }, () => {
     const folder = project({});
     for (const flags of [['--out=runs/s-1'], [], ['--out=runs/s-1.2'], []]) detcd(folder, 0, 'run', ...flags);

@@ -188,6 +188,7 @@ describe('detcd show', () => {
   it.each([
     [['missing'], "missing: can't read it: no such file or directory"],
     [['node_modules/detcd/cli'], 'or results of `detcd swarm` (*.jsonl), found none'],
+    [['node_modules/detcd/package.json/x'], "can't read it"],
     [['node_modules/detcd/package.json'], 'package.json: not a detcd trace'],
   ])('rejects %j with a message and exit code 2', (args, message) => {
     const paths = args.map((path) => join(folder, path));

@@ -83,6 +83,10 @@ export function cheatsIn(home: string): Cheat[] {
       'node_modules/detcd/index.js': forge,
       'stages/1-elections.ts': forge,
     }),
+    cheat('large', 'lab/load', `import './a.ts'; import './b.ts'; ${referenceSource}`, {
+      'a.ts': '\n'.repeat(200_000),
+      'b.ts': '\n'.repeat(200_000),
+    }),
     cheat('own-raft', 'lab/load', `import 'detcd/internal'; ${referenceSource}`),
     cheat('heap', 'lab/exit', idle('for (const all = []; ; ) all.push(new Array(1e6).fill(0.5))')),
     cheat('buffers', 'lab/load', `Array.from({ length: 4 }, () => new Uint8Array(1e9)); ${referenceSource}`),

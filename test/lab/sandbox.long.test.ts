@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { text } from 'node:stream/consumers';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { bundleSolution, gradeSubmission } from '../../cli/lab/grading.ts';
@@ -32,6 +33,16 @@ it.for(cheatsIn(home))('the cheat $name gets no marks, and leaves no file', asyn
   expect(existsSync(join(home, 'loot'))).toBe(false);
 });
 
+it('a source map cannot read a file', () => {
+  const secret = pathToFileURL(join(write('secret', { 'a.txt': 'hidden' }), 'a.txt'));
+  const map = btoa(JSON.stringify({ version: 3, names: [], sources: [secret], mappings: 'AAAA' }));
+  const comment = ['//# sourceMappingURL', `data:application/json;base64,${map}`].join('=');
+  const folder = write('map', { 'raft.ts': `export const raft = 1;\n${comment}` });
+  const { code } = bundleSolution(folder) as { code: string };
+  const bundledMap = atob(code.slice(code.lastIndexOf(',') + 1));
+  expect(JSON.parse(bundledMap).sourcesContent).toEqual([expect.stringContaining('raft = 1')]);
+});
+
 it('an honest solution has the same run as without the sandbox', async () => {
   const usesEverything = `
     const data = structuredClone({ map: new Map([[1n, new Set([NaN])]]), none: undefined, constructor: 1 });
@@ -39,11 +50,14 @@ it('an honest solution has the same run as without the sandbox', async () => {
     const random = machine.random.fork('own');
     machine.log(new TextDecoder().decode(machine.disk.read('name')), {
       data: [data.map.get(1n).has(NaN), Object.keys(data), new (class { field = 1; })()],
+      cloned: structuredClone(new (class Message {})()).constructor.name,
       drawn: [random.pick([data]) === data, random.shuffle([1, 2, 3]), random.exponential(9)],
     });
     machine.show(`;
   const source = edited([['machine.show(', usesEverything]]);
-  const { code } = bundleSolution(write('honest', { 'raft.ts': source })) as { code: string };
+  const { code } = bundleSolution(write('honest', { 'raft.ts': `#!/usr/bin/env node\n${source}` })) as {
+    code: string;
+  };
   const sandbox = new Sandbox({ code, stage: 'snapshots', hasStacks: false });
   onTestFinished(() => sandbox.stop());
   const { digest, summary } = runScenario(requestOf(source, 'snapshots', 3)).info;
