@@ -116,7 +116,7 @@ describe('a command', () => {
 
   it('replaces a failure or its shrunk run only with the same run', { tags: 'slow' }, () => {
     const folder = project({});
-    for (const flags of [[], ['--duration=2s'], ['--verbose']]) detcd(folder, 1, 'run', ...flags);
+    for (const flags of [[], ['--members=2'], ['--verbose']]) detcd(folder, 1, 'run', ...flags);
     for (const run of ['runs/s-1', 'runs/s-1.2']) detcdIn(folder, 'shrink', run, '--attempts=3');
     expect(survivors(join(folder, 'runs'))).toEqual(['s-1', 's-1.2', 'shrunk-s-1', 'shrunk-s-1.2']);
   });
