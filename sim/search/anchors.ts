@@ -245,7 +245,8 @@ class StepWriter {
   /** Adds an `until` step that ends at a boundary, such as "until the second write to the log". */
   private addUntil(index: number): void {
     const boundary = this.boundaries[index] as TimedBoundary;
-    const nth = this.skipEarlierOccurrences(index);
+    const { wakeNs, nth } = this.planWait(index);
+    this.addSleepUntil(wakeNs);
     this.noteLeader(index);
     const timeoutMs = this.timeoutMsFor((boundary.atNs - this.nowNs) / nsPerMs);
     const until = {
@@ -259,18 +260,19 @@ class StepWriter {
   }
 
   /**
-   * Adds a sleep past the earlier occurrences of a boundary if there are many, because "the 40th write" would
-   * not survive an edit. Returns how many occurrences are left to wait for, including the boundary itself.
+   * Plans how to reach a boundary: sleep until `wakeNs`, then wait for its `nth` occurrence. If it has many
+   * earlier occurrences, the sleep skips them, because "the 40th write" would not survive an edit.
    */
-  private skipEarlierOccurrences(index: number): number {
+  private planWait(index: number): { wakeNs: number; nth: number } {
     const { atNs } = this.boundaries[index] as TimedBoundary;
     const occurrences = this.similarBoundaries(this.firstUnpassed, index);
     const previous = occurrences.findLast((each) => each.atNs < atNs);
-    if (occurrences.length <= nthMax || previous === undefined) return occurrences.length;
+    // No sleep can separate the occurrences of one instant, so those are always counted.
+    const areAllSimultaneous = previous === undefined;
+    if (occurrences.length <= nthMax || areAllSimultaneous)
+      return { wakeNs: this.nowNs, nth: occurrences.length };
     const sleepNs = roundestBetween(previous.atNs - this.nowNs, atNs - this.nowNs);
-    this.addSleepUntil(this.nowNs + sleepNs);
-    // No sleep can separate the occurrences of one instant.
-    return occurrences.filter((each) => each.atNs === atNs).length;
+    return { wakeNs: this.nowNs + sleepNs, nth: occurrences.filter((each) => each.atNs === atNs).length };
   }
 
   /** Returns the timeout of a wait that took `waitMs` in this run, or undefined if the default is enough. */

@@ -84,6 +84,7 @@ export function findViolation({ verdict }: Pick<Outcome, 'verdict'>, target: str
   const violations = verdict?.violations ?? [];
   const found = violations.find((violation) => violationKey(violation) === target);
   if (found === undefined) return undefined;
+  // Without a source line, an earlier failure cannot be identified as another bug.
   if (found.location === undefined) return found;
   const isFirstOfProperty = found === violations.find(({ id }) => id === found.id);
   return isFirstOfProperty ? found : undefined;
@@ -281,7 +282,8 @@ export class Search {
     const result = this.parallel?.take(candidate) ?? this.runInThisThread(candidate, ahead);
     this.replays.remember(candidate, result.outcome);
     const { verdict, events } = result.outcome;
-    if (verdict === null && events > this.replays.eventsMaxOf(candidate)) this.abandoned++;
+    const wasTooLongToFinish = verdict === null && events > this.replays.eventsMaxOf(candidate);
+    if (wasTooLongToFinish) this.abandoned++;
     this.eventsLeft -= events;
     return result;
   }
@@ -313,7 +315,7 @@ export class Search {
     return inControl.every((each) => inOriginalControl.some((other) => isSameViolation(each, other)));
   }
 
-  /** Saves a control run: if no fault took effect in a case, its outcome is cached as its control's too. */
+  /** If no fault took effect in a case, caches its outcome for its control run, which then need not run. */
   private cacheIfFaultless(runCase: RunCase): void {
     const outcome = this.replays.known(runCase);
     if (outcome?.faultSchedule.every(isAnnotation) === true)

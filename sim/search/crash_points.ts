@@ -166,6 +166,7 @@ export function planCrashPoints(
   const runWithoutFaults = { ...common, crashPoint: { point: 0 }, faultSchedule: upgrades };
   // If the run fails even without faults, a failure at a crash point would show nothing.
   const selected = verdict.passed ? selectPoints(scenario, points, options) : [];
+  // The survey counts the runs of a whole search, even if only one point is selected.
   const runCount = points.flatMap((point) => distinctFaultsAt(point, faults)).length;
   return {
     survey: { scenario, passed: verdict.passed, machines, faults, points: points.length, runs: runCount },
@@ -273,17 +274,9 @@ function listCrashPoints(
  * Returns the named machines, or else those targets of the default nemesis that have crash points. Throws
  * UsageError if a named machine has none, or if no target has any.
  */
-function machinesToCrash(
-  { world, injector, services }: Run,
-  { scenario }: RunRequest,
-  names: readonly string[] | undefined,
-): number[] {
-  // This nemesis injects nothing. It only resolves names.
-  const nemesis = injector.createNemesis(services[0]?.name ?? '', 'crash points');
-  // Throws for an unknown name. `targetsOf` would too, but its error would blame the scenario's options.
-  nemesis.machines(names);
-  const scenarioOptions = typeof scenario.nemesis === 'object' ? scenario.nemesis : {};
-  const targets = targetsOf(nemesis, names === undefined ? scenarioOptions : { machines: names }).generic;
+function machinesToCrash(run: Run, request: RunRequest, names: readonly string[] | undefined): number[] {
+  const { world, injector } = run;
+  const targets = resolveTargets(run, request, names);
   const machines = targets.filter((each) => injector.machine(each).isInterruptible);
   const skipped = targets.find((each) => !machines.includes(each));
   const maySkip = names === undefined && machines.length > 0;
@@ -291,6 +284,21 @@ function machinesToCrash(
   throw new UsageError(
     `${world.nameOf(skipped)} has no crash points, because it does not run a program that can be interrupted. For etcd, use failpoints.`,
   );
+}
+
+/** Returns the numbers of the named machines, or else of those that the default nemesis may crash. */
+function resolveTargets(
+  { injector, services }: Run,
+  { scenario }: RunRequest,
+  names: readonly string[] | undefined,
+): number[] {
+  // Only a nemesis can resolve the names of machines and groups. This one injects nothing.
+  const resolver = injector.createNemesis(services[0]?.name ?? '', 'crash points');
+  // Reject an unknown name here, because the error of `targetsOf` would blame the scenario's options.
+  resolver.machines(names);
+  const scenarioOptions = typeof scenario.nemesis === 'object' ? scenario.nemesis : {};
+  // `generic` lists the targets of faults that fit any service, such as a crash.
+  return targetsOf(resolver, names === undefined ? scenarioOptions : { machines: names }).generic;
 }
 
 /** Returns the schedule that starts a fault at a point, on the machine that passes it, and later ends it. */

@@ -8,7 +8,8 @@
  *
  * The faults are stored as steps, which sleep, wait for an anchor, name the leader or inject a fault. An
  * anchor describes an I/O boundary, such as "n1 writes to wal/". A stand-in is the machine that takes a
- * stored machine's faults in this run. It is settled once a step has used it, and then cannot change.
+ * stored machine's faults in this run. It is settled once a step has used it, and then cannot change. A lane
+ * describes a machine or a client. A failure is unexercised if its runs could not test it.
  *
  * A neighbour must stay within the faults that the scenario's nemesis allows. The default nemesis has options
  * that say so. A scenario's own nemesis script has none, so its steps are neither repeated nor stretched, and
@@ -128,6 +129,7 @@ export function replayFailure(
     const seed = seedOf(stored, variation);
     const request = { ...base, seed, knobs: stored.knobs ?? {}, faultSchedule: [] };
     const run = openRun(request);
+    // The label gives each run's player its own random stream.
     const label = `stored/${first + runs}`;
     new StepPlayer(run, base.scenario.nemesis, { variation, label, coverage }).start(stored.steps);
     runs++;
@@ -211,35 +213,52 @@ export function findObstacle(
 ): StructuredMessage | undefined {
   const { scenario } = base;
   const { lanes } = layoutOf(scenario, base);
-  const faults = faultsOf(scenario);
+  const registry = faultsOf(scenario);
   const awaited = anchorsOf(steps).map((anchor) => anchor.machine);
   const machine = awaited.find((name) => laneNamed(lanes, name) === undefined);
   if (machine !== undefined)
     return msg('stored/no-anchor-machine', 'the scenario has no machine {machine}', { machine });
   for (const { inject: action } of steps.filter((step) => 'inject' in step)) {
-    const { kind } = action;
-    const named = lanesNamedBy(action, faults, lanes);
-    if (named === null)
-      return msg('stored/no-machine', 'the scenario no longer has the machines of its {kind}', { kind });
-    const fault = action as unknown as ScheduledFault;
-    // Upgrades come from a `versions` service, so the nemesis cannot rule them out.
-    if (kind === 'upgrade') continue;
-    // The run itself reports an unknown kind of fault.
-    if (faults.find(action) === undefined) continue;
-    const isHarmful = isFault(fault, faults, { ...defaultLinks, ...scenario.links });
-    if (isHarmful && !nemesisAllows(scenario, fault, named, lanes))
-      return msg('stored/ruled-out', '`nemesis` now rules out its {kind}', { kind });
+    const obstacle = findObstacleToFault(action, scenario, registry, lanes);
+    if (obstacle !== undefined) return obstacle;
   }
   return undefined;
+}
+
+/** Returns a reason if a stored fault's machines are gone, or the scenario's nemesis now rules it out. */
+function findObstacleToFault(
+  action: NamedAction,
+  scenario: RunRequest['scenario'],
+  registry: FaultRegistry,
+  lanes: readonly Lane[],
+): StructuredMessage | undefined {
+  const { kind } = action;
+  const named = lanesNamedBy(action, registry, lanes);
+  if (named === null)
+    return msg('stored/no-machine', 'the scenario no longer has the machines of its {kind}', { kind });
+  // Upgrades come from a `versions` service, so the nemesis cannot rule them out.
+  if (kind === 'upgrade') return undefined;
+  // The run itself reports an unknown kind of fault.
+  if (registry.find(action) === undefined) return undefined;
+  const fault = asClassifiable(action);
+  const isHarmful = isFault(fault, registry, { ...defaultLinks, ...scenario.links });
+  if (!isHarmful || nemesisAllows(scenario, fault, named, lanes)) return undefined;
+  return msg('stored/ruled-out', '`nemesis` now rules out its {kind}', { kind });
+}
+
+/** A step's action lacks a scheduled fault's time and machine numbers, but classifying it needs neither. */
+function asClassifiable(action: NamedAction): ScheduledFault {
+  return action as unknown as ScheduledFault;
 }
 
 /**
  * Returns those of a fault's machines and clients that still exist. Returns null if the fault is no longer
  * possible, as when a whole side of a partition is gone.
  */
-function lanesNamedBy(action: NamedAction, faults: FaultRegistry, lanes: readonly Lane[]): Lane[] | null {
+function lanesNamedBy(action: NamedAction, registry: FaultRegistry, lanes: readonly Lane[]): Lane[] | null {
   const named: Lane[] = [];
-  const resolved = replaceMachines(action, faults, (name: string) => {
+  // `replaceMachines` visits each name in the fault, and returns null if too few of them resolve.
+  const resolved = replaceMachines(action, registry, (name: string) => {
     const lane = laneNamed(lanes, name);
     if (lane !== undefined) named.push(lane);
     return lane?.id;
@@ -265,6 +284,7 @@ function nemesisAllows(
   // This kind affects every machine, so all must be targets. The first lane is the simulator's own.
   if (fault.kind === 'links')
     return lanes.slice(1).every((each) => each.kind === 'client' || isTarget(nemesis, each));
+  // Clients get faults without being targets, so a fault that names no machine needs no target.
   if (named.every(({ kind }) => kind === 'client')) return true;
   // One target is enough, because a partition also names the machines on the other side.
   return named.some((each) => isTarget(nemesis, each));
@@ -282,10 +302,9 @@ function isTarget({ machines, exempt = [] }: NemesisOptions, { name, group = nam
  * group's size decides how its machines are named.
  */
 function laneNamed(lanes: readonly Lane[], name: string): Lane | undefined {
-  return (
-    lanes.find((lane) => lane.name === name) ??
-    lanes.find((lane) => lane.name === `${name}-1` || `${lane.name}-` === stemOf(name))
-  );
+  // The stem of `worker-1` is `worker-`.
+  const isRenamed = (lane: Lane): boolean => lane.name === `${name}-1` || `${lane.name}-` === stemOf(name);
+  return lanes.find((lane) => lane.name === name) ?? lanes.find(isRenamed);
 }
 
 /** Machines are numbered from 1. */
@@ -334,7 +353,10 @@ class StepPlayer {
     this.variation = variation;
   }
 
-  /** Starts the steps, and removes each anchor from `unseen` as soon as the run passes it anywhere. */
+  /**
+   * Starts the steps. It also notes which anchors the run passes at any time, even while no step waits for
+   * them, so that an anchor which no longer occurs can be reported.
+   */
   start(steps: readonly FaultStep[]): void {
     const { world } = this.run;
     const { unseen } = this.coverage;
@@ -355,8 +377,11 @@ class StepPlayer {
   }
 
   /**
-   * Plays the steps at least once: at their stored time if `startsAsStored`, and else at a random one. With
-   * `repeats`, it goes on playing them, unless the scenario has its own nemesis script.
+   * Plays the steps of a neighbour. `repeats` is ignored if the scenario has its own nemesis script.
+   *
+   *                       without `repeats`           with `repeats`
+   *     startsAsStored    once, at the stored time    at the stored time, and then repeatedly
+   *     otherwise         once, at a random time      repeatedly
    */
   private *playNeighbour(steps: readonly FaultStep[], { startsAsStored, repeats }: Variation): Script {
     if (startsAsStored) yield* this.play(steps, { variesWaits: false });
@@ -400,7 +425,10 @@ class StepPlayer {
     yield* this.play(steps, { variesWaits: mayVary && this.nemesis.random.chance(2, 3) });
   }
 
-  /** Plays the steps once. With `variesWaits`, each wait is changed at random with a probability of 1/2. */
+  /**
+   * Plays the steps once, and notes in `coverage` when the last fault has landed. With `variesWaits`, each
+   * wait is changed at random with a probability of 1/2.
+   */
   private *play(steps: readonly FaultStep[], { variesWaits }: { variesWaits: boolean }): Script {
     const { random } = this.nemesis;
     // At first, each machine stands for itself.
@@ -411,21 +439,30 @@ class StepPlayer {
     const lastFault = steps.findLast((step) => 'inject' in step && this.isHarmful(step.inject));
     for (const step of steps) {
       const varies = variesWaits && random.chance(1, 2);
-      if ('sleepMs' in step) {
-        const percent = varies ? random.pick(stretchPercents) : 100;
-        yield* sleep(Math.min(limitMs, stretchedMs(step.sleepMs, percent)));
-      } else if ('until' in step) {
-        const storedNth = step.until.nth ?? 1;
-        const nth = varies ? random.between(1, storedNth + 1) : storedNth;
-        yield* this.untilAnchor(this.widenIfUnseen(step.until), nth);
-      } else if ('leader' in step) yield* this.assignLeader(step.leader);
+      if ('sleepMs' in step) yield* this.playSleep(step.sleepMs, limitMs, varies);
+      else if ('until' in step) yield* this.playUntil(step.until, varies);
+      else if ('leader' in step) yield* this.assignLeader(step.leader);
       else {
+        // A stored fault may hit a booting program, but must not disturb the test's setup.
         while (this.run.isSettingUp) yield* sleep(conditionPollMs);
         this.inject(step.inject);
         // Later steps only heal faults, which the recovery phase does too if the run ends first.
         if (lastFault === undefined || step === lastFault) this.coverage.isComplete = true;
       }
     }
+  }
+
+  /** Sleeps for the stored time, or for a random multiple of it if it `varies`, but at most for `limitMs`. */
+  private *playSleep(storedMs: number, limitMs: number, varies: boolean): Script {
+    const percent = varies ? this.nemesis.random.pick(stretchPercents) : 100;
+    yield* sleep(Math.min(limitMs, stretchedMs(storedMs, percent)));
+  }
+
+  /** Waits for the stored occurrence of an anchor, or for a random one near it if it `varies`. */
+  private *playUntil(anchor: Anchor, varies: boolean): Script {
+    const storedNth = anchor.nth ?? 1;
+    const nth = varies ? this.nemesis.random.between(1, storedNth + 1) : storedNth;
+    yield* this.untilAnchor(this.widenIfUnseen(anchor), nth);
   }
 
   /**
@@ -442,7 +479,7 @@ class StepPlayer {
   /** Whether a step's action harms the system, unlike a repair or a note. */
   private isHarmful(action: NamedAction): boolean {
     const { injector, world } = this.run;
-    return isFault(action as unknown as ScheduledFault, injector.faults, world.links);
+    return isFault(asClassifiable(action), injector.faults, world.links);
   }
 
   /**
@@ -454,8 +491,8 @@ class StepPlayer {
     const stored = this.numberOf(anchor.machine);
     // Only network I/O has a peer: the machine at the other end.
     const storedPeer = targetsPeer(kind) ? this.numberOf(target) : noMachine;
-    const fitsPeer = (name: string): boolean =>
-      storedPeer === noMachine || this.mayStandIn(this.numberOf(name), storedPeer);
+    const hasPeer = storedPeer !== noMachine;
+    const fitsPeer = (name: string): boolean => !hasPeer || this.mayStandIn(this.numberOf(name), storedPeer);
     const countByMachine = new Map<number, number>();
     const boundary = yield* untilBoundary((each) => {
       const isMatch =
@@ -469,8 +506,9 @@ class StepPlayer {
     }, timeoutMs);
     if (boundary === null) return;
     this.assignStandIn(boundary.machine, stored);
+    // A client gets no stand-in, so that a later step still accepts I/O with any client.
     const isPeerClient = this.run.world.lanes[storedPeer]?.kind === 'client';
-    if (!isPeerClient) this.assignStandIn(this.numberOf(boundary.target), storedPeer);
+    if (hasPeer && !isPeerClient) this.assignStandIn(this.numberOf(boundary.target), storedPeer);
   }
 
   /** Whether a boundary matches an anchor if the machines of one group, such as n1 and n2, count as equal. */
@@ -506,15 +544,15 @@ class StepPlayer {
    * InvalidFault if the run rejects it.
    */
   private inject(action: NamedAction): void {
-    const { faults } = this.run.injector;
+    const registry = this.run.injector.faults;
     const standInFor = (name: string, isClient: boolean) => {
       if (isClient) return name;
       const standIn = this.standIns[this.numberOf(name)];
       // A machine that no longer exists is left out of the fault.
       return standIn === noMachine ? undefined : standIn;
     };
-    for (const name of victimsOf<string>(action, faults)) this.settled.add(this.numberOf(name));
-    const retargeted = replaceMachines(action, faults, standInFor) ?? action;
+    for (const name of victimsOf<string>(action, registry)) this.settled.add(this.numberOf(name));
+    const retargeted = replaceMachines(action, registry, standInFor) ?? action;
     try {
       if (!this.revivesFinishedJob(retargeted)) this.nemesis.inject(retargeted);
     } catch (error) {

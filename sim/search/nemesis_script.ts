@@ -29,7 +29,7 @@ import { fromNemesisStart } from './boot_steps.ts';
 
 /** Options of `nemesisScript`. */
 export interface ScriptOptions {
-  readonly faults: FaultRegistry;
+  readonly registry: FaultRegistry;
   /** The primary service's members, if the script should select them by role. Otherwise it names them. */
   readonly replicas: readonly Lane[] | null;
   /** The names of the machines whose programs may finish. */
@@ -53,14 +53,16 @@ export function scriptsFor(
   steps: readonly FaultStep[],
 ): { general: string[]; exact: string[] } {
   const { scenario } = base;
-  const faults = faultsOf(scenario);
+  const registry = faultsOf(scenario);
   const { primary, lanes } = layoutOf(scenario, base);
   // A request such as a membership change names its members by number, so it cannot follow their roles.
-  const hasRequests = steps.some((step) => 'inject' in step && faults.find(step.inject)?.isRequest === true);
+  const hasRequests = steps.some(
+    (step) => 'inject' in step && registry.find(step.inject)?.isRequest === true,
+  );
   const replicas = hasRequests ? null : lanes.filter(({ id }) => primary.members.includes(id));
   const repeats = typeof scenario.nemesis !== 'function' && steps.length > 0;
   const programs = machinesThatMayFinish(base);
-  const options = { faults, programs, durationMs: base.durationMs ?? scenario.durationMs };
+  const options = { registry, programs, durationMs: base.durationMs ?? scenario.durationMs };
   const afterBoot = fromNemesisStart(base, steps);
   return {
     general: nemesisScript(afterBoot, { ...options, replicas, repeats }),
@@ -179,16 +181,25 @@ class ScriptWriter {
   /** Writes a fault as a call of its own method of the nemesis, or of `inject` if it has none. */
   private addFault(action: NamedAction): void {
     this.addExitGuard(action);
-    const source = this.withMachineExpressions(action);
-    const { faults } = this.options;
-    // `line` writes the call of the fault's own method, with numeric fields unquoted. Validate them first, or
-    // a stored step could smuggle code into the script.
-    const type = hasValidFields(action, faults) ? faults.find(action) : undefined;
-    const ownCall = type?.line?.(source, literal) ?? null;
-    const injectCall = `inject(${literal(source)})`;
-    if (ownCall !== null) this.addCall(ownCall);
+    const printable = this.withMachineExpressions(action);
+    const dedicatedCall = this.dedicatedCallOf(action, printable);
+    const injectCall = `inject(${literal(printable)})`;
+    if (dedicatedCall !== null) this.addCall(dedicatedCall);
     else if (injectCall.length <= widthMax) this.addCall(injectCall);
-    else this.lines.push('nemesis.inject({', ...fieldsOf(source).map((field) => `  ${field},`), '});');
+    else this.lines.push('nemesis.inject({', ...fieldsOf(printable).map((field) => `  ${field},`), '});');
+  }
+
+  /**
+   * Returns the call of a fault's own nemesis method, such as `pause(leader)`, or null if it has none.
+   * `printable` is the same fault with the script's expressions in place of its machines' names.
+   */
+  private dedicatedCallOf(action: NamedAction, printable: AnyAction): string | null {
+    const { registry } = this.options;
+    // The call has numeric fields unquoted, so an invalid stored step could smuggle code into the script.
+    if (!hasValidFields(action, registry)) return null;
+    // A type of fault that has a method formats the call in `line`, and uses `literal` to quote values.
+    const faultType = registry.find(action);
+    return faultType?.line?.(printable, literal) ?? null;
   }
 
   /** Returns a copy of a fault in which expressions, such as `leader`, replace the names of machines. */
@@ -198,7 +209,7 @@ class ScriptWriter {
     const withoutSides = { ...action };
     for (const side of sides) withoutSides[side] = undefined;
     const result = {
-      ...replaceMachines(withoutSides, this.options.faults, (name: string) => this.referTo(name)),
+      ...replaceMachines(withoutSides, this.options.registry, (name: string) => this.referTo(name)),
     };
     for (const side of sides) result[side] = this.referToAll(action[side]);
     return result as AnyAction;
@@ -274,10 +285,10 @@ function escapePattern(text: string): string {
 }
 
 /** Whether a fault matches its schema, whichever machines it names. */
-function hasValidFields(action: NamedAction, faults: FaultRegistry): boolean {
+function hasValidFields(action: NamedAction, registry: FaultRegistry): boolean {
   // The schema expects machines as numbers, and any number will do.
-  const numbered = replaceMachines(action, faults, () => 1);
-  const parsed = faults.actionIn(JSON.stringify(numbered));
+  const numbered = replaceMachines(action, registry, () => 1);
+  const parsed = registry.actionIn(JSON.stringify(numbered));
   return parsed !== null;
 }
 

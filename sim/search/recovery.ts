@@ -28,6 +28,7 @@ export function mayBeLackOfProgress(
   durationMs: number,
 ): boolean {
   if (id === checkId) return subject?.kind !== 'duplicate';
+  // The workload's properties demand that operations are served, which takes time.
   if (scope === 'workload') return true;
   // Only the scenario's own liveness counts. A service's deadline allows for recovery in any run.
   if (scope === 'scenario' && kind === 'liveness') return true;

@@ -114,7 +114,7 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const search = new Search(replays, original, selectViolation(original, options.check), options);
   options.onStart?.(search.best);
   const before = search.current;
-  const { isFinished, kept } = runSoundPasses(search, request, options);
+  const { isFinished, kept } = shrinkUnkeptParts(search, request, options);
   checkDeterminism(search, options);
   const { best: file, current: after, violation, tried, accepted } = search;
   const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : search.violationsWithoutFaults(after);
@@ -139,15 +139,22 @@ interface PassesResult {
   readonly kept: readonly KeptPart[];
 }
 
-/** Decides which parts of the run must be kept for this violation, and shrinks the others. */
-function runSoundPasses(search: Search, request: RunRequest, { onlyFaults }: ShrinkOptions): PassesResult {
+/**
+ * Decides which parts of the run must be kept for this violation, and shrinks the others in one of three
+ * ways:
+ *
+ *     the caller wants `onlyFaults`    the passes that leave the workload alone
+ *     the run's times may change       all passes
+ *     the run's times are kept         first the faults and then the workload, without moving either
+ */
+function shrinkUnkeptParts(search: Search, request: RunRequest, { onlyFaults }: ShrinkOptions): PassesResult {
   const { scenario } = request;
   const { violation, file, current } = search;
   const kept: KeptPart[] = [];
   if (mayDependOnOutcomes(violation, file, scenario)) kept.push('earlierOperations');
   if (mayBeLackOfProgress(violation, scenario, faultPhaseEndMs(current))) kept.push('time');
 
-  if (onlyFaults === true) return { isFinished: shrinkKeepingWorkload(search, request, kept), kept };
+  if (onlyFaults === true) return { isFinished: shrinkOnlyFaults(search, request, kept), kept };
   if (!kept.includes('time'))
     return { isFinished: runPassesAndRoundTimes(search, passesFor(request), kept), kept };
   const isFinished = shrinkFaultsKeepingTime(search, request);
@@ -155,7 +162,7 @@ function runSoundPasses(search: Search, request: RunRequest, { onlyFaults }: Shr
 }
 
 /** Ends the run at its violation, then shrinks its faults and knobs. Returns false if the budget ran out. */
-function shrinkKeepingWorkload(search: Search, request: RunRequest, kept: readonly KeptPart[]): boolean {
+function shrinkOnlyFaults(search: Search, request: RunRequest, kept: readonly KeptPart[]): boolean {
   endAtViolation(search);
   if (kept.includes('time')) return shrinkFaultsKeepingTime(search, request);
   const passes = passesFor(request).filter(({ name }) => !workloadPassNames.has(name));
@@ -184,8 +191,9 @@ function checkDeterminism({ best, current, replays }: Search, { isExplained = fa
   // The explanation needs a recording anyway, so that can serve as the second run.
   if (isExplained && repeatsBest(replays.record(best))) return;
   if (repeatsBest(replays.run(current))) return;
+  const wasCodeEdited = replays.tested.conflicts.length > 0;
   throw new ShrinkError(
-    replays.tested.conflicts.length > 0
+    wasCodeEdited
       ? differentCode(replays.tested.conflicts).message
       : 'the run is not deterministic: does the scenario keep state in a variable outside its programs?',
   );
@@ -217,16 +225,16 @@ const workloadPassNames = new Set(['members', 'input', 'clients', 'operations'])
 
 /** Returns all passes that apply to the scenario, in the order of one round. */
 function passesFor(request: RunRequest): readonly Pass[] {
-  const faults = faultsOf(request.scenario);
+  const registry = faultsOf(request.scenario);
   const { groups, primary, sizes } = layoutOf(request.scenario, request);
-  const numbering = { faults, otherMachines: sizes.machines - primary.members.length };
+  const numbering = { registry, otherMachines: sizes.machines - primary.members.length };
   const passes: Pass[] = [
     { name: 'time', run: shortenRun },
     { name: 'annotations', run: removeAnnotations },
     { name: 'knobs', run: resetKnobs },
     // Remove members early, while the run has enough activity for the violation to recur at another time.
     { name: 'members', run: (search) => removeMembers(search, numbering) },
-    { name: 'faultSchedule', run: (search) => keepOneTriggered(search, request, faults) },
+    { name: 'faultSchedule', run: (search) => keepOneTriggered(search, request, registry) },
     { name: 'faultSchedule', run: (search) => removeEntries(search, () => true, { mayExtend: true }) },
     { name: 'lines', run: removeStalledLines },
     { name: 'input', run: (search) => shrinkInput(search, request, { movesFaults: true }) },
@@ -237,7 +245,7 @@ function passesFor(request: RunRequest): readonly Pass[] {
     { name: 'time', run: shortenRun },
     { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
     { name: 'pairs', run: removeFaultPairs },
-    { name: 'parameters', run: (search) => simplifyFaults(search, faults) },
+    { name: 'parameters', run: (search) => simplifyFaults(search, registry) },
     { name: 'clients', run: (search) => removeIdleClients(search, numbering) },
   ];
   // Other services may refer to members by name, and imported directories belong to particular members.
@@ -257,8 +265,9 @@ function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: r
   const hasLateOperations = operations.some(({ atNs }) => atNs >= unroundedMs * nsPerMs);
   search.pass = 'times';
   roundTimes(search);
-  // After the fault phase, a client stops as soon as it is served. Removing one operation can therefore lose
-  // a late one too. If rounding has made the phase longer, such a removal may now work.
+  // Say the fault phase ended at 1.2 s, and the bug needs a late read at 1.3 s. After that phase, a client
+  // stops as soon as it is served, so removing an earlier operation could make it stop before the read. With
+  // the end rounded up to 2 s, the read runs anyway, so those removals are worth another try.
   if (hasLateOperations && search.current.durationMs > unroundedMs) {
     const removals = passes.filter(({ run }) => run === removeOperations);
     runPasses(search, removals, kept);
@@ -271,8 +280,8 @@ function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: r
  * if the budget ran out.
  */
 function shrinkFaultsKeepingTime(search: Search, request: RunRequest): boolean {
-  const faults = faultsOf(request.scenario);
-  const endsFault: EntryFilter = (entry) => isRepair(entry, faults, request.scenario);
+  const registry = faultsOf(request.scenario);
+  const endsFault: EntryFilter = (entry) => isRepair(entry, registry, request.scenario);
   const isFault: EntryFilter = (entry) => !endsFault(entry);
   const behavesSame = ({ trace }: RunFile): boolean => isSameBehaviour(trace, search.file.trace);
   const faultPasses: Pass[] = [
@@ -283,40 +292,48 @@ function shrinkFaultsKeepingTime(search: Search, request: RunRequest): boolean {
     // A fault lasts longer without its repair, so only a repair without any effect may go.
     { name: 'repairs', run: () => removeEntries(search, endsFault, { allows: behavesSame }) },
     { name: 'lines', run: removeStalledLines },
-    { name: 'parameters', run: () => simplifyFaults(search, faults, isFault) },
+    { name: 'parameters', run: () => simplifyFaults(search, registry, isFault) },
   ];
   return runPasses(search, faultPasses, []);
 }
 
 /**
  * Shrinks the workload of a run that may have failed from a lack of progress. A property such as "40 jobs are
- * done" fails for any small workload, so a part shrinks only if the property holds with the least of it. Call
- * it after shrinking the faults, or too little work could make a fault look unnecessary.
+ * done" fails for any small workload, even without a bug. So operations are removed only if the property
+ * holds with idle clients. Shrink the faults first, or too little work could make a fault look unnecessary.
  */
 function shrinkWorkloadKeepingTime(
   search: Search,
   request: RunRequest,
-  keptSoFar: readonly KeptPart[],
+  kept: readonly KeptPart[],
 ): PassesResult {
-  const { current } = search;
-  const kept = [...keptSoFar];
-  const inputPass: Pass = { name: 'input', run: () => shrinkInput(search, request, { movesFaults: false }) };
-  const clients = activeClients(current);
-  if (clients.length > 0 && holdsWithoutFaults(search, withIdleClients(current, clients))) {
-    const passes: Pass[] = [
-      inputPass,
-      { name: 'clients', run: makeClientsIdle },
-      { name: 'operations', run: endClientsEarly },
-      { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
-    ];
-    return { isFinished: runPasses(search, passes, kept), kept };
-  }
-  kept.push('operations', 'earlierOperations');
-  // The input can still shrink if the property demands only the work that the input describes.
-  const simplest = withSimplestInput(current, request);
+  const clients = activeClients(search.current);
+  const holdsWithIdleClients =
+    clients.length > 0 && holdsWithoutFaults(search, withIdleClients(search.current, clients));
+  if (!holdsWithIdleClients)
+    return shrinkOnlyInput(search, request, [...kept, 'operations', 'earlierOperations']);
+  const passes: Pass[] = [
+    inputPassKeepingTime(request),
+    { name: 'clients', run: makeClientsIdle },
+    { name: 'operations', run: endClientsEarly },
+    { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
+  ];
+  return { isFinished: runPasses(search, passes, kept), kept };
+}
+
+/**
+ * Shrinks the scenario's input, if there is a simpler one. It is kept if the simplest input violates the
+ * property even without faults, because a smaller input could then fail without the bug.
+ */
+function shrinkOnlyInput(search: Search, request: RunRequest, kept: readonly KeptPart[]): PassesResult {
+  const simplest = withSimplestInput(search.current, request);
   if (simplest === null) return { isFinished: true, kept };
   if (!holdsWithoutFaults(search, simplest)) return { isFinished: true, kept: [...kept, 'input'] };
-  return { isFinished: runPasses(search, [inputPass], kept), kept };
+  return { isFinished: runPasses(search, [inputPassKeepingTime(request)], kept), kept };
+}
+
+function inputPassKeepingTime(request: RunRequest): Pass {
+  return { name: 'input', run: (search) => shrinkInput(search, request, { movesFaults: false }) };
 }
 
 /** Whether a case without its faults runs to its end, and lacks the violation that is being shrunk. */
@@ -367,7 +384,10 @@ interface RemovalOptions {
   readonly mayExtend?: boolean;
 }
 
-/** Removes as many of the selected entries of the fault schedule as possible. */
+/**
+ * Removes as many of the selected entries of the fault schedule as possible. `removeChunks` proposes subsets
+ * of them to keep, and each candidate has one subset plus all entries that are not selected.
+ */
 function removeEntries(
   search: Search,
   selects: EntryFilter,
@@ -409,15 +429,15 @@ const triggeredTriedMax = 8;
  * random timing after its fault, the removal of any earlier fault may lose it. Removing them all at once
  * takes that risk only once.
  */
-function keepOneTriggered(search: Search, { scenario }: RunRequest, faults: FaultRegistry): void {
+function keepOneTriggered(search: Search, { scenario }: RunRequest, registry: FaultRegistry): void {
   const { current } = search;
   const { faultSchedule: all } = current;
-  const triggered = all.filter((each) => each.trigger !== undefined && !isRepair(each, faults, scenario));
+  const triggered = all.filter((each) => each.trigger !== undefined && !isRepair(each, registry, scenario));
   // Entries with the same time belong together, as the two directions of a partition do.
   const times = [...new Set(triggered.map(({ atNs }) => atNs))];
   if (times.length < triggeredTriedMin) return;
   const withOnlyFaultAt = (faultNs: number): RunCase => {
-    const repairNs = all.find((each) => each.atNs > faultNs && isRepair(each, faults, scenario))?.atNs;
+    const repairNs = all.find((each) => each.atNs > faultNs && isRepair(each, registry, scenario))?.atNs;
     return { ...current, faultSchedule: all.filter(({ atNs }) => atNs === faultNs || atNs === repairNs) };
   };
   const latestFirst = times.slice(-triggeredTriedMax).reverse();
@@ -716,7 +736,8 @@ function startedOperations({ current, file }: Search, client: number): TimedOper
   const lastMachineLane = file.info.lanes.length - 1 - current.clients;
   const times = invocationTimes(file, lastMachineLane + client);
   const ranges = operationRangesOf(current, client);
-  const numbers = ranges === null ? times.map((_, i) => i + 1) : numbersIn(ranges);
+  const runsWholeScript = ranges === null;
+  const numbers = runsWholeScript ? times.map((_, i) => i + 1) : numbersIn(ranges);
   return numbers.slice(0, times.length).map((number, i) => ({ number, atNs: times[i] as number }));
 }
 
@@ -736,7 +757,7 @@ function invocationTimes({ info, trace }: RunFile, lane: number): number[] {
 
 /** The facts for renumbering a schedule. Its endpoints are the members, other machines and then clients. */
 interface Numbering {
-  readonly faults: FaultRegistry;
+  readonly registry: FaultRegistry;
   readonly otherMachines: number;
 }
 
@@ -753,12 +774,12 @@ function removeMembers(search: Search, numbering: Numbering): void {
  * Returns the case without a member and its faults. Faults number members, other machines and clients in one
  * sequence of endpoints, so all later ones move down.
  */
-function withoutMember(runCase: RunCase, member: number, { otherMachines, faults }: Numbering): RunCase {
+function withoutMember(runCase: RunCase, member: number, { otherMachines, registry }: Numbering): RunCase {
   const endpoints = renumberWithout(member, runCase.members + otherMachines + runCase.clients);
   return {
     ...runCase,
     members: runCase.members - 1,
-    faultSchedule: faults.renumbered(runCase.faultSchedule, endpoints),
+    faultSchedule: registry.renumbered(runCase.faultSchedule, endpoints),
   };
 }
 
@@ -783,15 +804,16 @@ function removeIdleClients(search: Search, numbering: Numbering): void {
  * Returns the case without a client and its faults. Later clients move down in both numberings that faults
  * use: among the clients, and among the network's endpoints, where they follow the machines.
  */
-function withoutClient(runCase: RunCase, removed: number, { otherMachines, faults }: Numbering): RunCase {
+function withoutClient(runCase: RunCase, removed: number, { otherMachines, registry }: Numbering): RunCase {
   const machineCount = runCase.members + otherMachines;
   const endpoints = renumberWithout(machineCount + removed, machineCount + runCase.clients);
   const clients = renumberWithout(removed, runCase.clients);
   const load = [...clients].flatMap(([oldNumber, client]) => {
     const operations = operationRangesOf(runCase, oldNumber);
-    return operations === null ? [] : { client, operations };
+    const runsWholeScript = operations === null;
+    return runsWholeScript ? [] : [{ client, operations }];
   });
-  const faultSchedule = faults.renumbered(runCase.faultSchedule, endpoints, clients);
+  const faultSchedule = registry.renumbered(runCase.faultSchedule, endpoints, clients);
   return { ...runCase, clients: runCase.clients - 1, faultSchedule, load };
 }
 
@@ -855,7 +877,7 @@ function attemptStallingAt(search: Search, index: number, lines: readonly string
 }
 
 /** Replaces each fault with its simplest shrink candidate that still reproduces the violation. */
-function simplifyFaults(search: Search, faults: FaultRegistry, selects: EntryFilter = () => true): void {
+function simplifyFaults(search: Search, registry: FaultRegistry, selects: EntryFilter = () => true): void {
   for (let i = 0; i < search.current.faultSchedule.length; i++) {
     // A simpler fault has shrink candidates of its own.
     let changed = true;
@@ -863,7 +885,7 @@ function simplifyFaults(search: Search, faults: FaultRegistry, selects: EntryFil
       const fault = search.current.faultSchedule[i];
       if (fault === undefined) return;
       if (!selects(fault)) break;
-      changed = faults.shrinkCandidates(fault).some((action) => attemptReplacement(search, i, action));
+      changed = registry.shrinkCandidates(fault).some((action) => attemptReplacement(search, i, action));
     }
   }
 }

@@ -48,7 +48,7 @@ function describeFaults(
 ): { atNs: number; line: string }[] {
   const registry = new FaultRegistry();
   const ofRecovery = file.info.faultSchedule.filter(
-    ({ inRecovery, atNs }) => inRecovery === true && atNs < (violation?.atNs ?? 0),
+    ({ inRecovery, atNs }) => inRecovery === true && violation !== undefined && atNs < violation.atNs,
   );
   const faults = [...faultSchedule, ...ofRecovery]
     .filter((each) => !isAnnotation(each))

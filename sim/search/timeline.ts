@@ -216,6 +216,7 @@ export class Timeline {
 
   /** Spaces the keyframes evenly by work, within the memory budget. */
   private placeKeyframes({ workAt, work: total, diskBytes }: Survey, stepNs: number): Keyframe[] {
+    // `diskBytes` is a sum over all steps of the survey, so dividing by their number gives the average.
     const keyframeBytes = worldBytes + (bytesPerDiskByte * diskBytes) / workAt.length;
     const affordable = Math.floor(this.bytesMax / keyframeBytes);
     const useful = Math.floor(total / this.spacingMin);
@@ -252,6 +253,7 @@ export class Timeline {
 
   /** Whether the keyframes use the fault source that the fork needs: the nemesis, or a recorded schedule. */
   private canReuseKeyframes({ rest }: Fork): boolean {
+    // Both sources give the same run up to the fork, so either will do if no fault follows.
     if (rest === 'nothing') return true;
     const source = this.request.faultSchedule === undefined ? 'nemesis' : 'recorded';
     return rest === source;

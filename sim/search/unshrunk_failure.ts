@@ -12,7 +12,13 @@ import { openRun, type Run, type RunRequest } from '../run/run.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { anchorFaults } from './anchors.ts';
-import { type FailureReplay, findObstacle, invalidFault, replayFailure } from './neighbourhood.ts';
+import {
+  type FailureReplay,
+  findObstacle,
+  invalidFault,
+  replayFailure,
+  type StoredFailure,
+} from './neighbourhood.ts';
 
 /** A failing run that has not been shrunk. */
 export interface UnshrunkFailure {
@@ -51,6 +57,7 @@ export function replayUnshrunk(
     run = openRun(request);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
+    // The scenario has changed, and rejects a recorded fault.
     return { runs: 0, unexercised: invalidFault(error) };
   }
   let steps: FaultStep[];
@@ -62,16 +69,26 @@ export function replayUnshrunk(
     // The run threw. The test repeats it, and reports the error.
     return { failing: request, runs: 1 };
   }
+  // This comes first, because a failure under faults that the scenario now rules out shows no bug.
   const obstacle = findObstacle(seeded, { steps });
   if (obstacle !== undefined) return { runs: 1, unexercised: obstacle };
   if (isFailure(info)) return { failing: request, runs: 1 };
   if (steps.length === 0 && unshrunk.faults.length > 0)
     return { runs: 1, unexercised: msg('stored/no-fault', 'none of its faults could be injected') };
+  // A replay ignores the `violation` id, because `isFailure` decides what counts.
   const stored = { ...unshrunk, violation: '', steps, knobs: info.options.knobs ?? {} };
-  // The schedule has served as the first run, so only the neighbours are left.
+  const neighbours = replayNeighbours(seeded, stored, isFailure);
+  return { ...neighbours, runs: 1 + neighbours.runs };
+}
+
+/** Runs only the neighbours, until one fails. The recorded schedule has already served as the first run. */
+function replayNeighbours(
+  seeded: RunRequest,
+  stored: StoredFailure,
+  isFailure: (info: RunInfo) => boolean,
+): FailureReplay {
   const { failing, runs, unexercised, isOtherInput } = replayFailure(seeded, stored, { isFailure, first: 2 });
-  if (failing !== undefined) return { runs: runs + 1, failing };
-  // Most of the faults are unnecessary, so missing one is no problem. Only a changed input is reported.
-  if (isOtherInput === true && unexercised !== undefined) return { runs: runs + 1, unexercised };
-  return { runs: runs + 1 };
+  if (failing !== undefined) return { runs, failing };
+  // Most unshrunk faults are unnecessary, so missing one is no problem. Only a changed input is reported.
+  return isOtherInput === true && unexercised !== undefined ? { runs, unexercised } : { runs };
 }

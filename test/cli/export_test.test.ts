@@ -4,11 +4,11 @@ import { describe, expect, it } from 'vitest';
 import { nemesisScript } from '../../sim/search/nemesis_script.ts';
 import { type TestParts, withOnlyTest } from '../../cli/export_test/test_source.ts';
 import type { FaultStep } from '../../sim/faults/steps.ts';
-import { builtInFaults as faults } from '../../sim/services/etcd/faults/index.ts';
+import { builtInFaults as registry } from '../../sim/services/etcd/faults/index.ts';
 
 const replicas = [1, 2, 3, 4, 5].map((id) => ({ id, kind: 'member', name: `n${id}` }) as const);
 
-const options = { faults, programs: ['job'], durationMs: 2000 };
+const options = { registry, programs: ['job'], durationMs: 2000 };
 
 const steps: FaultStep[] = [
   { sleepMs: 1200 },

@@ -14,7 +14,7 @@ import { replayCommand, reproduceCommand } from '../../sim/report/command_lines.
 import { runScenario } from '../../sim/run/run.ts';
 import { currentBuildHash } from '../../sim/runtimes/go/build.ts';
 import { go } from '../../sim/runtimes/go/go.ts';
-import { builtInFaults as faults } from '../../sim/services/etcd/faults/index.ts';
+import { builtInFaults as registry } from '../../sim/services/etcd/faults/index.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import type { RunInfo, RunOptions } from '../../sim/trace/run_info.ts';
 import { detcdHere } from '../cli/run_here.ts';
@@ -86,7 +86,13 @@ it('a stored failure cannot add code to an exported test', () => {
     { until: { machine: 'n1', kind: 'send', target: '/+attack()+/1', text: 'a\n/+attack()+/' } },
     { inject: { kind: 'clockDrift', member: 'n1', ppm: 'attack()' } },
   ];
-  const script = nemesisScript(steps, { faults, programs: [], durationMs: 1, replicas: [], repeats: false });
+  const script = nemesisScript(steps, {
+    registry,
+    programs: [],
+    durationMs: 1,
+    replicas: [],
+    repeats: false,
+  });
   const comment = ['\nattack()', '\u2028attack()'];
   const [attack, inject] = [vi.fn<() => void>(), vi.fn<() => void>()];
   runInNewContext(testCall([], { name: "'+attack()+'", comment, fields: [], script }), {

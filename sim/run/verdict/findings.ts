@@ -192,11 +192,13 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
   if (result instanceof Error) return { ...verbatim(result.message), ...locate(result.stack) };
   if (discardPromise(result))
     return msg('scenario/returned-promise', 'it returned a Promise: it must be synchronous');
-  // `() => expect(a).toBe(b)` passes by returning an instance of the test library's own class.
+  // `() => expect(a).toBe(b)` passes by returning an instance of the test library's own class. A
+  // collection such as a Set is data instead, and fails below.
   const isClassInstance = typeof result === 'object' && !isPlainObject(result);
   if (isClassInstance && !(Symbol.iterator in result)) return null;
   const finding: ReturnedFinding = result;
   if (typeof finding.message !== 'string') return describeReturned(result);
+  // The subject classifies a failure. `unique` and `none` supply one, and a user's own message may not.
   const subject: ViolationSubject =
     typeof finding.subject?.kind === 'string' ? finding.subject : { kind: 'userMessage' };
   const message = isMessage(finding) ? { ...messageOf(finding), subject } : verbatim(finding.message);
@@ -212,7 +214,10 @@ export function describeReturned(result: unknown): ViolationMessage {
 function logEvidenceOf({ logs: cited, comparedValues }: ReturnedFinding, logs: Logs): ViolationContext {
   // If `unique` compared bare values, the log records that they came from must be found first.
   const records = cited ?? (comparedValues === undefined ? [] : findDuplicateRecords(comparedValues, logs));
-  const lines = records.slice(0, evidenceMax).flatMap((record) => logs.lineOf(record) ?? []);
+  const lines = records
+    .slice(0, evidenceMax)
+    .map((record) => logs.lineOf(record))
+    .filter((line) => line !== undefined);
   return {
     evidence: lines.map(({ event }) => event),
     details: lines.map(({ atNs, machine, text }) => logLineDetail(atNs, machine, text)),
@@ -237,6 +242,7 @@ function findDuplicateRecords(values: readonly unknown[], logs: Logs): LogRecord
     .filter(hasValuesInOneField)
     .map((records) => duplicatePositions.map((at) => records[at] as LogRecord));
   if (pair === undefined) return [];
+  // Topics can overlap, so several of them may lead to the same two records.
   const isUnambiguous = otherPairs.every(([first, second]) => first === pair[0] && second === pair[1]);
   return isUnambiguous ? pair : [];
 }

@@ -112,24 +112,32 @@ export class KnownFailures {
     const matches = verdict.violations.flatMap((known) =>
       this.matching(known).map((entry) => ({ entry, known })),
     );
-    const userMatches = matches.filter(({ entry }) => this.listed.includes(entry));
     const violations = verdict.violations.filter((each) => findToleratingEntry(each, matches) === undefined);
-    // A failure that the user has listed can end a run early, so an undecided check is then excused. A
-    // service's known failures never end a run, so they excuse none.
-    const checks = verdict.checks.map((check): CheckResult =>
-      check.status === 'unknown' && userMatches.length > 0
-        ? { ...check, status: 'not exercised' }
-        : withKnownStatus(check, verdict.violations, matches),
-    );
+    const checks = this.excuseChecks(verdict, matches);
     const knownFailures = this.countEntries(matches);
-    const isDecided = checks.every(({ status }) => status !== 'violated' && status !== 'unknown');
+    const areChecksAcceptable = checks.every(({ status }) => status !== 'violated' && status !== 'unknown');
+    // A hint suggests editing an entry, which the user can do only with their own.
+    const userMatches = matches.filter(({ entry }) => this.listed.includes(entry));
     return {
       ...verdict,
-      passed: violations.length === 0 && isDecided,
+      passed: violations.length === 0 && areChecksAcceptable,
       checks,
       violations: violations.map((each) => withConsequenceHint(each, userMatches)),
       ...(knownFailures.length > 0 && { knownFailures }),
     };
+  }
+
+  /**
+   * Marks the checks whose violations are all known. A failure that the user has listed can end a run early,
+   * unlike one that a service supplies, so it also excuses the checks that are undecided.
+   */
+  private excuseChecks({ checks, violations }: Verdict, matches: readonly Match[]): CheckResult[] {
+    const mayHaveEndedEarly = matches.some(({ entry }) => this.listed.includes(entry));
+    return checks.map((check) =>
+      check.status === 'unknown' && mayHaveEndedEarly
+        ? { ...check, status: 'not exercised' }
+        : withKnownStatus(check, violations, matches),
+    );
   }
 
   /** Counts 1 run for each entry that matched. The user's other entries get 0, since they may be obsolete. */
@@ -192,6 +200,7 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   const lines = sourceLinesOf(location);
   const code = quotableCodeOf(lines);
   const functions = lines.map((line) => line.function ?? '');
+  // Function names are the fallback for lines whose text is ambiguous or cannot be quoted.
   const needsFunctions = !isIdentifiedByCode(lines) && functions.some((name) => name !== '');
   const fields = stableFieldsOf(violation);
   return {
@@ -219,27 +228,37 @@ function failureKindOf(violation: Violation): Pick<FailurePattern, 'subject' | '
   return isFromRunner && subject !== null ? { subject } : { subject, fieldNames: Object.keys(fields) };
 }
 
+/** Returns patterns for those fields of a violation that should be the same in every seed with its bug. */
+function stableFieldsOf(violation: Violation): Record<string, string> {
+  const { subject, fields } = violation;
+  // An uncaught error has its class, such as `TypeError`, in the field `name`.
+  const errorClass = subject?.kind === 'uncaughtError' ? { name: textOf(fields['name']) ?? '*' } : undefined;
+  return { ...topicPatternOf(violation), ...errorClass, ...textPatternOf(violation) };
+}
+
 /**
- * Returns patterns for those fields of a violation that should be the same in every seed with its bug:
- *
- *     first           the log topic that `none` found, unless the line of code already implies it
- *     name            the class of an uncaught error
- *     text, reason    the user's text, which may vary, so only if the code does not identify the failure
+ * If the assertion `none` failed, returns a pattern for the first log line that it found: `corrupted page 7`
+ * gives `{ first: 'corrupted*' }`. A source line with a single `none` implies the topic, and needs no
+ * pattern.
  */
-function stableFieldsOf({ subject, location, fields }: Violation): Record<string, string> {
-  const lines = sourceLinesOf(location);
-  const stable: Record<string, string> = {};
-  if (subject?.kind === 'unexpectedItem' && !callsNoneOnce(lines[0])) {
-    const firstWord = /^[a-z][a-z_-]*/i;
-    const unexpectedLine = redactText(textOf(fields['first']) ?? '');
-    const topic = firstWord.exec(unexpectedLine)?.[0];
-    if (topic !== undefined) stable['first'] = `${topic}*`;
-  }
-  if (subject?.kind === 'uncaughtError') stable['name'] = textOf(fields['name']) ?? '*';
-  const textField = subject?.kind === 'missedDeadline' ? 'reason' : 'text';
-  const text = textOf(fields[textField]);
-  if (text !== undefined && !isIdentifiedByCode(lines)) stable[textField] = withWildcards(text);
-  return stable;
+function topicPatternOf({ subject, location, fields }: Violation): Record<string, string> {
+  if (subject?.kind !== 'unexpectedItem' || callsNoneOnce(sourceLinesOf(location)[0])) return {};
+  const firstWord = /^[a-z][a-z_-]*/i;
+  const unexpectedLine = redactText(textOf(fields['first']) ?? '');
+  const topic = firstWord.exec(unexpectedLine)?.[0];
+  return topic === undefined ? {} : { first: `${topic}*` };
+}
+
+/**
+ * Returns a pattern for the user's text in a violation, such as `{ text: 'job * is lost' }`. The text may
+ * vary between seeds, so it is used only if the source lines do not identify the failure.
+ */
+function textPatternOf({ subject, location, fields }: Violation): Record<string, string> {
+  // The message of a missed deadline quotes the user's text as its `reason`.
+  const field = subject?.kind === 'missedDeadline' ? 'reason' : 'text';
+  const text = textOf(fields[field]);
+  if (text === undefined || isIdentifiedByCode(sourceLinesOf(location))) return {};
+  return { [field]: withWildcards(text) };
 }
 
 /** Whether the source line can be read and has exactly one call of `none`, so that it checks one topic. */

@@ -37,6 +37,8 @@ const finestKindsMax = 4 * kindsMax;
 const segmentsMax = 8;
 /** More path segments than this under one parent are probably keys. */
 const siblingsMax = 4;
+/** A path segment that is used less often than this may be a key. */
+const usesMin = 5;
 const otherKind = 'request';
 const responseCharsMax = 120;
 /** The time that a system may need for its first response, as for an election. */
@@ -155,8 +157,8 @@ function joinWithoutKeys(path: readonly string[], fixedNames: FixedNames): strin
 }
 
 /**
- * Tells fixed names from keys in the requested paths, which are in order of time. If a parent has many
- * children, only those that recur over more than a quarter of the run are fixed names:
+ * Tells fixed names from keys in the requested paths, which are in order of time. If a parent has more than
+ * `siblingsMax` children, a fixed name needs `usesMin` uses that span more than a quarter of all requests:
  *
  *     posts/hello, posts/my-cat, ... each used briefly     posts/*
  *     posts/latest, used throughout                        posts/latest
@@ -166,7 +168,7 @@ function findFixedNames(paths: readonly string[][]): FixedNames {
   const requests = paths.map((path, position) => ({ path, position }));
   const recurs = (uses: typeof requests): boolean => {
     const span = (uses.at(-1)?.position ?? 0) - (uses[0]?.position ?? 0);
-    return uses.length > siblingsMax && span > requests.length / 4;
+    return uses.length >= usesMin && span > requests.length / 4;
   };
   // It works from the root down, so that the keys within a parent's own path are already known.
   for (let depth = 1; depth < segmentsMax; depth++) {
@@ -183,9 +185,9 @@ function findFixedNames(paths: readonly string[][]): FixedNames {
 }
 
 /**
- * Returns the operations that began and ended in a period. It skips those before their client's first
- * response, because the system may be starting or recovering until then. At the start of a run, it skips them
- * for at most `warmUpNsMax`.
+ * Returns the operations that began and ended in a period without faults. It skips those before their
+ * client's first response, because the system may be starting or recovering until then. At the start of a
+ * run, it skips them for at most `warmUpNsMax`, so that a system that never responds is still noticed.
  */
 function operationsWithin({ fromNs, toNs }: QuietPeriod, history: readonly AnyOperation[]): AnyOperation[] {
   const isStartOfRun = fromNs === 0;
@@ -289,6 +291,7 @@ function routeOf(input: unknown): string | null {
   const hasName = kindFields.some((field) => field !== 'method' && field in Object(input));
   if (hasName && url === undefined) return null;
   const isId = (segment: string): boolean => /\d/.test(segment) && !/^v\d+$/.test(segment);
+  // A URL such as `http://shop` has an empty path, which means the root.
   const segments = (found[1] || '/').split('/');
   return segments.map((segment) => (isId(segment) ? '*' : segment)).join('/');
 }

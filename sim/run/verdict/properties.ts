@@ -1,4 +1,9 @@
-/** Evaluates a scenario's own properties: `always`, `eventually`, `model` and `check`. */
+/**
+ * Evaluates a scenario's own properties: `always`, `eventually`, `model` and `check`.
+ *
+ * A goal here is a recovery goal: a condition that must be met by a deadline. `goals.watch` starts the
+ * deadline, and `goals.settle` runs the world until the given goals are met or missed.
+ */
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import { checkAgainstModel } from '../../checkers/linearizability/check.ts';
@@ -76,23 +81,19 @@ function requireTrue(result: unknown): unknown {
 export function watchLiveness(
   world: World,
   goals: RecoveryGoals,
-  { eventually = {}, workload, windDownMs = 0 }: CompleteScenario,
+  scenario: CompleteScenario,
   state: RunState,
 ): () => void {
-  const { scheduler, counts } = world;
-  const startNs = scheduler.nowNs;
-  const successesBefore = counts.operations.ok;
-  // A workload that never winds down can keep a property such as "every job is done" from holding.
-  const hasNewWork = (): boolean =>
-    workload !== undefined && windDownMs === 0 && counts.operations.ok > successesBefore;
-  const properties = Object.entries(eventually).map(([name, given]) => {
+  const startNs = world.scheduler.nowNs;
+  const newWorkHints = watchNewWork(world, scenario);
+  const properties = Object.entries(scenario.eventually ?? {}).map(([name, given]) => {
     const { holds, withinMs } = typeof given === 'function' ? { holds: given } : given;
-    const hints = (): StructuredMessage[] => [
-      ...(withinMs === undefined ? goals.describeDeadline() : []),
-      ...(hasNewWork() ? [newWorkHint] : []),
-    ];
-    const goal = goals.watch({ ...declareEventually(world, name, () => holds(state), hints), withinMs });
-    return { goal, hasUserDeadline: withinMs !== undefined || goals.hasUserLimit };
+    // A violation explains where its deadline came from, unless the property has its own.
+    const hints = () => [...(withinMs === undefined ? goals.describeDeadline() : []), ...newWorkHints()];
+    const condition = declareEventually(world, name, () => holds(state), hints);
+    // The user sets a deadline either for one property, or as a limit for the whole scenario.
+    const hasUserDeadline = withinMs !== undefined || goals.hasUserLimit;
+    return { goal: goals.watch({ ...condition, withinMs }), hasUserDeadline };
   });
   return () => {
     // A deadline that the user has set applies under full load, so those properties are decided first.
@@ -100,6 +101,19 @@ export function watchLiveness(
     const all = properties.map(({ goal }) => goal);
     settleWithWorkloadBreak(world, goals, all, startNs);
   };
+}
+
+/**
+ * A workload that never winds down can keep a property such as "every job is done" from holding. Returns a
+ * function that gives a hint about that, if such a workload has completed more operations since this call.
+ */
+function watchNewWork(
+  { counts }: World,
+  { workload, windDownMs = 0 }: CompleteScenario,
+): () => StructuredMessage[] {
+  const neverWindsDown = workload !== undefined && windDownMs === 0;
+  const successesBefore = counts.operations.ok;
+  return () => (neverWindsDown && counts.operations.ok > successesBefore ? [newWorkHint] : []);
 }
 
 /**
@@ -177,8 +191,9 @@ export function reportDeclared({ properties, violations, undecided }: World): Ch
 }
 
 /**
- * Checks the workload's history against the scenario's model. If none of its operations succeeded, the
- * model's properties do not pass, and `uncheckedIds` lists them.
+ * Checks the workload's history against the scenario's model. Without a successful operation, the model's
+ * properties do not pass. If there is a workload, `uncheckedIds` then lists them, so that the caller can add
+ * why its operations failed.
  */
 export function checkModel(
   { model, consistency, workload, rejectsVacuousPass }: CompleteScenario,
@@ -191,16 +206,21 @@ export function checkModel(
     isTimeless: consistency === 'sequential',
   });
   if (operations.some(({ outcome }) => outcome.status === 'ok')) return report;
-  const detail =
-    workload !== undefined
-      ? msg('scenario/model-without-response', 'no operation succeeded, so the model checked nothing')
-      : msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
-  // Another seed may have a successful operation. If all seeds are checked together for a vacuous pass, this
-  // run alone need not be inconclusive.
-  const isLeftToAllSeeds = workload !== undefined && rejectsVacuousPass === true;
-  const status = isLeftToAllSeeds ? 'not exercised' : 'unknown';
-  const checks = report.checks.map((check): CheckResult => ({ ...check, status, detail }));
-  return { checks, violations: [], ...(workload && { uncheckedIds: checks.map(({ id }) => id) }) };
+  const markChecks = (status: CheckResult['status'], detail: StructuredMessage): CheckResult[] =>
+    report.checks.map((check) => ({ ...check, status, detail }));
+  if (workload === undefined) {
+    const detail = msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
+    return { checks: markChecks('unknown', detail), violations: [] };
+  }
+  // `unknown` makes this run inconclusive. That is needless if a later check rejects a test in which no seed
+  // exercised the model.
+  const hasCheckOfAllSeeds = rejectsVacuousPass === true;
+  const detail = msg(
+    'scenario/model-without-response',
+    'no operation succeeded, so the model checked nothing',
+  );
+  const checks = markChecks(hasCheckOfAllSeeds ? 'not exercised' : 'unknown', detail);
+  return { checks, violations: [], uncheckedIds: checks.map(({ id }) => id) };
 }
 
 /**
@@ -226,6 +246,7 @@ export function checkFinalState(
 
 /** Returns the report of the scenario's `check`: its failures, and the number of lines it read per topic. */
 function reportOfCheck({ trace, logs }: World, failures: readonly Failure[]): PropertyReport {
+  // A read of the whole log has an empty topic, and is shown as `*`.
   const topics = logs.topicsRead.map(({ topic, count }) => `${count} ${topic || '*'}`);
   return {
     id: 'scenario/check',
@@ -265,6 +286,6 @@ export function withEvidence(world: World, violation: Violation): Violation {
   if (violation.operations.length > 0)
     for (const event of eventsOfKind(trace, 'invoke'))
       invocations.set(trace.arg(event, argument('invoke', 'operation')), event);
-  const events = violation.operations.flatMap((operation) => invocations.get(operation) ?? []);
+  const events = violation.operations.map((id) => invocations.get(id)).filter((each) => each !== undefined);
   return { ...violation, evidence: events.length > 0 ? events : [violationEvent] };
 }

@@ -159,28 +159,32 @@ class PropertyReads {
    *     unique(ids), without any read          has data if the list has items
    */
   private classifyPendingReads({ expectedEmpty, uniqueLengths }: Assertions, hasReports: boolean): void {
-    let filterFoundNothing = false;
     const assertedOnlyUnique = uniqueLengths.length > 0 && expectedEmpty.length === 0 && !hasReports;
-    if (assertedOnlyUnique) {
-      const isEmpty = uniqueLengths.every((length) => length === 0);
-      if (this.pending.length === 0)
-        this.updateSource(ownList, { isEmpty, hint: isEmpty ? noStateRead : undefined });
-      filterFoundNothing = isEmpty && !this.pending.some(hasSpecificData);
-    }
+    const comparedNothing = assertedOnlyUnique && uniqueLengths.every((length) => length === 0);
+    if (assertedOnlyUnique && this.pending.length === 0)
+      this.updateSource(ownList, {
+        isEmpty: comparedNothing,
+        hint: comparedNothing ? noStateRead : undefined,
+      });
+    const filterFoundNothing = comparedNothing && !this.pending.some(hasSpecificData);
     for (const read of this.pending) {
-      const { source, value, topic } = read;
-      if (isEmptyState(value)) {
-        // Checkers select their violations from the whole log, so for them an empty log is normal.
-        const isCheckerLog = hasReports && topic === wholeLog;
-        if (!isCheckerLog) this.noteEmptyRead(read, expectedEmpty);
-      } else if (filterFoundNothing)
-        this.updateSource(source, { isEmpty: true, hint: describeEmptySelection(source) });
-      else this.updateSource(source, { isEmpty: false, topic });
+      // Checkers select their violations from the whole log, so for them an empty log is normal.
+      const isCheckerLog = hasReports && read.topic === wholeLog;
+      if (!isEmptyState(read.value)) this.noteReadWithItems(read, filterFoundNothing);
+      else if (!isCheckerLog) this.noteEmptyRead(read, expectedEmpty);
     }
+  }
+
+  /** Notes that a source gave the property data, unless the property's own filter dropped all its items. */
+  private noteReadWithItems({ source, topic }: Read, filterFoundNothing: boolean): void {
+    if (filterFoundNothing)
+      this.updateSource(source, { isEmpty: true, hint: describeEmptySelection(source) });
+    else this.updateSource(source, { isEmpty: false, topic });
   }
 
   /** Notes a source as empty, unless the property has asserted just that by passing it to `none`. */
   private noteEmptyRead({ source, value, topic }: Read, expectedEmpty: readonly unknown[]): void {
+    // `none` may have been given the value itself, or one of its fields.
     const isExpected = [value, ...partsOf(value)].some((each) => expectedEmpty.includes(each));
     if (!isExpected) this.updateSource(source, { isEmpty: true, topic });
     // Remember the topic, so that the log can be searched for other spellings of it.
@@ -310,7 +314,10 @@ function describeEmptySelection(source: string): StructuredMessage {
   });
 }
 
-/** Returns the likeliest reason why no line has the topic. It is suspect if other seeds would not help. */
+/**
+ * Returns the likeliest reason why no line has the topic: a misspelling, a failing process or an empty log.
+ * Otherwise it quotes the most common lines. `isSuspect` means an error in the test, and not an unlucky seed.
+ */
 function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hint' | 'isSuspect'> {
   const messages = world.logs.messages();
   const similar = explainSimilarLines(messages, topic);

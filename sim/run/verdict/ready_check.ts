@@ -207,6 +207,7 @@ export class ReadyCheck {
 
 /** Lists the TCP ports that the run's machines have listened on, in the order of their first use. */
 export function listenersOf(world: World): Listener[] {
+  // A Unix socket has a path in place of a port number.
   return [...tcpOf(world).everBound.values()].flatMap(({ machine, port, isLocal }) =>
     typeof port === 'number' ? { machine: world.nameOf(machine), port, isLocal } : [],
   );

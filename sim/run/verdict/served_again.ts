@@ -19,6 +19,8 @@
  * An attempt is one operation. It is answered if it gets any response, and served if that is a success or a
  * rejection such as a 404. Otherwise it has failed. An obligation is a kind that must be served again. A goal
  * is a condition with a deadline: its `isMet` is polled after every event, and ends the wait if it is true.
+ * A probe is a request that the runner repeats by itself. An attempt has a `route` if the workload generated
+ * it from a list of HTTP routes.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -74,7 +76,7 @@ interface Obligation {
   /** In the order in which they ended. */
   readonly attempts: Attempt[];
   /** Set if it has missed its deadline with the status 429. It then gets a second deadline after a pause. */
-  isLimited?: true;
+  wasRateLimited?: true;
 }
 
 const wasServed = ({ disposition }: Attempt): boolean => disposition !== 'pending' && isServed(disposition);
@@ -104,6 +106,16 @@ function wasServedRegularly(attempts: readonly Attempt[], early: readonly Attemp
   return steady.filter(wasServed).length >= steady.length / 2;
 }
 
+/**
+ * Whether the workload's own data seems to have filled a quota: the kind's route allows for that, and it
+ * began to fail for good before any fault. `early` are those of its attempts that precede the first fault.
+ */
+function hasUsedUpQuota(attempts: readonly Attempt[], early: readonly Attempt[]): boolean {
+  if (attempts[0]?.route?.mayUseUpQuota !== true || early.length === 0) return false;
+  const fromLastEarlyAttempt = attempts.slice(early.length - 1);
+  return fromLastEarlyAttempt.every(hasFailed);
+}
+
 /** Returns the machines that served these attempts side by side. Empty for one machine, or with a standby. */
 function findReplicas(attempts: readonly Attempt[]): number[] {
   const byServer = groupBy(attempts, ({ server }) => (server === anyServer ? null : server));
@@ -126,6 +138,18 @@ function generatedProbesOf({ attempts }: Obligation): Attempt[] {
   return last?.route === undefined ? [] : [last];
 }
 
+/** Picks the failure to quote: the last error response, which says more than a timeout, or else the last. */
+function exampleOf(failures: readonly Attempt[]): Attempt {
+  return failures.findLast(({ disposition }) => disposition === 'errored') ?? (failures.at(-1) as Attempt);
+}
+
+/** Returns the HTTP status to quote if a rate limit or a quota explains all failures, or else undefined. */
+function limitStatusOf(failures: readonly Attempt[]): number | undefined {
+  // Failures without a status, such as timeouts, count neither for nor against a limit.
+  const statuses = failures.map(({ status }) => status).filter((status) => status !== undefined);
+  return statuses.every((status) => limitStatuses.includes(status)) ? exampleOf(failures).status : undefined;
+}
+
 /** The state of waiting for one kind of operation to be served again. */
 interface KindWatch {
   readonly obligation: Obligation;
@@ -140,6 +164,8 @@ interface KindWatch {
   examined: number;
   isDone: boolean;
 }
+
+type Diagnosis = { state: 'undecided' | 'stuckClient' } | { state: 'broken'; failures: readonly Attempt[] };
 
 /** A client that gets no response, with all of its attempts. */
 interface StuckClient {
@@ -222,7 +248,8 @@ export class ServedAgain {
   settleRelapses(): void {
     const { world } = this;
     if (world.violations.length > 0) return;
-    if (this.obligations.some(({ isLimited }) => isLimited)) {
+    if (this.obligations.some(({ wasRateLimited }) => wasRateLimited)) {
+      // The limit has left the check undecided. The second try decides it afresh.
       world.undecided.delete(servesAgain.id);
       this.pausedNs = world.scheduler.nowNs;
       world.workloadHeldUntilNs = this.pausedNs + rateLimitWindowNs;
@@ -255,11 +282,15 @@ export class ServedAgain {
       this.settle();
     }
     const hadFaults = this.firstFaultNs < Infinity;
-    if (!hadFaults || cannotPass()) return;
+    if (hadFaults && !cannotPass()) this.warnOfUncheckedKinds();
+  }
+
+  /** Warns once for each kind whose recovery the run has not shown, however many machines serve it. */
+  private warnOfUncheckedKinds(): void {
     const onePerKind = [...this.obligations, ...this.irregular].filter(({ server }) => server === anyServer);
     for (const each of onePerKind) {
       const warning = this.explainUnchecked(each);
-      if (warning !== undefined) world.warn(warning, { kind: 'unchecked' });
+      if (warning !== undefined) this.world.warn(warning, { kind: 'unchecked' });
     }
   }
 
@@ -274,8 +305,8 @@ export class ServedAgain {
     const served = attempts.filter(wasServed);
     const wasServedAgain = served.some(({ startNs }) => startNs >= this.world.healedNs);
     if (wasServedAgain) {
-      const turnedToRejections =
-        served.some(hasSucceeded) && !served.slice(-significantAttempts).some(hasSucceeded);
+      const lastServed = served.slice(-significantAttempts);
+      const turnedToRejections = served.some(hasSucceeded) && !lastServed.some(hasSucceeded);
       if (!turnedToRejections) return undefined;
       return msg(
         'workload/only-rejected',
@@ -302,16 +333,13 @@ export class ServedAgain {
     const isEarly = ({ endNs }: Attempt): boolean => endNs < this.firstFaultNs;
     // The first fault can come before any response, and break the service for good. No kind then had a chance
     // to be served regularly, so all must recover.
-    const hadNoChance = !ended.some(wasServed) && !ended.filter(isEarly).some(wasAnswered);
+    const hadChance = ended.some(wasServed) || ended.filter(isEarly).some(wasAnswered);
     const obligations: Obligation[] = [];
     const irregular: Obligation[] = [];
     for (const [kind, attempts] of groupBy(ended, this.kindOf)) {
       const early = attempts.filter(isEarly);
-      // The workload's own data can fill a quota. Assume that only if the failures began before any fault.
-      const stoppedBeforeFaults = early.length > 0 && attempts.slice(early.length - 1).every(hasFailed);
-      const hasUsedUpQuota = attempts[0].route?.mayUseUpQuota === true && stoppedBeforeFaults;
-      const mustRecover = !hasUsedUpQuota && (hadNoChance || wasServedRegularly(attempts, early));
-      if (mustRecover)
+      const isExpectedToWork = !hadChance || wasServedRegularly(attempts, early);
+      if (isExpectedToWork && !hasUsedUpQuota(attempts, early))
         for (const server of [anyServer, ...findReplicas(early)])
           obligations.push({ kind, server, attempts: attempts.filter((each) => wentTo(server, each)) });
       else irregular.push({ kind, server: anyServer, attempts });
@@ -324,26 +352,39 @@ export class ServedAgain {
    * `probes`. Without any, it relies on the workload to try the kind. `position` staggers the kinds' probes.
    */
   private watchKind(obligation: Obligation, position: number, probes = generatedProbesOf(obligation)): void {
+    if (probes.length === 0) return this.watchWorkload(obligation);
+    // A repeated request may rightly be rejected as a duplicate, so a rejection is enough.
+    const watch = this.createWatch(obligation, { needsSuccess: false });
+    this.sendProbes(watch, probes, (position + 1) * firstRepeatMs);
+    this.startDeadline(watch, () => {
+      this.examineNewAttempts(watch);
+      return watch.isDone;
+    });
+  }
+
+  /** Waits for the workload's own attempts of a kind to be served, unless it stops trying that kind. */
+  private watchWorkload(obligation: Obligation): void {
     const { attempts } = obligation;
-    const reliesOnWorkload = probes.length === 0;
-    const watch: KindWatch = {
-      obligation,
-      fromNs: this.world.scheduler.nowNs,
-      // A 404 for one key says little about the others. But a repeated request may never succeed again.
-      needsSuccess: reliesOnWorkload && attempts.some(hasSucceeded),
-      failures: [],
-      servedInRow: [],
-      examined: attempts.length,
-      isDone: false,
-    };
+    // A 404 for one key says little about the others, so a kind that has succeeded must succeed again.
+    const watch = this.createWatch(obligation, { needsSuccess: attempts.some(hasSucceeded) });
     // Once this many operations are served, a workload that still uses the kind would have tried it.
     const dueCount = this.servedCount + missedTurnsMax * this.spacingOf(attempts);
-    const pollIsDone = (): boolean => {
+    this.startDeadline(watch, () => {
       this.examineNewAttempts(watch);
-      if (reliesOnWorkload && !watch.isDone) watch.isDone = this.isAbandoned(watch, dueCount);
+      if (!watch.isDone) watch.isDone = this.isAbandoned(watch, dueCount);
       return watch.isDone;
-    };
-    if (!reliesOnWorkload) this.sendProbes(watch, probes, (position + 1) * firstRepeatMs);
+    });
+  }
+
+  /** Returns the state of a wait that begins now, and so ignores the attempts that have already ended. */
+  private createWatch(obligation: Obligation, { needsSuccess }: { needsSuccess: boolean }): KindWatch {
+    const fromNs = this.world.scheduler.nowNs;
+    const examined = obligation.attempts.length;
+    return { obligation, fromNs, needsSuccess, failures: [], servedInRow: [], examined, isDone: false };
+  }
+
+  /** Polls a kind until its deadline. A miss is no violation yet: an attempt must also fail after it. */
+  private startDeadline(watch: KindWatch, pollIsDone: () => boolean): void {
     this.addGoal({
       isMet: pollIsDone,
       onMissed: (waitedMs) => this.awaitLateFailure(watch, pollIsDone, waitedMs),
@@ -405,7 +446,10 @@ export class ServedAgain {
     this.addGoal({
       withinMs: this.goals.defaultMs,
       isMet: () => {
-        watch.isDone = pollIsDone() || this.concludeIfBroken(watch, failuresNeeded, waitedMs);
+        if (pollIsDone()) return true;
+        const diagnosis = this.diagnose(watch, failuresNeeded, waitedMs);
+        if (diagnosis.state === 'broken') this.concludeFailingKind(watch.obligation, diagnosis.failures);
+        watch.isDone = diagnosis.state !== 'undecided';
         return watch.isDone;
       },
       onMissed: () => (watch.isDone = true),
@@ -413,26 +457,19 @@ export class ServedAgain {
   }
 
   /**
-   * Concludes that a kind fails if it has `failuresNeeded` failures, or an attempt has hung for `hungMs`.
-   * Returns false if the caller must keep waiting.
+   * Finds a kind broken if it has `failuresNeeded` failures, or an attempt has hung for `hungMs`. But if that
+   * attempt's client is still `waiting` for any response, it is a stuck client, which `workload/progress`
+   * reports.
    */
-  private concludeIfBroken(
-    { obligation, failures }: KindWatch,
-    failuresNeeded: number,
-    hungMs: number,
-  ): boolean {
-    // A client that gets no response at all is reported under `workload/progress` instead.
-    const isOfStuckClient = (attempt?: Attempt): boolean =>
-      attempt !== undefined && this.waiting.has(attempt.client);
-    if (isOfStuckClient(failures.at(-1))) return true;
-    if (failures.length >= failuresNeeded) {
-      this.concludeFailingKind(obligation, failures);
-      return true;
-    }
+  private diagnose({ obligation, failures }: KindWatch, failuresNeeded: number, hungMs: number): Diagnosis {
+    const lastFailure = failures.at(-1);
+    if (lastFailure !== undefined && this.waiting.has(lastFailure.client)) return { state: 'stuckClient' };
+    if (failures.length >= failuresNeeded) return { state: 'broken', failures };
     const pending = this.pendingOf(obligation);
     const isHung = pending !== undefined && this.world.scheduler.nowNs - pending.startNs >= hungMs * nsPerMs;
-    if (isHung && !isOfStuckClient(pending)) this.concludeFailingKind(obligation, [...failures, pending]);
-    return isHung;
+    if (!isHung) return { state: 'undecided' };
+    if (this.waiting.has(pending.client)) return { state: 'stuckClient' };
+    return { state: 'broken', failures: [...failures, pending] };
   }
 
   /** Starts a goal's deadline, and adds the goal to those that `settle` waits for. */
@@ -459,18 +496,12 @@ export class ServedAgain {
    */
   private concludeFailingKind(obligation: Obligation, failures: readonly Attempt[]): void {
     const { kind } = obligation;
-    // An error response says more than a timeout.
-    const example =
-      failures.findLast(({ disposition }) => disposition === 'errored') ?? (failures.at(-1) as Attempt);
-    const { status } = example;
-    // Failures without a status, such as timeouts, count neither for nor against a limit.
-    const statuses = failures.map((each) => each.status).filter((each) => each !== undefined);
-    const isAtLimit = status !== undefined && statuses.every((each) => limitStatuses.includes(each));
-    const isSecondTime = obligation.isLimited === true;
-    const neverExpires = isSecondTime && this.haveLimitsOutlastedPause();
-    if (isAtLimit && status === tooManyRequests) obligation.isLimited = true;
-    if (!isAtLimit || neverExpires || this.goals.hasUserLimit)
-      return this.reportKind(kind, example, failures.length);
+    const status = limitStatusOf(failures);
+    if (status === undefined) return this.reportKind(kind, failures);
+    const neverExpires = obligation.wasRateLimited === true && this.haveLimitsOutlastedPause();
+    // This mark earns the kind its pause and second try.
+    if (status === tooManyRequests) obligation.wasRateLimited = true;
+    if (neverExpires || this.goals.hasUserLimit) return this.reportKind(kind, failures);
     this.world.leaveUndecided(
       servesAgain,
       msg(
@@ -484,12 +515,15 @@ export class ServedAgain {
   /** Whether the workload was paused to let rate limits expire, and no limited kind was served afterwards. */
   private haveLimitsOutlastedPause(): boolean {
     const wasPaused = this.pausedNs < Infinity;
-    const attempts = this.obligations.filter(({ isLimited }) => isLimited).flatMap((each) => each.attempts);
+    const attempts = this.obligations
+      .filter(({ wasRateLimited }) => wasRateLimited)
+      .flatMap((each) => each.attempts);
     return wasPaused && !attempts.some((each) => each.startNs > this.pausedNs && wasServed(each));
   }
 
-  /** Reports a violation of `workload/serves-again`, with one of the kind's `count` failed attempts. */
-  private reportKind(kind: string, { server, client, outcome, event }: Attempt, count: number): void {
+  /** Reports a violation of `workload/serves-again`, with one failure and its machine's last log line. */
+  private reportKind(kind: string, failures: readonly Attempt[]): void {
+    const { server, client, outcome, event } = exampleOf(failures);
     const { world } = this;
     const machine = server === anyServer ? client : world.nameOf(server);
     const message = about('workload:notServed').msg(
@@ -505,7 +539,7 @@ export class ServedAgain {
     // A line that starts with a space or `}` only continues a stack trace or an object.
     const line = world.logs.lines.findLast((each) => each.machine === machine && /^[^\s}]/.test(each.text));
     const details = [
-      msg('workload/attempts', 'No attempt succeeded, and {count} failed.', { count }),
+      msg('workload/attempts', 'No attempt succeeded, and {count} failed.', { count: failures.length }),
       ...(line === undefined ? [] : [logLineDetail(line.atNs, machine, line.text.split('\n', 1)[0] ?? '')]),
       ...this.goals.describeDeadline(),
     ];

@@ -132,6 +132,7 @@ export function propertiesOf(
   own: readonly CheckReport[],
   all: readonly CheckResult[],
 ): Pick<Activity, 'properties'> {
+  // Only built-in scenarios lack this flag. They need no list, because they have coverage goals instead.
   if (rejectsVacuousPass !== true) return {};
   const written = [
     ...own.flatMap(({ checks }) => checks.map(({ id }) => id)),
@@ -148,22 +149,32 @@ export function propertiesOf(
  * run, it returns a reason for each property with a tolerated failure.
  */
 export function findNeverHeld(runs: readonly RunFacts[]): InconclusiveReason[] {
-  const excused = new Set<string>();
-  for (const { activity, checks = {} } of runs)
-    for (const id of activity?.properties ?? []) {
-      // `checks` lists the ids by status, and leaves out those that passed.
-      const listing = Object.entries(checks).find(([, ids]) => ids.includes(id));
-      const status = listing === undefined ? 'passed' : listing[0];
-      const reads = activity?.reads.filter(({ property }) => property === id) ?? [];
-      const readOnlyEmptyData = reads.length > 0 && reads.every(({ isEmpty }) => isEmpty);
-      if (status === 'passed' && !readOnlyEmptyData) return [];
-      if (status === 'known failure' || status === 'not guaranteed') excused.add(id);
-    }
+  const results = runs.flatMap(propertyResultsOf);
+  if (results.some(({ heldOnData }) => heldOnData)) return [];
+  const excused = new Set(results.filter(({ isExcused }) => isExcused).map(({ id }) => id));
   const reason = msg(
     'earned/never-held',
     'it held in no run, so its excused failures could hide any other bug. Narrow the entry in `knownFailures`, or add seeds or a property that the bug does not break',
   );
   return [...excused].map((id) => ({ id, ...reason }));
+}
+
+/** Says for each property of a run whether it passed on real data, and whether its failure was tolerated. */
+function propertyResultsOf({ activity, checks = {} }: RunFacts) {
+  if (activity?.properties === undefined) return [];
+  return activity.properties.map((id) => {
+    const status = statusOf(id, checks);
+    const reads = activity.reads.filter(({ property }) => property === id);
+    const wereAllReadsEmpty = reads.length > 0 && reads.every(({ isEmpty }) => isEmpty);
+    const isExcused = status === 'known failure' || status === 'not guaranteed';
+    return { id, heldOnData: status === 'passed' && !wereAllReadsEmpty, isExcused };
+  });
+}
+
+/** Looks up a property's status. `idsByStatus` lists only the properties that did not pass. */
+function statusOf(id: string, idsByStatus: NonNullable<RunFacts['checks']>): string {
+  for (const [status, ids] of Object.entries(idsByStatus)) if (ids.includes(id)) return status;
+  return 'passed';
 }
 
 /**
@@ -243,6 +254,7 @@ function findUnknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
   const all = runs
     .flatMap(({ operations }) => operations)
     .flatMap(({ kind, quiet }) => (quiet ? { kind, ...quiet } : []));
+  // A single kind may wait by design, so it has a higher limit than all kinds together.
   const hasTooManyOverall = exceedsUnknownShare(sumOutcomes(all), unknownShareMax.ofAllKinds);
   return [...groupBy(all, ({ kind }) => kind)].flatMap(([kind, own]) => {
     const counts = sumOutcomes(own);
@@ -261,7 +273,7 @@ function findUnknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
 
 function sumOutcomes(counts: readonly QuietOutcomes[]): { attempts: number; unknown: number } {
   return {
-    attempts: counts.reduce((sum, { attempts }) => sum + attempts, 0),
+    attempts: attemptsOf(counts),
     unknown: counts.reduce((sum, { unknown }) => sum + unknown, 0),
   };
 }
@@ -301,15 +313,8 @@ function describeEmptyReads(reads: readonly PropertyRead[]): StructuredMessage {
 /** Returns a reason for each kind of operation that never succeeded, unless faults could explain that. */
 function findFailedKinds(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
   const all = runs.flatMap(({ operations }) => operations);
-  const attemptsOf = (counts: readonly KindOutcomes[]): number =>
-    counts.reduce((sum, { attempts }) => sum + attempts, 0);
-  // Faults can make all of a few attempts fail. So a kind counts as failed only after many attempts, or if
-  // every run attempted it. In a sample, those runs must also have had no faults.
-  const isEveryRunEnough = scope === 'test' || !runs.some(hasFaults);
-  const isSignificant = (perRun: readonly KindOutcomes[]): boolean =>
-    attemptsOf(perRun) >= significantAttempts || (isEveryRunEnough && perRun.length === runs.length);
   const failed = [...groupBy(all, ({ kind }) => kind).values()].filter(
-    (counts) => counts.every(({ successes }) => successes === 0) && isSignificant(counts),
+    (counts) => counts.every(({ successes }) => successes === 0) && wasTriedEnough(counts, runs, scope),
   );
   // A route such as `PUT /kv/*` is left out if its parent `PUT` is listed.
   const failedKinds = new Set<string | undefined>(failed.map((counts) => counts[0].kind));
@@ -326,10 +331,27 @@ function findFailedKinds(runs: readonly Activity[], scope: Scope): InconclusiveR
 }
 
 /**
+ * Whether a kind of operation was tried so often that bad luck cannot explain a total lack of success.
+ * `perRun` has its counts from each run that tried it.
+ */
+function wasTriedEnough(perRun: readonly KindOutcomes[], runs: readonly Activity[], scope: Scope): boolean {
+  if (attemptsOf(perRun) >= significantAttempts) return true;
+  // In a few seeds, faults can make all of a few attempts fail.
+  if (scope === 'sample' && runs.some(hasFaults)) return false;
+  const wasTriedInEveryRun = perRun.length === runs.length;
+  return wasTriedInEveryRun;
+}
+
+function attemptsOf(counts: readonly { readonly attempts: number }[]): number {
+  return counts.reduce((sum, { attempts }) => sum + attempts, 0);
+}
+
+/**
  * Returns a reason if the model had no successful operation in any run of a whole test. A sample does not
  * count, because one seed may draw an empty input, or lose its few operations to faults.
  */
 function findUncheckedModel(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+  // `unexercisedModel` is the id of the model's property, and is set only if no operation succeeded.
   const id = runs[0]?.unexercisedModel;
   if (scope === 'sample' || id === undefined) return [];
   if (runs.some(({ unexercisedModel }) => unexercisedModel === undefined)) return [];
