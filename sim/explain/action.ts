@@ -154,8 +154,8 @@ export function isProcessChange(action: Action, ...kinds: ProcessChange['kind'][
 /** Whether a change needs a sync of the file's directory, and not of the file, to become durable. */
 export const changesDirectory = ({ kind }: FileChange): boolean => kind === 'rename' || kind === 'remove';
 
-/** Returns the data that an action's row shows, as a string to compare. It is never displayed. */
-export function shownContentOf(action: LocalAction): string {
+/** Returns a key that is equal for actions whose rows show the same data. It is never displayed. */
+export function labelKeyOf(action: LocalAction): string {
   if (action.kind === 'log') return action.summary;
   if (action.kind === 'operation') return `${action.summary} ${action.outcome}`;
   if (action.kind === 'file' || action.kind === 'process') return JSON.stringify(action.change);
@@ -165,7 +165,9 @@ export function shownContentOf(action: LocalAction): string {
 
 /** Returns an action's data, without a response to it, as a string to compare or to search. */
 export function contentOf(action: Action): string {
-  return action.kind === 'message' ? action.request.summary : (action.text ?? shownContentOf(action));
+  if (action.kind === 'message') return action.request.summary;
+  // `text` is the full text of a log line or a statement, of which the label may show only a part.
+  return action.text ?? labelKeyOf(action);
 }
 
 /** Returns a key that is equal for actions in which the same machine does the same thing. */

@@ -124,6 +124,7 @@ export class HangState {
     const isReplaced = this.connectionsOf(lane)
       .filter((other) => other.address === address && other.opened.order > opened.order)
       .some(({ lastRead }) => lastRead !== undefined && lastRead.atNs > this.cutoffNs);
+    // A message in an unknown protocol (`isUnpaired`) may need no response.
     const expectsResponse = unansweredOn(connection, this.snapshot).some((call) => !call.isUnpaired);
     const mayBeAwaited = expectsResponse || this.stuckUserTasksOf(lane).length > 0;
     return isOutgoing(connection) && isReplaced && !mayBeAwaited;
@@ -141,6 +142,8 @@ export class HangState {
     const stuck = oldestOfEachLine.filter((task) => waitStartNs(task) <= this.cutoffNs);
     // A server's main task waits from its start, so of two lines the later one is the likelier cause.
     const newestFirst = stuck.sort((a, b) => waitStartNs(b) - waitStartNs(a));
+    // Prefer a wait that an idle process would not have, then one in the user's code, then one with a
+    // known start, then one for a mutex.
     return sortByPreference(
       newestFirst,
       isContended,

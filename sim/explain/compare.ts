@@ -18,9 +18,9 @@ import {
   isDisrupted,
   isHousekeeping,
   isProcessChange,
+  labelKeyOf,
   type Leg,
   outcomeOf,
-  shownContentOf,
   withoutNumbers,
 } from './action.ts';
 import { labelOf, textOf } from './action_text.ts';
@@ -43,7 +43,10 @@ function behaviourOf(run: RunActions): Map<number, Action[]> {
   return groupBy(own, ({ lane }) => lane);
 }
 
-/** Returns an action's outcome, or '' if a fault held that up until after the violation at `endNs`. */
+/**
+ * Returns an action's response or error, or '' if a fault held that up until after the violation at `endNs`.
+ * An ordinary response counts even if it comes later, because a mere shift in time is no difference.
+ */
 function outcomeInTime(action: Action, endNs: number): string {
   return outcomeOf(action, isDisrupted(action) ? endNs : Infinity);
 }
@@ -79,7 +82,8 @@ export function firstDifference(
 
 /**
  * Returns the passing run's actions to show next to the selected ones of the failing run. After the runs
- * diverge, only evidence and disrupted actions are worth comparing.
+ * diverge, only evidence and disrupted actions are worth comparing. Each is matched with the same action in
+ * the passing run. Evidence that has no such match gets a similar action instead.
  */
 export function counterparts(
   { actions, evidence }: Selection,
@@ -97,9 +101,8 @@ export function counterparts(
     if (same !== undefined) found.push(same);
     else if (evidence.has(action)) {
       // Search only after the counterparts so far, to keep the sequence of the failing run.
-      const later = passing.all.filter(
-        ({ order, atNs }) => atNs >= divergedNs && found.every((each) => each.order < order),
-      );
+      const lastFoundOrder = Math.max(...found.map(({ order }) => order));
+      const later = passing.all.filter(({ order, atNs }) => atNs >= divergedNs && order > lastFoundOrder);
       found.push(...findSimilar(action, later, passing));
     }
   }
@@ -137,10 +140,11 @@ function alignmentKey({ step, action, legs }: PlacedStep): string {
   }
   // The violation's step has no action.
   if (action === undefined) return step.kind;
+  // Log lines match even if their counters or ids differ. Other local steps need the same label.
   if (action.kind === 'log') return `log ${withoutNumbers(action.summary)}`;
-  if (action.kind !== 'message') return `${step.kind} ${action.lane} ${shownContentOf(action)}`;
+  if (action.kind !== 'message') return `${step.kind} ${action.lane} ${labelKeyOf(action)}`;
   // This step belongs to a call but is no arrow: it shows the call's error, or a call within one machine.
-  return `${step.kind} ${action.lane} ${contentOf(action)} ${outcomeOf(action)}`;
+  return `${step.kind} ${action.lane} ${action.request.summary} ${outcomeOf(action)}`;
 }
 
 /**
@@ -241,11 +245,10 @@ export function describeDifference(
 
 /** States that a machine does one thing instead of another. Long texts are cut so that they still differ. */
 function describeOtherAction(actual: Action, expected: Action, machine: string): StructuredMessage {
-  const actions = [actual, expected];
-  const readsTheSame = phraseOf(actual) === phraseOf(expected);
-  const [failing = '', passing = ''] = readsTheSame
-    ? abridgeApart(actions.map(fullTextOf))
-    : actions.map(phraseOf);
+  const phrases = [phraseOf(actual), phraseOf(expected)];
+  const readsTheSame = phrases[0] === phrases[1];
+  const distinct = readsTheSame ? abridgeApart([fullTextOf(actual), fullTextOf(expected)]) : phrases;
+  const [failing, passing] = distinct as [string, string];
   const fields = { machine, failing, passing };
   return msg(
     'explain/other-action',

@@ -1,4 +1,7 @@
-/** The life of each TCP connection up to a snapshot: who opened it, what it carried, and why it is dead. */
+/**
+ * The life of each TCP connection up to a snapshot: who opened it, what it carried, and why it is dead. A
+ * lane is the number of a machine or a client, and an order is a position among the trace's events.
+ */
 import { groupBy } from '../base/group_by.ts';
 import { msg } from '../base/message.ts';
 import type { RecordedSocket } from '../run/world/recorder.ts';
@@ -74,6 +77,7 @@ export function unansweredOn({ sent, lastRead }: Connection, moment: Moment): Me
 /** Whether this end takes the connection for established, although nothing can ever arrive on it. */
 export function isDead({ isOpen, state }: Connection): boolean {
   const seemsEstablished = isOpen && state.state === 'established' && state.finNs === null;
+  // The network silently drops its packets, or a NAT on its path has forgotten it.
   const isPathBroken = state.fault === 'blackhole' || state.fault === 'forgotten';
   return seemsEstablished && (isPathBroken || state.peerEndedNs !== null);
 }
@@ -89,6 +93,7 @@ export interface Death {
 /** Finds what killed a dead connection first: a fault on its path, or the end of the peer's socket. */
 export function findDeath(trace: Trace, { peer, state }: Connection): Death {
   const { fault, faultEvent } = state;
+  // Something that never happened gets an infinite time, so that the other cause comes first.
   const faultNs = faultEvent === undefined ? Infinity : (trace.timesNs[faultEvent] ?? Infinity);
   const peerEndedNs = state.peerEndedNs ?? Infinity;
   const isPathBroken = fault === 'blackhole' || fault === 'forgotten';

@@ -40,8 +40,7 @@ export function consensusAccounts(world: World, violation: Violation): (ServiceA
 
 /** Returns the grid of a group's logs, and the steps to the violation if the group's checks found it. */
 function accountOf(world: World, group: GroupConsensus, violation: Violation) {
-  const own = [...group.violations.keys()].find((each) => violationKey(each) === violationKey(violation));
-  const report = own === undefined ? undefined : group.violations.get(own);
+  const report = findReport(group, violation);
   if (report === undefined) {
     const changes = group.changes.filter(({ atNs }) => atNs <= violation.atNs);
     return { steps: [], figures: [logGrid(world, group, changes, violation.atNs)] };
@@ -61,6 +60,17 @@ function accountOf(world: World, group: GroupConsensus, violation: Violation) {
 }
 
 /**
+ * Finds how a group's own checks reported a violation, if they did: the `member` whose state failed the
+ * check, and how many changes the group had made by then (`changeCount`).
+ */
+function findReport(group: GroupConsensus, violation: Violation) {
+  // The group belongs to a replay, which has its own copy of the violation.
+  for (const [reported, report] of group.violations)
+    if (violationKey(reported) === violationKey(violation)) return report;
+  return undefined;
+}
+
+/**
  * Returns the number by which a change's row is sorted. Changes between the same two trace events can tie,
  * so each gets a small offset that grows with its position in the list.
  */
@@ -71,6 +81,7 @@ function distinctOrderOf(change: Change, changes: readonly Change[]): number {
 /** Returns the log index, the election's term and the member that a consensus violation names. */
 function subjectOf({ fields }: Violation) {
   const { index, term, leaderTerm, member } = fields;
+  // If a violation names a leader's term separately, that is the election in question.
   const electionTerm = leaderTerm === undefined ? term : leaderTerm;
   return { index: typeof index === 'number' ? index : undefined, term: electionTerm, member };
 }
@@ -97,6 +108,7 @@ function findCause(world: World, violation: Violation, changes: readonly Change[
 function electionHistory(changes: readonly Change[], term: unknown): Change[] {
   const wins = changes.filter((each) => each.kind === 'lead' && each.term === term);
   const votes = changes.filter((each) => each.kind === 'vote' && each.term === term);
+  // A restart matters only after the member has voted or won, because it may then forget its vote.
   const hasTakenPart = ({ member, atNs }: Change): boolean =>
     [...wins, ...votes].some((earlier) => earlier.member === member && earlier.atNs < atNs);
   const restarts = changes.filter((each) => each.kind === 'term' && each.isRecovery).filter(hasTakenPart);
@@ -191,6 +203,7 @@ const lastIndexOf = ({ terms, snapshotIndex }: MemberState): number =>
 
 /** Replays a member's changes, and returns its final state. */
 function stateAfter(changes: readonly Change[], member: number): MemberState {
+  // `terms` has each entry's term by log index. Logs start at 1, so index 0 is a placeholder.
   const state: MemberState = { term: 0, vote: noVote, commitIndex: 0, snapshotIndex: 0, terms: [0] };
   for (const change of changes) {
     if (change.member !== member) continue;
@@ -212,12 +225,16 @@ function stateAfter(changes: readonly Change[], member: number): MemberState {
 }
 
 /** The columns for entries, if the grid shows the logs at one time, and for each of two times. */
-const gridWidth = { single: 7, double: 3 };
+const gridWidth = { forOneTime: 7, forTwoTimes: 3 };
 
 /**
  * Returns a table with a row for each member: its log entries around `index` (default: the last ones) at
  * `endNs`, then its last index, term and vote. If `index` was committed earlier, a first group of columns
- * shows the same entries at the time of that commit, for comparison.
+ * shows the same entries at the time of that commit, for comparison:
+ *
+ *           at the commit  |  at the end
+ *           4   5   6      |  4   5   6   last  term  vote
+ *     m1    1   2  (2)     |  1   3   3   6     3     m2
  */
 function logGrid(
   world: World,
@@ -229,22 +246,22 @@ function logGrid(
   const members = checker.replicas.map(({ member }) => member);
   const commit = index === undefined ? undefined : findEarlierCommit(changes, index, endNs);
   const lastIndex = Math.max(...members.map((member) => lastIndexOf(stateAfter(changes, member))));
-  const indexes = shownIndexes(index, lastIndex, commit ? gridWidth.double : gridWidth.single);
+  const indexes = shownIndexes(index, lastIndex, commit ? gridWidth.forTwoTimes : gridWidth.forOneTime);
   const entryHeads = indexes.map((each) => ({
     ...textCell(each),
     ...(each === index && { isMarked: true }),
   }));
-  const groups = [columnGroup(endNs, [...entryHeads, ...stateHeads])];
-  if (commit) groups.unshift(columnGroup(commit.atNs, entryHeads));
+  const entryCellsOf = (state: MemberState) => indexes.map((each) => entryCell(state, each));
+  const headsAtCommit = commit ? [columnGroup(commit.atNs, entryHeads)] : [];
+  const headsAtEnd = columnGroup(endNs, [...entryHeads, ...stateHeads]);
   const rows = members.map((member) => {
+    const cellsAtCommit = commit ? entryCellsOf(stateAfter(commit.changes, member)) : [];
     const final = stateAfter(changes, member);
-    const states = commit ? [stateAfter(commit.changes, member), final] : [final];
-    const entries = states.flatMap((state) => indexes.map((each) => entryCell(state, each)));
     const vote = final.vote === noVote ? '' : world.nameOf(final.vote);
-    const cells = [...entries, ...[lastIndexOf(final), final.term, vote].map(textCell)];
-    return { label: verbatim(world.nameOf(member)), cells };
+    const cellsAtEnd = [...entryCellsOf(final), ...[lastIndexOf(final), final.term, vote].map(textCell)];
+    return { label: verbatim(world.nameOf(member)), cells: [...cellsAtCommit, ...cellsAtEnd] };
   });
-  return { kind: 'table', title: gridTitle, groups, rows };
+  return { kind: 'table', title: gridTitle, groups: [...headsAtCommit, headsAtEnd], rows };
 }
 
 const gridTitle = msg(

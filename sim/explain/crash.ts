@@ -1,6 +1,7 @@
 /**
  * Explains a crash: how the error got out, which connection had just failed, and which warnings preceded it.
  * The runtime's own report of the crash, such as Go's stack trace, is in the violation and is no step.
+ * A lane is the number of a machine or a client, and an order is a position among the trace's events.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { messageOf, msg } from '../base/message.ts';
@@ -40,6 +41,7 @@ type Warning = Readonly<{ line: Action; changes: readonly Action[] }>;
 export function diagnoseCrash(run: RunActions, violation: Violation): DraftDiagnosis | undefined {
   const lane = run.failedLaneOf(violation);
   if (violation.id !== noFailure.id || lane === undefined) return undefined;
+  // The last event that the violation cites marks the crash. Without one, the whole trace counts as earlier.
   const crash = { lane, atNs: violation.atNs, order: violation.evidence.at(-1) ?? Infinity };
   const connection = findEndedConnection(run, crash);
   // The runtime has already described how the error got out, for example as an unhandled rejection.
@@ -72,25 +74,30 @@ function findEndedConnection(run: RunActions, crash: Crash): Connection | undefi
   return own.findLast((each) => hasJustFailed(each, crash)) ?? own.findLast(isJustClosed);
 }
 
-/**
- * Finds a few distinct warnings and errors that the crashed process logged, in time order. The process before
- * it on that machine counts too, because it may have left damaged files behind.
- */
+/** Picks the few logged warnings and errors that most likely explain a crash, in time order. */
 function findWarnings({ all, capture: { trace } }: RunActions, crash: Crash): Warning[] {
   const own = all.filter(({ lane, order }) => lane === crash.lane && order < crash.order);
-  const previousStart = own.filter((action) => isProcessChange(action, 'start', 'restart')).at(-2);
-  const lines = own.filter(
-    (action) => action.order > (previousStart?.order ?? 0) && isWarning(trace, action),
-  );
-  const distinct = lastOfEach(lines, shapeOf).sort(byOrder);
-  const newestFirst = distinct.slice(-warningsExaminedMax).reverse();
+  const newestFirst = recentWarningLines(trace, own).reverse();
+  const [lastBeforeCrash] = newestFirst;
   const preferred = sortByPreference(
     newestFirst.map((line) => ({ line, changes: changesAfter(line, own) })),
-    ({ line }) => line === newestFirst[0],
+    ({ line }) => line === lastBeforeCrash,
     // A warning that announces a change on the disk may matter long afterwards.
     ({ changes }) => changes.length > 0,
   );
   return preferred.slice(0, warningsMax).sort((a, b) => byOrder(a.line, b.line));
+}
+
+/**
+ * Returns the last warnings among a machine's actions, oldest first. Those of the process before the current
+ * one count too, because it may have left damaged files behind.
+ */
+function recentWarningLines(trace: Trace, actions: readonly Action[]): Action[] {
+  const starts = actions.filter((action) => isProcessChange(action, 'start', 'restart'));
+  const previousStartOrder = starts.at(-2)?.order ?? 0;
+  const lines = actions.filter((action) => action.order > previousStartOrder && isWarning(trace, action));
+  // Lines that differ only in numbers and ids have the same shape, and count once.
+  return lastOfEach(lines, shapeOf).sort(byOrder).slice(-warningsExaminedMax);
 }
 
 /** Whether an action is the first line of a warning or an error in a program's log. */

@@ -9,6 +9,7 @@ import { groupBy } from '../base/group_by.ts';
 import { redactText } from '../trace/redact.ts';
 import { abridge, type Action, ellipsis, type Leg } from './action.ts';
 
+/** The characters that a label has for the start of its text, and for the part that differs. */
 const headMax = 36;
 const differenceMax = 44;
 const textMax = 4096;
@@ -34,18 +35,22 @@ function indexOfDifference(a: readonly string[], b: readonly string[]): number {
   return longer.findIndex((_, index) => a[index] !== b[index]);
 }
 
-/** Shortens a text to its head, an ellipsis, and the part around the word at `index`. */
+/**
+ * Shortens a text so that the word at `index` stays visible, as in the example above. The text is split a few
+ * words before that one. The head gets `headMax` characters, and the rest gets `differenceMax`.
+ */
 function abridgeAround(words: readonly string[], index: number): string {
-  const lengthFrom = (first: number): number => words.slice(first, index + 1).join('').length;
+  const lengthThroughWord = (first: number): number => words.slice(first, index + 1).join('').length;
   // Drop words of context until the word at `index` fits.
-  let start = Math.max(0, index - contextWords);
-  while (start < index && lengthFrom(start) >= differenceMax) start++;
-  const head = words.slice(0, start).join('');
-  const rest = words.slice(start).join('');
-  // A very long word at `index` may exceed the usual limit, because it must stay visible.
-  const restMax = Math.max(differenceMax, lengthFrom(start) + ellipsis.length);
+  let splitAt = Math.max(0, index - contextWords);
+  while (splitAt < index && lengthThroughWord(splitAt) >= differenceMax) splitAt++;
+  const head = words.slice(0, splitAt).join('');
+  const rest = words.slice(splitAt).join('');
+  // If that word is too long even on its own, the limit grows to fit it.
+  const restMax = Math.max(differenceMax, lengthThroughWord(splitAt) + ellipsis.length);
   // A short head stays whole, and leaves its spare room to the rest.
-  if (head.length <= headMax) return head + abridge(rest, restMax + headMax - head.length);
+  const spareRoom = headMax - head.length;
+  if (spareRoom >= 0) return head + abridge(rest, restMax + spareRoom);
   const shortHead = abridge(head, headMax);
   return `${shortHead}${shortHead.endsWith(ellipsis) ? '' : ellipsis} ${abridge(rest, restMax)}`;
 }

@@ -10,6 +10,8 @@
  *
  * An action is something that a program did, and a step is a row of the diagram. A lane is the number of a
  * machine or a client. A fault group is what a reader sees as one fault, such as all links of a partition.
+ * A service, such as etcd, may explain a violation with steps of its own, its account. `passing` is a replay
+ * that passes because it lacks one fault group.
  */
 import { messageOf } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
@@ -44,7 +46,7 @@ import type { FaultGroup } from '../trace/fault_groups.ts';
 import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
 import { select, type Selection } from './select.ts';
-import type { Failure, Passing } from './failure.ts';
+import type { Difference, Failure, Passing } from './failure.ts';
 import { serviceAccountsOf } from './service_accounts.ts';
 import { Columns, fateOf, type Layout, layOut, type PlacedStep, shownEndOf } from './steps.ts';
 import { findWindow, type TrialResult } from './window.ts';
@@ -106,17 +108,15 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   return { ...file, info: { ...info, explanation, detail } };
 }
 
-/**
- * Collects the recorded run's actions and faults, and diagnoses the violation. If a service, such as etcd,
- * explains the violation with steps of its own (its account), the generic diagnosis is skipped.
- */
+/** Collects the recorded run's actions and faults, and diagnoses the violation unless a service does. */
 function analyze(capture: Capture, violation: Violation, allFaults: readonly FaultGroup[]): Failure {
   const run = new RunActions(capture);
+  // A fault of the recovery phase matters only if it came before the violation.
   const faultGroups = allFaults.filter(({ inRecovery, atNs }) => !inRecovery || atNs < violation.atNs);
   const accounts = serviceAccountsOf(run, violation);
-  const isInService = accounts.steps.length > 0;
-  const diagnosis = isInService ? undefined : diagnose(run, violation);
-  return { run, violation, faultGroups, accounts, isInService, diagnosis };
+  const isExplainedByService = accounts.steps.length > 0;
+  const diagnosis = isExplainedByService ? undefined : diagnose(run, violation);
+  return { run, violation, faultGroups, accounts, isExplainedByService, diagnosis };
 }
 
 /** Returns the fields of a fault that an explanation stores. */
@@ -127,20 +127,24 @@ function explainedFaultOf(faultGroup: FaultGroup): ExplainedFault {
 
 // --- Replays with other faults
 
-/** Replays the run without each of the likeliest faults in turn, and returns the first replay that passes. */
+/**
+ * Replays the run without each of the likeliest faults in turn. Returns the first replay that passes, with
+ * the fault that it lacks and the first action in which the selected programs behave differently.
+ */
 function findPassing(
   failure: Failure,
   schedule: ScheduledFault[],
   budget: ReplayBudget,
 ): Passing | undefined {
   const { faultGroups, actions, endNs } = select(failure);
-  // The clients' first difference says nothing about a failure inside a service.
-  const comparedLanes = new Set(failure.isInService ? [] : actions.flatMap(lanesOf));
   for (const faultGroup of faultGroups.filter(({ inRecovery }) => !inRecovery).slice(0, removalsMax)) {
     const capture = budget.recordIfPassing(withoutFaultGroup(schedule, faultGroup));
     if (capture === undefined) continue;
     const run = new RunActions(capture);
-    return { run, faultGroup, difference: firstDifference(failure.run, run, comparedLanes, endNs) };
+    // The clients' first difference says nothing about a failure inside a service.
+    if (failure.isExplainedByService) return { run, faultGroup, difference: undefined };
+    const selectedLanes = new Set(actions.flatMap(lanesOf));
+    return { run, faultGroup, difference: firstDifference(failure.run, run, selectedLanes, endNs) };
   }
   return undefined;
 }
@@ -188,27 +192,39 @@ function drawDiagram(
   selection: Selection,
   excerptOf: Layout['excerptOf'],
 ): Pick<Explanation, 'columns' | 'steps' | 'passing'> {
-  const { run, faultGroups, accounts, passing, isInService } = failure;
+  const { run, faultGroups, passing: replay, isExplainedByService } = failure;
   // A service's own steps are known only for the failing run, so they cannot be compared.
-  const isSideBySide = passing !== undefined && !isInService;
-  const passingActions = isSideBySide ? counterparts(selection, run, passing.run, passing.difference) : [];
-  const columns = columnsOf(failure, selection, passingActions);
-  const draft = {
-    ...selection,
-    capture: run.capture,
-    firings: accounts.firings,
-    columns,
-    excerptOf,
-    faultGroups,
-  };
-  const layout = withDistinctSummaries(draft, selection, passingActions);
+  const isSideBySide = replay !== undefined && !isExplainedByService;
+  const passingActions = isSideBySide ? counterparts(selection, run, replay.run, replay.difference) : [];
+  const layout = layoutOf(failure, selection, passingActions, excerptOf);
   const steps = [...layOut(layout, selection.actions, selection.faultGroups), violationStep(layout, failure)];
-  const diagram = { columns: columns.list, steps: steps.map(({ step }) => step) };
-  if (passing === undefined) return diagram;
-  const withoutFault = faultGroups.indexOf(passing.faultGroup);
-  if (!isSideBySide) return { ...diagram, passing: { withoutFault, steps: [], rows: [] } };
-  const comparison = compareSteps(layout, passing, steps, layOutPassing(layout, passingActions));
+  const diagram = { columns: layout.columns.list, steps: steps.map(({ step }) => step) };
+  if (replay === undefined) return diagram;
+  // Even without a comparison, the diagram names the fault without which the run passes.
+  const withoutFault = faultGroups.indexOf(replay.faultGroup);
+  const comparison = isSideBySide
+    ? compareSteps(layout, replay, steps, passingActions)
+    : { steps: [], rows: [] };
   return { ...diagram, passing: { withoutFault, ...comparison } };
+}
+
+/** Returns the columns, labels and other settings that the steps of both runs share. */
+function layoutOf(
+  failure: Failure,
+  selection: Selection,
+  passingActions: Action[],
+  excerptOf: Layout['excerptOf'],
+): Layout {
+  const draft = {
+    capture: failure.run.capture,
+    columns: columnsOf(failure, selection, passingActions),
+    endNs: selection.endNs,
+    evidence: selection.evidence,
+    excerptOf,
+    firings: failure.accounts.firings,
+    faultGroups: failure.faultGroups,
+  };
+  return withDistinctSummaries(draft, selection, passingActions);
 }
 
 /** Lays out the passing run's actions, without faults. That run has no violation to end the diagram. */
@@ -237,11 +253,13 @@ function columnsOf(
   selection: Selection,
   passingActions: Action[],
 ): Columns {
-  const lanes = [
-    ...[...selection.actions, ...passingActions].flatMap(lanesOf),
-    ...selection.faultGroups.flatMap(({ targets }) => (targets.length > faultColumnsMax ? [] : targets)),
-    run.failedLaneOf(violation),
-  ].filter((lane) => lane !== undefined);
+  const actionLanes = [...selection.actions, ...passingActions].flatMap(lanesOf);
+  // A fault on many machines adds no columns, which would make the diagram too wide.
+  const narrowFaults = selection.faultGroups.filter(({ targets }) => targets.length <= faultColumnsMax);
+  const faultLanes = narrowFaults.flatMap(({ targets }) => targets);
+  const lanes = [...actionLanes, ...faultLanes, run.failedLaneOf(violation)].filter(
+    (lane) => lane !== undefined,
+  );
   // The owners are the services that explain the violation. Their members are easier to find if sorted.
   if (accounts.owners.length > 0) lanes.sort((a, b) => a - b);
   // A service's machines normally share one column. Those of the owners and of these services do not.
@@ -265,33 +283,42 @@ function needsSeparateColumns(machines: readonly number[], { actions, faultGroup
 
 /** Puts the steps of both runs side by side, and marks the row of their first difference if it is shown. */
 function compareSteps(
-  { faultGroups, endNs }: Layout,
+  layout: Layout,
   { run, faultGroup: removed, difference }: Passing,
   failingSteps: readonly PlacedStep[],
-  passingWithoutFaults: readonly PlacedStep[],
+  passingActions: readonly Action[],
 ): Omit<PassingRun, 'withoutFault'> {
   // The passing run has the other faults at the same times, so their steps are copied and merged in by time.
   const faults = failingSteps.filter(
-    ({ step }) => step.kind === 'fault' && faultGroups[step.fault] !== removed,
+    ({ step }) => step.kind === 'fault' && layout.faultGroups[step.fault] !== removed,
   );
-  const passingSteps = [...passingWithoutFaults, ...faults].sort(
+  const passingSteps = [...layOutPassing(layout, passingActions), ...faults].sort(
     (a, b) => a.step.atNs - b.step.atNs || byOrder(a, b),
   );
   const rows = align(failingSteps, passingSteps);
   // The passing run's trace is not stored, so its steps link to no events.
   const steps = passingSteps.map(({ step }): Step => ({ ...step, events: [] }));
   if (difference === undefined) return { steps, rows };
-  const showsDifference = (side: readonly PlacedStep[], index: number | undefined): boolean => {
-    const action = index === undefined ? undefined : side[index]?.action;
-    return action !== undefined && (action === difference.failing || action === difference.passing);
-  };
-  const row = rows.findIndex(
-    ({ isSame, failing: leftIndex, passing: rightIndex }) =>
-      !isSame && (showsDifference(failingSteps, leftIndex) || showsDifference(passingSteps, rightIndex)),
-  );
-  if (row < 0) return { steps, rows };
-  const label = describeDifference(difference, run.nameOf(difference.lane), endNs);
+  const row = rowOfDifference(difference, rows, failingSteps, passingSteps);
+  if (row === undefined) return { steps, rows };
+  const label = describeDifference(difference, run.nameOf(difference.lane), layout.endNs);
   return { steps, rows, firstDifference: { row, label } };
+}
+
+/** Returns the index of the first unequal row that shows one of the two actions of a difference. */
+function rowOfDifference(
+  difference: Difference,
+  rows: PassingRun['rows'],
+  failingSteps: readonly PlacedStep[],
+  passingSteps: readonly PlacedStep[],
+): number | undefined {
+  const differingActions = [difference.failing, difference.passing].filter((action) => action !== undefined);
+  for (const [index, { isSame, failing: leftIndex, passing: rightIndex }] of rows.entries()) {
+    const left = leftIndex === undefined ? undefined : failingSteps[leftIndex]?.action;
+    const right = rightIndex === undefined ? undefined : passingSteps[rightIndex]?.action;
+    if (!isSame && differingActions.some((action) => action === left || action === right)) return index;
+  }
+  return undefined;
 }
 
 /** Returns the last row, which shows the violation. */

@@ -13,7 +13,7 @@ export interface Failure {
   readonly faultGroups: readonly FaultGroup[];
   readonly accounts: ServiceAccounts;
   /** Whether a service explains the violation with steps of its own. */
-  readonly isInService: boolean;
+  readonly isExplainedByService: boolean;
   readonly diagnosis: DraftDiagnosis | undefined;
   readonly passing?: Passing | undefined;
 }

@@ -54,7 +54,7 @@ export function withFaultGroupMoved(
   faultGroups: readonly FaultGroup[],
   byNs: number,
 ): ScheduledFault[] {
-  const shared = faultGroups.flatMap((other) => (other === faultGroup ? [] : other.repairs));
+  const shared = faultGroups.filter((other) => other !== faultGroup).flatMap(({ repairs }) => repairs);
   const moved = [...faultGroup.entries, ...faultGroup.repairs.filter((entry) => !shared.includes(entry))];
   return schedule
     .map((entry) => {

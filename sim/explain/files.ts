@@ -99,7 +99,9 @@ class DiskActions {
     const crash = this.capture.recorder.crashes.get(event);
     if (crash !== undefined) return this.onCrash(event, crash);
     const change = changeOf(this.capture, event);
-    if (change === undefined || (isWalIndex(change.path) && change.kind !== 'diskFault')) return;
+    if (change === undefined) return;
+    // SQLite rebuilds its WAL index after a crash, so only an injected fault in it is worth showing.
+    if (isWalIndex(change.path) && change.kind !== 'diskFault') return;
     const isDisrupted = change.kind === 'diskFault' || change.kind === 'failedSync';
     const action: FileAction = { ...actionAt(this.capture, event), kind: 'file', change, isDisrupted };
     if (change.kind === 'sync' || change.kind === 'failedSync') this.onSync(action);
@@ -137,6 +139,7 @@ class DiskActions {
       .map(({ path, droppedSectors }) => ({ path, sectors: droppedSectors }))
       .filter(({ path, sectors }) => sectors > 0 && !isWalIndex(path));
     for (const { action, syncPath } of this.unsynced) {
+      // The crash reports only how much it dropped, so any unsynced change of that sort may be among it.
       const mayBeLost = changesDirectory(action.change)
         ? directoryEntries > 0
         : files.some(({ path }) => path === syncPath);

@@ -63,8 +63,10 @@ export function diagnoseHang(run: RunActions, violation: Violation): DraftDiagno
   const { facts, lanes } = analyzeDeadlock(hang) ?? analyzeWaits(hang, violation);
   if (facts.length === 0) return undefined;
   const findings = facts.map((fact) => describeHangFact(fact, hang));
+  if (lanes === undefined) return { kind: 'hang', findings };
   const shown = findings.flatMap(({ actions = [] }) => actions).filter((action) => action !== undefined);
-  return { kind: 'hang', findings, ...(lanes && { lanes: new Set([...lanes, ...shown.flatMap(lanesOf)]) }) };
+  // With a definite cause, the diagram is limited to its lanes and those of the findings' actions.
+  return { kind: 'hang', findings, lanes: new Set([...lanes, ...shown.flatMap(lanesOf)]) };
 }
 
 /** Whether the scenario's final `check` has reported the violation. */
@@ -100,6 +102,7 @@ function analyzeDeadlock({ graph }: HangState): HangAnalysis | undefined {
   const cycle = graph.findDeadlock();
   if (cycle.length === 0) return undefined;
   const lanes = [...new Set(cycle.map(({ lane }) => lane))];
+  // Each node is described with the previous one, which waits for it. For the first, that is the last.
   const waits = cycle.map((node, index) => graph.factOf(node, cycle.at(index - 1)));
   return { facts: [{ kind: 'deadlock', lanes }, ...waits], lanes };
 }
@@ -123,13 +126,17 @@ function analyzeWaits(hang: HangState, violation: Violation): HangAnalysis {
     if (other !== undefined) collector.visit(other);
   }
   const { facts, visited } = collector;
+  // `lanes` hides all other machines from the diagram, which is safe only if the cause is definite.
   return { facts: facts.slice(0, findingsMax), lanes: hasDefiniteCause() ? [...visited] : undefined };
 }
 
 /**
- * Returns the programs that may be hanging. These are the ones that the violation names. If it names none,
- * its property probably waits for a log line, so they are the ones that have stopped logging that topic, or
- * else those whose code mentions it, or else all.
+ * Returns the programs that may be hanging. The first of these rules that applies decides:
+ *
+ * 1. Those that the violation names, unless it is from the final check, which need not be about a hang.
+ * 2. Those that have stopped logging a topic that the property read, and so probably waits for.
+ * 3. Those whose code mentions such a topic.
+ * 4. All programs.
  */
 function suspectsOf(hang: HangState, violation: Violation): number[] {
   const programs = hang.programs();
@@ -259,12 +266,16 @@ class FactCollector {
   private addWhyIdle(session: Connection): void {
     const { lane, state, sent, isOpen } = session;
     // If the client lost power, only the server's end is left, and that keeps the session alive.
-    const serverEnds = this.hang.connections.filter((each) => each.state.remote === state.local);
+    // The two ends of a connection share their address objects, so `===` finds the other end.
+    const isOtherEnd = (other: Connection): boolean => other.state.remote === state.local;
+    const serverEnds = this.hang.connections.filter(isOtherEnd);
     const dead = [session, ...serverEnds].find(isDead);
     if (dead !== undefined) return this.addDeath(dead);
+    // A client that has closed the session is not holding it idle, so its code is not to blame.
     if (!isOpen) return;
     this.add({ kind: 'idleHolder', lane });
-    this.addTasks(lane, this.tasksStuckAfter(lane, sent.at(-1)?.atNs ?? 0));
+    const lastStatementNs = sent.at(-1)?.atNs ?? 0;
+    this.addTasks(lane, this.tasksStuckAfter(lane, lastStatementNs));
   }
 
   /** Adds the first of these that a process has: refused connections, ignored requests, or a dead client. */

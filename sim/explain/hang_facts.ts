@@ -1,7 +1,8 @@
 /**
  * The facts about a hang. hang.ts chooses among them, and hang_text.ts renders them. A lane is the number of
  * a machine or a client. Anything after `hang.cutoffNs` is recent, and a wait from before it is stuck.
- * Housekeeping is a client library's handshakes and pings.
+ * Housekeeping is a client library's handshakes and pings. A call `isUnpaired` if its protocol is unknown, so
+ * that its response cannot be recognized. Actions have the same shape if they differ only in numbers and ids.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -90,7 +91,8 @@ export function findRefusedConnection(hang: HangState, lane: number): Connection
 export function findIgnoredRequests(hang: HangState, lane: number): FactOf<'ignoredRequests'> | undefined {
   const sent = hang.connectionsOf(lane).flatMap((each) => (isOutgoing(each) ? each.sent : []));
   const calls = sent.filter((call) => !call.isUnpaired && !isHousekeeping(call)).sort(byOrder);
-  const toServer = calls.filter(({ to }) => to === calls.at(-1)?.to);
+  const lastServer = calls.at(-1)?.to;
+  const toServer = calls.filter(({ to }) => to === lastServer);
   const lastAnsweredIndex = toServer.findLastIndex(({ response }) => response !== undefined);
   const ignored = toServer
     .slice(lastAnsweredIndex + 1)
@@ -138,6 +140,7 @@ export function findTimers(hang: HangState, lane: number): Timer[] | undefined {
 
 /** Returns the requests that are pending on a dead connection, or else since when it has been silent. */
 export function findLastUse({ snapshot }: HangState, connection: Connection): HangFact {
+  // Only the client's end waits for responses.
   const pending = isOutgoing(connection) ? unansweredOn(connection, snapshot) : [];
   const messages = [...connection.sent, ...connection.received].sort(byOrder);
   const delivered = messages.filter((each) => each.request.arrival !== undefined && !pending.includes(each));
@@ -164,13 +167,17 @@ export function findFullBuffer(hang: HangState, lane: number): HangFact | undefi
 /** Finds, for each of a lane's last servers, whether it keeps reconnecting, is quiet or is disconnected. */
 export function findConnectionProblems(hang: HangState, lane: number): HangFact[] {
   const byServer = groupBy(hang.connectionsOf(lane).filter(isOutgoing), ({ address }) => address);
-  return [...byServer.values()].slice(-serversMax).flatMap((toServer) => {
+  const facts: (HangFact | undefined)[] = [];
+  for (const toServer of [...byServer.values()].slice(-serversMax)) {
     const newest = toServer.at(-1) as Connection;
-    if (newest.opened.atNs > hang.cutoffNs) return findReconnects(hang, newest, toServer) ?? [];
+    const hasConnectedRecently = newest.opened.atNs > hang.cutoffNs;
+    // A process can still hold a socket open after its connection is over, as after a reset.
     const live = toServer.findLast(({ isOpen, state }) => isOpen && state.state !== 'over');
-    if (live !== undefined) return findWhyQuiet(hang, live, toServer) ?? [];
-    return hasEndedNormally(hang, newest) ? [] : findDisconnection(hang, newest);
-  });
+    if (hasConnectedRecently) facts.push(findReconnects(hang, newest, toServer));
+    else if (live !== undefined) facts.push(findWhyQuiet(hang, live, toServer));
+    else if (!hasEndedNormally(hang, newest)) facts.push(...findDisconnection(hang, newest));
+  }
+  return facts.filter((fact) => fact !== undefined);
 }
 
 /** Finds a loop of reconnects among a process's connections to one server. */
@@ -225,6 +232,7 @@ function findDisconnection(hang: HangState, connection: Connection): HangFact[] 
   const facts: HangFact[] = [{ kind: 'notReopened', connection, endedNs, nextLog }];
   const { lookups } = hang.run.capture.recorder;
   const lookup = lookups.findLast((each) => each.lane === lane && each.order < hang.snapshot.order);
+  // A recent lookup may still lead to a connection, so only an old one counts.
   if (lookup !== undefined && lookup.atNs > endedNs && lookup.atNs <= hang.cutoffNs)
     facts.push({ kind: 'lastLookup', ...lookup });
   return facts;

@@ -113,7 +113,8 @@ function describePoolWait({ lane, task, openCount }: FactOf<'poolWait'>, machine
     { machine, place: placeOf(source), pool: placeOf(lineInPool), time, count: openCount },
   );
   const row = msg('explain/waits-for-pool', 'waits for a connection from its pool');
-  return { label, source, actions: [since && noteAt({ ...since, lane, source }, 'operation', row)] };
+  const start = since === undefined ? undefined : noteAt({ ...since, lane, source }, 'operation', row);
+  return { label, source, actions: [start] };
 }
 
 /** States which SQL session holds the lock, or the pooled connection, of the previous sentence. */

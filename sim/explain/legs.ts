@@ -66,18 +66,19 @@ export class Deliveries {
 
   /**
    * Finds what held up a write to a TCP connection: the drop of one of its segments, or else the receiver's
-   * state. TCP delivers in order, so a segment of an earlier write that is still `unread` counts too.
+   * state. TCP delivers in order, so the write also waits for a dropped segment of `oldestUnreadWrite`.
    */
   obstacleOnStream(
     { from, to }: ByteStream,
     sent: Moment,
     arrival?: Moment,
-    unread?: Moment,
+    oldestUnreadWrite?: Moment,
   ): Leg['obstacle'] {
     if (!isSlow(sent, arrival)) return undefined;
     const drops = this.drops.get(`${from.machine} ${to.machine}`) ?? [];
-    const writes = unread === undefined ? [sent] : [sent, unread];
+    const writes = oldestUnreadWrite === undefined ? [sent] : [sent, oldestUnreadWrite];
     const drop = drops.find((event) => writes.some((write) => this.isDropOf(event, write)));
+    // A drop after the write has arrived cannot have held it up.
     if (drop !== undefined && drop < (arrival?.order ?? Infinity)) return this.describeDrop(drop);
     return this.obstacleAtReceiver(to.machine, sent, arrival);
   }

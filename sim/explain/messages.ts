@@ -74,8 +74,8 @@ function datagramContent(data: unknown): Pick<Leg, 'summary' | 'payload'> {
     line = compactJson(body);
     if (line.length > requestSummaryMax) line = compactJson(formatScalarsFirst(data));
   }
-  const [title = ''] = line.split(' ', 1);
-  return { summary: abridge(line, requestSummaryMax), payload: boundedPayload({ title, body }) };
+  const firstWord = line.split(' ', 1)[0] as string;
+  return { summary: abridge(line, requestSummaryMax), payload: boundedPayload({ title: firstWord, body }) };
 }
 
 /** Formats data with an object's nested fields last, because the end of a long summary is cut off. */
@@ -225,18 +225,19 @@ function localAction(capture: Capture, { id, invoke, call, result, sql }: Operat
  */
 function remoteAction(capture: Capture, deliveries: Deliveries, operation: Operation): Action | undefined {
   const { trace } = capture;
-  const { id, invoke, call, result, packets } = operation;
-  const { response, isReturned } = findResponse(trace, operation);
-  const requests = requestsUpTo(trace, operation, response);
-  const legOf = (send: number, text: string, summaryMax: number): Leg => {
-    const to = receiverOf(trace, send);
-    const ends = packets.filter((event) => trace.causes[event] === send && trace.lanes[event] === to);
-    const content = { text, summary: abridge(text, summaryMax), payload: boundedPayload({ title: text }) };
-    return { ...deliveries.packetLeg(send, to, ends.slice(0, 1)), ...content };
-  };
-  const attempts = requests.map((send, index) => ({
+  const { id, invoke, call, result } = operation;
+  const { responseSend, isReturned } = findResponse(trace, operation);
+  const requestSends = requestsUpTo(trace, operation, responseSend);
+  const legOf = (send: number, text: string, summaryMax: number): Leg => ({
+    ...transitOf(trace, deliveries, operation, send),
+    text,
+    summary: abridge(text, summaryMax),
+    payload: boundedPayload({ title: text }),
+  });
+  const wasRetried = requestSends.length > 1;
+  const attempts = requestSends.map((send, index) => ({
     to: receiverOf(trace, send),
-    request: { ...legOf(send, call, requestSummaryMax), ...(requests.length > 1 && { attempt: index + 1 }) },
+    request: { ...legOf(send, call, requestSummaryMax), ...(wasRetried && { attempt: index + 1 }) },
   }));
   const lastAttempt = attempts.at(-1);
   if (lastAttempt === undefined) return undefined;
@@ -247,11 +248,19 @@ function remoteAction(capture: Capture, deliveries: Deliveries, operation: Opera
     ...actionAt(capture, invoke),
     ...lastAttempt,
     operation: id,
-    events: [invoke, result?.event, requests.at(-1), response].filter((event) => event !== undefined),
+    events: [invoke, result?.event, requestSends.at(-1), responseSend].filter((event) => event !== undefined),
     attempts: attempts.slice(0, -1),
-    response: response === undefined ? undefined : legOf(response, responseText, responseSummaryMax),
+    response: responseSend === undefined ? undefined : legOf(responseSend, responseText, responseSummaryMax),
+    // A result that came from no response is the client's own error, such as a timeout.
     failure: result && !isReturned ? { ...momentOf(trace, result.event), text: result.text } : undefined,
   };
+}
+
+/** Returns when one of an operation's packets was sent, and when it arrived or why it did not. */
+function transitOf(trace: Trace, deliveries: Deliveries, { packets }: Operation, send: number) {
+  const to = receiverOf(trace, send);
+  const end = packets.find((event) => trace.causes[event] === send && trace.lanes[event] === to);
+  return deliveries.packetLeg(send, to, end === undefined ? [] : [end]);
 }
 
 /**
@@ -259,13 +268,15 @@ function remoteAction(capture: Capture, deliveries: Deliveries, operation: Opera
  * the client returned (`isReturned`), or else the last one that was sent, which was lost or came too late.
  */
 function findResponse(trace: Trace, { packets, result }: Operation) {
+  // The status `unknown` means that the client gave up without a response.
   if (result !== undefined && result.status !== 'unknown') {
     const deliveries = packets.filter((event) => trace.kinds[event] === Kind.responseDeliver);
     const lastBeforeReturn = deliveries.findLast((event) => event < result.event);
-    if (lastBeforeReturn !== undefined) return { response: trace.causes[lastBeforeReturn], isReturned: true };
+    if (lastBeforeReturn !== undefined)
+      return { responseSend: trace.causes[lastBeforeReturn], isReturned: true };
   }
   const lastSent = packets.findLast((event) => trace.kinds[event] === Kind.responseSend);
-  return { response: lastSent, isReturned: false };
+  return { responseSend: lastSent, isReturned: false };
 }
 
 /** Returns the events that sent an operation's requests, up to the one that `response` answers, if any. */
@@ -273,6 +284,7 @@ function requestsUpTo(trace: Trace, { packets }: Operation, response: number | u
   const requests = packets.filter((event) => trace.kinds[event] === Kind.requestSend);
   if (response === undefined) return requests;
   const server = trace.lanes[response];
+  // A response is taken to answer the last request that was sent to its server before it.
   const lastIndex = requests.findLastIndex((send) => send < response && receiverOf(trace, send) === server);
   return requests.slice(0, lastIndex + 1);
 }

@@ -4,6 +4,9 @@
  *
  *     Go      the line at which a fault stalled a goroutine, and the lines that others reached meanwhile
  *     Node    two requests behind the evidence, of which one was suspended while the other arrived
+ *
+ * A lane is the number of a machine or a client, and an order is a position among the trace's events. The
+ * evidence is the events that the violation cites.
  */
 import { msg } from '../base/message.ts';
 import { formatShortTime } from '../faults/schedule.ts';
@@ -41,6 +44,7 @@ function findOvertakenStall({ all, capture }: RunActions, endNs: number): Overta
   for (const stall of stalls.toReversed()) {
     const { lane, source, order } = stall;
     if (source === undefined) continue;
+    // An overtaking belongs to the last stall before it on its machine.
     const nextStall = stalls.find((each) => each.lane === lane && each.order > order);
     const meanwhile = capture.recorder.overtakings
       .filter((each) => each.lane === lane && each.atNs <= endNs)

@@ -68,6 +68,7 @@ export class ReplayBudget {
     const needsRun = known === undefined || needsRecording;
     const replay = needsRun ? this.attempt(() => this.replays.run(edited, options)) : { outcome: known };
     this.events += replay?.outcome.events ?? 0;
+    // Replays that are much longer than planned use up the whole budget early.
     this.left = this.events < eventsMax ? this.left - 1 : 0;
     return replay;
   }

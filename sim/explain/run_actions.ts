@@ -7,7 +7,8 @@
  * Here the log line and the put are both children of the get. A timer has no event of its own: its callback
  * inherits the cause of the code that armed it.
  *
- * A lane is the number of a machine or a client. An input is a trace event that wakes a process.
+ * A lane is the number of a machine or a client. An input is a trace event that wakes a process. An order
+ * is a position among the trace's events. A service can hide its internals, and its lanes are then internal.
  */
 import { groupBy } from '../base/group_by.ts';
 import { msg } from '../base/message.ts';
@@ -93,6 +94,7 @@ export class RunActions {
     };
     // Skip a library's handshakes, so that a chain of causes leads on to what the program did before them.
     for (const action of this.all.filter((each) => !isHousekeeping(each))) {
+      // If the action's first event invokes a client operation, the matching `return` wakes the client.
       const returned = returnByInvoke.get(action.events[0]);
       const events = returned === undefined ? action.events : [...action.events, returned];
       index(action, action.lane, events.filter(isInput));
@@ -183,16 +185,18 @@ function logActions(capture: Capture): LocalAction[] {
 }
 
 /** Returns a line's summary, text and fields. The summary of `{"msg":"paid","id":7}` is `paid id=7`. */
-function summarizeLog({ text, fields: json }: LogLine) {
+function summarizeLog({ text, fields: loggedObjectJson }: LogLine) {
+  // The parser can join an object that spans several lines, but here each line stands alone.
   const noFollowingLines = (): string[] => [];
-  const { message, fields } = parseLogLine(text, json, noFollowingLines);
+  // `message` is the message field of a JSON line, or else the text without prefixes such as a timestamp.
+  const { message, fields } = parseLogLine(text, loggedObjectJson, noFollowingLines);
   const asText = (value: unknown): string => (typeof value === 'string' ? value : dataText(value));
   const entries = Object.entries(fields)
     .slice(0, fieldsMax)
     .map(([name, value]) => [name, asText(value).slice(0, textMax)] as const);
   const pairs = entries.filter(([name]) => !routineFields.has(name)).map((entry) => entry.join('='));
-  const isJson = text.startsWith('{') && message !== text;
-  const summary = abridge(isJson ? [message, ...pairs].join(' ') : message, labelMax);
+  const hasJsonMessage = text.startsWith('{') && message !== text;
+  const summary = abridge(hasJsonMessage ? [message, ...pairs].join(' ') : message, labelMax);
   return {
     summary,
     ...(summary !== text && { text: text.slice(0, textMax) }),

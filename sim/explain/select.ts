@@ -17,7 +17,11 @@
  *
  * A lane is the number of a machine or a client, and an order is a position among the trace's events. An
  * action is disrupted if it failed, or was lost or held up. Actions have the same shape if they differ only
- * in numbers and ids. A failure `isInService` if a service explains it with steps of its own, its account.
+ * in numbers and ids. A service may explain a failure with steps of its own, its account.
+ *
+ * `cited` is the actions that the violation itself points to. `evidence` also has the actions that its
+ * property read, the main action of each finding of the diagnosis, and the faulty steps of an account.
+ * `internalLanes` are the machines of services such as a database, as opposed to the user's programs.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { isMessage, type MessageField, msg } from '../base/message.ts';
@@ -150,20 +154,26 @@ class Selector {
 
   /** Applies the rules, and fills the rows. Later rules build on the nominations of earlier ones. */
   select(): Selection {
-    const { accounts, isInService, diagnosis } = this.failure;
+    const { accounts, isExplainedByService, diagnosis } = this.failure;
+    // A service's account already has the cause, so the rules that only guess at one would add noise.
+    const needsGuesses = !isExplainedByService;
+    const citesNothing = this.cited.length === 0;
     for (const step of accounts.steps) this.nominate(step, Score.diagnosed);
     for (const action of this.cited) this.addEvidence(action, Score.cited);
     this.addDiagnosis();
-    if (this.cited.length === 0) this.addReads();
-    if (!isInService) this.addNamedByViolation();
+    // The actions that the property read stand in for cited ones.
+    if (citesNothing) this.addReads();
+    if (needsGuesses) this.addNamedByViolation();
     const faultGroups = suspectFaults(this.failure, [...this.scores.keys()], this.end.atNs);
-    if (!isInService) {
+    if (needsGuesses) {
       faultGroups.forEach((fault, position) => this.addConsequences(fault, position * Penalty.perFault));
-      if (this.cited.length === 0 && diagnosis === undefined) this.addLastActions();
+      // With no better lead, show where each program stopped.
+      if (citesNothing && diagnosis === undefined) this.addLastActions();
       this.addServiceEvents(faultGroups);
     }
     this.addStalls();
     this.addFirstDifference();
+    // The faults and the sentences of the diagnosis share one screen with the actions.
     const diagnosisRows = Math.ceil((diagnosis?.findings.length ?? 0) / findingsPerRow);
     const actions = this.fillRows(rowsMax - faultGroups.length - diagnosisRows);
     return { actions, evidence: this.evidence, faultGroups, endNs: this.end.atNs };
@@ -259,6 +269,7 @@ class Selector {
       shapes.add(shapeOf(cause));
       const score = firstScore - distance * Penalty.perStep;
       this.nominate(cause, score);
+      // The receiver may have been acting on any message of the same read.
       this.nominateEach(this.readTogetherWith(cause).slice(-examplesMax), score - Penalty.tieBreak);
     }
   }
@@ -267,6 +278,7 @@ class Selector {
   private readTogetherWith(action: Action): Action[] {
     if (action.kind !== 'message' || action.request.framing === undefined) return [];
     const { arrival } = action.request;
+    if (arrival === undefined) return [];
     return this.actions.filter((other) => other.kind === 'message' && other.request.arrival === arrival);
   }
 
@@ -408,6 +420,7 @@ class Selector {
   /** Nominates the most relevant `disrupted` message, its retry, and the effects of both. */
   private addDisruptedMessage(disrupted: readonly Action[], penalty: number): void {
     const involved = this.involvedLanes();
+    // Prefer a message that is nominated already, and then one between machines that are shown anyway.
     const [message] = sortByPreference(
       disrupted.filter((action) => action.kind === 'message'),
       (action) => this.scores.has(action),
@@ -416,10 +429,12 @@ class Selector {
     if (message === undefined) return;
     this.nominate(message, Score.disrupted - penalty);
     const later = this.actions.filter((each) => each.order > message.order && !isDisrupted(each));
-    const retry = later.find((each) => identityOf(each) === identityOf(message));
+    const repetition = later.find((each) => identityOf(each) === identityOf(message));
     // A repetition is a retry only if the caller saw the first call fail.
-    if (message.failure !== undefined) this.nominate(retry, Score.retry - penalty);
-    const calls = retry !== undefined && this.scores.has(retry) ? [message, retry] : [message];
+    if (message.failure !== undefined) this.nominate(repetition, Score.retry - penalty);
+    // Its effects matter only if it is nominated itself, whether just now or by an earlier rule.
+    const isRepetitionNominated = repetition !== undefined && this.scores.has(repetition);
+    const calls = isRepetitionNominated ? [message, repetition] : [message];
     for (const call of calls) {
       const effects = this.run.childrenOf(call).filter(({ lane }) => lane !== call.lane);
       this.nominateEach(effects.slice(0, examplesMax), Score.effect - penalty);
@@ -437,9 +452,10 @@ class Selector {
   }
 
   /** Nominates a program's last actions before a fault interrupted it, and its first ones afterwards. */
-  private addInterruption({ event, endNs = 0 }: FaultGroup, lane: number, penalty: number): void {
+  private addInterruption({ event, endNs }: FaultGroup, lane: number, penalty: number): void {
     const before = this.actionsOf(lane).filter(({ order }) => order < event);
-    const after = this.actionsOf(lane).filter(({ atNs, order }) => order > event && atNs >= endNs);
+    const isFaultOver = (atNs: number): boolean => endNs === undefined || atNs >= endNs;
+    const after = this.actionsOf(lane).filter(({ atNs, order }) => order > event && isFaultOver(atNs));
     const last = before.at(-1);
     this.nominateEach(before.slice(-chainMax).reverse(), Score.beforeFault - penalty, Penalty.perStep);
     if (last !== undefined)
@@ -447,19 +463,24 @@ class Selector {
     this.nominateEach(after.slice(0, chainMax), Score.afterFault - penalty, Penalty.perStep);
   }
 
-  /** Nominates the services' events after these faults, above all those with an id of a nominated action. */
+  /** Nominates the services' events, such as elections, that may link these faults to the violation. */
   private addServiceEvents(faults: readonly FaultGroup[]): void {
-    const important = [...this.scores].filter(([, score]) => score >= Score.effect).map(([action]) => action);
-    const ids = new Set(important.flatMap(idsOfAction).filter((id) => id.length >= idLengthMin));
     const events = this.actions.filter(isServiceEvent);
     const afterFault = events.filter(({ atNs }) => faults.some((fault) => fault.atNs <= atNs));
-    const related = afterFault.filter((event) => idsOfAction(event).some((id) => ids.has(id)));
-    this.nominateEach(related.slice(0, examplesMax), Score.relatedEvent);
+    this.nominateEach(this.sharingIdWithNominated(afterFault).slice(0, examplesMax), Score.relatedEvent);
     // Without evidence, a property is likely to be about the state that the last events describe.
     if (this.evidence.size === 0) this.nominateEach(events.slice(-examplesMax), Score.lastAction);
-    // The first events after a fault are likely to be its effects.
+    // The first events after a fault are likely to be its effects. They are only background, unless there
+    // is a cited action that they may have led to.
     const score = this.cited.length > 0 ? Score.eventBeforeEvidence : Score.background;
     this.nominateEach(afterFault.slice(0, examplesMax), score);
+  }
+
+  /** Returns the events that share an id, such as a lease's, with an important nominated action. */
+  private sharingIdWithNominated(events: readonly Action[]): Action[] {
+    const important = [...this.scores].filter(([, score]) => score >= Score.effect).map(([action]) => action);
+    const ids = new Set(important.flatMap(idsOfAction).filter((id) => id.length >= idLengthMin));
+    return events.filter((event) => idsOfAction(event).some((id) => ids.has(id)));
   }
 
   /** Nominates the last goroutines that a `preempt` fault stalled. */
@@ -474,9 +495,11 @@ class Selector {
     const chosen: Action[] = [];
     let rowsLeft = rows;
     for (const { action, score } of candidates) {
-      const isRepetition = score < Score.effect && chosen.some((each) => shapeOf(each) === shapeOf(action));
-      const fits = rowsOf(action) <= rowsLeft || score >= Score.firstDifference;
-      if (score < Score.min || isRepetition || !fits) continue;
+      const isBackground = score < Score.effect;
+      const isEssential = score >= Score.firstDifference;
+      if (score < Score.min) continue;
+      if (isBackground && chosen.some((each) => shapeOf(each) === shapeOf(action))) continue;
+      if (!isEssential && rowsOf(action) > rowsLeft) continue;
       chosen.push(action);
       rowsLeft -= rowsOf(action);
     }
@@ -508,8 +531,12 @@ function endOfViolation({ run, violation, accounts }: Failure, cited: readonly A
 
 /** Returns the actions of the operations and the trace events that a violation cites. */
 function citedBy({ evidence, operations }: Violation, actions: readonly Action[]): Action[] {
-  const ofOperations = operations.flatMap((id) => actions.find(({ operation }) => operation === id) ?? []);
-  const ofEvents = evidence.flatMap((event) => actions.find(({ events }) => events.includes(event)) ?? []);
+  const ofOperations = operations
+    .map((id) => actions.find(({ operation }) => operation === id))
+    .filter((action) => action !== undefined);
+  const ofEvents = evidence
+    .map((event) => actions.find(({ events }) => events.includes(event)))
+    .filter((action) => action !== undefined);
   // Of many lines that report the same thing, the first is enough to show the cause.
   const isRepetitive = ofEvents.length > examplesMax && new Set(ofEvents.map(contentOf)).size === 1;
   const cited = new Set([...ofOperations, ...(isRepetitive ? ofEvents.slice(0, 1) : ofEvents)]);
@@ -519,19 +546,20 @@ function citedBy({ evidence, operations }: Violation, actions: readonly Action[]
 /** Guesses which of the actions that a property read made it fail, the likeliest first. */
 function likelyEvidence(read: readonly Action[], { violation, passing, faultGroups }: Failure): Action[] {
   if (read.length === 0) return [];
+  // The fault to blame is the one without which a replay passes, or else the last one.
   const faultNs = (passing?.faultGroup ?? faultGroups.at(-1))?.atNs ?? Infinity;
   const inPassingRun = new Set(passing?.run.all.map(identityOf));
-  const guesses = [
-    ...read.filter(isDisrupted).slice(-examplesMax),
-    ...findDuplicate(read, faultNs),
-    ...actionsMentioning(idsIn(valuesIn(violation)), read).slice(-examplesMax),
-    passing === undefined ? undefined : read.find((action) => !inPassingRun.has(identityOf(action))),
-    // The two around the fault, and the final state.
-    read.findLast(({ atNs }) => atNs <= faultNs),
-    read.find(({ atNs }) => atNs > faultNs),
-    read.at(-1),
-    ...(read.length <= evidenceMax ? read : []),
-  ];
+  const disrupted = read.filter(isDisrupted).slice(-examplesMax);
+  const doneTwice = findDuplicate(read, faultNs);
+  const withViolationIds = actionsMentioning(idsIn(valuesIn(violation)), read).slice(-examplesMax);
+  const onlyInFailingRun =
+    passing === undefined ? undefined : read.find((action) => !inPassingRun.has(identityOf(action)));
+  const lastBeforeFault = read.findLast(({ atNs }) => atNs <= faultNs);
+  const firstAfterFault = read.find(({ atNs }) => atNs > faultNs);
+  const finalState = read.at(-1);
+  const allIfFew = read.length <= evidenceMax ? read : [];
+  const suspicious = [...disrupted, ...doneTwice, ...withViolationIds, onlyInFailingRun];
+  const guesses = [...suspicious, lastBeforeFault, firstAfterFault, finalState, ...allIfFew];
   return [...new Set(guesses)].filter((action) => action !== undefined).slice(0, evidenceMax);
 }
 

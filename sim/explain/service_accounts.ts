@@ -1,6 +1,7 @@
 /**
  * Turns the accounts with which services explain their own violations into actions. An account lists the
  * steps that led to the violation, the client operations involved, the failpoints that fired, and figures.
+ * A flaw is a step that breaks the service's protocol.
  */
 import type { ServiceAccount, ServiceStep } from '../run/scenario/service.ts';
 import type { Violation } from '../trace/violation.ts';

@@ -99,6 +99,7 @@ export function fateOf(leg: Leg, endNs: number): MessageFate {
   const { arrival, obstacle } = leg;
   if (arrival === undefined) return { status: 'lost', note: describeLoss(leg) };
   const arrivedNs = arrival.atNs;
+  // A message that a fault held up until after the diagram ends is as good as lost.
   if (obstacle !== undefined && arrivedNs > endNs) {
     const note = msg('explain/too-late', 'does not arrive in time ({obstacle})', { obstacle });
     return { status: 'lost', arrivedNs, note };
@@ -159,7 +160,8 @@ export function layOut(
 /** Returns the step of a fault. One that only arms a failpoint is shown when that fires. */
 function faultStep({ columns, faultGroups, firings, capture }: Layout, faultGroup: FaultGroup): PlacedStep {
   const { atNs, label, event, targets } = faultGroup;
-  const affected = new Set(targets.map((lane) => columns.indexOf(lane)).filter((column) => column >= 0));
+  const isShown = (column: number): boolean => column >= 0;
+  const affected = new Set(targets.map((lane) => columns.indexOf(lane)).filter(isShown));
   const base = { kind: 'fault' as const, fault: faultGroups.indexOf(faultGroup), columns: [...affected] };
   const firing = firings.find(({ fault }) => fault === event);
   if (firing === undefined)
@@ -221,6 +223,7 @@ function localStep(layout: Layout, action: LocalAction): PlacedStep {
   const { order, lane, text, fields } = action;
   const kind = action.kind === 'note' ? action.shownAs : action.kind;
   const column = layout.columns.indexOf(lane);
+  // An action has another summary here if its own would read the same as a different action's.
   const summary = layout.summaries?.get(action);
   const what = labelOf({ ...action, ...(summary !== undefined && { summary }) });
   // In a column for several machines, the label must name the machine.

@@ -39,7 +39,7 @@ export function suspectFaults(failure: Failure, actions: readonly Action[], endN
     if (failure.passing !== undefined && missesDiagnosedLanes(fault, failure)) return false;
     // The remaining rules only save room, so they do not apply if all faults fit.
     if (faults.length <= faultsMax) return true;
-    // A fault after the one that killed a connection cannot be the cause of the hang.
+    // A fault after the one that the diagnosis blames came too late to be the cause.
     if (fault.atNs > blamedNs) return false;
     // Keep a fault that at least coincides with the actions, and the best few in any case.
     return score >= Weight.sameTime + Weight.samePlace || position < faultsMin;
@@ -54,16 +54,21 @@ function scoreOf(fault: FaultGroup, failure: Failure, actions: readonly Action[]
   // A fault that arms a failpoint takes effect only when that fires.
   const firings = accounts.firings.filter((firing) => firing.fault === fault.event);
   const isCauseKnown = passing !== undefined || faultGroups.some((each) => isBlamed(failure, each));
-  let score = 0;
-  if (fault === passing?.faultGroup) score += Weight.decisive;
-  if (isBlamed(failure, fault)) score += Weight.decisive;
-  if (actions.some((action) => disrupts(fault, action))) score += Weight.strong;
-  if (accounts.steps.some(({ cause }) => cause === fault.event)) score += Weight.strong;
-  if (firings.some(({ event }) => momentOf(run.capture.trace, event).atNs >= startNs)) score += Weight.strong;
-  if (!isCauseKnown && isLongOutage(fault)) score += Weight.strong;
-  if ((fault.endNs ?? fault.atNs) >= startNs) score += Weight.sameTime;
-  if (actions.flatMap(lanesOf).some((lane) => fault.targets.includes(lane))) score += Weight.samePlace;
-  return score;
+  const passesWithoutIt = fault === passing?.faultGroup;
+  const disruptsAction = actions.some((action) => disrupts(fault, action));
+  const causesServiceStep = accounts.steps.some(({ cause }) => cause === fault.event);
+  const firesDuringActions = firings.some(({ event }) => momentOf(run.capture.trace, event).atNs >= startNs);
+  // A long outage expires timeouts and leases, so it is a good guess as long as there is no better one.
+  const isDefaultSuspect = !isCauseKnown && isLongOutage(fault);
+  const lastsIntoActions = (fault.endNs ?? fault.atNs) >= startNs;
+  const targetsTheirMachine = actions.flatMap(lanesOf).some((lane) => fault.targets.includes(lane));
+  const count = (...signs: boolean[]): number => signs.filter(Boolean).length;
+  return (
+    Weight.decisive * count(passesWithoutIt, isBlamed(failure, fault)) +
+    Weight.strong * count(disruptsAction, causesServiceStep, firesDuringActions, isDefaultSuspect) +
+    Weight.sameTime * count(lastsIntoActions) +
+    Weight.samePlace * count(targetsTheirMachine)
+  );
 }
 
 /** Whether a fault makes a machine unreachable for long enough to outlast the usual timeouts. */

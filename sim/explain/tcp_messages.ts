@@ -5,6 +5,7 @@
  * A stream is one direction of a connection. A transfer is one write or read, and its `end`, like that of a
  * message, is the offset after its last byte. An exchange is a request with its response, and each of the two
  * is a leg. An order is a position among the trace's events. A lane is the number of a machine or a client.
+ * The protocol `other` is any that cannot be decoded: each write is then a message without a response.
  */
 import { type ByteString, toBytes, toText } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -57,7 +58,8 @@ export function tcpMessages(capture: Capture, deliveries: Deliveries): MessageAc
     messages.push(startsCall ? withCall(trace, message, call, timeouts.get(call.event)) : message);
     if (call !== undefined) unmatched.delete(call);
   }
-  return [...messages, ...[...unmatched].flatMap((call) => unsentAction(trace, call) ?? [])];
+  const unsent = [...unmatched].map((call) => unsentAction(trace, call));
+  return [...messages, ...unsent.filter((action) => action !== undefined)];
 }
 
 /**
@@ -91,11 +93,15 @@ function exchangesOf({ recorder }: Capture): CallExchange[] {
   });
 }
 
-/** Decodes one connection, and matches its exchanges with its calls: by stream in HTTP/2, or in order. */
+/**
+ * Splits one connection into exchanges, and gives each the call that sent it. A SQL connection needs no
+ * decoding, because its calls already have the byte ranges of their statements.
+ */
 function exchangesOn({ client, server }: Streams, calls: readonly RecordedCall[]): CallExchange[] {
-  const byStream = new Map(calls.map((call) => [call.facts.stream, call]));
-  const isGrpc = (stream: number): boolean =>
-    headerOf(byStream.get(stream)?.facts.requestHeaders, 'content-type')?.includes('grpc') === true;
+  const callsByHttp2Id = new Map(calls.map((call) => [call.facts.stream, call]));
+  const isGrpc = (http2StreamId: number): boolean =>
+    headerOf(callsByHttp2Id.get(http2StreamId)?.facts.requestHeaders, 'content-type')?.includes('grpc') ===
+    true;
   const statements = calls.map(({ facts }) => facts.sql).filter((sql) => sql !== undefined);
   const serverBytes = server.writes.at(-1)?.end ?? 0;
   const exchanges =
@@ -103,8 +109,12 @@ function exchangesOn({ client, server }: Streams, calls: readonly RecordedCall[]
       ? sqlExchanges(statements, serverBytes)
       : decodeConnection(wireInputOf(client), wireInputOf(server), isGrpc);
   return exchanges.map((exchange, index) => {
-    const call = exchange.stream === undefined ? calls[index] : byStream.get(exchange.stream);
-    return { ...exchange, client, server, call: exchange.protocol === 'other' ? undefined : call };
+    // In an unknown protocol an exchange is just one write, which need not be one call.
+    if (exchange.protocol === 'other') return { ...exchange, client, server, call: undefined };
+    // HTTP/2 interleaves calls, and gives each an id. The other protocols send them in order.
+    const http2StreamId = exchange.stream;
+    const call = http2StreamId === undefined ? calls[index] : callsByHttp2Id.get(http2StreamId);
+    return { ...exchange, client, server, call };
   });
 }
 
@@ -270,14 +280,16 @@ function grpcContents({ services }: Capture, exchange: CallExchange): Contents {
   };
 }
 
-/** Returns the error text of a gRPC response, or undefined if it is no error. An error has no body. */
+/** Returns the label of a gRPC response that is or may be an error, and otherwise undefined. */
 function grpcErrorOf(response: WireMessage | undefined, headers: HeaderList): string | undefined {
+  // An error has no body.
   if (response === undefined || response.body !== '') return undefined;
-  // The headers are known only if the response arrived. Otherwise it gets the neutral text `response`.
-  const hasArrived = headers.length > 0;
+  const neutralLabel = 'response';
+  // The status is known only if the headers arrived. Without it, the response must not be shown as a success.
+  if (headers.length === 0) return neutralLabel;
   const status = headerOf(headers, 'grpc-status') ?? grpcOk;
-  if (hasArrived && status === grpcOk) return undefined;
-  return (headerOf(headers, 'grpc-message') ?? 'response').replaceAll('%20', ' ');
+  if (status === grpcOk) return undefined;
+  return headerOf(headers, 'grpc-message')?.replaceAll('%20', ' ') ?? neutralLabel;
 }
 
 // --- Writes and reads
@@ -294,16 +306,17 @@ function transitOf(network: Deliveries, stream: ByteStream, message: WireMessage
     .map((mark) => transferReaching(reads, mark))
     .filter((read) => read !== undefined);
   const deliveryEvents = [...readsOf(stream, message), ...readsOfMarks].map(({ cause }) => cause);
-  const readBytes = (reads.at(-1)?.end ?? 0) - start;
+  const streamBytesRead = reads.at(-1)?.end ?? 0;
+  const readBytes = streamBytesRead - start;
   const isPartlyRead = arrival === undefined && readBytes > 0;
-  const writeAhead = oldestUnreadWrite(stream, message, firstWrite.order);
+  const headOfQueue = oldestUnreadWrite(stream, message, firstWrite.order);
   return {
     ...firstWrite,
     arrival,
     deliveries: [...new Set(deliveryEvents)],
     isUnfinished,
     torn: isPartlyRead ? { readBytes, bytes: end - start } : undefined,
-    obstacle: network.obstacleOnStream(stream, lastWrite, arrival, writeAhead),
+    obstacle: network.obstacleOnStream(stream, lastWrite, arrival, headOfQueue),
   };
 }
 

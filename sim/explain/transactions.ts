@@ -8,6 +8,7 @@
  *                 the holders of the locks that a suspect waited for
  *
  * Tables are recognized by the keywords before them. That is a guess, which decides only what is shown.
+ * A lane is the number of a machine or a client, and an order is a position among the trace's events.
  */
 import { groupBy } from '../base/group_by.ts';
 import { formatSqlResult, type SqlFacts } from '../trace/sql.ts';
@@ -102,12 +103,15 @@ export class Transactions {
 
   /** Returns the transactions that most likely caused the violation, by the first guess that finds any. */
   private findSuspects({ evidence, queries, mentions }: Clues): Transaction[] {
+    // The main candidates wrote a table that the property queried. `mentions` has the violation's values.
     const queried = queries.flatMap((sql) => tablesIn(sql, tablePattern));
     const writers = this.all.filter((each) => writesAny(each, queried));
     const mentioning = writers.filter(({ statements }) => statements.some((each) => mentions.includes(each)));
     // A program that never learns whether its commit succeeded often handles that wrongly.
     const inDoubt = writers.filter(({ statements }) => statements.at(-1)?.sql.result === undefined);
-    const behindEvidence = evidence.flatMap((action) => this.transactionBehind(action) ?? []);
+    const behindEvidence = evidence
+      .map((action) => this.transactionBehind(action))
+      .filter((each) => each !== undefined);
     const guesses = [findRace(writers), mentioning, inDoubt, behindEvidence];
     return guesses.find(({ length }) => length > 0) ?? writers.slice(-1);
   }
@@ -142,32 +146,38 @@ export class Transactions {
    */
   private transactionBehind(evidence: Action): Transaction | undefined {
     const chain = [evidence, ...this.run.ancestorsOf(evidence, hopsMax)];
-    const statement = chain.flatMap((action) => [action, this.lastStatementFor(action)]).find(isStatement);
+    const statement = chain.flatMap((action) => [action, this.producerOfResult(action)]).find(isStatement);
     return statement && this.byNumber.get(statement.sql.transaction);
   }
 
+  /** Returns the action that most likely supplied the data of a response, an operation or a log line. */
+  private producerOfResult(action: Action): Action | undefined {
+    if (action.kind === 'operation') return this.lastStatementDuring(action);
+    if (action.kind === 'log') return this.embeddedStatementBefore(action);
+    if (action.kind === 'message' && action.response !== undefined) return this.run.causeOf(action.response);
+    return undefined;
+  }
+
+  /** Returns the last statement that a client ran during one of its operations, if that has returned. */
+  private lastStatementDuring({ lane, events: [invoke, returned] }: Action): Action | undefined {
+    if (invoke === undefined || returned === undefined) return undefined;
+    const statements = this.actions.filter((each) => isStatement(each) && each.lane === lane);
+    return statements.findLast(({ order }) => order > invoke && order < returned);
+  }
+
   /**
-   * Returns the action that produced another's result: the cause of a call's response, the last statement
-   * during an operation, or the last one before a log line. The first of these need not be a statement.
+   * Returns the statement just before a log line, in the same instant. Only an embedded database, such as
+   * SQLite, responds that fast. Its statements are local operations, and not messages.
    */
-  private lastStatementFor(action: Action): Action | undefined {
-    if (action.kind === 'message') return action.response && this.run.causeOf(action.response);
-    const statements = this.actions.filter((each) => isStatement(each) && each.lane === action.lane);
-    if (action.kind === 'operation') {
-      const [invoke, returned] = action.events;
-      if (invoke === undefined || returned === undefined) return undefined;
-      return statements.findLast(({ order }) => order > invoke && order < returned);
-    }
-    if (action.kind !== 'log') return undefined;
-    // An embedded database answers at once, so a log line follows from the last statement of its own turn.
-    const embedded = statements.filter(({ kind }) => kind === 'operation');
-    return embedded.findLast(({ atNs, order }) => atNs === action.atNs && order < action.order);
+  private embeddedStatementBefore({ lane, atNs, order }: Action): Action | undefined {
+    const embedded = this.actions.filter((each) => isStatement(each) && each.kind === 'operation');
+    return embedded.findLast((each) => each.lane === lane && each.atNs === atNs && each.order < order);
   }
 
   /** Returns the transactions that held the locks for which this one waited. */
   private blockersOf(transaction: Transaction): Transaction[] {
     const holders = this.waitsOf(transaction).flatMap(({ lockWait }) => lockWait?.holders ?? []);
-    return holders.flatMap((holder) => this.byNumber.get(holder) ?? []);
+    return holders.map((holder) => this.byNumber.get(holder)).filter((each) => each !== undefined);
   }
 
   /** Returns the database's reports that a transaction waited for a lock. */
@@ -194,6 +204,7 @@ function findRace(writers: readonly Transaction[]): Transaction[] {
   const lastReaders = new Map<string, Transaction>();
   for (const writer of writers)
     for (const { sql } of writer.statements.filter(isRead)) {
+      // Only a read of a table that the same transaction writes can be part of a read-modify-write.
       if (sql.result === undefined || !writesAny(writer, tablesIn(sql.text, tablePattern))) continue;
       const read = `${sql.text} ${formatSqlResult(sql.result)}`;
       const other = lastReaders.get(read);
@@ -205,7 +216,7 @@ function findRace(writers: readonly Transaction[]): Transaction[] {
 
 /**
  * Returns the names `T1`, `T2`, ... by transaction number, so that a reader can tell interleaved statements
- * apart. Only a transaction with several shown statements gets a name, and only if there are at least two.
+ * apart. Only a transaction with several shown statements gets a name, and only if two or more qualify.
  */
 export function nameTransactions(actions: readonly Action[]): Map<number, string> {
   const byNumber = groupBy(actions.filter(isStatement).sort(byOrder), ({ sql }) => sql.transaction);

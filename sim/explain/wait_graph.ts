@@ -9,7 +9,7 @@
  * nodes that are deadlocked too.
  *
  * A lane is the number of a machine or a client, and an order is a position among the trace's events. A task
- * is a pending `await` or a blocked goroutine.
+ * is a pending `await` or a blocked goroutine, and its `since` is the start of its wait, if that is known.
  */
 import { groupBy } from '../base/group_by.ts';
 import type { BlockedTask, Moment, Snapshot } from '../run/world/snapshot.ts';
@@ -61,22 +61,28 @@ function tasksQueuedForPool(tasks: readonly BlockedTask[], pendingCalls: readonl
   });
 }
 
+/** Returns the requests on these connections that have awaited a response since `cutoffNs` or earlier. */
+function stuckCalls(snapshot: Snapshot, outgoing: readonly Connection[], cutoffNs: number): MessageAction[] {
+  const open = outgoing.filter(({ isOpen }) => isOpen);
+  // Only the oldest pending request of a connection counts, because later ones usually queue behind it.
+  const oldest = open.map((each) => unansweredOn(each, snapshot)[0]).filter((call) => call !== undefined);
+  // A message in an unknown protocol (`isUnpaired`) may need no response.
+  return oldest.filter(({ atNs, isUnpaired }) => atNs <= cutoffNs && !isUnpaired);
+}
+
 /** Returns the nodes: all SQL sessions, and the calls and pools that have waited since `cutoffNs`. */
 function findWaiters(snapshot: Snapshot, connections: readonly Connection[], cutoffNs: number): Waiter[] {
   const outgoing = connections.filter(isOutgoing);
-  const calls = outgoing
-    .filter(({ isOpen }) => isOpen)
-    // Only the oldest pending request of a connection counts, because later ones usually queue behind it.
-    .map((connection) => unansweredOn(connection, snapshot)[0])
-    .filter((call) => call !== undefined)
-    .filter(({ atNs, isUnpaired }) => atNs <= cutoffNs && !isUnpaired);
+  const calls = stuckCalls(snapshot, outgoing, cutoffNs);
   const sessions = outgoing.filter(({ sent }) => sent.some(({ sql }) => sql !== undefined));
-  const pools = snapshot.processes.flatMap(({ lane, tasks }): Waiter[] => {
+  const pools: Waiter[] = [];
+  for (const { lane, tasks } of snapshot.processes) {
+    // A pool without sessions is not exhausted: it has no connection whose return it could wait for.
+    if (!sessions.some((each) => isInPoolOf(lane, each))) continue;
     const ownCalls = calls.filter((call) => call.lane === lane);
     const queued = tasksQueuedForPool(tasks, ownCalls).filter(({ since }) => since && since.atNs <= cutoffNs);
-    const hasSessions = sessions.some((each) => isInPoolOf(lane, each));
-    return queued.length > 0 && hasSessions ? [{ kind: 'pool', lane, tasks: queued }] : [];
-  });
+    if (queued.length > 0) pools.push({ kind: 'pool', lane, tasks: queued });
+  }
   return [
     ...calls.map((call): Waiter => ({ kind: 'call', lane: call.lane, call })),
     ...sessions.map((connection): Waiter => ({ kind: 'session', lane: connection.lane, connection })),
@@ -155,6 +161,7 @@ export class WaitGraph {
   /** Returns the nodes of one cycle of a deadlock, in order, or none. */
   findDeadlock(): Waiter[] {
     const deadlocked = this.deadlockedNodes();
+    // Follow the waits from any deadlocked node until one repeats. The cycle starts at that one.
     const path: Waiter[] = [];
     let [node] = deadlocked;
     while (node !== undefined && !path.includes(node)) {
@@ -171,7 +178,7 @@ export class WaitGraph {
   private deadlockedNodes(): Set<Waiter> {
     const stuck = new Set(this.nodes);
     const isFree = (node: Waiter): boolean => !stuck.has(node);
-    // A pool needs only one of its sessions back.
+    // A pool needs only one of its sessions back. Any other node needs all that it waits for.
     const canProgress = (node: Waiter): boolean =>
       node.kind === 'pool' ? this.dependenciesOf(node).some(isFree) : this.dependenciesOf(node).every(isFree);
     for (;;) {
@@ -253,6 +260,7 @@ export class WaitGraph {
   /** Returns a session's pending statement, or else the waits of the code that got its last result. */
   private findSessionDependencies(session: Connection): Waiter[] {
     const { lane, sent, isOpen } = session;
+    // No progress of the client's code can release a session that it can no longer reach.
     if (!isOpen || isDead(session)) return [];
     const pending = this.nodes.filter((each) => each.kind === 'call' && sent.includes(each.call));
     if (pending.length > 0) return pending;

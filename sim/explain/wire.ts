@@ -138,6 +138,7 @@ export function sqlExchanges(statements: readonly SqlFacts[], serverBytes: numbe
         title: result === undefined ? 'response' : formatSqlResult(result),
         body: result === undefined ? '' : formatSqlBody(result),
       },
+      // A driver's setup statements are normally hidden, but one that failed is worth showing.
       isSetup: isSetup === true && result?.error === undefined,
     };
   });
@@ -164,7 +165,8 @@ function decodeHttp(client: WireInput, server: WireInput): Exchange[] {
     while (response && interimStatus.test(response.title))
       response = readHttp(responses, server.bytes.length);
     exchanges.push({ protocol: 'http', request, response });
-    if (response?.title.startsWith('101') === true)
+    const switchesProtocol = response?.title.startsWith('101') === true;
+    if (response !== undefined && switchesProtocol)
       return [...exchanges, ...decodeWrites(client, request.end, server, response.end)];
   }
 }
@@ -241,10 +243,10 @@ function decodeHttp2(client: string, server: string, isGrpc: (stream: number) =>
   const responses = framesByStream('server', server);
   return [...framesByStream('client', client)].flatMap(([stream, frames]) => {
     const response = responses.get(stream) ?? [];
-    // An error is a response without a message.
-    const isError = !response.some(hasData);
+    // A gRPC error has only headers and no message, so those frames stand for the response.
+    const decodeGrpcResponse = response.some(hasData) ? grpcMessages : asOneMessage;
     const exchanges = isGrpc(stream)
-      ? pairInOrder('grpc', grpcMessages(frames), isError ? asOneMessage(response) : grpcMessages(response))
+      ? pairInOrder('grpc', grpcMessages(frames), decodeGrpcResponse(response))
       : pairInOrder('http2', asOneMessage(frames), asOneMessage(response));
     return exchanges.map((exchange) => ({ ...exchange, stream }));
   });
