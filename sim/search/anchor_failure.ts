@@ -34,26 +34,27 @@ export function hasViolation(violation: Violation): (info: RunInfo) => boolean {
 
 /**
  * Converts a failing run to the shortest steps that are seen to reproduce its first violation, or returns
- * null if none do. `original` is the run of `request`, and `smallest` is the same run or a shrunk one with
- * the same workload.
+ * null if none do. `original` is the run of `request`. `reported` is the run that the user was shown: the
+ * same one, or a shrunk one with the same workload.
  */
 export function shrinkToSteps(
   request: RunRequest,
   original: RunFile,
-  smallest: RunFile,
+  reported: RunFile,
   { redact, onRun }: { readonly redact: Redact; readonly onRun?: ShrinkOptions['onRun'] },
 ): StoredFailure | null {
-  const faults = withoutRecovery(smallest.info.faultSchedule).filter((each) => !isAnnotation(each));
-  let shrunk = smallest;
+  const faults = withoutRecovery(reported.info.faultSchedule).filter((each) => !isAnnotation(each));
+  let shrunk = reported;
   if (faults.length > reviewableLength) {
-    const options = { ...stepsBudget, onlyFaults: true, original: smallest, ...(onRun && { onRun }) };
-    shrunk = shrink(requestOfCase(request, caseOf(smallest.info)), options).file;
+    const options = { ...stepsBudget, onlyFaults: true, original: reported, ...(onRun && { onRun }) };
+    shrunk = shrink(requestOfCase(request, caseOf(reported.info)), options).file;
   }
-  const isFailure = hasViolation(smallest.info.verdict.violations[0] as Violation);
+  const isFailure = hasViolation(reported.info.verdict.violations[0] as Violation);
   const failsInFirstRun = (stored: StoredFailure): boolean =>
     replayFailure(request, stored, { isFailure, last: 1 }).failing !== undefined;
-  // Steps get the full duration, but a shrunk run may fail only by ending early. So try larger ones too.
-  for (const { info } of new Set([shrunk, smallest, original])) {
+  // Steps are replayed at the scenario's full duration, where the faults of a shortened run may no longer
+  // cause the failure. So fall back to the less shrunk runs.
+  for (const { info } of new Set([shrunk, reported, original])) {
     const exact = anchoredFailure(request, info, redact);
     // Round sleeps are easier to read, but they move the faults and may lose the bug.
     const rounded = { ...exact, steps: withRoundSleeps(exact.steps) };

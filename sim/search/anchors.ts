@@ -97,7 +97,8 @@ export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
   run.runUntil(Infinity);
   stopListening();
   const writer = new StepWriter(run, boundaries, options);
-  for (const [position, fault] of injector.record.entries())
+  const injectedFaults = injector.record;
+  for (const [position, fault] of injectedFaults.entries())
     if (options.isExact === true || !isAnnotation(fault))
       writer.addFault(fault, boundaryIndexOfFault(boundaries, position));
   writer.addRepairs(injector.pendingRepairs());
@@ -105,10 +106,11 @@ export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
 }
 
 /**
- * Returns the index of the first boundary that the run passed with the fault at `position` of its schedule
- * injected. That is the fault's trigger if it has one. Returns the number of boundaries if none follows.
+ * Returns the index of the boundary that triggered the schedule's fault at `position`, or else of the first
+ * boundary after that fault. Without either, returns the number of boundaries.
  */
 function boundaryIndexOfFault(boundaries: readonly TimedBoundary[], position: number): number {
+  // `faultCount` is the number of faults injected up to and including a boundary.
   const index = boundaries.findIndex(({ faultCount }) => faultCount > position);
   return index < 0 ? boundaries.length : index;
 }
@@ -142,16 +144,15 @@ class StepWriter {
   }
 
   /**
-   * Adds the steps that wait for a fault's moment and inject it. `boundaryIndex` is the boundary that
-   * triggered the fault, or else the first one after it.
+   * Adds the steps that wait for a fault's time or trigger, and inject it. `boundaryIndex` is the fault's
+   * place in the run: the index of the first boundary that does not precede it.
    */
   addFault(fault: ScheduledFault, boundaryIndex: number): void {
     const { atNs: _, trigger, ...action } = fault;
     const isHarmful = isFault(fault, this.run.injector.faults, this.run.world.links);
-    // Several faults may share a trigger, and only the first one waits for it.
-    const isBoundaryAhead = boundaryIndex >= this.firstUnpassed;
-    if (trigger === undefined) this.addWaitForTime(fault, boundaryIndex, isHarmful);
-    else if (isBoundaryAhead) this.addWait(boundaryIndex);
+    const isTimed = trigger === undefined;
+    if (isTimed) this.addWaitForTime(fault, boundaryIndex, isHarmful);
+    else this.addWaitForTrigger(boundaryIndex);
     if (isHarmful) this.noteLeader(boundaryIndex);
     this.wasLastHarmful = isHarmful;
     this.addInjection(action);
@@ -173,6 +174,11 @@ class StepWriter {
     this.addSleepUntil(fault.atNs);
     // The sleep has passed all boundaries before the fault.
     this.firstUnpassed = Math.max(this.firstUnpassed, nextBoundary);
+  }
+
+  /** Adds a wait for the boundary that triggered a fault, unless an earlier fault has waited for it too. */
+  private addWaitForTrigger(index: number): void {
+    if (index >= this.firstUnpassed) this.addWait(index);
   }
 
   /** Adds a sleep until the end of the fault phase, and then the actions that heal the remaining faults. */

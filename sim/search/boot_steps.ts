@@ -28,8 +28,8 @@ export function fromNemesisStart(base: RunRequest, steps: readonly FaultStep[]):
       leaderSteps.push(step);
       continue;
     }
-    const remainder = boot.consume(step);
-    if (remainder !== null) return [...leaderSteps, remainder, ...steps.slice(index + 1)];
+    const partAfterBoot = boot.consume(step);
+    if (partAfterBoot !== null) return [...leaderSteps, partAfterBoot, ...steps.slice(index + 1)];
   }
   return leaderSteps;
 }

@@ -205,9 +205,7 @@ export class Search {
     return this.tried >= this.options.attempts || this.eventsLeft <= 0;
   }
 
-  /**
-   * Runs a candidate, and makes it the current case if it reproduces the violation. Returns whether it did.
-   */
+  /** Runs a candidate, and returns whether it reproduces the violation. It is then the current case. */
   attempt(candidate: RunCase): boolean {
     return this.attemptFirst([candidate]) !== null;
   }
@@ -219,10 +217,11 @@ export class Search {
    */
   attemptFirst(candidates: Iterable<RunCase>, allows: RunFilter = () => true): number | null {
     for (const { next, upcoming } of this.withLookahead(this.untried(candidates))) {
-      const file = this.reproduce(next.candidate, upcoming);
+      const failingRun = this.reproduce(next.candidate, upcoming);
       this.tried++;
-      const isAccepted = file !== null && allows(file) && this.isSameFailure(next.candidate, file);
-      if (isAccepted) this.accept(next.candidate, file);
+      const isAccepted =
+        failingRun !== null && allows(failingRun) && this.isSameFailure(next.candidate, failingRun);
+      if (isAccepted) this.accept(next.candidate, failingRun);
       else this.rejected.add(next.key);
       this.options.onRun?.(this);
       if (isAccepted) return next.position;
@@ -235,14 +234,15 @@ export class Search {
    * the `upcoming` candidates.
    */
   private reproduce(candidate: RunCase, upcoming: readonly Candidate[]): RunFile | null {
-    // The cache has no traces, so it saves a run only if that lacks the violation.
+    // Skip a candidate that is known to lack the violation. One that has it must run again for its trace.
     const cached = this.replays.known(candidate);
     if (cached !== undefined && findViolation(cached, this.target) === undefined) return null;
     const ahead = upcoming.map((each) => each.candidate);
     // A spare thread starts the control run, which is needed if the candidate reproduces.
     const hasFaults = !candidate.faultSchedule.every(isAnnotation);
     if (hasFaults) ahead.push(withoutFaults(candidate));
-    return this.run(candidate, ahead).file;
+    const { file: runIfReproduced } = this.run(candidate, ahead);
+    return runIfReproduced;
   }
 
   /** Yields each candidate while the budget lasts, with one upcoming candidate for each other thread. */
@@ -275,9 +275,7 @@ export class Search {
     }
   }
 
-  /**
-   * Returns a candidate's result, from another thread if one has started it, and charges it to the budget.
-   */
+  /** Returns a candidate's result, from another thread if one started it, and charges it to the budget. */
   private run(candidate: RunCase, ahead: readonly RunCase[] = []): CandidateResult {
     const result = this.parallel?.take(candidate) ?? this.runInThisThread(candidate, ahead);
     this.replays.remember(candidate, result.outcome);
@@ -315,14 +313,15 @@ export class Search {
     return inControl.every((each) => inOriginalControl.some((other) => isSameViolation(each, other)));
   }
 
-  /** If no fault took effect in a case, caches its outcome for its control run, which then need not run. */
+  /** A case that ran without any fault landing is its own control run. Caches it as that, to avoid a run. */
   private cacheIfFaultless(runCase: RunCase): void {
     const outcome = this.replays.known(runCase);
-    if (outcome?.faultSchedule.every(isAnnotation) === true)
-      this.replays.remember(withoutFaults(runCase), outcome);
+    if (outcome === undefined) return;
+    const injectedFaults = outcome.faultSchedule.filter((each) => !isAnnotation(each));
+    if (injectedFaults.length === 0) this.replays.remember(withoutFaults(runCase), outcome);
   }
 
-  /** Returns the violations that a case has without its faults, or null if that run has no verdict. */
+  /** Returns the violations that a case has without its faults, or null if that run did not finish. */
   violationsWithoutFaults(runCase: RunCase): readonly Violation[] | null {
     const control = withoutFaults(runCase);
     const { verdict } = this.replays.known(control) ?? this.run(control).outcome;
@@ -355,7 +354,8 @@ interface Candidate {
 
 /** Reduces a replay to its outcome, plus its large trace if it has the violation with the key `target`. */
 export function candidateResultOf({ outcome, file }: Replay, target: string): CandidateResult {
-  const isKept = file !== undefined && findViolation(outcome, target) !== undefined;
+  const didFinish = file !== undefined;
+  const isKept = didFinish && findViolation(outcome, target) !== undefined;
   return { outcome, file: isKept ? { info: file.info, trace: file.trace } : null };
 }
 

@@ -194,9 +194,7 @@ function selectPoints(
   );
 }
 
-/**
- * Returns the faults that are worth a run at a point. With no unsynced write, `tear` only repeats `crash`.
- */
+/** Returns the faults worth a run at a point. With no unsynced write, `tear` only repeats `crash`. */
 function distinctFaultsAt(point: CrashPoint, faults: readonly CrashPointFault[]): readonly CrashPointFault[] {
   return !point.hasUnsynced && faults.includes('crash') ? faults.filter((each) => each !== 'tear') : faults;
 }
@@ -214,7 +212,8 @@ export function checkFaultLanded(run: Partial<Omit<CrashPointRun, 'canary'>>, in
   if (landed?.atNs === planned.atNs && JSON.stringify(landed.trigger) === JSON.stringify(planned.trigger))
     return;
   // An edit during the search moves the points too. The verdict reports that as different code.
-  if (new FingerprintUnion([run.surveyedCode, info.fingerprint]).conflicts.length > 0) return;
+  const wasCodeEdited = new FingerprintUnion([run.surveyedCode, info.fingerprint]).conflicts.length > 0;
+  if (wasCodeEdited) return;
   throw new UsageError(
     `${info.scenario} is not deterministic: a second run did not reach crash point ${run.crashPoint?.point}. Does the scenario keep state in a variable outside its programs?`,
   );
@@ -292,9 +291,11 @@ function resolveTargets(
   { scenario }: RunRequest,
   names: readonly string[] | undefined,
 ): number[] {
-  // Only a nemesis can resolve the names of machines and groups. This one injects nothing.
-  const resolver = injector.createNemesis(services[0]?.name ?? '', 'crash points');
-  // Reject an unknown name here, because the error of `targetsOf` would blame the scenario's options.
+  // Only a nemesis can resolve names. This one injects nothing, so any group and random stream will do.
+  const anyGroup = services[0]?.name ?? '';
+  const streamLabel = 'crash points';
+  const resolver = injector.createNemesis(anyGroup, streamLabel);
+  // Called only to throw for an unknown name. The error of `targetsOf` would blame the scenario's options.
   resolver.machines(names);
   const scenarioOptions = typeof scenario.nemesis === 'object' ? scenario.nemesis : {};
   // `generic` lists the targets of faults that fit any service, such as a crash.

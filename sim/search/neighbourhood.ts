@@ -172,14 +172,14 @@ function whyUnexercised(
   stored: StoredFailure,
   { unseen, isComplete, input = 'no input' }: ReplayCoverage,
 ): Pick<FailureReplay, 'unexercised' | 'isOtherInput'> | undefined {
-  const [anchor] = unseen;
-  if (anchor !== undefined)
+  const [missed] = unseen;
+  if (missed !== undefined)
     return {
       unexercised: msg(
         'stored/no-trigger',
         'its trigger ({trigger}) no longer occurs, so its faults landed elsewhere. No run failed. Change its `until` to what the program does now',
         // An anchor has its machine's name, so no number needs to be looked up.
-        { trigger: describeTrigger({ ...anchor, machine: noMachine }, () => anchor.machine) },
+        { trigger: describeTrigger({ ...missed, machine: noMachine }, () => missed.machine) },
       ),
     };
   if (!isComplete)
@@ -215,9 +215,9 @@ export function findObstacle(
   const { lanes } = layoutOf(scenario, base);
   const registry = faultsOf(scenario);
   const awaited = anchorsOf(steps).map((anchor) => anchor.machine);
-  const machine = awaited.find((name) => laneNamed(lanes, name) === undefined);
-  if (machine !== undefined)
-    return msg('stored/no-anchor-machine', 'the scenario has no machine {machine}', { machine });
+  const missing = awaited.find((name) => laneNamed(lanes, name) === undefined);
+  if (missing !== undefined)
+    return msg('stored/no-anchor-machine', 'the scenario has no machine {machine}', { machine: missing });
   for (const { inject: action } of steps.filter((step) => 'inject' in step)) {
     const obstacle = findObstacleToFault(action, scenario, registry, lanes);
     if (obstacle !== undefined) return obstacle;
@@ -298,13 +298,15 @@ function isTarget({ machines, exempt = [] }: NemesisOptions, { name, group = nam
 }
 
 /**
- * Finds a machine or a client by its stored name. `worker` also finds `worker-1`, and the reverse, because a
- * group's size decides how its machines are named.
+ * Finds a machine or a client by its stored name. If its group has grown, `worker` finds `worker-1`. If the
+ * group has shrunk to one machine, any `worker-N` finds `worker`.
  */
 function laneNamed(lanes: readonly Lane[], name: string): Lane | undefined {
-  // The stem of `worker-1` is `worker-`.
-  const isRenamed = (lane: Lane): boolean => lane.name === `${name}-1` || `${lane.name}-` === stemOf(name);
-  return lanes.find((lane) => lane.name === name) ?? lanes.find(isRenamed);
+  const groupGrew = (lane: Lane): boolean => lane.name === `${name}-1`;
+  // `stemOf` drops the final number: `worker-2` gives `worker-`.
+  const groupShrank = (lane: Lane): boolean => `${lane.name}-` === stemOf(name);
+  const exact = lanes.find((lane) => lane.name === name);
+  return exact ?? lanes.find((lane) => groupGrew(lane) || groupShrank(lane));
 }
 
 /** Machines are numbered from 1. */
@@ -326,8 +328,8 @@ class StepPlayer {
   private readonly run: Run;
   private readonly nemesis: Nemesis;
   private readonly primary: string;
-  /** The options of the scenario's default nemesis. Null if it has a script. */
-  private readonly defaultNemesis: NemesisOptions | null;
+  /** The options of the scenario's default nemesis, unless it has its own script. */
+  private readonly scenarioNemesis: NemesisOptions | 'script';
   /** Null for the stored run. */
   private readonly variation: Variation | null;
   /** By stored machine: the machine that stands in for it in this repetition. */
@@ -348,7 +350,7 @@ class StepPlayer {
     this.primary = run.services.find(({ isPrimary }) => isPrimary)?.name ?? '';
     this.run = run;
     this.nemesis = run.injector.createNemesis(this.primary, label);
-    this.defaultNemesis = typeof scenarioNemesis === 'function' ? null : (scenarioNemesis ?? {});
+    this.scenarioNemesis = typeof scenarioNemesis === 'function' ? 'script' : (scenarioNemesis ?? {});
     this.coverage = coverage;
     this.variation = variation;
   }
@@ -387,7 +389,7 @@ class StepPlayer {
     if (startsAsStored) yield* this.play(steps, { variesWaits: false });
     // Faults at random times wait for the boot, as those of the scenario's nemesis do.
     while (this.run.isBooting) yield* sleep(conditionPollMs);
-    if (repeats && this.defaultNemesis !== null) yield* this.playRepeatedly(steps);
+    if (repeats && this.scenarioNemesis !== 'script') yield* this.playRepeatedly(steps);
     else if (!startsAsStored) yield* this.playAtRandomTime(steps);
   }
 
@@ -421,7 +423,7 @@ class StepPlayer {
   private *playVaried(steps: readonly FaultStep[]): Script {
     // An outage that extends the fault phase is meant to outlast a timeout, so its length must stay.
     const hasLongOutage = steps.some((step) => 'inject' in step && step.inject.kind === 'extendFaults');
-    const mayVary = this.defaultNemesis !== null && !hasLongOutage;
+    const mayVary = this.scenarioNemesis !== 'script' && !hasLongOutage;
     yield* this.play(steps, { variesWaits: mayVary && this.nemesis.random.chance(2, 3) });
   }
 
@@ -487,37 +489,43 @@ class StepPlayer {
    * That machine and its peer then stand in for the stored ones in the later steps.
    */
   private *untilAnchor(anchor: Anchor, nth: number): Script {
-    const { kind, target = '', timeoutMs = anchorTimeoutMs } = anchor;
-    const stored = this.numberOf(anchor.machine);
-    // Only network I/O has a peer: the machine at the other end.
-    const storedPeer = targetsPeer(kind) ? this.numberOf(target) : noMachine;
-    const hasPeer = storedPeer !== noMachine;
-    const fitsPeer = (name: string): boolean => !hasPeer || this.mayStandIn(this.numberOf(name), storedPeer);
+    const { timeoutMs = anchorTimeoutMs } = anchor;
     const countByMachine = new Map<number, number>();
     const boundary = yield* untilBoundary((each) => {
-      const isMatch =
-        this.matchesWithinGroups(anchor, each) &&
-        this.mayStandIn(each.machine, stored) &&
-        fitsPeer(each.target);
-      if (!isMatch) return false;
+      if (!this.matchesWithStandIns(anchor, each)) return false;
       const count = (countByMachine.get(each.machine) ?? 0) + 1;
       countByMachine.set(each.machine, count);
       return count === nth;
     }, timeoutMs);
-    if (boundary === null) return;
-    this.assignStandIn(boundary.machine, stored);
+    const hasTimedOut = boundary === null;
+    if (hasTimedOut) return;
+    this.assignStandIn(boundary.machine, this.numberOf(anchor.machine));
+    const storedPeer = this.peerOf(anchor);
     // A client gets no stand-in, so that a later step still accepts I/O with any client.
-    const isPeerClient = this.run.world.lanes[storedPeer]?.kind === 'client';
-    if (hasPeer && !isPeerClient) this.assignStandIn(this.numberOf(boundary.target), storedPeer);
+    if (storedPeer === noMachine || this.run.world.lanes[storedPeer]?.kind === 'client') return;
+    this.assignStandIn(this.numberOf(boundary.target), storedPeer);
+  }
+
+  /** Returns the machine at the other end of an anchor's network I/O, or `noMachine` if it names none. */
+  private peerOf({ kind, target = '' }: Anchor): number {
+    return targetsPeer(kind) ? this.numberOf(target) : noMachine;
+  }
+
+  /** Whether a boundary has the anchor's I/O, and its machine and peer may stand in for the anchor's. */
+  private matchesWithStandIns(anchor: Anchor, boundary: Boundary): boolean {
+    if (!this.matchesWithinGroups(anchor, boundary)) return false;
+    if (!this.mayStandIn(boundary.machine, this.numberOf(anchor.machine))) return false;
+    const storedPeer = this.peerOf(anchor);
+    return storedPeer === noMachine || this.mayStandIn(this.numberOf(boundary.target), storedPeer);
   }
 
   /** Whether a boundary matches an anchor if the machines of one group, such as n1 and n2, count as equal. */
   private matchesWithinGroups(anchor: Anchor, boundary: Boundary): boolean {
-    const { kind, target = '' } = anchor;
+    const { target = '' } = anchor;
     if (!hasKindAndText(anchor, boundary)) return false;
     if (!this.isInGroupOf(this.run.world.nameOf(boundary.machine), anchor.machine)) return false;
     // The target is either a peer's name or the start of a path.
-    const isTargetMachine = targetsPeer(kind) && this.numberOf(target) !== noMachine;
+    const isTargetMachine = this.peerOf(anchor) !== noMachine;
     return isTargetMachine ? this.isInGroupOf(boundary.target, target) : boundary.target.startsWith(target);
   }
 
@@ -567,8 +575,8 @@ class StepPlayer {
   private revivesFinishedJob({ kind, member }: NamedAction): boolean {
     if (kind !== 'restart' || typeof member !== 'number') return false;
     // The scenario's own script may have restarted a finished job on purpose.
-    const repeatsScript = this.defaultNemesis === null && this.variation === storedRun;
-    return !repeatsScript && this.run.injector.machine(member).isFinished;
+    const isExactReplayOfScript = this.scenarioNemesis === 'script' && this.variation === storedRun;
+    return !isExactReplayOfScript && this.run.injector.machine(member).isFinished;
   }
 
   /** Returns the number of the machine or client with this name, or `noMachine`. */
@@ -590,12 +598,12 @@ class StepPlayer {
 
   /** Whether two machines are of one group, and the scenario's nemesis would treat them alike. */
   private areInterchangeable(one: Lane, other: Lane): boolean {
-    const { defaultNemesis } = this;
+    const { scenarioNemesis } = this;
     if (one.kind !== other.kind || one.group !== other.group) return false;
     if (one.kind === 'client') return true;
     // A script may single out any machine, so only replicas that elect a leader count as equal.
-    if (defaultNemesis === null) return this.hasRoles && one.group === this.primary;
-    return isTarget(defaultNemesis, one) === isTarget(defaultNemesis, other);
+    if (scenarioNemesis === 'script') return this.hasRoles && one.group === this.primary;
+    return isTarget(scenarioNemesis, one) === isTarget(scenarioNemesis, other);
   }
 
   /**

@@ -55,7 +55,7 @@ export function scriptsFor(
   const { scenario } = base;
   const registry = faultsOf(scenario);
   const { primary, lanes } = layoutOf(scenario, base);
-  // A request such as a membership change names its members by number, so it cannot follow their roles.
+  // A request such as a membership change names its members by number, so null turns roles off.
   const hasRequests = steps.some(
     (step) => 'inject' in step && registry.find(step.inject)?.isRequest === true,
   );
@@ -135,7 +135,7 @@ class ScriptWriter {
     }
   }
 
-  /** Writes a wait for a leader, whose variable stands for the machine `name` from here on. */
+  /** Writes a wait for a leader (0 on a timeout), whose variable then stands for the machine `name`. */
   private addLeader(name: string): void {
     const usesRoles = this.options.replicas !== null;
     if (!usesRoles || this.variables.has(name)) return;
@@ -171,7 +171,8 @@ class ScriptWriter {
    * same group: `/^n\d/` for `n2`.
    */
   private targetFilter({ kind, target }: Anchor): string | Expression | undefined {
-    const isGeneral = this.options.repeats || this.options.replicas !== null;
+    const usesRoles = this.options.replicas !== null;
+    const isGeneral = this.options.repeats || usesRoles;
     if (target === undefined || !targetsPeer(kind) || !isGeneral) return target;
     const stem = stemOf(target);
     const isNumbered = stem !== target;
@@ -202,9 +203,15 @@ class ScriptWriter {
     return faultType?.line?.(printable, literal) ?? null;
   }
 
-  /** Returns a copy of a fault in which expressions, such as `leader`, replace the names of machines. */
+  /**
+   * Returns a copy of a fault in which expressions replace the names of machines:
+   *
+   *     member: 'n1'        becomes   member: leader
+   *     to: ['n2', 'n3']    becomes   to: nemesis.peers(leader)
+   */
   private withMachineExpressions(action: NamedAction): AnyAction {
-    // Each side of a network fault becomes one expression, so hide the sides from `replaceMachines`.
+    // `replaceMachines` works name by name, and would declare a needless variable for each follower. So the
+    // two sides of a network fault are blanked for that call, and then converted as whole lists.
     const sides = ['from', 'to'].filter((side) => Array.isArray(action[side]));
     const withoutSides = { ...action };
     for (const side of sides) withoutSides[side] = undefined;

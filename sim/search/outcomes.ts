@@ -32,9 +32,16 @@ export function mayDependOnOutcomes(
   return !isBuiltIn && mayRestOnClientView(violation, file, scenario);
 }
 
-/** Whether a violation in a user's scenario may be based on what the clients believed or logged. */
+/**
+ * Whether a violation in a user's scenario may be based on what the clients believed or logged:
+ *
+ *     a duplicate, such as a double charge         only if it was found in the clients' own records
+ *     a property of the scenario or the workload   yes, because it may assume anything about outcomes
+ *     a history checker's, such as a stale read    no, because removed operations are not in the history
+ *     any other, which `check` may have reported   only if `check` read the clients' logs
+ */
 function mayRestOnClientView(
-  { id, scope, subject, evidence, operations }: Violation,
+  { id: propertyId, scope, subject, evidence, operations: citedOperations }: Violation,
   { info, trace }: RunFile,
   { model }: CompleteScenario,
 ): boolean {
@@ -43,12 +50,9 @@ function mayRestOnClientView(
     reads.some((each) => each.property === property && each.hasClientLines === true);
   const isClientEvent = (event: number): boolean =>
     info.lanes[trace.lanes[event] as number]?.kind === 'client';
-  // A duplicate, such as a double charge, is real unless it was found in the clients' own records.
-  if (subject?.kind === 'duplicate') return readsClientLogs(id) || evidence.some(isClientEvent);
-  // The properties of the scenario and of its workload may assume anything about outcomes.
+  if (subject?.kind === 'duplicate') return readsClientLogs(propertyId) || evidence.some(isClientEvent);
   if (scope === 'scenario' || scope === 'workload') return true;
-  const isFromHistoryChecker = model !== undefined && operations.length > 0;
+  const isFromHistoryChecker = model !== undefined && citedOperations.length > 0;
   if (isFromHistoryChecker) return false;
-  // Any other violation may come from the scenario's `check` function, which can report under any id.
   return readsClientLogs(checkId);
 }

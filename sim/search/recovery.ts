@@ -23,7 +23,7 @@ import { checkId } from '../run/verdict/reads.ts';
  * assert anything, so its failures count, except for a duplicate, which no further progress would undo.
  */
 export function mayBeLackOfProgress(
-  { id, kind, scope, subject, atNs, operations }: Violation,
+  { id, kind, scope, subject, atNs, operations: citedOperations }: Violation,
   { check }: CompleteScenario,
   durationMs: number,
 ): boolean {
@@ -34,7 +34,7 @@ export function mayBeLackOfProgress(
   if (scope === 'scenario' && kind === 'liveness') return true;
   // `check` can also report under other ids, so suspect it of each late violation that has no other source.
   const isAfterFaultPhase = atNs >= durationMs * nsPerMs;
-  const isFromHistoryChecker = operations.length > 0;
+  const isFromHistoryChecker = citedOperations.length > 0;
   return check !== undefined && isAfterFaultPhase && !isFromHistoryChecker;
 }
 

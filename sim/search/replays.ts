@@ -5,7 +5,7 @@
  * - **They are shared.** The outcome of each case is remembered. A case runs again only if the caller needs a
  *   trace or a recording that was not kept.
  * - **They are bounded.** An edit can set off an event storm, such as a retry loop without a delay. A replay
- *   that has many more events than the failing run is abandoned, and shows nothing.
+ *   that has many more events than the failing run is abandoned. Its verdict is null.
  * - **They can end early,** at the violation that answers the caller's question. That is sound only for the
  *   violations that a run reports as it goes, which are never withdrawn. `check` and the history checkers may
  *   accept a whole run although they would reject a prefix, so they are never called early.
@@ -20,9 +20,7 @@ import { Kind } from '../trace/kinds.ts';
 import type { ClientLoad, Knobs, RunInfo, Verdict } from '../trace/run_info.ts';
 import { DeterminismError } from '../world/guard.ts';
 
-/**
- * The parts of a run that a replay may change. The scenario, the seed and the injected bugs are fixed.
- */
+/** The parts of a run that a replay may change. The scenario, the seed and the injected bugs are fixed. */
 export interface RunCase {
   readonly members: number;
   readonly clients: number;
@@ -157,22 +155,24 @@ export class Replays {
   }
 
   /**
-   * Simulates a case and caches its outcome. `capture` also records the run for an explanation. The last
-   * recording of each kind is kept, and is reused for the same case. Throws DeterminismError.
+   * Simulates a case and caches its outcome. `options.capture` names a kind of recording to make for an
+   * explanation. The last recording of each kind is reused for the same case. Throws DeterminismError.
    */
   run(runCase: RunCase, options: ReplayOptions = {}): Replay {
-    const { capture, isDecided } = options;
+    const { capture: recordingKind, isDecided } = options;
     const key = caseKey(runCase);
-    const kept = this.recordings.get(capture);
-    if (kept?.key === key) return kept.replay;
+    const lastRecording = this.recordings.get(recordingKind);
+    if (lastRecording?.key === key) return lastRecording.replay;
     const replay = simulate(this.request, runCase, this.eventsMaxOf(runCase), options);
     this.tested.add(replay.file?.info.fingerprint);
-    // A run of code that was edited meanwhile says nothing about the failure.
-    if (this.tested.conflicts.length > 0) return { outcome: { ...replay.outcome, verdict: null } };
-    // A run that was stopped early lacks its later violations, which another caller may need.
-    const mayBePartial = replay.file === undefined && isDecided !== undefined;
+    // A run of code that was edited meanwhile says nothing about the failure, so it gets no verdict.
+    const wasCodeEdited = this.tested.conflicts.length > 0;
+    if (wasCodeEdited) return { outcome: { ...replay.outcome, verdict: null } };
+    const didFinish = replay.file !== undefined;
+    // A run that `isDecided` has stopped lacks its later violations, which another caller may need.
+    const mayBePartial = !didFinish && isDecided !== undefined;
     if (!mayBePartial) this.remember(runCase, replay.outcome);
-    if (replay.file !== undefined && capture !== undefined) this.recordings.set(capture, { key, replay });
+    if (didFinish && recordingKind !== undefined) this.recordings.set(recordingKind, { key, replay });
     return replay;
   }
 }
@@ -211,9 +211,9 @@ export function simulate(
       events = world.scheduler.processed + trace.length;
       if (events > eventsMax) throw new RunStopped();
       if (isDecided === undefined) return;
-      const soFar = pollFailure();
-      if (soFar === undefined || !isDecided(soFar)) return;
-      earlyOutcome = soFar;
+      const newFailure = pollFailure();
+      if (newFailure === undefined || !isDecided(newFailure)) return;
+      earlyOutcome = newFailure;
       throw new RunStopped();
     });
     const file = run.close();

@@ -17,8 +17,9 @@
  *     times           round the times (once, at the end)
  *
  * A case is the editable input of a run, and `search.current` is the smallest failing one so far.
- * `search.attempt` runs a candidate case, and makes it the current one if the violation reproduces. A repair
- * is an entry of the fault schedule that ends a fault. A triggered fault waits for an event, not for a time.
+ * `search.attempt` runs a candidate case, and makes it the current one if the violation reproduces.
+ * `search.attemptFirst` tries several, and returns the position of the accepted one, or null. A repair is an
+ * entry of the fault schedule that ends a fault. A triggered fault waits for an event, not for a time.
  *
  * Some parts of a run are kept, because a correct system could fail without them. A violation that may be a
  * lack of progress keeps the run's times (recovery.ts). One that the scenario's own code reports loses
@@ -185,7 +186,7 @@ function partsToReport(search: Search, kept: readonly KeptPart[]): KeptPart[] {
 
 /** Runs the smallest case again, and throws ShrinkError unless that gives the same digest. */
 function checkDeterminism({ best, current, replays }: Search, { isExplained = false }: ShrinkOptions): void {
-  // A cached replay may be the very run that is being checked, which would prove nothing.
+  // A cached replay may be the very run that is being checked, so the trace must be another object.
   const repeatsBest = ({ file }: Replay): boolean =>
     file?.info.digest === best.info.digest && file.trace !== best.trace;
   // The explanation needs a recording anyway, so that can serve as the second run.
@@ -223,7 +224,11 @@ interface Pass {
 
 const workloadPassNames = new Set(['members', 'input', 'clients', 'operations']);
 
-/** Returns all passes that apply to the scenario, in the order of one round. */
+/**
+ * Returns all passes that apply to the scenario, in the order of one round. A name is a label for progress
+ * reports and for filtering, so related passes share one. `members` and `time` run twice, because a run with
+ * less work left may need fewer members and less time.
+ */
 function passesFor(request: RunRequest): readonly Pass[] {
   const registry = faultsOf(request.scenario);
   const { groups, primary, sizes } = layoutOf(request.scenario, request);
@@ -249,14 +254,14 @@ function passesFor(request: RunRequest): readonly Pass[] {
     { name: 'clients', run: (search) => removeIdleClients(search, numbering) },
   ];
   // Other services may refer to members by name, and imported directories belong to particular members.
-  const isResizable =
-    groups.length === 1 && primary.service.membersMin !== undefined && request.imported === undefined;
+  const supportsOtherSizes = primary.service.membersMin !== undefined;
+  const isResizable = groups.length === 1 && supportsOtherSizes && request.imported === undefined;
   return isResizable ? passes : passes.filter(({ name }) => name !== 'members');
 }
 
 /**
- * Runs all passes. Times are rounded last, because rounding may make them later. Returns false if the budget
- * ran out.
+ * Runs the passes until none helps. Only then does it round the times, because the passes would undo that. If
+ * rounding has lengthened the run, it retries the removal of operations. Returns false if the budget ran out.
  */
 function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: readonly KeptPart[]): boolean {
   if (!runPasses(search, passes, kept)) return false;
@@ -265,9 +270,8 @@ function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: r
   const hasLateOperations = operations.some(({ atNs }) => atNs >= unroundedMs * nsPerMs);
   search.pass = 'times';
   roundTimes(search);
-  // Say the fault phase ended at 1.2 s, and the bug needs a late read at 1.3 s. After that phase, a client
-  // stops as soon as it is served, so removing an earlier operation could make it stop before the read. With
-  // the end rounded up to 2 s, the read runs anyway, so those removals are worth another try.
+  // After the fault phase, a client stops at its first response, so a removal could also lose its late
+  // operations. The longer phase may now include those, which makes such a removal possible.
   if (hasLateOperations && search.current.durationMs > unroundedMs) {
     const removals = passes.filter(({ run }) => run === removeOperations);
     runPasses(search, removals, kept);
@@ -290,7 +294,7 @@ function shrinkFaultsKeepingTime(search: Search, request: RunRequest): boolean {
     { name: 'knobs', run: resetKnobs },
     { name: 'faultSchedule', run: () => removeEntries(search, isFault) },
     // A fault lasts longer without its repair, so only a repair without any effect may go.
-    { name: 'repairs', run: () => removeEntries(search, endsFault, { allows: behavesSame }) },
+    { name: 'repairs', run: () => removeEntries(search, endsFault, { acceptsRun: behavesSame }) },
     { name: 'lines', run: removeStalledLines },
     { name: 'parameters', run: () => simplifyFaults(search, registry, isFault) },
   ];
@@ -339,7 +343,8 @@ function inputPassKeepingTime(request: RunRequest): Pass {
 /** Whether a case without its faults runs to its end, and lacks the violation that is being shrunk. */
 function holdsWithoutFaults(search: Search, runCase: RunCase): boolean {
   const violations = search.violationsWithoutFaults(runCase);
-  return violations !== null && violations.every((each) => violationKey(each) !== search.target);
+  const didFinish = violations !== null;
+  return didFinish && violations.every((each) => violationKey(each) !== search.target);
 }
 
 /**
@@ -379,31 +384,29 @@ const triggerSlackMs = 1000;
 
 interface RemovalOptions {
   /** Can reject a run that reproduces the violation. */
-  readonly allows?: (file: RunFile) => boolean;
+  readonly acceptsRun?: (file: RunFile) => boolean;
   /** Whether the fault phase may be extended, so that it does not end before a triggered fault lands. */
   readonly mayExtend?: boolean;
 }
 
-/**
- * Removes as many of the selected entries of the fault schedule as possible. `removeChunks` proposes subsets
- * of them to keep, and each candidate has one subset plus all entries that are not selected.
- */
+/** Removes as many of the removable entries of the fault schedule as the violation allows. */
 function removeEntries(
   search: Search,
-  selects: EntryFilter,
-  { allows, mayExtend = false }: RemovalOptions = {},
+  isRemovable: EntryFilter,
+  { acceptsRun, mayExtend = false }: RemovalOptions = {},
 ): void {
-  removeChunks(search.current.faultSchedule.filter(selects), (subsets) => {
-    const { current } = search;
-    const candidates = mapLazily(subsets, (subset) => {
-      const kept = new Set(subset);
-      const faultSchedule = current.faultSchedule.filter((each) => kept.has(each) || !selects(each));
-      const candidate = { ...current, faultSchedule };
-      return mayExtend ? withTimeForLastTrigger(candidate) : candidate;
-    });
-    const position = search.attemptFirst(candidates, allows);
+  const removableEntries = () => search.current.faultSchedule.filter(isRemovable);
+  const caseKeeping = (subset: readonly ScheduledFault[]): RunCase => {
+    const kept = new Set(subset);
+    const faultSchedule = search.current.faultSchedule.filter((each) => kept.has(each) || !isRemovable(each));
+    const candidate = { ...search.current, faultSchedule };
+    return mayExtend ? withTimeForLastTrigger(candidate) : candidate;
+  };
+  removeChunks(removableEntries(), (subsets) => {
+    const position = search.attemptFirst(mapLazily(subsets, caseKeeping), acceptsRun);
+    const isAccepted = position !== null;
     // Continue from the accepted run's schedule, which also lacks the faults that no longer have an effect.
-    return position === null ? null : { position, left: search.current.faultSchedule.filter(selects) };
+    return isAccepted ? { position, left: removableEntries() } : null;
   });
 }
 
@@ -470,24 +473,28 @@ export type TrySubsets<Item> = (subsets: Iterable<readonly Item[]>) => AcceptedR
 
 /**
  * Delta debugging by removal (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input"). It
- * removes chunks of half the list, then smaller chunks, until no single item can be removed. It works
- * backwards, because later items depend on earlier ones.
+ * tries to remove all items, then halves, then smaller chunks, until no single item can go. Returns the rest.
+ * `trySubsets` returns null if each subset that it is given loses the violation.
  */
 export function removeChunks<Item>(items: readonly Item[], trySubsets: TrySubsets<Item>): readonly Item[] {
   const noItems: Item[] = [];
   if (items.length === 0 || trySubsets([noItems]) !== null) return noItems;
   let left = items;
-  for (let size = items.length; size > 1; size = Math.ceil(size / 2))
+  for (let size = Math.ceil(items.length / 2); size > 1; size = Math.ceil(size / 2))
     left = removeChunksOfSize(left, size, trySubsets);
   // The removal of one item can make another one unnecessary.
   for (;;) {
     const before = left;
     left = removeChunksOfSize(left, 1, trySubsets);
-    if (left === before) return left;
+    const removedNothing = left === before;
+    if (removedNothing) return left;
   }
 }
 
-/** Tries to remove each chunk of `size` items once, from the last. Returns `items` itself if none can go. */
+/**
+ * Tries to remove each chunk of `size` items once. It works backwards, because later items depend on earlier
+ * ones. Returns the remaining items, or `items` itself if no chunk can go.
+ */
 function removeChunksOfSize<Item>(
   items: readonly Item[],
   size: number,
@@ -653,9 +660,7 @@ function roundTimes(search: Search): void {
   }
 }
 
-/**
- * Rounds one of `startTimesOf` to the coarsest unit that still reproduces, keeping the order of all times.
- */
+/** Rounds one start time to the coarsest unit that still reproduces, keeping the order of all times. */
 function roundTime(search: Search, index: number): void {
   for (const unitMs of unitsMs) {
     const times = startTimesOf(search.current);
@@ -741,9 +746,7 @@ function startedOperations({ current, file }: Search, client: number): TimedOper
   return numbers.slice(0, times.length).map((number, i) => ({ number, atNs: times[i] as number }));
 }
 
-/**
- * Returns the start times of a client script's operations. Ignores background ones, such as lease renewals.
- */
+/** Returns the start times of a client script's operations, without background ones like lease renewals. */
 function invocationTimes({ info, trace }: RunFile, lane: number): number[] {
   const operation = argument('invoke', 'operation');
   const unscripted = new Set(info.unscriptedOperations);
@@ -835,8 +838,11 @@ function removeStalledLines(search: Search): void {
     if (fault?.kind !== 'preempt') continue;
     const lines = fault.lines ?? search.file.info.stalledLines ?? [];
     // A fault without a list may stall anywhere. First try to limit it to the lines at which it did stall.
-    const hasList = fault.lines !== undefined || attemptStallingAt(search, index, lines);
-    if (hasList) removeChunks(lines, (subsets) => attemptLineSets(search, index, [...subsets], misses));
+    if (fault.lines === undefined) {
+      const stillFails = attemptStallingAt(search, index, lines);
+      if (!stillFails) continue;
+    }
+    removeChunks(lines, (subsets) => attemptLineSets(search, index, [...subsets], misses));
   }
 }
 

@@ -27,12 +27,13 @@ export function shrinkInput(
 ): void {
   const { input: arbitrary } = request.scenario;
   if (arbitrary === undefined) return;
-  const root = rootStream(worldSeedOf(request));
+  const seedStream = rootStream(worldSeedOf(request));
   let hasShrunk = true;
   while (hasShrunk) {
-    const input = DrawnInput.draw(arbitrary, root, search.current.inputPath);
+    const input = DrawnInput.draw(arbitrary, seedStream, search.current.inputPath);
     const shiftsNs = movesFaults ? faultShiftsNs(search) : [];
-    hasShrunk = search.attemptFirst(casesWithSimplerInput(search.current, input, shiftsNs)) !== null;
+    const acceptedPosition = search.attemptFirst(casesWithSimplerInput(search.current, input, shiftsNs));
+    hasShrunk = acceptedPosition !== null;
   }
 }
 
@@ -43,15 +44,15 @@ const depthMax = 1000;
 export function withSimplestInput(runCase: RunCase, request: RunRequest): RunCase | null {
   const { input: arbitrary } = request.scenario;
   if (arbitrary === undefined) return null;
-  const root = rootStream(worldSeedOf(request));
+  const seedStream = rootStream(worldSeedOf(request));
   // Start from the seed's value. A shrunk value no longer offers the candidates that were tried before it.
-  let input = DrawnInput.draw(arbitrary, root);
+  let input = DrawnInput.draw(arbitrary, seedStream);
   while (input.path.length < depthMax) {
     const [simpler] = input.candidates();
     if (simpler === undefined) break;
     input = simpler;
   }
-  const isSame = input.text === DrawnInput.draw(arbitrary, root, runCase.inputPath).text;
+  const isSame = input.text === DrawnInput.draw(arbitrary, seedStream, runCase.inputPath).text;
   return isSame ? null : { ...runCase, inputPath: input.path };
 }
 

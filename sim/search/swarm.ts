@@ -251,7 +251,7 @@ function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
       const pattern = patternOf(each);
       return { ...failureOf(scenario, each), ...(pattern && { pattern }) };
     });
-  // The run has no violation but did not pass, so some check was inconclusive.
+  // A check counts as undecided too if its checker marked it `violated`, but supplied no violation.
   const undecided = verdict.checks.filter(({ status }) => status === 'unknown' || status === 'violated');
   return undecided.slice(0, failuresMax).map(({ id, status, detail = '' }) => {
     const message = msg('check/undecided', '{status}: {detail}', { status, detail });
@@ -348,7 +348,7 @@ export function tally(results: readonly SwarmResult[]): SwarmTally {
     canary: {
       bug: canary.bug,
       runs: canaries.length,
-      // A canary that threw has not detected the bug.
+      // A canary that threw has no digest, and has not detected the bug.
       found: canaries.filter(({ passed, digest }) => !passed && digest !== null).length,
     },
     disagreements: byRun.map(findDisagreement).filter((each) => each !== undefined),
@@ -400,10 +400,7 @@ export function activitiesOf(results: readonly SwarmResult[]): Activity[] {
  */
 export const goalRunsDefault = 30;
 
-/**
- * Returns the goals that were never reached in at least `goalRuns` runs. A `goalRuns` of 0 disables this
- * check.
- */
+/** Returns the goals that were never reached in at least `goalRuns` runs. 0 disables this check. */
 export function unreachedGoals(
   { scenarios }: SwarmTally,
   goalRuns: number,
@@ -448,6 +445,7 @@ function compareResults(a: SwarmResult, b: SwarmResult): number {
 /** Returns the digests of a run's repetitions if they differ, which shows nondeterminism. */
 function findDisagreement(repetitions: readonly [SwarmResult, ...SwarmResult[]]): Disagreement | undefined {
   const [{ scenario, seed }] = repetitions;
+  // A repetition that did not finish has no digest to compare.
   const digests = [...new Set(repetitions.map(({ digest }) => digest))].filter((digest) => digest !== null);
   return digests.length > 1 ? { scenario, seed, digests } : undefined;
 }

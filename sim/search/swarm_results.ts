@@ -248,7 +248,7 @@ function parseLine(path: string, line: number, json: string): ResultsLine {
       }),
     );
   }
-  // The version comes first, because another version may have other fields.
+  // The version comes first, because another version may have other fields. Only a header line has one.
   const version = versionSchema.safeParse(value).data?.version ?? resultsVersion;
   if (version !== resultsVersion)
     throw new ResultsError(

@@ -162,8 +162,8 @@ export class Timeline {
   }
 
   /**
-   * Simulates `sliceNs` of virtual time in the background. It continues the survey until that is complete,
-   * and after that rebuilds the missing keyframes. Returns false if no work is left.
+   * Does one slice of background work, of `sliceNs` in virtual time. The first calls complete the survey, and
+   * later ones rebuild the missing keyframes, one at a time. Returns false if none is missing.
    */
   refill(sliceNs = 1000 * nsPerMs): boolean {
     if (this.survey !== null) {
@@ -175,13 +175,19 @@ export class Timeline {
     const { run, keyframe, nowNs } = this.rebuilding;
     this.rebuilding.nowNs = run.runUntil(Math.min(keyframe.atNs, nowNs + sliceNs));
     if (this.rebuilding.nowNs >= keyframe.atNs) {
-      // The run now stays paused, so reduce its memory.
-      if (this.finishedRun !== null) run.shareWith(this.finishedRun);
-      for (const disk of run.disks) disk.settle();
+      this.compactPausedRun(run);
       keyframe.run = run;
       this.rebuilding = null;
     }
     return true;
+  }
+
+  /** Reduces the memory of a run that will stay paused as a keyframe. */
+  private compactPausedRun(run: Run): void {
+    // Replace its records of completed operations with the survey's identical ones.
+    if (this.finishedRun !== null) run.shareWith(this.finishedRun);
+    // Keep one copy of the bytes that are both in the page cache and on the disk.
+    for (const disk of run.disks) disk.settle();
   }
 
   /** Continues the survey by `sliceNs`, measuring each step. At its end, places the keyframes. */
@@ -275,7 +281,7 @@ export class Timeline {
     return { run, nowNs: keyframe.atNs };
   }
 
-  /** Starts rebuilding the missing keyframe nearest to the last seek. A tie goes to the earlier one. */
+  /** Opens a run for the missing keyframe nearest to the last seek. Returns null if none is missing. */
   private startRebuilding(): (AdvancingRun & { readonly keyframe: Keyframe }) | null {
     const lastSeekNs = this.lastSeek?.nowNs ?? 0;
     const distanceNs = ({ atNs }: Keyframe): number => Math.abs(atNs - lastSeekNs);
@@ -349,10 +355,7 @@ function checkNoEarlierFault(atNs: number, faultSchedule: readonly ScheduledFaul
   );
 }
 
-/**
- * Schedules a fork's faults on a run that is paused before `atNs`. `run.close()` then returns an ordinary
- * trace.
- */
+/** Schedules a fork's faults on a run that is paused before `atNs`. Throws ForkError. */
 function applyFork(run: Run, { atNs, rest, faultSchedule }: Fork): void {
   checkNoEarlierFault(atNs, faultSchedule);
   const { nowNs } = run;

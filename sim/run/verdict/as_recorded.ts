@@ -3,10 +3,10 @@ import { verdictNameOf } from '../../trace/run_info.ts';
 import { withVacuityCheck } from './verdict.ts';
 
 /**
- * Gives a replay's verdict the two adjustments that the recorded verdict may have had after its run:
+ * Makes a replay's verdict match the recorded one, which may have had one of two edits after its run:
  *
- * - If the recorded run was inconclusive, the vacuity check is applied, so that the replay does not pass.
- * - The recorded run's first violation is moved to the front, because the recorded explanation is about it.
+ * - A pass that tested nothing was made inconclusive. The replay then gets the same vacuity check.
+ * - The shrinker moved the violation that it preserved to the front. The replay's is then moved too.
  */
 export function asRecorded(recorded: RunFile, replayed: RunFile): RunFile {
   if (verdictNameOf(recorded.info.verdict) === 'inconclusive') return withVacuityCheck(replayed);

@@ -21,7 +21,7 @@ export function findDownPrograms(
         quiet.some(({ fromNs, toNs }) => startedNs >= fromNs && endedNs < toNs),
       );
       const failure = withoutFault ?? (failures.at(-1) as FailedStart);
-      // An exit with code 0 may be a job that has finished. If a property reads its logs, that decides.
+      // Exit code 0 may mean a finished job. Do not report it if a property checks its work through its logs.
       if (failure.code === 0 && wereLogsRead(world, world.nameOf(machine.number))) return [];
       return {
         program,

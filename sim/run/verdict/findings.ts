@@ -190,8 +190,8 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
   if (result === undefined || result === null || result === true) return null;
   if (typeof result === 'string') return verbatim(result);
   if (result instanceof Error) return { ...verbatim(result.message), ...locate(result.stack) };
-  if (discardPromise(result))
-    return msg('scenario/returned-promise', 'it returned a Promise: it must be synchronous');
+  const wasPromise = discardPromise(result);
+  if (wasPromise) return msg('scenario/returned-promise', 'it returned a Promise: it must be synchronous');
   // `() => expect(a).toBe(b)` passes by returning an instance of the test library's own class. A
   // collection such as a Set is data instead, and fails below.
   const isClassInstance = typeof result === 'object' && !isPlainObject(result);
@@ -232,19 +232,24 @@ function logEvidenceOf({ logs: cited, comparedValues }: ReturnedFinding, logs: L
 function findDuplicateRecords(values: readonly unknown[], logs: Logs): LogRecord[] {
   const keys = values.map((value) => toExactJson(value));
   const duplicatePositions = findFirstDuplicate(keys);
-  const hasValuesInOneField = (records: readonly LogRecord[]): boolean =>
-    Object.keys(records[0] ?? {}).some((field) =>
-      records.every((record, at) => toExactJson(record[field]) === keys[at]),
-    );
-  const [pair, ...otherPairs] = logs.topicsRead
-    .filter(({ count }) => count === keys.length)
-    .map(({ topic }) => logs.find(topic))
-    .filter(hasValuesInOneField)
-    .map((records) => duplicatePositions.map((at) => records[at] as LogRecord));
+  const [pair, ...otherPairs] = topicsWithColumn(keys, logs).map((records) =>
+    duplicatePositions.map((at) => records[at] as LogRecord),
+  );
   if (pair === undefined) return [];
   // Topics can overlap, so several of them may lead to the same two records.
   const isUnambiguous = otherPairs.every(([first, second]) => first === pair[0] && second === pair[1]);
   return isUnambiguous ? pair : [];
+}
+
+/** Returns the records of each topic read so far in which one field has exactly these values, in order. */
+function topicsWithColumn(jsonValues: readonly string[], logs: Logs): (readonly LogRecord[])[] {
+  const hasColumn = (records: readonly LogRecord[]): boolean => {
+    const fieldMatches = (field: string): boolean =>
+      records.every((record, at) => toExactJson(record[field]) === jsonValues[at]);
+    return Object.keys(records[0] ?? {}).some(fieldMatches);
+  };
+  const ofSameLength = logs.topicsRead.filter(({ count }) => count === jsonValues.length);
+  return ofSameLength.map(({ topic }) => logs.find(topic)).filter(hasColumn);
 }
 
 /** Returns both positions of the first key that occurs again: [0, 2] for a, b, a. Empty if all differ. */

@@ -83,6 +83,9 @@ function codeAt(line: SourceLine): string | undefined {
   return readSourceLines(line)?.[line.line - 1]?.trim();
 }
 
+/** A program that could not be simulated makes the whole run unreliable, so no entry may excuse that. */
+const isNeverTolerated = ({ id }: Violation): boolean => id === fullySimulated.id;
+
 /** An entry, and a violation that it matches. */
 interface Match {
   readonly entry: KnownFailure;
@@ -102,7 +105,7 @@ export class KnownFailures {
 
   /** Returns the entries that match. None matches if a program could not be simulated. */
   matching(violation: Violation): KnownFailure[] {
-    if (violation.id === fullySimulated.id) return [];
+    if (isNeverTolerated(violation)) return [];
     return this.entries.filter((entry) => matchesFailure(entry, violation));
   }
 
@@ -112,7 +115,9 @@ export class KnownFailures {
     const matches = verdict.violations.flatMap((known) =>
       this.matching(known).map((entry) => ({ entry, known })),
     );
-    const violations = verdict.violations.filter((each) => findToleratingEntry(each, matches) === undefined);
+    const newViolations = verdict.violations.filter(
+      (each) => findToleratingEntry(each, matches) === undefined,
+    );
     const checks = this.excuseChecks(verdict, matches);
     const knownFailures = this.countEntries(matches);
     const areChecksAcceptable = checks.every(({ status }) => status !== 'violated' && status !== 'unknown');
@@ -120,21 +125,22 @@ export class KnownFailures {
     const userMatches = matches.filter(({ entry }) => this.listed.includes(entry));
     return {
       ...verdict,
-      passed: violations.length === 0 && areChecksAcceptable,
+      passed: newViolations.length === 0 && areChecksAcceptable,
       checks,
-      violations: violations.map((each) => withConsequenceHint(each, userMatches)),
+      violations: newViolations.map((each) => withConsequenceHint(each, userMatches)),
       ...(knownFailures.length > 0 && { knownFailures }),
     };
   }
 
   /**
-   * Marks the checks whose violations are all known. A failure that the user has listed can end a run early,
-   * unlike one that a service supplies, so it also excuses the checks that are undecided.
+   * Marks the checks whose violations are all known. A failure that the user has listed, such as a crash, may
+   * keep other checks from being decided, so it excuses those too. A service's own entries do not, because
+   * the user has not agreed to lose checks to them.
    */
   private excuseChecks({ checks, violations }: Verdict, matches: readonly Match[]): CheckResult[] {
-    const mayHaveEndedEarly = matches.some(({ entry }) => this.listed.includes(entry));
+    const hasListedFailure = matches.some(({ entry }) => this.listed.includes(entry));
     return checks.map((check) =>
-      check.status === 'unknown' && mayHaveEndedEarly
+      check.status === 'unknown' && hasListedFailure
         ? { ...check, status: 'not exercised' }
         : withKnownStatus(check, violations, matches),
     );
@@ -153,9 +159,12 @@ function findToleratingEntry(violation: Violation, matches: readonly Match[]): K
   return matches.find((match) => violation === match.known || isConsequence(violation, match))?.entry;
 }
 
-/** Whether the entry lists the violation as a consequence, or the known violation made that phase fail. */
+/**
+ * Whether a violation follows from a known one: the entry lists it among its `consequences`, or it only
+ * reports a phase that the known one broke, as in "the setup failed" after a known crash.
+ */
 function isConsequence(violation: Violation, { entry, known }: Match): boolean {
-  if (violation.id === fullySimulated.id || violation.atNs < known.atNs) return false;
+  if (isNeverTolerated(violation) || violation.atNs < known.atNs) return false;
   if (entry.consequences?.includes(violation.id) === true) return true;
   // A failed phase copies the evidence of its cause, which ends with that violation's own trace event.
   const citesKnown = violation.evidence.some((event) => event === known.evidence.at(-1));
@@ -169,7 +178,8 @@ function withKnownStatus(
   matches: readonly Match[],
 ): CheckResult {
   const entries = all.filter(({ id }) => id === check.id).map((each) => findToleratingEntry(each, matches));
-  if (entries[0] === undefined || entries.includes(undefined)) return check;
+  const hasNewViolation = entries.includes(undefined);
+  if (entries[0] === undefined || hasNewViolation) return check;
   const detail = msg('known/reason', 'known: {reason}', { reason: entries[0].reason });
   return { ...check, status: 'known failure', detail };
 }
@@ -177,8 +187,9 @@ function withKnownStatus(
 /** If a known failure of another property came first, adds a hint that it may be the violation's cause. */
 function withConsequenceHint(violation: Violation, matches: readonly Match[]): Violation {
   const earlier = matches.find(({ known }) => known.atNs <= violation.atNs && known.id !== violation.id);
-  // A program that could not be simulated is never tolerated, and a crash should get an entry of its own.
-  if (earlier === undefined || [fullySimulated.id, noFailure.id].includes(violation.id)) return violation;
+  // A crash should get an entry of its own.
+  const isCrash = violation.id === noFailure.id;
+  if (earlier === undefined || isNeverTolerated(violation) || isCrash) return violation;
   const hint = msg(
     'known/earlier',
     'This run had a known failure at {atNs}: {reason}. If that is the cause, add "{id}" to its `consequences`.',
@@ -193,7 +204,7 @@ function withConsequenceHint(violation: Violation, matches: readonly Match[]): V
  */
 export function patternOf(violation: Violation): FailurePattern | undefined {
   const { id, location, cause, operations } = violation;
-  if (id === fullySimulated.id) return undefined;
+  if (isNeverTolerated(violation)) return undefined;
   // A history checker describes one bug as a stale read in one seed, and as a lost write in the next.
   const isFromHistoryChecker = operations.length > 0 && location === undefined;
   if (isFromHistoryChecker) return { id, ...(cause && { cause }) };
@@ -214,16 +225,20 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   };
 }
 
-/** Returns the part of a pattern that tells this kind of failure from the others of its property. */
+/**
+ * Returns the part of a pattern that tells this kind of failure from the others of its property:
+ *
+ *     an uncaught error, or a user's plain string   nothing, because the pattern quotes its code or text
+ *     a user's message with fields                  { message: 'member * is down' }
+ *     one that the runner itself detects            { subject: 'duplicate' }
+ *     a checker's, whose subject may be ambiguous   { subject: null, fieldNames: ['key', 'revision'] }
+ */
 function failureKindOf(violation: Violation): Pick<FailurePattern, 'subject' | 'message' | 'fieldNames'> {
   const { scope, fields } = violation;
   const subject = violation.subject?.kind ?? null;
-  // An uncaught error or a string from the user needs nothing here: the pattern quotes its code or its text.
-  const isUserString = subject === null && verbatimText(violation) !== undefined;
-  if (subject === 'uncaughtError' || isUserString) return {};
+  const isPlainString = subject === null && verbatimText(violation) !== undefined;
+  if (subject === 'uncaughtError' || isPlainString) return {};
   if (subject === 'userMessage') return { message: withoutFieldValues(violation) };
-  // The runner gives each kind of failure its own subject. A checker may reuse a subject or give none, so its
-  // failures are also told apart by the names of their fields.
   const isFromRunner = scope === 'process' || scope === 'workload' || scope === 'scenario';
   return isFromRunner && subject !== null ? { subject } : { subject, fieldNames: Object.keys(fields) };
 }

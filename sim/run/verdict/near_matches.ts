@@ -74,16 +74,17 @@ function* findCandidates({ logs, trace }: World, topic: string): Generator<Candi
   const firstLetters = /^[a-z\d]{0,3}/.exec(normalize(topic))?.[0] ?? '';
   const stem = new RegExp(firstLetters, 'i');
   if (!logs.lines.some(({ text }) => stem.test(text)) || logs.find(topic).length > 0) return;
-  // Both lists have one item for each line.
-  const records = logs.find();
-  const messages = logs.messages();
-  const namedTopics = logs.topicsRead.filter((each) => each.topic !== '');
+  // Without a topic, these return one item for each line of the log.
+  const allRecords = logs.find();
+  const allMessages = logs.messages();
+  const wholeLog = '';
+  const namedTopics = logs.topicsRead.filter((each) => each.topic !== wholeLog);
   const alreadyRead = new Set(namedTopics.flatMap((each) => logs.find(each.topic)));
   for (const [at, line] of logs.lines.entries()) {
-    const record = records[at] as LogRecord;
+    const record = allRecords[at] as LogRecord;
     if (!stem.test(line.text) || alreadyRead.has(record)) continue;
     const hasErrorLevel = logLevelNames[trace.arg(line.event, levelArgument)] === 'error';
-    yield { line, record, message: messages[at] as string, hasErrorLevel };
+    yield { line, record, message: allMessages[at] as string, hasErrorLevel };
   }
 }
 

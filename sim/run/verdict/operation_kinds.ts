@@ -7,6 +7,8 @@
  *     { op: 'add', amount: 5 }            add
  *     { key: 'a', value: 1 }              {key, value}
  *     ['SET', 'a', 1] or 'SET a 1'        SET
+ *
+ * An outcome is `ok` for any response, `fail` for a refusal, and `unknown` after a timeout or an exception.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -126,12 +128,14 @@ export function createKindClassifier(
  */
 function createRouteClassifier(inputs: readonly unknown[], world: World): (input: unknown) => string {
   const hasSeveralServices = new Set(inputs.map((input) => serviceOf(world, input))).size > 1;
-  // For example, ['GET shop', 'orders', 'latest'].
+  // Joined by slashes, ['GET shop', 'orders'] gives `GET shop/orders`, and ['GET ', 'orders'] `GET /orders`.
   const segmentsOf = (input: unknown): string[] => {
     const route = routeOf(input);
     if (route === null) return [kindOf(input)];
     const service = hasSeveralServices ? serviceOf(world, input) : '';
-    return [`${kindOf(input)} ${service}`, ...route.split('/').slice(1, segmentsMax)];
+    const prefix = `${kindOf(input)} ${service}`;
+    const afterLeadingSlash = route.split('/').slice(1, segmentsMax);
+    return [prefix, ...afterLeadingSlash];
   };
   const fixedNames = findFixedNames(inputs.map(segmentsOf));
   return (input) => joinWithoutKeys(segmentsOf(input), fixedNames);
@@ -196,7 +200,8 @@ function operationsWithin({ fromNs, toNs }: QuietPeriod, history: readonly AnyOp
   const within: AnyOperation[] = [];
   for (const operation of history) {
     const { callNs, returnNs, client, outcome } = operation;
-    if (callNs < fromNs || returnNs === null || returnNs >= toNs) continue;
+    const neverEnded = returnNs === null;
+    if (callNs < fromNs || neverEnded || returnNs >= toNs) continue;
     if (outcome.status === 'ok') served.add(client);
     if (served.has(client) || callNs >= warmUpEndNs) within.push(operation);
   }
@@ -236,6 +241,7 @@ function checkKind(kind: unknown): string | null {
   );
 }
 
+/** Groups operations by a key of their input, and drops those whose key is null. */
 function groupByInput(operations: readonly AnyOperation[], keyOf: (input: unknown) => string | null) {
   return groupBy(operations, ({ input }) => keyOf(input));
 }
@@ -282,18 +288,25 @@ const requestPath = /^(?:[A-Z]+ )?(?:\w+:\/\/[^/?#]*|(?=\/))([^?#\s]*)/;
  * segment with a digit is an id, unless it is a version.
  */
 function routeOf(input: unknown): string | null {
-  // An async workload may describe a request as `GET /orders` or `{ path: '/orders' }`.
-  const { url, path } = Object(input) as Record<string, unknown>;
-  const target = path === undefined ? (url ?? input) : path;
+  const target = requestTargetOf(input);
   const found = typeof target === 'string' ? requestPath.exec(target) : null;
   if (found === null) return null;
-  // In `{ op: 'set', path: '/a' }`, the path is a key in a store, and not a route.
-  const hasName = kindFields.some((field) => field !== 'method' && field in Object(input));
-  if (hasName && url === undefined) return null;
   const isId = (segment: string): boolean => /\d/.test(segment) && !/^v\d+$/.test(segment);
   // A URL such as `http://shop` has an empty path, which means the root.
   const segments = (found[1] || '/').split('/');
   return segments.map((segment) => (isId(segment) ? '*' : segment)).join('/');
+}
+
+/** Returns the part of an input that may hold a request's path, or undefined if it is no request. */
+function requestTargetOf(input: unknown): unknown {
+  const { url, path } = Object(input) as Record<string, unknown>;
+  // Only a request has a URL. An explicit path takes precedence over it.
+  if (url !== undefined) return path === undefined ? url : path;
+  // The path is a store's key in `{ op: 'set', path: '/a' }`, but a route in `{ method: 'GET', path: '/a' }`.
+  const isStoreOperation = kindFields.some((field) => field !== 'method' && field in Object(input));
+  if (isStoreOperation) return undefined;
+  // The input itself may be a string such as `GET /orders`.
+  return path === undefined ? input : path;
 }
 
 // --- Deciding whether an operation succeeded, and explaining failures

@@ -25,7 +25,10 @@ import type { World } from '../world/world.ts';
 
 const modelStepsMax = 5_000_000;
 
-/** Calls a property's function. If it fails, the recorder keeps what it read, for the explanation. */
+/**
+ * Calls a property's function. A run that is being explained has a recorder, which keeps what a failing call
+ * has read.
+ */
 function evaluateProperty(
   { logs, recorder }: World,
   id: string,
@@ -86,19 +89,21 @@ export function watchLiveness(
 ): () => void {
   const startNs = world.scheduler.nowNs;
   const newWorkHints = watchNewWork(world, scenario);
-  const properties = Object.entries(scenario.eventually ?? {}).map(([name, given]) => {
+  const all: ReturnType<RecoveryGoals['watch']>[] = [];
+  const withUserDeadline: typeof all = [];
+  for (const [name, given] of Object.entries(scenario.eventually ?? {})) {
     const { holds, withinMs } = typeof given === 'function' ? { holds: given } : given;
-    // A violation explains where its deadline came from, unless the property has its own.
-    const hints = () => [...(withinMs === undefined ? goals.describeDeadline() : []), ...newWorkHints()];
-    const condition = declareEventually(world, name, () => holds(state), hints);
+    const hasOwnDeadline = withinMs !== undefined;
+    const hintsIfMissed = () => [...(hasOwnDeadline ? [] : goals.describeDeadline()), ...newWorkHints()];
+    const goal = declareEventually(world, name, () => holds(state), hintsIfMissed);
+    const watched = goals.watch({ ...goal, withinMs });
+    all.push(watched);
     // The user sets a deadline either for one property, or as a limit for the whole scenario.
-    const hasUserDeadline = withinMs !== undefined || goals.hasUserLimit;
-    return { goal: goals.watch({ ...condition, withinMs }), hasUserDeadline };
-  });
+    if (hasOwnDeadline || goals.hasUserLimit) withUserDeadline.push(watched);
+  }
   return () => {
     // A deadline that the user has set applies under full load, so those properties are decided first.
-    goals.settle(properties.filter(({ hasUserDeadline }) => hasUserDeadline).map(({ goal }) => goal));
-    const all = properties.map(({ goal }) => goal);
+    goals.settle(withUserDeadline);
     settleWithWorkloadBreak(world, goals, all, startNs);
   };
 }
@@ -181,11 +186,11 @@ const newWorkHint = msg(
 /** Gives each property that was checked during the run its status: violated, undecided or passed. */
 export function reportDeclared({ properties, violations, undecided }: World): CheckReport {
   const checks = [...properties.values()].map((property): CheckResult => {
-    const detail = undecided.get(property.id);
+    const whyUndecided = undecided.get(property.id);
     if (violations.some(({ id }) => id === property.id)) return { ...property, status: 'violated' };
-    return detail === undefined
+    return whyUndecided === undefined
       ? { ...property, status: 'passed' }
-      : { ...property, status: 'unknown', detail };
+      : { ...property, status: 'unknown', detail: whyUndecided };
   });
   return { checks, violations };
 }
@@ -212,8 +217,8 @@ export function checkModel(
     const detail = msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
     return { checks: markChecks('unknown', detail), violations: [] };
   }
-  // `unknown` makes this run inconclusive. That is needless if a later check rejects a test in which no seed
-  // exercised the model.
+  // One seed may lose all its operations to faults. With this flag, vacuity.ts later rejects a test in which
+  // all seeds did, so this run may pass. Without it, `unknown` must make this run inconclusive by itself.
   const hasCheckOfAllSeeds = rejectsVacuousPass === true;
   const detail = msg(
     'scenario/model-without-response',
@@ -275,8 +280,8 @@ function resultOf(
 }
 
 /**
- * Adds trace evidence to a violation that has none: the invocations of its operations, or else a new
- * `violation` event.
+ * Gives evidence to a violation that has none. It always adds a `violation` event, so that the trace shows
+ * the failure. The evidence is the invocations of the cited operations, or that event if there are none.
  */
 export function withEvidence(world: World, violation: Violation): Violation {
   if (violation.evidence.length > 0) return violation;

@@ -158,20 +158,18 @@ class PropertyReads {
    *     unique(logs().filter(isPaid), 'id')    has data only if the filter found something
    *     unique(ids), without any read          has data if the list has items
    */
-  private classifyPendingReads({ expectedEmpty, uniqueLengths }: Assertions, hasReports: boolean): void {
-    const assertedOnlyUnique = uniqueLengths.length > 0 && expectedEmpty.length === 0 && !hasReports;
-    const comparedNothing = assertedOnlyUnique && uniqueLengths.every((length) => length === 0);
-    if (assertedOnlyUnique && this.pending.length === 0)
-      this.updateSource(ownList, {
-        isEmpty: comparedNothing,
-        hint: comparedNothing ? noStateRead : undefined,
-      });
-    const filterFoundNothing = comparedNothing && !this.pending.some(hasSpecificData);
+  private classifyPendingReads(assertions: Assertions, hasReports: boolean): void {
+    const uniqueCalls = hasReports ? 'irrelevant' : classifyUniqueCalls(assertions);
+    const isEmpty = uniqueCalls === 'comparedNothing';
+    // Without any read, the list itself is the property's only source.
+    if (uniqueCalls !== 'irrelevant' && this.pending.length === 0)
+      this.updateSource(ownList, { isEmpty, hint: isEmpty ? noStateRead : undefined });
+    const filterFoundNothing = isEmpty && !this.pending.some(hasSpecificData);
     for (const read of this.pending) {
       // Checkers select their violations from the whole log, so for them an empty log is normal.
       const isCheckerLog = hasReports && read.topic === wholeLog;
       if (!isEmptyState(read.value)) this.noteReadWithItems(read, filterFoundNothing);
-      else if (!isCheckerLog) this.noteEmptyRead(read, expectedEmpty);
+      else if (!isCheckerLog) this.noteEmptyRead(read, assertions.expectedEmpty);
     }
   }
 
@@ -202,6 +200,11 @@ class PropertyReads {
   private record<Value>(source: string, value: Value, more?: Pick<Read, 'topic' | 'isUnfiltered'>): Value {
     this.pending.push({ source, value, ...more });
     return value;
+  }
+
+  /** Adds a read that counts as data whatever it returned. Its value is a placeholder that is not empty. */
+  private recordAsNonEmpty(source: string): void {
+    this.record(source, true);
   }
 
   /** Returns a view of the run's state that records each read of logs, files, services and collections. */
@@ -236,13 +239,13 @@ class PropertyReads {
    */
   private livenessServiceView(name: string, service: unknown): unknown {
     const appendOnly = this.appendOnly.get(name);
-    const nonEmptyValue = true;
     if (appendOnly === undefined || !isPlainObject(service)) {
-      this.record(`services.${name}`, nonEmptyValue);
+      this.recordAsNonEmpty(`services.${name}`);
       return service;
     }
     return viewOf(service, (key, value) => {
-      this.record(`services.${name}.${key}`, appendOnly.includes(key) ? value : nonEmptyValue);
+      if (appendOnly.includes(key)) this.record(`services.${name}.${key}`, value);
+      else this.recordAsNonEmpty(`services.${name}.${key}`);
       return value;
     });
   }
@@ -259,6 +262,13 @@ class PropertyReads {
         : this.record(`${source}.${key}`, value),
     );
   }
+}
+
+/** Says whether `unique` had items to compare. That is relevant only if it was the only assertion. */
+function classifyUniqueCalls({ expectedEmpty, uniqueLengths }: Assertions) {
+  const calledNone = expectedEmpty.length > 0;
+  if (uniqueLengths.length === 0 || calledNone) return 'irrelevant';
+  return uniqueLengths.every((length) => length === 0) ? 'comparedNothing' : 'comparedItems';
 }
 
 /** Whether a client of the workload has logged a line with this topic. */

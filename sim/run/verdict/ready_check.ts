@@ -16,7 +16,7 @@ import type { GatedProcess, ReadyCondition } from '../machines/readiness.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 import type { RecoveryGoals } from '../recovery/goals.ts';
-import { readiness } from './root_cause.ts';
+import { readiness as readyProperty } from './root_cause.ts';
 import { about } from '../../trace/subject.ts';
 import { logLineDetail } from '../../trace/violation.ts';
 
@@ -50,7 +50,7 @@ export class ReadyCheck {
     this.world = world;
     this.groups = groups;
     this.limitMs = groups.reduce((sum, group) => sum + limitMsOf(this.processesOf([group])), 0);
-    if (this.limitMs > 0) world.declare(readiness);
+    if (this.limitMs > 0) world.declare(readyProperty);
     for (const { condition, machine } of this.processesOf(groups)) {
       const name = 'url' in condition ? parseHttpUrl(condition.url)?.name : undefined;
       if (name === undefined || ['localhost', '127.0.0.1', '0.0.0.0'].includes(name)) continue;
@@ -103,33 +103,34 @@ export class ReadyCheck {
 
   /** Starts the deadline by which each process must be ready again. By default it allows for another boot. */
   watchRecovery(goals: RecoveryGoals, bootMs: number): void {
-    const isAlreadyViolated = this.world.violations.some(({ id }) => id === readiness.id);
+    const isAlreadyViolated = this.world.violations.some(({ id }) => id === readyProperty.id);
     if (isAlreadyViolated) return;
-    for (const { name, machine, readiness: start } of this.processesOf(this.groups)) {
+    for (const { name, machine, readiness: latestStart } of this.processesOf(this.groups)) {
       // The process is looked up each time, because it may have restarted.
       const findIfNotReady = (): GatedProcess | undefined => {
         const { gatedProcesses } = this.world.endpoints[machine] as ProcessMachine;
         const gated = gatedProcesses.find((each) => each.name === name);
         return gated?.readiness?.holds === true ? undefined : gated;
       };
+      // The wait ends when the process is ready, or has ended for good. The latter is reported at once.
+      const pollIsDecided = (): boolean => {
+        const notReady = findIfNotReady();
+        if (notReady === undefined) return true;
+        if (notReady.isFinished) this.reportNotReady(notReady, goals);
+        return notReady.isFinished;
+      };
       // If the condition is a URL, request it again, because its earlier response says nothing now.
-      start?.probe();
+      latestStart?.probe();
       goals.watch({
         subject: name,
         // A getter, because the default deadline can grow during the run.
         get defaultMs() {
           return goals.defaultMs + bootMs;
         },
-        isMet: () => {
-          const gated = findIfNotReady();
-          if (gated === undefined) return true;
-          // A process that has ended for good is reported at once, which ends the wait.
-          if (gated.isFinished) this.reportNotReady(gated, goals);
-          return gated.isFinished;
-        },
+        isMet: pollIsDecided,
         onMissed: () => {
-          const gated = findIfNotReady();
-          if (gated !== undefined) this.reportNotReady(gated, goals);
+          const notReady = findIfNotReady();
+          if (notReady !== undefined) this.reportNotReady(notReady, goals);
         },
       });
     }
@@ -187,11 +188,11 @@ export class ReadyCheck {
     const { world } = this;
     const { service, machine } = this.fieldsOf(gated);
     const { process } = gated;
-    // A child's name is that of its root process, followed by `#` and a suffix.
+    // `process` is undefined if the machine's name is enough. A child process is named `parent#suffix`.
     const isOwn = (each: { readonly machine: string; readonly process?: string | undefined }): boolean =>
       each.machine === machine && (process === undefined || each.process?.split('#')[0] === process);
     const lines = world.logs.lines.filter(isOwn).slice(-linesShown);
-    world.report(readiness, message, {
+    world.report(readyProperty, message, {
       cause: { service, ...(process !== undefined && { process }) },
       details: [
         ...describeLastExit(world.exits.filter(isOwn)),

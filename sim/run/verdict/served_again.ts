@@ -20,7 +20,7 @@
  * rejection such as a 404. Otherwise it has failed. An obligation is a kind that must be served again. A goal
  * is a condition with a deadline: its `isMet` is polled after every event, and ends the wait if it is true.
  * A probe is a request that the runner repeats by itself. An attempt has a `route` if the workload generated
- * it from a list of HTTP routes.
+ * it from a list of HTTP routes, and `repeat` if it can be sent again. Its kind is null if it is exempt.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -93,22 +93,24 @@ function retryableFailuresOf({ attempts }: Obligation): Attempt[] {
 }
 
 /**
- * Whether at least half of a kind's attempts before the first fault (`early`) were served. If none of them
- * was, the system may still have been booting, so one served attempt at any time is enough.
+ * Whether a kind worked reliably in its attempts before the first fault (`early`). At least half of those in
+ * brackets must have been served:
+ *
+ *     x x [ok x ok] x x    yes: the first failures are due to the boot, and the last ones may be the bug
+ *     x x [ok x x x]       no: a single success may be luck, so the failures after it count
+ *     x x x                still booting, so one served attempt at any later time is enough
  */
 function wasServedRegularly(attempts: readonly Attempt[], early: readonly Attempt[]): boolean {
   if (!early.some(wasServed)) return attempts.some(wasServed);
   const first = early.findIndex(wasServed);
   const last = early.findLastIndex(wasServed);
-  // Failures before the first success are due to the boot. Those after the last one may be the bug, so they
-  // do not count either, unless the operation worked only once.
   const steady = last > first ? early.slice(first, last + 1) : early.slice(first);
   return steady.filter(wasServed).length >= steady.length / 2;
 }
 
 /**
  * Whether the workload's own data seems to have filled a quota: the kind's route allows for that, and it
- * began to fail for good before any fault. `early` are those of its attempts that precede the first fault.
+ * began to fail for good before any fault. `early` is the prefix of `attempts` before the first fault.
  */
 function hasUsedUpQuota(attempts: readonly Attempt[], early: readonly Attempt[]): boolean {
   if (attempts[0]?.route?.mayUseUpQuota !== true || early.length === 0) return false;
@@ -118,10 +120,13 @@ function hasUsedUpQuota(attempts: readonly Attempt[], early: readonly Attempt[])
 
 /** Returns the machines that served these attempts side by side. Empty for one machine, or with a standby. */
 function findReplicas(attempts: readonly Attempt[]): number[] {
-  const byServer = groupBy(attempts, ({ server }) => (server === anyServer ? null : server));
+  const withKnownServer = attempts.filter(({ server }) => server !== anyServer);
+  const byServer = groupBy(withKnownServer, ({ server }) => server);
   if (byServer.size < 2) return [];
   const perServer = [...byServer.values()];
-  const firstServedNs = perServer.map((own) => own.find(wasServed)?.endNs ?? Infinity);
+  const hasStandby = perServer.some((own) => !own.some(wasServed));
+  if (hasStandby) return [];
+  const firstServedNs = perServer.map((own) => (own.find(wasServed) as Attempt).endNs);
   // If one machine was failing when the last one began to serve, they only took turns.
   const lastBeganNs = Math.max(...firstServedNs);
   const tookTurns = perServer.some((own) => hasFailed(own.findLast(({ endNs }) => endNs <= lastBeganNs)));
@@ -242,19 +247,11 @@ export class ServedAgain {
 
   /**
    * Repeats the checks for the clients and kinds whose latest attempt has failed, as when a stale connection
-   * trips a circuit breaker. If a kind only got the status 429, the workload is paused first: a rate limit
-   * expires during the pause, and a leak of permits does not.
+   * trips a circuit breaker.
    */
   settleRelapses(): void {
-    const { world } = this;
-    if (world.violations.length > 0) return;
-    if (this.obligations.some(({ wasRateLimited }) => wasRateLimited)) {
-      // The limit has left the check undecided. The second try decides it afresh.
-      world.undecided.delete(servesAgain.id);
-      this.pausedNs = world.scheduler.nowNs;
-      world.workloadHeldUntilNs = this.pausedNs + rateLimitWindowNs;
-      world.run(world.workloadHeldUntilNs);
-    }
+    if (this.world.violations.length > 0) return;
+    if (this.obligations.some(({ wasRateLimited }) => wasRateLimited)) this.waitOutRateLimits();
     const { ended, running } = this.clients;
     const lastOf = (name: string) => ended.findLast(({ client }) => client === name);
     this.watchClients(running.filter((name) => lastOf(name)?.disposition === 'unanswered'));
@@ -262,6 +259,16 @@ export class ServedAgain {
       .filter(({ attempts }) => hasFailed(attempts.at(-1)))
       .forEach((each, index) => this.watchKind(each, index));
     this.settle();
+  }
+
+  /** Pauses the workload before a second try. A rate limit expires meanwhile, but leaked permits do not. */
+  private waitOutRateLimits(): void {
+    const { world } = this;
+    // The limit has left the check undecided. The second try decides it afresh.
+    world.undecided.delete(servesAgain.id);
+    this.pausedNs = world.scheduler.nowNs;
+    world.workloadHeldUntilNs = this.pausedNs + rateLimitWindowNs;
+    world.run(world.workloadHeldUntilNs);
   }
 
   /**
@@ -331,14 +338,14 @@ export class ServedAgain {
   private classifyKinds(): { obligations: Obligation[]; irregular: Obligation[] } {
     const { ended } = this.clients;
     const isEarly = ({ endNs }: Attempt): boolean => endNs < this.firstFaultNs;
-    // The first fault can come before any response, and break the service for good. No kind then had a chance
-    // to be served regularly, so all must recover.
-    const hadChance = ended.some(wasServed) || ended.filter(isEarly).some(wasAnswered);
+    // If nothing was answered before the first fault, and nothing was served since, that fault may have
+    // broken the service for good. No kind had a chance to be served regularly, so all must recover.
+    const wasBrokenFromStart = !ended.filter(isEarly).some(wasAnswered) && !ended.some(wasServed);
     const obligations: Obligation[] = [];
     const irregular: Obligation[] = [];
     for (const [kind, attempts] of groupBy(ended, this.kindOf)) {
       const early = attempts.filter(isEarly);
-      const isExpectedToWork = !hadChance || wasServedRegularly(attempts, early);
+      const isExpectedToWork = wasBrokenFromStart || wasServedRegularly(attempts, early);
       if (isExpectedToWork && !hasUsedUpQuota(attempts, early))
         for (const server of [anyServer, ...findReplicas(early)])
           obligations.push({ kind, server, attempts: attempts.filter((each) => wentTo(server, each)) });
@@ -443,17 +450,16 @@ export class ServedAgain {
   private awaitLateFailure(watch: KindWatch, pollIsDone: () => boolean, waitedMs: number): void {
     // A single failure proves nothing, because it may be due to a dead connection in a pool.
     const failuresNeeded = Math.max(2, watch.failures.length + 1);
-    this.addGoal({
-      withinMs: this.goals.defaultMs,
-      isMet: () => {
-        if (pollIsDone()) return true;
-        const diagnosis = this.diagnose(watch, failuresNeeded, waitedMs);
-        if (diagnosis.state === 'broken') this.concludeFailingKind(watch.obligation, diagnosis.failures);
-        watch.isDone = diagnosis.state !== 'undecided';
-        return watch.isDone;
-      },
-      onMissed: () => (watch.isDone = true),
-    });
+    const pollAndReport = (): boolean => {
+      if (pollIsDone()) return true;
+      const diagnosis = this.diagnose(watch, failuresNeeded, waitedMs);
+      if (diagnosis.state === 'broken') this.concludeFailingKind(watch.obligation, diagnosis.failures);
+      watch.isDone = diagnosis.state !== 'undecided';
+      return watch.isDone;
+    };
+    // If no proof arrives in time, the kind stays unchecked, which is no violation.
+    const giveUp = () => (watch.isDone = true);
+    this.addGoal({ withinMs: this.goals.defaultMs, isMet: pollAndReport, onMissed: giveUp });
   }
 
   /**
@@ -491,23 +497,24 @@ export class ServedAgain {
 
   /**
    * Reports a kind that still fails. If a rate limit or a quota may explain that, the check is undecided,
-   * unless the user has set the deadline. A rate-limited kind is tried again after a long pause. If it then
-   * comes here a second time, the limit never expires, which is a violation.
+   * unless the user has set the deadline. `settleRelapses` gives a rate-limited kind a second try after a
+   * long pause. A limit that outlasts the pause is a violation.
    */
   private concludeFailingKind(obligation: Obligation, failures: readonly Attempt[]): void {
     const { kind } = obligation;
-    const status = limitStatusOf(failures);
-    if (status === undefined) return this.reportKind(kind, failures);
-    const neverExpires = obligation.wasRateLimited === true && this.haveLimitsOutlastedPause();
+    const isSecondTry = obligation.wasRateLimited === true;
+    const limitStatus = limitStatusOf(failures);
+    if (limitStatus === undefined) return this.reportKind(kind, failures);
+    const neverExpires = isSecondTry && this.haveLimitsOutlastedPause();
     // This mark earns the kind its pause and second try.
-    if (status === tooManyRequests) obligation.wasRateLimited = true;
+    if (limitStatus === tooManyRequests) obligation.wasRateLimited = true;
     if (neverExpires || this.goals.hasUserLimit) return this.reportKind(kind, failures);
     this.world.leaveUndecided(
       servesAgain,
       msg(
         'workload/limited',
         '`{kind}` still got the status {status} at the deadline. Either the service never recovers, or the workload has used up its limit: raise that for the test',
-        { kind, status },
+        { kind, status: limitStatus },
       ),
     );
   }
@@ -572,12 +579,15 @@ export class ServedAgain {
   /** Returns the waiting clients that had an open operation after `fromNs`. The others were only sleeping. */
   private findStuckClients(fromNs: number): StuckClient[] {
     const { ended, pending } = this.clients;
-    // The user exempts an operation by returning null from `operationKind`, which routes do not go through.
+    // A null kind means that the user has exempted the operation. For a route, it only means "not
+    // repeatable", and the client still needs a response.
     const isExempt = (each: Attempt): boolean => each.route === undefined && this.kindOf(each) === null;
     const all = [...ended, ...pending].filter((each) => this.waiting.has(each.client) && !isExempt(each));
+    // A pending attempt ends at Infinity.
+    const wasOpenAfter = ({ endNs }: Attempt): boolean => endNs > fromNs;
     return [...groupBy(all, ({ client }) => client)]
       .map(([name, attempts]) => ({ name, attempts }))
-      .filter(({ attempts }) => attempts.some(({ endNs }) => endNs > fromNs));
+      .filter(({ attempts }) => attempts.some(wasOpenAfter));
   }
 
   /** Returns the kind of a client's attempts since `fromNs` (or of its last one). `several` if it varies. */

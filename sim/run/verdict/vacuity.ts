@@ -223,9 +223,10 @@ export function withFailedKinds(
 function findMostlyDownPrograms(runs: readonly Activity[]): InconclusiveReason[] {
   const all = runs.flatMap((run) => run.downPrograms ?? []);
   return [...groupBy(all, ({ program }) => program)].flatMap(([program, own]) => {
-    const hint = own.find(({ isSuspect }) => isSuspect)?.hint;
+    const failureWithoutFault = own.find(({ isSuspect }) => isSuspect);
     const isDownInMostRuns = own.length > runs.length / 2;
-    if (hint === undefined || !isDownInMostRuns) return [];
+    if (failureWithoutFault === undefined || !isDownInMostRuns) return [];
+    const { hint } = failureWithoutFault;
     const reason = msg('earned/never-up', '{program} never stayed up. In one run, {hint}', { program, hint });
     return { id: staysUp.id, ...reason };
   });
@@ -331,13 +332,14 @@ function findFailedKinds(runs: readonly Activity[], scope: Scope): InconclusiveR
 }
 
 /**
- * Whether a kind of operation was tried so often that bad luck cannot explain a total lack of success.
+ * Whether a kind of operation was tried enough that bad luck cannot explain a total lack of success.
  * `perRun` has its counts from each run that tried it.
  */
 function wasTriedEnough(perRun: readonly KindOutcomes[], runs: readonly Activity[], scope: Scope): boolean {
   if (attemptsOf(perRun) >= significantAttempts) return true;
   // In a few seeds, faults can make all of a few attempts fail.
   if (scope === 'sample' && runs.some(hasFaults)) return false;
+  // An operation that occurs once per run, such as a login, has few attempts. Failing in every run is enough.
   const wasTriedInEveryRun = perRun.length === runs.length;
   return wasTriedInEveryRun;
 }
