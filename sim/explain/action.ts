@@ -220,9 +220,7 @@ export function isHousekeeping(action: Action): boolean {
   return action.kind === 'message' && action.isSetup === true && !isDisrupted(action);
 }
 
-/**
- * Whether a string of bytes looks like text. Binary data is never shown: it may hold credentials in any form.
- */
+/** Whether bytes look like text. Binary data is never shown: it may hold credentials in any form. */
 export function isText(bytes: string): boolean {
   // oxlint-disable-next-line no-control-regex
   const controlExceptWhitespace = /[\0-\x08\x0e-\x1f]/;

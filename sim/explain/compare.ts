@@ -75,15 +75,16 @@ export function firstDifference(
     const isInTime = (failing[index]?.atNs ?? Infinity) <= endNs;
     return { lane, failing: isInTime ? failing[index] : undefined, passing: passing[index] };
   });
+  // A lane on which neither run has an action left does not differ. Its infinite time filters it out.
   const timeOf = ({ failing, passing }: Difference): number =>
     Math.min(failing?.atNs ?? Infinity, passing?.atNs ?? Infinity);
   return differences.filter((each) => timeOf(each) <= endNs).sort((a, b) => timeOf(a) - timeOf(b))[0];
 }
 
 /**
- * Returns the passing run's actions to show next to the selected ones of the failing run. After the runs
- * diverge, only evidence and disrupted actions are worth comparing. Each is matched with the same action in
- * the passing run. Evidence that has no such match gets a similar action instead.
+ * Returns the passing run's actions to show next to the selected ones of the failing run. All are compared
+ * until the runs diverge, and then only evidence and disrupted actions. Each is matched with the same action
+ * in the passing run. Evidence that has no such match gets a similar action instead.
  */
 export function counterparts(
   { actions, evidence }: Selection,
@@ -91,18 +92,19 @@ export function counterparts(
   passing: RunActions,
   difference: Difference | undefined,
 ): Action[] {
+  // Without a known difference, the runs count as never diverging.
   const divergedNs = (difference?.failing ?? difference?.passing)?.atNs ?? Infinity;
-  const compared = actions.filter(
-    (each) => each.atNs <= divergedNs || evidence.has(each) || isDisrupted(each),
-  );
+  const isInSharedStart = (action: Action): boolean => action.atNs <= divergedNs;
+  const isWorthComparing = (action: Action): boolean => evidence.has(action) || isDisrupted(action);
+  const compared = actions.filter((action) => isInSharedStart(action) || isWorthComparing(action));
   const found: Action[] = [];
   for (const action of compared) {
     const same = sameOccurrence(action, failing, passing);
     if (same !== undefined) found.push(same);
     else if (evidence.has(action)) {
       // Search only after the counterparts so far, to keep the sequence of the failing run.
-      const lastFoundOrder = Math.max(...found.map(({ order }) => order));
-      const later = passing.all.filter(({ order, atNs }) => atNs >= divergedNs && order > lastFoundOrder);
+      const followsAllFound = (each: Action): boolean => found.every(({ order }) => each.order > order);
+      const later = passing.all.filter((each) => each.atNs >= divergedNs && followsAllFound(each));
       found.push(...findSimilar(action, later, passing));
     }
   }
@@ -183,6 +185,7 @@ function commonSubsequenceLengths(
 /** Aligns two lists of steps by their longest common subsequence, as `diff` does with lines. */
 export function align(failing: readonly PlacedStep[], passing: readonly PlacedStep[]): AlignedRow[] {
   const matchesFrom = commonSubsequenceLengths(failing.map(alignmentKey), passing.map(alignmentKey));
+  // Past the end of a list there is no step. Its infinite time lets the other list go next.
   const timeOf = (placed: PlacedStep | undefined): number => placed?.step.atNs ?? Infinity;
   const rows: AlignedRow[] = [];
   for (let i = 0, j = 0; i < failing.length || j < passing.length;) {
@@ -204,7 +207,7 @@ export function align(failing: readonly PlacedStep[], passing: readonly PlacedSt
 
 // --- Rendering
 
-/** Describes a difference in one sentence. */
+/** Describes a difference in one sentence. A side is undefined if the machine does no more in that run. */
 export function describeDifference(
   { failing, passing }: Difference,
   machine: string,

@@ -76,10 +76,12 @@ export function unansweredOn({ sent, lastRead }: Connection, moment: Moment): Me
 
 /** Whether this end takes the connection for established, although nothing can ever arrive on it. */
 export function isDead({ isOpen, state }: Connection): boolean {
-  const seemsEstablished = isOpen && state.state === 'established' && state.finNs === null;
+  const hasReceivedFin = state.finNs !== null;
+  const isPeerGone = state.peerEndedNs !== null;
+  const seemsEstablished = isOpen && state.state === 'established' && !hasReceivedFin;
   // The network silently drops its packets, or a NAT on its path has forgotten it.
   const isPathBroken = state.fault === 'blackhole' || state.fault === 'forgotten';
-  return seemsEstablished && (isPathBroken || state.peerEndedNs !== null);
+  return seemsEstablished && (isPathBroken || isPeerGone);
 }
 
 /** The reason why a connection is dead. */

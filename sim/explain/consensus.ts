@@ -40,14 +40,16 @@ export function consensusAccounts(world: World, violation: Violation): (ServiceA
 
 /** Returns the grid of a group's logs, and the steps to the violation if the group's checks found it. */
 function accountOf(world: World, group: GroupConsensus, violation: Violation) {
-  const report = findReport(group, violation);
-  if (report === undefined) {
+  const detection = findDetection(group, violation);
+  if (detection === undefined) {
     const changes = group.changes.filter(({ atNs }) => atNs <= violation.atNs);
     return { steps: [], figures: [logGrid(world, group, changes, violation.atNs)] };
   }
-  const changes = group.changes.slice(0, report.changeCount);
-  const { flaw, history } = findCause(world, violation, changes, report.member);
-  const shown = [...new Set([flaw, ...history])].filter((change) => change !== undefined).slice(0, stepsMax);
+  const changes = group.changes.slice(0, detection.changeCount);
+  const { flaw, history } = findCause(world, violation, changes, detection.member);
+  // `history` has the most important changes first, and may repeat a change or the flaw.
+  const byImportance = flaw === undefined ? history : [flaw, ...history];
+  const shown = [...new Set(byImportance)].slice(0, stepsMax);
   const steps = shown.map((change): ServiceStep => ({
     lane: change.member,
     atNs: change.atNs,
@@ -56,17 +58,18 @@ function accountOf(world: World, group: GroupConsensus, violation: Violation) {
     isMessage: false,
     isFlaw: change === flaw,
   }));
-  return { steps, figures: [logGrid(world, group, changes, violation.atNs, subjectOf(violation).index)] };
+  const violatedLogIndex = subjectOf(violation).index;
+  return { steps, figures: [logGrid(world, group, changes, violation.atNs, violatedLogIndex)] };
 }
 
 /**
- * Finds how a group's own checks reported a violation, if they did: the `member` whose state failed the
+ * Finds how a group's own checks detected a violation, if they did: the `member` whose state failed the
  * check, and how many changes the group had made by then (`changeCount`).
  */
-function findReport(group: GroupConsensus, violation: Violation) {
+function findDetection(group: GroupConsensus, violation: Violation) {
   // The group belongs to a replay, which has its own copy of the violation.
-  for (const [reported, report] of group.violations)
-    if (violationKey(reported) === violationKey(violation)) return report;
+  for (const [reported, detection] of group.violations)
+    if (violationKey(reported) === violationKey(violation)) return detection;
   return undefined;
 }
 
@@ -100,6 +103,7 @@ function findCause(world: World, violation: Violation, changes: readonly Change[
     const flaw = votes.findLast(({ member }) => world.nameOf(member) === voter);
     return { flaw, history: electionHistory(changes, term) };
   }
+  // A violation without a log index is about an election.
   const history = index === undefined ? electionHistory(changes, term) : entryHistory(changes, index);
   return { flaw: changes.findLast(({ member }) => member === reporter), history };
 }

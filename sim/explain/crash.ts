@@ -53,6 +53,7 @@ export function diagnoseCrash(run: RunActions, violation: Violation): DraftDiagn
     ...findWarnings(run, crash).map((warning) => describeWarning(warning, run.nameOf(lane))),
   ].filter((finding) => finding !== undefined);
   if (findings.length === 0) return undefined;
+  // If a connection is to blame, `lanes` limits the diagram to its two ends.
   return { kind: 'crash', findings, ...(connection && { lanes: new Set([lane, connection.peer]) }) };
 }
 
@@ -127,6 +128,7 @@ function changesAfter(line: Action, actions: readonly Action[]): Action[] {
 /** States where the promise was created, if its unhandled rejection was the crash. */
 function describeRejectedPromise({ capture }: RunActions, { lane, atNs }: Crash): DraftFinding | undefined {
   const rejection = capture.recorder.rejections.findLast((each) => each.lane === lane && each.atNs === atNs);
+  // `lines` is the stack at the promise's creation, innermost first.
   const [created, caller] = rejection?.lines ?? [];
   if (created === undefined) return undefined;
   const place = placeOf(created);

@@ -167,6 +167,7 @@ function findFaultWindow(
       const moved = withFaultGroupMoved(schedule, faultGroup, faultGroups, atNs - faultGroup.atNs);
       const canStopEarly = (soFar: Outcome): boolean => trialResultOf(soFar, violation, atNs) === 'fails';
       const outcome = budget.outcomeOf(moved, canStopEarly);
+      // There is no outcome if the budget is used up, or if the replay could not be run.
       return outcome === undefined ? 'unknown' : trialResultOf(outcome, violation, atNs);
     },
   });
@@ -179,6 +180,7 @@ function trialResultOf(
   faultNs: number,
 ): TrialResult {
   const wasInjected = faultSchedule.some((entry) => entry.atNs === faultNs && !isAnnotation(entry));
+  // A replay has no verdict if it threw or was abandoned.
   if (!wasInjected || !verdict) return 'unknown';
   if (verdict.violations.some((each) => violationKey(each) === violationKey(violation))) return 'fails';
   return verdict.passed ? 'passes' : 'unknown';
@@ -260,25 +262,28 @@ function columnsOf(
   const lanes = [...actionLanes, ...faultLanes, run.failedLaneOf(violation)].filter(
     (lane) => lane !== undefined,
   );
-  // The owners are the services that explain the violation. Their members are easier to find if sorted.
-  if (accounts.owners.length > 0) lanes.sort((a, b) => a - b);
-  // A service's machines normally share one column. Those of the owners and of these services do not.
-  const expanded = run.capture.services.filter(({ machines }) => needsSeparateColumns(machines, selection));
-  return new Columns(run.capture, lanes, new Set([...accounts.owners, ...expanded.map(({ name }) => name)]));
+  // A service's machines share one column, unless it explains the violation or a fault sets them apart.
+  const explainingNames = accounts.owners;
+  const setApart = run.capture.services.filter(({ machines }) => needsSeparateColumns(machines, selection));
+  const expandedNames = new Set([...explainingNames, ...setApart.map(({ name }) => name)]);
+  // The members of an explaining service are easier to find in numerical order.
+  if (explainingNames.length > 0) lanes.sort((a, b) => a - b);
+  return new Columns(run.capture, lanes, expandedNames);
 }
 
 /** Whether it matters which of a service's machines is called: several are, and a fault affects only some. */
-function needsSeparateColumns(machines: readonly number[], { actions, faultGroups }: Selection): boolean {
-  const countMachinesIn = (lanes: readonly number[]): number =>
-    machines.filter((lane) => lanes.includes(lane)).length;
+function needsSeparateColumns(members: readonly number[], { actions, faultGroups }: Selection): boolean {
+  const countMembersIn = (list: readonly number[]): number =>
+    members.filter((member) => list.includes(member)).length;
   const called = actions.filter((action) => action.kind === 'message').map(({ to }) => to);
-  const affectsOnlySome = ({ targets, lanes, isOnLinks }: FaultGroup): boolean => {
-    // For a fault on links, `targets` is the smaller side, and `lanes` is both sides.
-    const affected = countMachinesIn(targets);
-    const total = isOnLinks ? countMachinesIn(lanes) : machines.length;
+  const affectsOnlySome = ({ targets, lanes: bothSides, isOnLinks }: FaultGroup): boolean => {
+    // A fault on links targets its smaller side, and counts only if the other side has a member too:
+    // the partition m1 | m2, m3 divides the service, but m1 | client does not.
+    const affected = countMembersIn(targets);
+    const total = isOnLinks ? countMembersIn(bothSides) : members.length;
     return affected > 0 && affected < total;
   };
-  return countMachinesIn(called) > 1 && faultGroups.some(affectsOnlySome);
+  return countMembersIn(called) > 1 && faultGroups.some(affectsOnlySome);
 }
 
 /** Puts the steps of both runs side by side, and marks the row of their first difference if it is shown. */
@@ -314,6 +319,7 @@ function rowOfDifference(
 ): number | undefined {
   const differingActions = [difference.failing, difference.passing].filter((action) => action !== undefined);
   for (const [index, { isSame, failing: leftIndex, passing: rightIndex }] of rows.entries()) {
+    // A row has an index into each run's steps, or undefined where its side is blank.
     const left = leftIndex === undefined ? undefined : failingSteps[leftIndex]?.action;
     const right = rightIndex === undefined ? undefined : passingSteps[rightIndex]?.action;
     if (!isSame && differingActions.some((action) => action === left || action === right)) return index;
@@ -380,7 +386,8 @@ function detailOf(run: RunActions, endNs: number, excerptOf: Layout['excerptOf']
 
 /**
  * Returns the actions for which the viewer has more to show, a source line or a message's content, by their
- * main trace event. If there are too many, those that lead up to `endNs` are kept.
+ * main trace event. Their number is limited: the last ones up to `endNs` are kept, and any spare room goes to
+ * later ones.
  */
 function detailedActions({ all, capture: { trace } }: RunActions, endNs: number): Map<number, Action> {
   const candidates = all.filter((each) => each.source || (each.kind === 'message' && each.to !== each.lane));
@@ -389,7 +396,8 @@ function detailedActions({ all, capture: { trace } }: RunActions, endNs: number)
   const byEvent = new Map<number, Action>();
   for (const action of candidates.slice(start, start + detailedEventsMax)) {
     const event = action.events[0] as number;
-    // A write that sent no packet at once is linked to the last event, which may be another machine's.
+    // A TCP write that sent no packet at once has no event of its own, and borrows the preceding one. If that
+    // is another machine's event, the detail would appear on the wrong lane.
     const isOtherLane = action.kind === 'message' && trace.lanes[event] !== action.lane;
     if (!isOtherLane && !byEvent.has(event)) byEvent.set(event, action);
   }

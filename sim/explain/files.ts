@@ -1,7 +1,7 @@
 /**
  * Finds what programs did to their files, and which of it a power loss may have undone. A write is safe once
  * a sync of its file that started after it has completed. A rename or a removal needs a sync of its
- * directory.
+ * directory. A lane is the number of a machine, and an action's `order` is the index of its trace event.
  */
 import { toText } from '../../core/base/bytes.ts';
 import { argument, diskErrorNames, Kind } from '../trace/kinds.ts';
@@ -72,10 +72,10 @@ function changeOf(capture: Capture, event: number): FileChange | undefined {
 function writeOf({ trace, recorder }: Capture, event: number): FileChange | undefined {
   const path = trace.text(event, argument('write', 'file'));
   const bytes = trace.arg(event, argument('write', 'bytes'));
-  const start = recorder.fileWrites.get(event);
+  const firstBytes = recorder.fileWrites.get(event);
   // A write without data only creates the file, which the next write shows anyway.
-  if (start === undefined || bytes === 0) return undefined;
-  const data = isText(start) && !secretPath.test(path) ? abridge(toText(start), dataLabelMax) : '';
+  if (firstBytes === undefined || bytes === 0) return undefined;
+  const data = isText(firstBytes) && !secretPath.test(path) ? abridge(toText(firstBytes), dataLabelMax) : '';
   return data === '' ? { kind: 'write', path, bytes } : { kind: 'writeText', data, path };
 }
 
@@ -121,19 +121,21 @@ class DiskActions {
 
   /** Adds a completed sync. If it has succeeded, the changes from before its start are durable. */
   private onSync(sync: FileAction): void {
-    // The event that started the sync has the program's line, and the program's reason for it.
+    // A completion's `cause` is the start of its sync, which has the program's line and its reason to sync.
     const start = actionAt(this.capture, sync.cause);
     this.actions.set(sync.order, { ...sync, cause: start.cause, source: start.source });
     if (sync.change.kind === 'failedSync') return;
-    this.unsynced = this.unsynced.filter(
-      ({ action, syncPath }) => syncPath !== sync.change.path || action.order > start.order,
-    );
+    this.unsynced = this.unsynced.filter(({ action, syncPath }) => {
+      const isCoveredBySync = syncPath === sync.change.path && action.order <= start.order;
+      return !isCoveredBySync;
+    });
   }
 
   /** Marks the unsynced changes that a power loss may have undone, and adds the loss of data, if any. */
   private onCrash(event: number, outcome: CrashOutcome): void {
     const crash = actionAt(this.capture, event);
-    const disruption = { isDisrupted: true, disruptedBy: crash.cause };
+    const faultEvent = crash.cause;
+    const disruption = { isDisrupted: true, disruptedBy: faultEvent };
     const directoryEntries = outcome.droppedNames;
     const files = outcome.files
       .map(({ path, droppedSectors }) => ({ path, sectors: droppedSectors }))

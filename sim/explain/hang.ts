@@ -13,6 +13,7 @@
  *
  * blockers.ts classifies the processes, this module collects the facts, and hang_text.ts renders them.
  *
+ * A log line's `order` is the index of its trace event. `internalLanes` belong to services, such as etcd.
  * A lane is the number of a machine or a client, and a task is a pending `await` or a blocked goroutine. A
  * wait is stuck if it began by `cutoffNs`. A dead connection looks open, but nothing can arrive on it.
  */
@@ -63,7 +64,8 @@ export function diagnoseHang(run: RunActions, violation: Violation): DraftDiagno
   const { facts, lanes } = analyzeDeadlock(hang) ?? analyzeWaits(hang, violation);
   if (facts.length === 0) return undefined;
   const findings = facts.map((fact) => describeHangFact(fact, hang));
-  if (lanes === undefined) return { kind: 'hang', findings };
+  const hasDefiniteCause = lanes !== undefined;
+  if (!hasDefiniteCause) return { kind: 'hang', findings };
   const shown = findings.flatMap(({ actions = [] }) => actions).filter((action) => action !== undefined);
   // With a definite cause, the diagram is limited to its lanes and those of the findings' actions.
   return { kind: 'hang', findings, lanes: new Set([...lanes, ...shown.flatMap(lanesOf)]) };
@@ -72,17 +74,18 @@ export function diagnoseHang(run: RunActions, violation: Violation): DraftDiagno
 /** Whether the scenario's final `check` has reported the violation. */
 const isFinalCheck = ({ id }: Violation): boolean => id === 'scenario/check';
 
-/** Returns the snapshot of the processes at a violation, or undefined if the violation cannot be a hang. */
+/** Returns the snapshot taken at a failed final check, a missed deadline or a crash, if it may be a hang. */
 function snapshotOf({ capture: { recorder } }: RunActions, violation: Violation): Snapshot | undefined {
   if (isFinalCheck(violation)) {
     // One piece of evidence is the check's own event. Any more point to wrong data, and not to a hang.
     if (violation.evidence.length > 1) return undefined;
     const final = recorder.snapshots.get(finalSnapshotKey);
+    // A violation that is dated before the final snapshot is about an earlier event, and so is no hang.
     return final !== undefined && final.atNs <= violation.atNs ? final : undefined;
   }
   const snapshot = recorder.snapshots.get(violation.id);
   if (violation.kind === 'liveness') return snapshot;
-  // A crash is a hang only if it took a snapshot, as Go does when it finds all its goroutines blocked.
+  // A crash is a hang only if it took a snapshot in that instant, as Go does if all goroutines are blocked.
   return snapshot?.atNs === violation.atNs ? snapshot : undefined;
 }
 
@@ -185,9 +188,9 @@ class FactCollector {
     const { hang } = this;
     if (this.visited.has(lane) || hang.run.internalLanes.has(lane)) return;
     this.visited.add(lane);
-    const end = findEnd(hang, lane);
+    const processExit = findEnd(hang, lane);
     const blocker = hang.blockerOf(lane);
-    if (end !== undefined) this.add(end, ...findConnectionProblems(hang, lane));
+    if (processExit !== undefined) this.add(processExit, ...findConnectionProblems(hang, lane));
     else if (blocker.kind === 'deadConnection') this.addDeadConnection(blocker.connection);
     else if (blocker.kind === 'pendingCall') this.addWaitChain(blocker.waiter);
     else this.addSymptoms(lane);
@@ -234,7 +237,8 @@ class FactCollector {
 
   /** Adds a wait, the waits that it depends on, and the reason why the last of them does not end. */
   private addWaitChain(first: Waiter): void {
-    // A long poll is pending by design, so also show where the code got stuck after sending it.
+    // This call may not be what blocks the process: a long poll stays pending while the code goes on.
+    // In that case, also show where the code got stuck after sending it.
     if (first.kind === 'call' && this.mayBeLongPoll(first.call))
       this.addTasks(first.lane, this.tasksStuckAfter(first.lane, first.call.atNs));
     const chain = this.hang.graph.chainFrom(first);
@@ -320,12 +324,15 @@ class FactCollector {
 
   /** Selects the first few tasks to report, either all in the user's code or all in libraries. */
   private selectTasks(candidates: readonly StuckTask[]): StuckTask[] {
-    // A reported wait for a connection pool also stands for the waits inside the pool's library.
-    const tasks = this.facts.some(({ kind }) => kind === 'poolWait')
+    // Once a wait for a connection pool is among the facts, the tasks in a pool would only repeat it. Those
+    // in any library are dropped too, because they may be the pool's internals.
+    const hasReportedPoolWait = this.facts.some(({ kind }) => kind === 'poolWait');
+    const tasks = hasReportedPoolWait
       ? candidates.filter(({ reason, isInLibrary }) => reason !== 'pool' && !isInLibrary)
       : candidates;
-    // The first task is the likeliest cause, so it decides between the two.
-    return tasks.filter(({ isInLibrary }) => isInLibrary === tasks[0]?.isInLibrary).slice(0, tasksMax);
+    // The candidates are sorted, and the likeliest cause decides between the user's code and libraries.
+    const [likeliest] = tasks;
+    return tasks.filter(({ isInLibrary }) => isInLibrary === likeliest?.isInLibrary).slice(0, tasksMax);
   }
 
   /** Adds a lane's armed timers, if its runtime can list them. */

@@ -3,6 +3,7 @@
  * a machine or a client. Anything after `hang.cutoffNs` is recent, and a wait from before it is stuck.
  * Housekeeping is a client library's handshakes and pings. A call `isUnpaired` if its protocol is unknown, so
  * that its response cannot be recognized. Actions have the same shape if they differ only in numbers and ids.
+ * A request or a response has no `arrival` if its receiver never read it.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -93,6 +94,7 @@ export function findIgnoredRequests(hang: HangState, lane: number): FactOf<'igno
   const calls = sent.filter((call) => !call.isUnpaired && !isHousekeeping(call)).sort(byOrder);
   const lastServer = calls.at(-1)?.to;
   const toServer = calls.filter(({ to }) => to === lastServer);
+  // If the server never answered, this is -1: all calls count, and `lastAnswered` is undefined.
   const lastAnsweredIndex = toServer.findLastIndex(({ response }) => response !== undefined);
   const ignored = toServer
     .slice(lastAnsweredIndex + 1)
@@ -114,8 +116,8 @@ export function findLoop(hang: HangState, lane: number): FactOf<'loop'> | undefi
   const loops = [...groupBy(actions, shapeOf).values()].filter(
     (similar) => similar.filter(({ atNs }) => atNs > hang.cutoffNs).length >= repeatsMin,
   );
-  // The loop that began last shows what has changed. A log line says more than the message that it
-  // announces, so it gets a bonus of a millisecond.
+  // Pick the loop that began last, which shows what has changed. If a program logs "retrying" and then sends
+  // a request, the line says more, but would lose by being just earlier. So it counts as 1 ms later.
   const recencyOf = ({ atNs, kind }: Action): number => (kind === 'log' ? atNs + nsPerMs : atNs);
   const [newest] = loops.sort(([firstOfA], [firstOfB]) => recencyOf(firstOfB) - recencyOf(firstOfA));
   if (newest === undefined) return undefined;
@@ -183,9 +185,10 @@ export function findConnectionProblems(hang: HangState, lane: number): HangFact[
 /** Finds a loop of reconnects among a process's connections to one server. */
 function findReconnects(hang: HangState, newest: Connection, toServer: Connection[]): HangFact | undefined {
   const count = toServer.filter(({ opened }) => opened.atNs > hang.cutoffNs).length;
-  // Attempts that all fail or carry no message are not reconnects.
-  const isInUse = toServer.some(({ isOpen }) => isOpen) && newest.received.length + newest.sent.length > 0;
-  if (count < repeatsMin || !isInUse) return undefined;
+  // A reconnect must succeed and be used. Otherwise these are only attempts to connect.
+  const isConnected = toServer.some(({ isOpen }) => isOpen);
+  const newestHasTraffic = newest.received.length + newest.sent.length > 0;
+  if (count < repeatsMin || !isConnected || !newestHasTraffic) return undefined;
   return { kind: 'reconnects', connection: newest, count, sinceNs: hang.cutoffNs };
 }
 
@@ -227,6 +230,7 @@ function hasEndedNormally(hang: HangState, { lane, sent, state }: Connection): b
 /** Returns the end of a connection that was never replaced, and a later DNS lookup that led to no new one. */
 function findDisconnection(hang: HangState, connection: Connection): HangFact[] {
   const { lane, state } = connection;
+  // TCP may end a closed socket's connection only after the snapshot, or never (null).
   const endedNs = Math.min(state.endedNs ?? Infinity, hang.snapshot.atNs);
   const nextLog = hang.actionsOf(lane).find(({ atNs, kind }) => kind === 'log' && atNs >= endedNs);
   const facts: HangFact[] = [{ kind: 'notReopened', connection, endedNs, nextLog }];

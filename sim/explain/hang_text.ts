@@ -1,4 +1,9 @@
-/** Renders each fact about a hang as a sentence, with the rows of the diagram that show it. */
+/**
+ * Renders each fact about a hang as a finding: a sentence (`label`), a line of code (`source`), and the
+ * `actions` that the diagram shows for it, the most important first. An undefined action is skipped. A task
+ * is a pending `await` or a blocked goroutine. Its `since` is the start of its wait, if that is known, and
+ * `inside` is the line in a library to which its own line has led.
+ */
 import { nsPerMs } from '../../core/limits.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { formatShortDuration } from '../faults/fault.ts';
@@ -29,7 +34,6 @@ export function describeHangFact(fact: HangFact, hang: HangState): DraftFinding 
   return { label };
 }
 
-/** Ends a phrase with a full stop. */
 const asSentence = (text: StructuredMessage): StructuredMessage => msg('hang/sentence', '{text}.', { text });
 
 // --- Processes
@@ -398,6 +402,7 @@ function describeDeath({ cause, atNs }: Death, machine: string, peer: string): S
 /** States the two ways in which a process could detect a dead connection: TCP's timeouts, and its own. */
 function describeDetection({ connection, timers }: FactOf<'undetected'>, machine: string): StructuredMessage {
   const first = describeTcpTimeout(connection);
+  // Some runtimes cannot list their timers.
   if (timers === undefined) return first;
   return msg('diagnosis/and', '{first}, and {second}', { first, second: describeTimers(timers, machine) });
 }

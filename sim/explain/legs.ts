@@ -1,7 +1,7 @@
 /**
  * Builds the legs of messages. A leg is one request, response or datagram on its way: its payload, its
  * arrival, and the obstacle that lost or delayed it. An event is an index into the trace, and the `order` of
- * a write or a read is its position among those indexes.
+ * a write or a read is its position among those indexes, so the two can be compared: 7.5 is after event 7.
  */
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
@@ -66,7 +66,8 @@ export class Deliveries {
 
   /**
    * Finds what held up a write to a TCP connection: the drop of one of its segments, or else the receiver's
-   * state. TCP delivers in order, so the write also waits for a dropped segment of `oldestUnreadWrite`.
+   * state. `arrival` is undefined if the write never arrived. `oldestUnreadWrite` is the first earlier write
+   * that the receiver had yet to read, if any. TCP delivers in order, so its drop holds up this write too.
    */
   obstacleOnStream(
     { from, to }: ByteStream,
@@ -78,8 +79,9 @@ export class Deliveries {
     const drops = this.drops.get(`${from.machine} ${to.machine}`) ?? [];
     const writes = oldestUnreadWrite === undefined ? [sent] : [sent, oldestUnreadWrite];
     const drop = drops.find((event) => writes.some((write) => this.isDropOf(event, write)));
-    // A drop after the write has arrived cannot have held it up.
-    if (drop !== undefined && drop < (arrival?.order ?? Infinity)) return this.describeDrop(drop);
+    const arrivalOrder = arrival?.order ?? Infinity;
+    const wasDroppedBeforeArrival = drop !== undefined && drop < arrivalOrder;
+    if (wasDroppedBeforeArrival) return this.describeDrop(drop);
     return this.obstacleAtReceiver(to.machine, sent, arrival);
   }
 

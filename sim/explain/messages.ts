@@ -35,8 +35,8 @@ export function messagesOf(capture: Capture): Action[] {
   const deliveries = new Deliveries(capture);
   const overTcp = tcpMessages(capture, deliveries);
   // An operation that is a call on a connection has an action already.
-  const known = new Set(overTcp.map(({ events }) => events[0]));
-  const invokes = eventsOfKind(capture.trace, 'invoke').filter((invoke) => !known.has(invoke));
+  const invokesOverTcp = new Set(overTcp.map(({ events }) => events[0]));
+  const invokes = eventsOfKind(capture.trace, 'invoke').filter((invoke) => !invokesOverTcp.has(invoke));
   const operations = operationsOf(capture, invokes).map(
     (operation) => remoteAction(capture, deliveries, operation) ?? localAction(capture, operation),
   );
@@ -61,21 +61,23 @@ function datagramActions(capture: Capture, deliveries: Deliveries): MessageActio
   });
 }
 
-/** Returns the summary and the payload of a datagram, which is a UDP packet or any plain data. */
+/**
+ * Returns a datagram's one-line summary and its payload. The payload's title is the summary's first word,
+ * which normally names the kind of message: `UDP` for the packet `UDP ping`, or `vote` for `vote {term: 2}`.
+ */
 function datagramContent(data: unknown): Pick<Leg, 'summary' | 'payload'> {
   const { type, bytes } = (data ?? {}) as { readonly type?: unknown; readonly bytes?: unknown };
-  let body: string;
-  let line: string;
   if (type === 'udp' && bytes instanceof Uint8Array) {
-    body = `UDP ${textOrSize(fromBytes(bytes)) || '(0 bytes)'}`;
-    line = compactJson(body);
-  } else {
-    body = dataText(data);
-    line = compactJson(body);
-    if (line.length > requestSummaryMax) line = compactJson(formatScalarsFirst(data));
+    const body = `UDP ${textOrSize(fromBytes(bytes)) || '(0 bytes)'}`;
+    // The packet may carry JSON, whose keys then lose their quotes.
+    const summary = abridge(compactJson(body), requestSummaryMax);
+    return { summary, payload: boundedPayload({ title: 'UDP', body }) };
   }
-  const firstWord = line.split(' ', 1)[0] as string;
-  return { summary: abridge(line, requestSummaryMax), payload: boundedPayload({ title: firstWord, body }) };
+  const json = dataText(data);
+  let line = compactJson(json);
+  if (line.length > requestSummaryMax) line = compactJson(formatScalarsFirst(data));
+  const title = line.split(' ', 1)[0] as string;
+  return { summary: abridge(line, requestSummaryMax), payload: boundedPayload({ title, body: json }) };
 }
 
 /** Formats data with an object's nested fields last, because the end of a long summary is cut off. */
@@ -96,7 +98,7 @@ export function tracedMessages(capture: Capture, sends: readonly ServiceStep[]):
   const allEnds = (['deliver', 'drop'] as const).flatMap((kind) => eventsOfKind(trace, kind));
   return sends.map(({ order: send, lane, label }) => {
     const end = allEnds.find((event) => trace.causes[event] === send);
-    const to = end === undefined ? receiverOf(trace, send) : (trace.lanes[end] as number);
+    const to = receiverOf(trace, send);
     const ends = end === undefined ? [] : [end];
     const request = { ...deliveries.packetLeg(send, to, ends), summary: label.message, label };
     return { kind: 'message', ...momentOf(trace, send), lane, to, events: [send, ...ends], request };
@@ -104,7 +106,7 @@ export function tracedMessages(capture: Capture, sends: readonly ServiceStep[]):
 }
 
 /** The tokens of JSON that `extractTag` needs: a field such as `"type": "put"`, a string, or a bracket. */
-const jsonToken = /"(?:type|kind|op|f)": "([\w-]+)"(?:, )?|"(?:\\.|[^"\\])*"|[{}[\]]/g;
+const jsonToken = /"(?:type|kind|op|f)": "(?<tag>[\w-]+)"(?:, )?|"(?:\\.|[^"\\])*"|[{}[\]]/g;
 const quotedKey = /"([A-Za-z_]\w*)": /g;
 
 /**
@@ -115,8 +117,10 @@ function extractTag(json: string): { tag?: string; rest: string } {
   if (!json.startsWith('{')) return { rest: json };
   let depth = 0;
   for (const match of json.matchAll(jsonToken)) {
-    // A token is a bracket, a string, or a whole field that names a kind. Only the last has a `tag`.
-    const [token, tag] = match;
+    // A token is a field that names a kind, a bracket, or a string. Strings are matched only so that the
+    // brackets inside them do not change the depth.
+    const [token] = match;
+    const tag = match.groups?.['tag'];
     if (token === '{' || token === '[') depth++;
     if (token === '}' || token === ']') depth--;
     if (tag !== undefined && depth === 1)
@@ -181,6 +185,7 @@ function operationsOf({ trace, recorder }: Capture, invokes: readonly number[]):
 function formatCall({ description, kind, key, value, expected }: EventJson): string {
   if (typeof description === 'string') return compactJson(operationLabel(description));
   const written = value === undefined ? '' : ` = ${value as string}`;
+  // Only a compare-and-swap has `expected`. Null means that the key must not exist.
   const condition = expected === undefined ? '' : `, if it is ${(expected ?? 'absent') as string}`;
   return `${kind as string} ${key as string}${written}${condition}`;
 }
@@ -199,6 +204,7 @@ function resultOf(trace: Trace, event: number, call: string): Operation['result'
 
 /** Formats a result by its description, or else its value, or else its status and its other fields. */
 function formatResult({ description, value, ...rest }: EventJson, status: string): string {
+  // `unknown` means that the client gave up waiting. A null value means that the key does not exist.
   if (description === 'unknown') return 'no response in time';
   if (typeof description === 'string') return compactJson(description);
   if (value !== undefined) return value === null ? 'absent' : dataText(value);

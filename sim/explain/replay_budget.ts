@@ -73,9 +73,7 @@ export class ReplayBudget {
     return replay;
   }
 
-  /**
-   * Runs a replay. Returns undefined if the scenario rejects the edited schedule, or is not deterministic.
-   */
+  /** Runs a replay. Returns undefined if the scenario rejects the edited schedule or is not deterministic. */
   private attempt(run: () => Replay): Replay | undefined {
     this.onReplay?.(++this.count);
     try {
@@ -89,7 +87,7 @@ export class ReplayBudget {
   }
 }
 
-/** Returns a replay's run together with its recorder, if the run was kept. */
+/** Returns a replay's run together with its recorder, or undefined if it did not reach its end. */
 function captureOf(replay: Replay | undefined): Capture | undefined {
   return replay?.file && { ...replay.file, recorder: replay.file.world.recorder as Recorder };
 }

@@ -13,9 +13,7 @@ export function describeResp(value: RespValue): string {
 const scriptLengthMax = 60;
 const hashLengthShown = 8;
 
-/**
- * Returns a command as one line of text. A script is shortened, so that its keys and arguments are in view.
- */
+/** Returns a command as one line of text. A script is shortened, to keep its keys and arguments in view. */
 export function describeCommand(command: RespValue): string {
   if (!isRespList(command)) return describeResp(command);
   // The first argument of EVAL is a script, and that of EVALSHA is a script's hash.

@@ -39,14 +39,11 @@ const fieldsMax = 30;
 /** Bounds the search for a parent, which can lead through the internals of a service. */
 const hopsMax = 200;
 
-/** The actions of one run. */
 export class RunActions {
   readonly capture: Capture;
   /** In the order in which they start. */
   readonly all: readonly Action[];
-  /**
-   * The lanes of services whose internals are hidden: their logs, their files and the messages among them.
-   */
+  /** The lanes of services whose internals are hidden: their logs, files and the messages among them. */
   readonly internalLanes: ReadonlySet<number>;
   /** By `lane:event`: the actions that the lane acts on when it handles that event. */
   private readonly byInput = new Map<string, Action[]>();
@@ -75,9 +72,12 @@ export class RunActions {
   }
 
   /**
-   * Fills `byInput`, with which `causeOf` gets from a trace event to its action. An action wakes its own
-   * process when it starts or completes. A message also wakes the receiver of its request and of its
-   * response.
+   * Fills `byInput`, with which `causeOf` gets from a trace event to its action. If a process acts on one of
+   * these events, the action is the cause. For example, a call from c1 to a server is indexed under:
+   *
+   *     c1        its own inputs: the `invoke` and the `return` (for other actions, a boot or a sync)
+   *     server    the deliveries of the request
+   *     c1        the deliveries of the response
    */
   private indexInputs(): void {
     const { trace } = this.capture;
@@ -104,7 +104,6 @@ export class RunActions {
     }
   }
 
-  /** Returns the name of a machine or a client. */
   nameOf(lane: number): string {
     return this.capture.world.nameOf(lane);
   }
@@ -185,23 +184,35 @@ function logActions(capture: Capture): LocalAction[] {
 }
 
 /** Returns a line's summary, text and fields. The summary of `{"msg":"paid","id":7}` is `paid id=7`. */
-function summarizeLog({ text, fields: loggedObjectJson }: LogLine) {
-  // The parser can join an object that spans several lines, but here each line stands alone.
-  const noFollowingLines = (): string[] => [];
+function summarizeLog(line: LogLine) {
   // `message` is the message field of a JSON line, or else the text without prefixes such as a timestamp.
-  const { message, fields } = parseLogLine(text, loggedObjectJson, noFollowingLines);
-  const asText = (value: unknown): string => (typeof value === 'string' ? value : dataText(value));
-  const entries = Object.entries(fields)
-    .slice(0, fieldsMax)
-    .map(([name, value]) => [name, asText(value).slice(0, textMax)] as const);
-  const pairs = entries.filter(([name]) => !routineFields.has(name)).map((entry) => entry.join('='));
+  const { message, fields } = parseSingleLine(line);
+  const { text } = line;
   const hasJsonMessage = text.startsWith('{') && message !== text;
-  const summary = abridge(hasJsonMessage ? [message, ...pairs].join(' ') : message, labelMax);
+  const summary = abridge(hasJsonMessage ? appendFields(message, fields) : message, labelMax);
   return {
     summary,
     ...(summary !== text && { text: text.slice(0, textMax) }),
-    ...(entries.length > 0 && { fields: entries }),
+    ...(fields.length > 0 && { fields }),
   };
+}
+
+/** Splits a log line into its message and its first fields, as `[name, text]` pairs of bounded length. */
+function parseSingleLine({ text, fields: loggedObjectJson }: LogLine) {
+  // The parser asks for the following lines to join an object that spans several. Here each stands alone.
+  const noFollowingLines = (): string[] => [];
+  const parsed = parseLogLine(text, loggedObjectJson, noFollowingLines);
+  const asText = (value: unknown): string => (typeof value === 'string' ? value : dataText(value));
+  const fields = Object.entries(parsed.fields)
+    .slice(0, fieldsMax)
+    .map(([name, value]) => [name, asText(value).slice(0, textMax)] as const);
+  return { message: parsed.message, fields };
+}
+
+/** Appends fields to a message, as in `paid id=7`, except those that a logger adds to every line. */
+function appendFields(message: string, fields: readonly (readonly [string, string])[]): string {
+  const informative = fields.filter(([name]) => !routineFields.has(name));
+  return [message, ...informative.map(([name, value]) => `${name}=${value}`)].join(' ');
 }
 
 // --- Processes and services

@@ -22,6 +22,7 @@
  * `cited` is the actions that the violation itself points to. `evidence` also has the actions that its
  * property read, the main action of each finding of the diagnosis, and the faulty steps of an account.
  * `internalLanes` are the machines of services such as a database, as opposed to the user's programs.
+ * `passing` is a replay that passes because it lacks one fault, or undefined if none was found.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { isMessage, type MessageField, msg } from '../base/message.ts';
@@ -39,6 +40,7 @@ import {
   isProcessChange,
   lanesOf,
   lastEventAt,
+  type MessageAction,
   noteAt,
   outcomeOf,
   shapeOf,
@@ -86,6 +88,7 @@ const Score = {
   cited: 100,
   /** A step of a service's account, or the main action of a finding. */
   diagnosed: 95,
+  causeOfFailure: 93,
   /** From this score on, an action is shown even if there is no room. */
   firstDifference: 92,
   findingContext: 88,
@@ -163,7 +166,12 @@ class Selector {
     this.addDiagnosis();
     // The actions that the property read stand in for cited ones.
     if (citesNothing) this.addReads();
-    if (needsGuesses) this.addNamedByViolation();
+    if (needsGuesses) {
+      this.addNamedMachines();
+      const mentions = this.actionsWithViolationIds();
+      this.nominateEach(mentions, Score.mentionsValue);
+      this.addTransactions(mentions);
+    }
     const faultGroups = suspectFaults(this.failure, [...this.scores.keys()], this.end.atNs);
     if (needsGuesses) {
       faultGroups.forEach((fault, position) => this.addConsequences(fault, position * Penalty.perFault));
@@ -192,8 +200,8 @@ class Selector {
   /** Proposes an action for a row, unless the diagnosis rules out its machines. Its best score counts. */
   private nominate(action: Action | undefined, score: number): void {
     if (action === undefined || !this.isEligible(action)) return;
-    const allowed = this.failure.diagnosis?.lanes;
-    if (allowed !== undefined && !lanesOf(action).every((lane) => allowed.has(lane))) return;
+    const onlyLanes = this.failure.diagnosis?.lanes;
+    if (onlyLanes !== undefined && !lanesOf(action).every((lane) => onlyLanes.has(lane))) return;
     this.scores.set(action, Math.max(score, this.scores.get(action) ?? 0));
   }
 
@@ -233,15 +241,15 @@ class Selector {
 
   // --- Evidence and its causes
 
-  /** Marks an action as evidence, and nominates it with its causes and its consequences. */
-  private addEvidence(action: Action, score: number): void {
+  /** Marks an action as evidence, and nominates it. Its causes and effects are scored from `contextScore`. */
+  private addEvidence(action: Action, score: number, contextScore = score): void {
     this.evidence.add(action);
     this.nominate(action, score);
     // The cause of a client's operation is just its previous operation, which explains nothing.
-    if (action.operation === undefined) this.addCauses(action, score - Penalty.context);
-    if (action.kind === 'log') this.addRecentChanges(action, score - Penalty.recentChange);
-    this.addSiblings(action, score);
-    this.addEffects(action, score - Penalty.consequence, chainMax);
+    if (action.operation === undefined) this.addCauses(action, contextScore - Penalty.context);
+    if (action.kind === 'log') this.addRecentChanges(action, contextScore - Penalty.recentChange);
+    this.addSiblings(action, contextScore);
+    this.addEffects(action, contextScore - Penalty.consequence, chainMax);
   }
 
   /** Nominates the actions that follow this one in the same turn of its program's event loop. */
@@ -298,9 +306,8 @@ class Selector {
     // For a hang, the last one is enough: it shows where progress stopped.
     if (this.failure.diagnosis?.kind === 'hang') return this.nominate(read.at(-1), Score.readByProperty);
     for (const [position, action] of likelyEvidence(read, this.failure).entries()) {
-      // The action itself gets the full score. Only its causes and effects lose score with its position.
-      this.nominate(action, Score.readByProperty);
-      this.addEvidence(action, Score.readByProperty - position * Penalty.perRead);
+      const contextScore = Score.readByProperty - position * Penalty.perRead;
+      this.addEvidence(action, Score.readByProperty, contextScore);
     }
   }
 
@@ -315,32 +322,36 @@ class Selector {
     });
   }
 
-  /** Nominates the actions of the machines that the violation names, and those that mention its values. */
-  private addNamedByViolation(): void {
+  /** Returns the actions that mention an id from the violation, other than the name of a machine. */
+  private actionsWithViolationIds(): Action[] {
     const { lanes } = this.run.capture.info;
-    const values = valuesIn(this.failure.violation);
-    for (const { id, name } of lanes) if (values.includes(name)) this.addNamedMachine(id);
-    const ids = idsIn(values)
+    const ids = idsIn(valuesIn(this.failure.violation))
       // Single digits and times turn up everywhere, with different meanings.
       .filter((id) => id.length > 1 && !id.includes('.'))
       .filter((id) => !lanes.some(({ name }) => name === id));
-    const mentions = actionsMentioning(ids, this.actions);
-    this.nominateEach(mentions, Score.mentionsValue);
-    this.addTransactions(mentions);
+    return actionsMentioning(ids, this.actions);
   }
 
-  /** Nominates a machine's last actions, and the causes of the event that it was handling if it failed. */
-  private addNamedMachine(lane: number): void {
+  /** Nominates the last actions of each machine that the violation names, and the causes of its failure. */
+  private addNamedMachines(): void {
+    const values = valuesIn(this.failure.violation);
+    for (const { id: lane } of this.run.capture.info.lanes.filter(({ name }) => values.includes(name))) {
+      const own = this.actions.filter((action) => lanesOf(action).includes(lane));
+      this.nominateEach(own.slice(-chainMax).reverse(), Score.onNamedMachine, Penalty.context);
+      this.addCausesOfFailure(lane);
+    }
+  }
+
+  /** Nominates the actions that led a machine to fail, as in a crash, if it ran just before the violation. */
+  private addCausesOfFailure(lane: number): void {
     const { trace } = this.run.capture;
-    const own = this.actions.filter((action) => lanesOf(action).includes(lane));
-    this.nominateEach(own.slice(-chainMax).reverse(), Score.onNamedMachine, Penalty.context);
-    const report = this.failure.violation.evidence.find((event) => trace.kinds[event] === Kind.violation);
-    if (report === undefined) return;
-    // A failure is reported at once, so the event just before the report is the last thing that happened.
-    // If it happened on this machine, its causes are those of the failure.
-    const eventBeforeReport = report - 1;
-    if (trace.lanes[eventBeforeReport] === lane)
-      this.addCauses({ cause: eventBeforeReport, order: report }, Score.cited - Penalty.perStep);
+    const { evidence } = this.failure.violation;
+    const violationEvent = evidence.find((event) => trace.kinds[event] === Kind.violation);
+    if (violationEvent === undefined) return;
+    // A failure is recorded at once, so the preceding trace event is taken for its cause.
+    const precedingEvent = violationEvent - 1;
+    if (trace.lanes[precedingEvent] === lane)
+      this.addCauses({ cause: precedingEvent, order: violationEvent }, Score.causeOfFailure);
   }
 
   /** Nominates the SQL transactions behind the violation. `mentions` are the actions with its values. */
@@ -428,17 +439,23 @@ class Selector {
     );
     if (message === undefined) return;
     this.nominate(message, Score.disrupted - penalty);
-    const later = this.actions.filter((each) => each.order > message.order && !isDisrupted(each));
-    const repetition = later.find((each) => identityOf(each) === identityOf(message));
-    // A repetition is a retry only if the caller saw the first call fail.
-    if (message.failure !== undefined) this.nominate(repetition, Score.retry - penalty);
-    // Its effects matter only if it is nominated itself, whether just now or by an earlier rule.
-    const isRepetitionNominated = repetition !== undefined && this.scores.has(repetition);
-    const calls = isRepetitionNominated ? [message, repetition] : [message];
+    const retry = this.nominateRetry(message, Score.retry - penalty);
+    const calls = retry === undefined ? [message] : [message, retry];
     for (const call of calls) {
       const effects = this.run.childrenOf(call).filter(({ lane }) => lane !== call.lane);
       this.nominateEach(effects.slice(0, examplesMax), Score.effect - penalty);
     }
+  }
+
+  /**
+   * Nominates the next undisrupted copy of a call, if the caller saw the call fail. Otherwise the copy may be
+   * mere polling. Returns the copy if this rule or an earlier one has nominated it.
+   */
+  private nominateRetry(call: MessageAction, score: number): Action | undefined {
+    const later = this.actions.filter((each) => each.order > call.order && !isDisrupted(each));
+    const copy = later.find((each) => identityOf(each) === identityOf(call));
+    if (call.failure !== undefined) this.nominate(copy, score);
+    return copy !== undefined && this.scores.has(copy) ? copy : undefined;
   }
 
   /** Returns the calls that a faulty server confirmed before a failover, which may lose them. */
@@ -454,6 +471,7 @@ class Selector {
   /** Nominates a program's last actions before a fault interrupted it, and its first ones afterwards. */
   private addInterruption({ event, endNs }: FaultGroup, lane: number, penalty: number): void {
     const before = this.actionsOf(lane).filter(({ order }) => order < event);
+    // If the fault has no recorded end, everything after its `event` counts.
     const isFaultOver = (atNs: number): boolean => endNs === undefined || atNs >= endNs;
     const after = this.actionsOf(lane).filter(({ atNs, order }) => order > event && isFaultOver(atNs));
     const last = before.at(-1);
@@ -509,7 +527,8 @@ class Selector {
 
 /** Returns the rows that an action needs. A call that fails has one for its arrow and one for its error. */
 function rowsOf(action: Action): number {
-  return action.kind === 'message' && action.failure !== undefined && action.to !== action.lane ? 2 : 1;
+  const hasArrow = action.kind === 'message' && action.to !== action.lane;
+  return hasArrow && action.failure !== undefined ? 2 : 1;
 }
 
 type ViolationEnd = Pick<Action, 'atNs' | 'order'>;
@@ -573,7 +592,8 @@ function findDuplicate(actions: readonly Action[], fromNs: number): Action[] {
     const original = originals.get(contentOf(action));
     if (original === undefined) originals.set(contentOf(action), action);
     else if (action.atNs >= fromNs) {
-      // A duplicate stands out only if the distinct actions before it make up most of the whole list.
+      // Repetition is unusual only if most of the list is distinct. The search stops here, so only the
+      // actions so far can prove that, and a duplicate in the first half of the list never counts.
       const standsOut = originals.size > actions.length / 2;
       return standsOut ? [original, action] : [];
     }

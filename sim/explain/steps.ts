@@ -4,7 +4,8 @@
  * call's failure.
  *
  * A step is one row. A leg is a request or a response, drawn as an arrow. A lane is the number of a machine
- * or a client, and an order is a position among the trace's events, by which the rows are sorted.
+ * or a client, and an order is a position among the trace's events, by which the rows are sorted. A leg has
+ * no `arrival` if it never arrived, and its `obstacle` is the known cause of its loss or delay.
  */
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { ServiceAccount } from '../run/scenario/service.ts';
@@ -142,19 +143,21 @@ export function layOut(
   faultGroups: readonly FaultGroup[],
 ): PlacedStep[] {
   const faults = faultGroups.map((faultGroup) => faultStep(layout, faultGroup));
-  const starts = [...actions, ...faults].map(({ order }) => order);
-  const waitsAndFaults = [...actions.filter(({ lockWait }) => lockWait), ...faults].map(({ order }) => order);
+  const startOrders = [...actions, ...faults].map(({ order }) => order);
+  const lockWaits = actions.filter(({ lockWait }) => lockWait !== undefined);
+  const waitAndFaultOrders = [...lockWaits, ...faults].map(({ order }) => order);
   const names = nameTransactions(actions);
   const steps = actions.flatMap((action) => {
     // A separator between a request and its response puts them in two rows. SQL statements overlap all the
     // time, so only a lock wait or a fault separates a statement from its result.
-    const separators = action.sql === undefined ? starts : waitsAndFaults;
-    return stepsOf(layout, action, separators).map((placed) => withTransactionName(placed, names));
+    const separatorOrders = action.sql === undefined ? startOrders : waitAndFaultOrders;
+    return stepsOf(layout, action, separatorOrders).map((placed) => withTransactionName(placed, names));
   });
   const rows = [...steps, ...faults].sort(byOrder);
-  // An ordinary response is shown only if there is room, and if a later action or fault follows it.
+  // A routine row is a response that simply arrived. It needs spare room, and a later action or fault.
   const hasRoom = rows.length <= rowsMax;
-  return rows.filter(({ isRoutine, order }) => !isRoutine || (hasRoom && order < Math.max(...starts)));
+  const isWorthARow = ({ order }: PlacedStep): boolean => hasRoom && order < Math.max(...startOrders);
+  return rows.filter((row) => (row.isRoutine ? isWorthARow(row) : true));
 }
 
 /** Returns the step of a fault. One that only arms a failpoint is shown when that fires. */
@@ -193,16 +196,13 @@ function withTransactionName(placed: PlacedStep, names: ReadonlyMap<number, stri
   return { ...placed, step: { ...placed.step, label } };
 }
 
-/**
- * Returns an action's steps. A call's response gets its own row if one of the orders in `separators` lies
- * between it and its request.
- */
-function stepsOf(layout: Layout, action: Action, separators: readonly number[]): PlacedStep[] {
+/** Returns an action's steps. A separator's order between a request and its response splits their row. */
+function stepsOf(layout: Layout, action: Action, separatorOrders: readonly number[]): PlacedStep[] {
   if (action.kind !== 'message') return [localStep(layout, action)];
   if (action.to === action.lane) return [localCallStep(layout, action)];
   return [
     ...firstAttemptSteps(layout, action),
-    ...arrowSteps(layout, action, separators),
+    ...arrowSteps(layout, action, separatorOrders),
     ...failureSteps(layout, action),
   ];
 }
@@ -253,22 +253,26 @@ function outcomeLabel(call: string, outcome: string): StructuredMessage {
 
 /**
  * Returns the arrows of a call up to `endNs`. The request and the response share a row, unless the caller's
- * error or one of the `separators`, the orders of other rows, comes between them.
+ * error or one of the `separatorOrders`, the orders of other rows, comes between them.
  */
-function arrowSteps(layout: Layout, action: MessageAction, separators: readonly number[]): PlacedStep[] {
-  const { request, response, failure } = action;
-  // A client operation may wait, or try other servers, so its arrow starts only with its last request.
-  const isClientOperation = action.attempts !== undefined;
-  const { order, atNs } = isClientOperation ? request : action;
+function arrowSteps(layout: Layout, action: MessageAction, separatorOrders: readonly number[]): PlacedStep[] {
+  const { request, failure } = action;
+  // Only a client operation lists earlier `attempts`. It may wait or retry, so its arrow starts with its last
+  // request. Any other arrow starts with its call.
+  const { order, atNs } = action.attempts === undefined ? action : request;
   if (atNs > layout.endNs) return [];
-  const showsResponse = response !== undefined && response.atNs <= layout.endNs;
-  let arrow: MessageStep = { ...requestArrow(layout, action, request, action.to), atNs };
-  if (request.payload) arrow = { ...arrow, request: request.payload };
-  if (showsResponse && response.payload) arrow = { ...arrow, response: response.payload };
+  const isAnsweredInTime = action.response !== undefined && action.response.atNs <= layout.endNs;
+  const response = isAnsweredInTime ? action.response : undefined;
+  const arrow: MessageStep = {
+    ...requestArrow(layout, action, request, action.to),
+    atNs,
+    ...(request.payload && { request: request.payload }),
+    ...(response?.payload && { response: response.payload }),
+  };
   const requestRow = { order, action, legs: [request], step: arrow };
-  if (!showsResponse) return [requestRow];
+  if (response === undefined) return [requestRow];
   const hasFailedFirst = failure !== undefined && failure.order < response.order;
-  const hasRowBetween = separators.some((other) => other > order && other < response.order);
+  const hasRowBetween = separatorOrders.some((other) => other > order && other < response.order);
   if (hasFailedFirst || hasRowBetween) return [requestRow, responseStep(layout, action, response, arrow)];
   const roundTrip = { ...arrow, reply: labelAndFate(layout, response) };
   return [{ order, action, legs: [request, response], step: roundTrip }];
@@ -286,6 +290,7 @@ function labelAndFate({ summaries, endNs }: Layout, leg: Leg): Pick<MessageStep,
   const { attempt } = leg;
   const call = summaries?.get(leg) ?? leg.summary;
   const fate = fateOf(leg, endNs);
+  // Only a retried operation numbers its attempts, and only a service's own message brings a `label`.
   if (attempt === undefined) return { label: leg.label ?? verbatim(call), fate };
   return { label: msg('explain/attempt', '{call} (attempt {attempt})', { call, attempt }), fate };
 }

@@ -2,7 +2,7 @@
  * Estimates which faults have caused a failure. Replays without them then test the likeliest ones. A lane is
  * the number of a machine or a client. A fault's `lanes` are all that it names. Its `targets` are the same,
  * except that for a fault on links they are only the smaller side. `passing` is a replay that passed without
- * one fault.
+ * one fault. A fault is identified by its trace `event`, and has no `endNs` if no end was recorded.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { ordinaryOutageMsMax } from '../faults/outage_length.ts';
@@ -91,6 +91,7 @@ export function disrupts(fault: FaultGroup, action: Action): boolean {
   if (!isDisrupted(action)) return false;
   if (action.atNs > (fault.endNs ?? Infinity)) return false;
   if (action.kind !== 'message') {
+    // A local action may know the event of the fault that undid it. Otherwise, go by place and time.
     if (action.disruptedBy !== undefined) return action.disruptedBy === fault.event;
     return fault.targets.includes(action.lane) && action.atNs >= fault.atNs;
   }

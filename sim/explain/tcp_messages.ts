@@ -5,6 +5,7 @@
  * A stream is one direction of a connection. A transfer is one write or read, and its `end`, like that of a
  * message, is the offset after its last byte. An exchange is a request with its response, and each of the two
  * is a leg. An order is a position among the trace's events. A lane is the number of a machine or a client.
+ * A call's `facts` come from its runtime, and its `event` is its `invoke` if it is a client operation.
  * The protocol `other` is any that cannot be decoded: each write is then a message without a response.
  */
 import { type ByteString, toBytes, toText } from '../../core/base/bytes.ts';
@@ -47,19 +48,20 @@ type Contents = Readonly<{ request: Content; response: Content }>;
 /** Returns the messages on all TCP connections, and the calls that never got a connection. */
 export function tcpMessages(capture: Capture, deliveries: Deliveries): MessageAction[] {
   const { trace, recorder } = capture;
-  const timeouts = timeoutsOf(trace);
-  const unmatched = new Set(recorder.calls);
+  const timeoutsByInvoke = timeoutsOf(trace);
+  const seenCalls = new Set<RecordedCall>();
   const messages: MessageAction[] = [];
   for (const exchange of exchangesOf(capture)) {
     const message = actionOfExchange(capture, deliveries, exchange);
     const { call, request } = exchange;
     // A streaming call has many exchanges. Only the first gets the call's start and its error.
-    const startsCall = call !== undefined && request !== undefined && unmatched.has(call);
-    messages.push(startsCall ? withCall(trace, message, call, timeouts.get(call.event)) : message);
-    if (call !== undefined) unmatched.delete(call);
+    const startsCall = call !== undefined && request !== undefined && !seenCalls.has(call);
+    messages.push(startsCall ? withCall(trace, message, call, timeoutsByInvoke.get(call.event)) : message);
+    if (call !== undefined) seenCalls.add(call);
   }
-  const unsent = [...unmatched].map((call) => unsentAction(trace, call));
-  return [...messages, ...unsent.filter((action) => action !== undefined)];
+  const unsent = recorder.calls.filter((call) => !seenCalls.has(call));
+  const unsentActions = unsent.map((call) => unsentAction(trace, call));
+  return [...messages, ...unsentActions.filter((action) => action !== undefined)];
 }
 
 /**
@@ -72,6 +74,7 @@ function timeoutsOf(trace: Trace): Map<number, MessageAction['failure']> {
     (event) => statusNames[trace.arg(event, status)] === 'unknown',
   );
   const timeouts = returns.map((event) => ({ ...momentOf(trace, event), text: 'no response' }));
+  // The `cause` of a `return` event is its operation's `invoke` event.
   return new Map(timeouts.map((timeout) => [timeout.cause, timeout]));
 }
 
@@ -80,17 +83,26 @@ function exchangesOf({ recorder }: Capture): CallExchange[] {
   // A call is sent when it gets its connection (`linked`), which can be long after it started.
   const inSendOrder = recorder.calls.toSorted((a, b) => (a.linked?.order ?? 0) - (b.linked?.order ?? 0));
   const callsBySocket = groupBy(inSendOrder, ({ lane, facts }) => `${lane}:${facts.port}`);
-  const serverStreams = new Set<ByteStream>();
-  // The side that writes first counts as the client, as it does in every protocol that wire.ts knows.
-  return [...recorder.streams.values()].flatMap((client) => {
-    const { from, to } = client;
-    const isTraced = recorder.traced.has(from.machine) || recorder.traced.has(to.machine);
-    // Each connection is listed twice, once for each direction.
-    if (serverStreams.has(client) || isTraced) return [];
-    const server = recorder.streamOf(to, from);
-    serverStreams.add(server);
-    return exchangesOn({ client, server }, callsBySocket.get(`${from.machine}:${from.port}`) ?? []);
+  return pairStreams(recorder).flatMap((streams) => {
+    const { from } = streams.client;
+    return exchangesOn(streams, callsBySocket.get(`${from.machine}:${from.port}`) ?? []);
   });
+}
+
+/**
+ * Pairs the two directions of each connection. The recorder lists streams in the order of their first use,
+ * so the first of a pair is the client's: in every protocol that wire.ts knows, the client writes first.
+ */
+function pairStreams(recorder: Capture['recorder']): Streams[] {
+  const clientByServer = new Map<ByteStream, ByteStream>();
+  for (const stream of recorder.streams.values()) {
+    const { from, to } = stream;
+    // The trace already has the calls of a `traced` client as operations, so its bytes add nothing.
+    const isTraced = recorder.traced.has(from.machine) || recorder.traced.has(to.machine);
+    const isServerStream = clientByServer.has(stream);
+    if (!isTraced && !isServerStream) clientByServer.set(recorder.streamOf(to, from), stream);
+  }
+  return [...clientByServer].map(([server, client]) => ({ client, server }));
 }
 
 /**
@@ -168,7 +180,6 @@ function actionOfLegs(trace: Trace, stream: ByteStream, request: Leg, response?:
 /** Whether a number is a trace event. The recorder uses -1 for none, as for a call that is no operation. */
 const isEvent = (event: number): boolean => event >= 0;
 
-/** Returns each trace event of a list once. */
 const distinctEvents = (events: readonly number[]): number[] => [...new Set(events)].filter(isEvent);
 
 /** Adds the caller's view to a message: the call's start, and its error if no response came first. */
@@ -225,7 +236,6 @@ function unsentAction(trace: Trace, call: RecordedCall): MessageAction | undefin
 
 // --- Contents
 
-/** Returns the first value of a header. */
 const headerOf = (headers: HeaderList | undefined, name: string): string | undefined =>
   headers?.find(([each]) => each === name)?.[1];
 
@@ -267,37 +277,39 @@ function withHttp2Headers({ request, response }: Contents, facts: CallFacts): Co
 function grpcContents({ services }: Capture, exchange: CallExchange): Contents {
   const { requestHeaders = [], responseHeaders = [] } = exchange.call?.facts ?? {};
   const path = headerOf(requestHeaders, ':path') ?? '';
-  const error = grpcErrorOf(exchange.response, responseHeaders);
+  const { status, errorMessage } = grpcOutcomeOf(exchange.response, responseHeaders);
   const bytesOf = (message?: WireMessage) => message && toBytes(message.body as ByteString);
-  const responseBytes = error === undefined ? bytesOf(exchange.response) : undefined;
+  const responseBytes = status === 'ok' ? bytesOf(exchange.response) : undefined;
   const service = services.find(({ machines }) => machines.includes(exchange.server.from.machine))?.instance;
   const { request, response } = service?.describeCall?.(path, bytesOf(exchange.request), responseBytes) ?? {};
   const method = request?.label ?? path.slice('/'.length);
-  const outcome = error ?? response?.label ?? 'response';
+  const outcome = (status === 'ok' ? response?.label : errorMessage) ?? 'response';
   return {
     request: { title: path, headers: requestHeaders, body: request?.body ?? '', text: method },
     response: { title: outcome, headers: responseHeaders, body: response?.body ?? '', text: outcome },
   };
 }
 
-/** Returns the label of a gRPC response that is or may be an error, and otherwise undefined. */
-function grpcErrorOf(response: WireMessage | undefined, headers: HeaderList): string | undefined {
+type GrpcOutcome = Readonly<{ status: 'ok' | 'error' | 'unknown'; errorMessage?: string | undefined }>;
+
+/** Finds whether a gRPC response is an error. A missing response is none, and so counts as `ok`. */
+function grpcOutcomeOf(response: WireMessage | undefined, headers: HeaderList): GrpcOutcome {
   // An error has no body.
-  if (response === undefined || response.body !== '') return undefined;
-  const neutralLabel = 'response';
-  // The status is known only if the headers arrived. Without it, the response must not be shown as a success.
-  if (headers.length === 0) return neutralLabel;
-  const status = headerOf(headers, 'grpc-status') ?? grpcOk;
-  if (status === grpcOk) return undefined;
-  return headerOf(headers, 'grpc-message')?.replaceAll('%20', ' ') ?? neutralLabel;
+  if (response === undefined || response.body !== '') return { status: 'ok' };
+  // Only the headers tell an error from an empty success, and they may never have arrived.
+  if (headers.length === 0) return { status: 'unknown' };
+  const code = headerOf(headers, 'grpc-status') ?? grpcOk;
+  if (code === grpcOk) return { status: 'ok' };
+  return { status: 'error', errorMessage: headerOf(headers, 'grpc-message')?.replaceAll('%20', ' ') };
 }
 
 // --- Writes and reads
 
 /** Returns when a message was written and read, or how much of it was, and what held it up. */
-function transitOf(network: Deliveries, stream: ByteStream, message: WireMessage): Omit<Leg, 'summary'> {
+function transitOf(obstacles: Deliveries, stream: ByteStream, message: WireMessage): Omit<Leg, 'summary'> {
   const { writes, reads } = stream;
   const { start, end, marks, isUnfinished } = message;
+  // A message starts with its first write. A delay counts from its last, because the sender may be slow.
   const firstWrite = transferOfByte(writes, start) as Transfer;
   const lastWrite = transferReaching(writes, end) ?? firstWrite;
   const arrival = transferReaching(reads, end);
@@ -305,6 +317,7 @@ function transitOf(network: Deliveries, stream: ByteStream, message: WireMessage
   const readsOfMarks = marks
     .map((mark) => transferReaching(reads, mark))
     .filter((read) => read !== undefined);
+  // A read's `cause` is the trace event that delivered its bytes.
   const deliveryEvents = [...readsOf(stream, message), ...readsOfMarks].map(({ cause }) => cause);
   const streamBytesRead = reads.at(-1)?.end ?? 0;
   const readBytes = streamBytesRead - start;
@@ -316,7 +329,7 @@ function transitOf(network: Deliveries, stream: ByteStream, message: WireMessage
     deliveries: [...new Set(deliveryEvents)],
     isUnfinished,
     torn: isPartlyRead ? { readBytes, bytes: end - start } : undefined,
-    obstacle: network.obstacleOnStream(stream, lastWrite, arrival, headOfQueue),
+    obstacle: obstacles.obstacleOnStream(stream, lastWrite, arrival, headOfQueue),
   };
 }
 

@@ -2,8 +2,8 @@
  * Finds the SQL transactions behind a violation. A race between transactions is visible only if they are
  * shown whole, and together:
  *
- *     suspects    the transaction that each piece of evidence follows from. If the property queried the
- *                 database instead, two that overlapped, read the same rows and both wrote
+ *     suspects    writers of the tables that the property queried, above all two that overlapped and read the
+ *                 same rows. Otherwise, the transaction that each piece of evidence follows from
  *     rivals      the last other writer of a suspect's tables, a writer that overlapped with that one, and
  *                 the holders of the locks that a suspect waited for
  *
@@ -101,9 +101,17 @@ export class Transactions {
     return { suspects: suspects.flatMap(actionsOf), rivals: rivals.flatMap(actionsOf) };
   }
 
-  /** Returns the transactions that most likely caused the violation, by the first guess that finds any. */
+  /**
+   * Returns the transactions that most likely caused the violation, by the first guess that finds any. A
+   * writer wrote a table which the property queried, so without queries only guess 4 applies.
+   *
+   * 1. Two writers that race.
+   * 2. The writers that mention a value from the violation.
+   * 3. The writers whose last statement got no result.
+   * 4. The transactions that the evidence follows from.
+   * 5. The last writer, which left the state that the property saw.
+   */
   private findSuspects({ evidence, queries, mentions }: Clues): Transaction[] {
-    // The main candidates wrote a table that the property queried. `mentions` has the violation's values.
     const queried = queries.flatMap((sql) => tablesIn(sql, tablePattern));
     const writers = this.all.filter((each) => writesAny(each, queried));
     const mentioning = writers.filter(({ statements }) => statements.some((each) => mentions.includes(each)));
@@ -185,9 +193,7 @@ export class Transactions {
     return this.actions.filter(({ lockWait }) => lockWait?.transaction === number);
   }
 
-  /**
-   * Returns the last other writer of a suspect's tables, and the last writer that overlapped with that one.
-   */
+  /** Returns the last other writer of a suspect's tables, and the last one that overlapped that writer. */
   private lastWriters(suspect: Transaction): Transaction[] {
     const writers = this.all.filter(
       (each) => each !== suspect && each.start < suspect.end && writesAny(each, suspect.tables),
@@ -197,9 +203,7 @@ export class Transactions {
   }
 }
 
-/**
- * Returns the first two writers that overlap and got the same result for the same read, as in a lost update.
- */
+/** Returns the first two overlapping writers with the same result for the same read, as in a lost update. */
 function findRace(writers: readonly Transaction[]): Transaction[] {
   const lastReaders = new Map<string, Transaction>();
   for (const writer of writers)

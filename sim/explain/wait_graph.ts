@@ -268,21 +268,21 @@ export class WaitGraph {
   }
 
   /**
-   * Whether a session holds the lock that `wait` is about. The database reports the holders only as a wait
+   * Whether a session holds the lock of a reported wait. The database reports the holders only as a wait
    * begins. Since then they may have released the lock, and a session that was ahead in the queue got it.
    */
-  private holdsLock(session: Connection, wait: LockWaitAction): boolean {
-    const { lockWait, order } = wait;
-    const completedSince = session.sent.filter(
-      ({ response }) => response && response.order > order && response.order < this.snapshot.order,
+  private holdsLock(session: Connection, { lockWait: report, order: reportOrder }: LockWaitAction): boolean {
+    const completedSinceReport = session.sent.filter(
+      ({ response }) => response && response.order > reportOrder && response.order < this.snapshot.order,
     );
-    // A statement that waited for the same lock, and then succeeded, has acquired it.
-    const acquiring = completedSince
-      .filter(({ sql }) => sql?.result?.error === undefined)
-      .findLast((call) => this.lockWaitOf(call)?.lockWait.lock.object === lockWait.lock.object);
-    if (acquiring?.sql === undefined) return keepsReportedLock(session, lockWait, completedSince);
-    const later = completedSince.filter((call) => call.order > acquiring.order);
-    return keepsAcquiredLock(session, lockWait.lock, acquiring.sql, later);
+    const waitedForSameLock = (call: MessageAction): boolean =>
+      this.lockWaitOf(call)?.lockWait.lock.object === report.lock.object;
+    const succeeded = completedSinceReport.filter(({ sql }) => sql?.result?.error === undefined);
+    const acquiring = succeeded.findLast(waitedForSameLock);
+    // If the session has not acquired the lock since the report, it can only have held it all along.
+    if (acquiring?.sql === undefined) return keepsReportedLock(session, report, completedSinceReport);
+    const completedSinceAcquiring = completedSinceReport.filter((call) => call.order > acquiring.order);
+    return keepsAcquiredLock(session, report.lock, acquiring.sql, completedSinceAcquiring);
   }
 
   /** Returns a lane's calls and pools with a wait whose start meets a condition. */

@@ -220,13 +220,14 @@ function asOneMessage(frames: readonly Http2Frame[]): WireMessage[] {
 function grpcMessages(frames: readonly Http2Frame[]): WireMessage[] {
   const messages: WireMessage[] = [];
   const decoder = new GrpcDecoder();
+  // The offset of the frame in which the next message begins.
   let start = 0;
   for (const frame of frames) {
     const continuesMessage = decoder.unreadBytes > 0;
     if (!continuesMessage) start = frame.start;
     if (hasData(frame)) decoder.push(frame.content);
     else {
-      // This frame may be the trailers, and only with those does a unary call return the message before.
+      // This frame may be the trailers. A unary caller gets its response only then, so mark their end.
       messages.at(-1)?.marks.push(frame.end);
     }
     for (const message of decoder) {
@@ -285,6 +286,7 @@ function decodeResp(client: string, server: string): Exchange[] {
   for (const reply of respFrames(server)) {
     const response = messageOf(reply, describeResp(reply.value));
     const commandIndex = pairing.take(reply);
+    // A reply that answers no command is a push.
     if (commandIndex === undefined) exchanges.push({ protocol: 'resp', response });
     else exchanges[commandIndex] = { ...exchanges[commandIndex], protocol: 'resp', response };
   }
