@@ -258,5 +258,6 @@ export function abridge(text: string, length: number): string {
   const line = start.length > length ? start : oneLine(text);
   if (line.length <= length) return line;
   const wholeWords = line.slice(0, length).replace(lastWord, '');
+  // A single word that fills the whole line has to be cut after all.
   return (wholeWords === '' ? line.slice(0, length - 1) : wholeWords) + ellipsis;
 }

@@ -29,11 +29,18 @@ export type Blocker =
 /** The oldest of the `count` tasks that wait at one line of code. */
 export type StuckTask = BlockedTask & { readonly count: number };
 
-/** Returns when a task began to wait, or 0 if its runtime does not know. */
+/** Returns when a task began to wait. If its runtime does not know, the wait counts from the run's start. */
 export const waitStartNs = ({ since }: BlockedTask): number => since?.atNs ?? 0;
 
 /** Whether a goroutine waits for a mutex or for a receiver, which an idle one normally does not. */
 const isContended = ({ reason }: BlockedTask): boolean => reason === 'lock' || reason === 'send';
+
+/** Merges the tasks that wait at the same line of code into the oldest of them, with their count. */
+function oldestTaskPerLine(tasks: readonly BlockedTask[]): StuckTask[] {
+  const oldestFirst = tasks.toSorted((a, b) => waitStartNs(a) - waitStartNs(b));
+  const tasksByLine = groupBy(oldestFirst, ({ source }) => placeOf(source));
+  return [...tasksByLine.values()].map((atLine) => ({ ...atLine[0], count: atLine.length }));
+}
 
 /** The state of a run's processes at the snapshot of a hang. */
 export class HangState {
@@ -66,7 +73,6 @@ export class HangState {
     return this.connections.filter((connection) => connection.lane === lane);
   }
 
-  /** Returns the processes that are running on a lane. */
   processesOf(lane: number): ProcessSnapshot[] {
     return this.snapshot.processes.filter((each) => each.lane === lane);
   }
@@ -90,13 +96,12 @@ export class HangState {
     return kind === 'deadConnection' || kind === 'pendingCall' || kind === 'blockedGoroutine';
   }
 
-  /** Returns a lane's blocker, and caches it. */
   blockerOf(lane: number): Blocker {
     if (!this.blockers.has(lane)) this.blockers.set(lane, this.findBlocker(lane));
     return this.blockers.get(lane) as Blocker;
   }
 
-  /** Returns the first kind of `Blocker` that applies to a lane. */
+  /** Returns the strongest sign that a lane is stuck. A dead connection is a weak one on the server's end. */
   private findBlocker(lane: number): Blocker {
     const dead = this.deadConnectionOf(lane);
     if (dead !== undefined && isOutgoing(dead)) return { kind: 'deadConnection', connection: dead };
@@ -133,22 +138,18 @@ export class HangState {
   /** Returns a lane's long waits, one for each line of code, the likeliest cause of the hang first. */
   stuckTasksOf(lane: number): StuckTask[] {
     const tasks = this.processesOf(lane).flatMap((each) => each.tasks);
-    const oldestFirst = tasks.sort((a, b) => waitStartNs(a) - waitStartNs(b));
-    const tasksByLine = groupBy(oldestFirst, ({ source }) => placeOf(source));
-    const oldestOfEachLine = [...tasksByLine.values()].map((atLine) => ({
-      ...atLine[0],
-      count: atLine.length,
-    }));
-    const stuck = oldestOfEachLine.filter((task) => waitStartNs(task) <= this.cutoffNs);
+    const stuck = oldestTaskPerLine(tasks).filter((task) => waitStartNs(task) <= this.cutoffNs);
     // A server's main task waits from its start, so of two lines the later one is the likelier cause.
     const newestFirst = stuck.sort((a, b) => waitStartNs(b) - waitStartNs(a));
-    // Prefer a wait that an idle process would not have, then one in the user's code, then one with a
-    // known start, then one for a mutex.
+    // Recency decides only if all of these tie. Each condition breaks the ties of the one before it.
     return sortByPreference(
       newestFirst,
+      // An idle process waits for neither a mutex nor a channel's receiver.
       isContended,
+      // A wait in the user's own code, and one with a known start, tell the reader more.
       ({ isInLibrary }) => !isInLibrary,
       ({ since }) => since !== undefined,
+      // Of the two kinds of contended wait, a mutex is the likelier sign of a deadlock.
       ({ reason }) => reason === 'lock',
     );
   }

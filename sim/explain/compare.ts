@@ -82,26 +82,22 @@ export function firstDifference(
 }
 
 /**
- * Returns the passing run's actions to show next to the selected ones of the failing run. All are compared
- * until the runs diverge, and then only evidence and disrupted actions. Each is matched with the same action
- * in the passing run. Evidence that has no such match gets a similar action instead.
+ * Returns the passing run's actions to show next to the failing run's: its side of the first difference, and
+ * its copy of each action that is worth comparing. Evidence that has no copy gets a similar action instead.
  */
 export function counterparts(
-  { actions, evidence }: Selection,
+  selection: Selection,
   failing: RunActions,
   passing: RunActions,
   difference: Difference | undefined,
 ): Action[] {
   // Without a known difference, the runs count as never diverging.
   const divergedNs = (difference?.failing ?? difference?.passing)?.atNs ?? Infinity;
-  const isInSharedStart = (action: Action): boolean => action.atNs <= divergedNs;
-  const isWorthComparing = (action: Action): boolean => evidence.has(action) || isDisrupted(action);
-  const compared = actions.filter((action) => isInSharedStart(action) || isWorthComparing(action));
   const found: Action[] = [];
-  for (const action of compared) {
+  for (const action of actionsToCompare(selection, divergedNs)) {
     const same = sameOccurrence(action, failing, passing);
     if (same !== undefined) found.push(same);
-    else if (evidence.has(action)) {
+    else if (selection.evidence.has(action)) {
       // Search only after the counterparts so far, to keep the sequence of the failing run.
       const followsAllFound = (each: Action): boolean => found.every(({ order }) => each.order > order);
       const later = passing.all.filter((each) => each.atNs >= divergedNs && followsAllFound(each));
@@ -109,6 +105,14 @@ export function counterparts(
     }
   }
   return [...new Set([difference?.passing, ...found])].filter((action) => action !== undefined);
+}
+
+/**
+ * Returns the failing run's selected actions that are worth comparing. After the runs diverge, most actions
+ * differ by accident, so only the evidence and the disrupted ones remain.
+ */
+function actionsToCompare({ actions, evidence }: Selection, divergedNs: number): Action[] {
+  return actions.filter((action) => action.atNs <= divergedNs || evidence.has(action) || isDisrupted(action));
 }
 
 /**
@@ -175,6 +179,7 @@ function commonSubsequenceLengths(
   b: readonly string[],
 ): (i: number, j: number) => number {
   const table = a.map(() => new Int32Array(b.length));
+  // Past the end of either list, nothing is left to match.
   const lengthAt = (i: number, j: number): number => table[i]?.[j] ?? 0;
   for (const [i, row] of [...table.entries()].reverse())
     for (let j = b.length - 1; j >= 0; j--)
@@ -265,7 +270,6 @@ function phraseOf(action: Action): string {
   return abridge(action.kind === 'message' ? action.request.summary : labelOf(action).message, phraseMax);
 }
 
-/** Returns an action's text, including the body of a request. */
 function fullTextOf(action: Action): string {
   const payload = action.kind === 'message' ? action.request.payload : undefined;
   return payload === undefined ? textOf(action) : `${payload.title} ${payload.body ?? ''}`;

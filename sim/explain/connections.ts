@@ -28,7 +28,6 @@ export interface Connection {
   readonly lastRead: Moment | undefined;
 }
 
-/** Identifies a socket by the addresses of its two ends. */
 const keyOf = ({ local, remote }: SocketState): string =>
   `${local.machine}:${local.port} ${remote.machine}:${remote.port}`;
 

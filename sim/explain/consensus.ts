@@ -32,6 +32,7 @@ const orderSpread = 0.25;
 export function consensusAccounts(world: World, violation: Violation): (ServiceAccount & { name: string })[] {
   return [...world.consensus].map(([name, group]) => ({
     name,
+    // An account may also list client operations and fired failpoints, but published state has neither.
     operations: [],
     firings: [],
     ...accountOf(world, group, violation),
@@ -176,13 +177,14 @@ function describeLogChange(change: Change & { kind: 'log' }): StructuredMessage 
     return msg('consensus-step/recovers-log', 'starts with a log that ends at entry {last}', { last });
   if (terms.length === 0)
     return msg('consensus-step/truncates', 'removes its entries from {index} on', { index });
+  const term = terms.at(-1) as number;
   const entries =
     terms.length === 1
-      ? msg('consensus-step/entry', 'entry {index} of term {term}', { index, term: terms[0] ?? 0 })
+      ? msg('consensus-step/entry', 'entry {index} of term {term}', { index, term })
       : msg('consensus-step/entries', 'entries {index} to {last}, the last of term {term}', {
           index,
           last,
-          term: terms.at(-1) ?? 0,
+          term,
         });
   return removed === 0
     ? msg('consensus-step/appends', 'appends {entries}', { entries })
@@ -191,7 +193,6 @@ function describeLogChange(change: Change & { kind: 'log' }): StructuredMessage 
 
 // --- The grid
 
-/** One member's state after some changes. */
 interface MemberState {
   term: number;
   vote: number;
@@ -278,7 +279,7 @@ const stateHeads = [
   { text: msg('consensus-figure/vote', 'vote') },
 ];
 
-/** Returns when an index was first committed, and the changes until then, unless that was only just now. */
+/** Returns the time and changes up to an index's first commit, if it is old enough to contrast with now. */
 function findEarlierCommit(changes: readonly Change[], index: number, nowNs: number) {
   const commit = changes.find((each) => each.kind === 'commit' && each.index >= index);
   if (commit === undefined || nowNs - commit.atNs < nsPerMs) return undefined;

@@ -31,7 +31,6 @@ const debugLine = /^\W*(?:debug|info|trace)\b/i;
 const warningLine = /^\W*warn|"level":(?:"(?:warn|error)|[456]0\b)/i;
 const timestampPrefix = /^\d{4}[-/]\d\d[-/]\d\d[T ][\d:.]+\S*\s+/;
 
-/** Where and when a process has crashed. */
 type Crash = Pick<Action, 'lane' | 'atNs' | 'order'>;
 
 /** A warning or an error in a program's log, with the changes to files right after it. */
@@ -95,6 +94,7 @@ function findWarnings({ all, capture: { trace } }: RunActions, crash: Crash): Wa
  */
 function recentWarningLines(trace: Trace, actions: readonly Action[]): Action[] {
   const starts = actions.filter((action) => isProcessChange(action, 'start', 'restart'));
+  // Without a previous process, all lines count.
   const previousStartOrder = starts.at(-2)?.order ?? 0;
   const lines = actions.filter((action) => action.order > previousStartOrder && isWarning(trace, action));
   // Lines that differ only in numbers and ids have the same shape, and count once.
@@ -138,6 +138,7 @@ function describeRejectedPromise({ capture }: RunActions, { lane, atNs }: Crash)
     place,
     caller: placeOf(caller),
   });
+  // Show the caller's code, which is where an `await` or a `catch` is likely to be missing.
   return { source: caller, label };
 }
 
@@ -158,6 +159,7 @@ function describeEndedConnection(run: RunActions, connection: Connection, crash:
         fields,
       );
   const lastMessage = [...sent, ...received].sort(byOrder).at(-1);
+  // The finding blames the event that broke the connection only if that is an injected fault.
   const { faultEvent } = state;
   const isInjected = faultEvent !== undefined && run.capture.trace.kinds[faultEvent] === Kind.fault;
   const fault = isInjected ? faultEvent : undefined;

@@ -61,7 +61,8 @@ export function distinctSummaries(shown: readonly (Action | Leg)[]): Map<Action 
   const truncated = shown.map(truncationOf).filter((each) => each !== undefined);
   for (const alike of groupBy(truncated, ({ summary }) => summary).values()) {
     const fullTexts = alike.map(({ fullText }) => fullText);
-    if (new Set(fullTexts).size === 1) continue;
+    const areTrulyEqual = new Set(fullTexts).size === 1;
+    if (areTrulyEqual) continue;
     const distinct = abridgeApart(fullTexts);
     for (const [index, { owner }] of alike.entries()) summaries.set(owner, distinct[index] as string);
   }

@@ -137,6 +137,7 @@ function findPassing(
   budget: ReplayBudget,
 ): Passing | undefined {
   const { faultGroups, actions, endNs } = select(failure);
+  // `schedule` does not include the recovery phase, so a fault of that phase cannot be removed from it.
   for (const faultGroup of faultGroups.filter(({ inRecovery }) => !inRecovery).slice(0, removalsMax)) {
     const capture = budget.recordIfPassing(withoutFaultGroup(schedule, faultGroup));
     if (capture === undefined) continue;
@@ -180,7 +181,7 @@ function trialResultOf(
   faultNs: number,
 ): TrialResult {
   const wasInjected = faultSchedule.some((entry) => entry.atNs === faultNs && !isAnnotation(entry));
-  // A replay has no verdict if it threw or was abandoned.
+  // A replay proves nothing if it skipped the moved fault, or has no verdict because it did not finish.
   if (!wasInjected || !verdict) return 'unknown';
   if (verdict.violations.some((each) => violationKey(each) === violationKey(violation))) return 'fails';
   return verdict.passed ? 'passes' : 'unknown';
@@ -276,12 +277,14 @@ function needsSeparateColumns(members: readonly number[], { actions, faultGroups
   const countMembersIn = (list: readonly number[]): number =>
     members.filter((member) => list.includes(member)).length;
   const called = actions.filter((action) => action.kind === 'message').map(({ to }) => to);
-  const affectsOnlySome = ({ targets, lanes: bothSides, isOnLinks }: FaultGroup): boolean => {
-    // A fault on links targets its smaller side, and counts only if the other side has a member too:
-    // the partition m1 | m2, m3 divides the service, but m1 | client does not.
-    const affected = countMembersIn(targets);
-    const total = isOnLinks ? countMembersIn(bothSides) : members.length;
-    return affected > 0 && affected < total;
+  const affectsOnlySome = (fault: FaultGroup): boolean => {
+    const affectedCount = countMembersIn(fault.targets);
+    if (affectedCount === 0) return false;
+    if (!fault.isOnLinks) return affectedCount < members.length;
+    // A fault on links has its smaller side in `targets`, and both sides in `lanes`. It needs a member on
+    // each side: the partition m1 | m2, m3 divides the service, but m1 | client does not.
+    const countOnOtherSide = countMembersIn(fault.lanes) - affectedCount;
+    return countOnOtherSide > 0;
   };
   return countMembersIn(called) > 1 && faultGroups.some(affectsOnlySome);
 }
@@ -327,13 +330,14 @@ function rowOfDifference(
   return undefined;
 }
 
-/** Returns the last row, which shows the violation. */
+/** Returns the last row, which shows the violation, in the column of the failed machine if there is one. */
 function violationStep({ columns, endNs, excerptOf }: Layout, { run, violation }: Failure): PlacedStep {
   const lane = run.failedLaneOf(violation);
   const step: Step = {
     kind: 'violation',
     atNs: endNs,
     label: messageOf(violation),
+    // The viewer selects a step's first event. That should be the last evidence, which completes the proof.
     events: violation.evidence.toReversed(),
     ...(lane !== undefined && { column: columns.indexOf(lane) }),
     ...(violation.location && { source: excerptOf(violation.location) }),

@@ -82,7 +82,6 @@ function writeOf({ trace, recorder }: Capture, event: number): FileChange | unde
 /** Returns the directory of a path. That of a file in the root is empty. */
 const directoryOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')));
 
-/** The actions on one machine's disk. */
 class DiskActions {
   /** By trace event. */
   readonly actions = new Map<number, LocalAction>();

@@ -74,19 +74,25 @@ export function diagnoseHang(run: RunActions, violation: Violation): DraftDiagno
 /** Whether the scenario's final `check` has reported the violation. */
 const isFinalCheck = ({ id }: Violation): boolean => id === 'scenario/check';
 
-/** Returns the snapshot taken at a failed final check, a missed deadline or a crash, if it may be a hang. */
+/** Returns the processes' state at a violation, or undefined if the violation cannot be a hang. */
 function snapshotOf({ capture: { recorder } }: RunActions, violation: Violation): Snapshot | undefined {
   if (isFinalCheck(violation)) {
-    // One piece of evidence is the check's own event. Any more point to wrong data, and not to a hang.
-    if (violation.evidence.length > 1) return undefined;
     const final = recorder.snapshots.get(finalSnapshotKey);
-    // A violation that is dated before the final snapshot is about an earlier event, and so is no hang.
-    return final !== undefined && final.atNs <= violation.atNs ? final : undefined;
+    return final !== undefined && mayBeAboutProgress(violation, final) ? final : undefined;
   }
   const snapshot = recorder.snapshots.get(violation.id);
   if (violation.kind === 'liveness') return snapshot;
-  // A crash is a hang only if it took a snapshot in that instant, as Go does if all goroutines are blocked.
+  // Any other violation is a hang only if a snapshot was taken for it, in that same instant. That happens
+  // when a Go program aborts because all its goroutines are blocked.
   return snapshot?.atNs === violation.atNs ? snapshot : undefined;
+}
+
+/** Whether a failed final check may be about missing progress, rather than wrong data or an earlier event. */
+function mayBeAboutProgress({ evidence, atNs }: Violation, finalSnapshot: Snapshot): boolean {
+  // One piece of evidence is the check's own event. Any others are the data that it objects to.
+  const citesWrongData = evidence.length > 1;
+  const isAboutEarlierEvent = atNs < finalSnapshot.atNs;
+  return !citesWrongData && !isAboutEarlierEvent;
 }
 
 /**
@@ -144,6 +150,7 @@ function analyzeWaits(hang: HangState, violation: Violation): HangAnalysis {
 function suspectsOf(hang: HangState, violation: Violation): number[] {
   const programs = hang.programs();
   const { clients, machine } = violation.fields;
+  // A violation names its clients, or one machine, or neither.
   const named = clients ?? machine ?? [];
   const names: readonly unknown[] = Array.isArray(named) ? named : [named];
   if (names.length > 0 && !isFinalCheck(violation))
@@ -183,7 +190,7 @@ class FactCollector {
     this.hang = hang;
   }
 
-  /** Adds the facts about a process, and about those that it waits for. Each is visited only once. */
+  /** Adds the facts about a process and those that it waits for, once each. Services' internals stay out. */
   visit(lane: number): void {
     const { hang } = this;
     if (this.visited.has(lane) || hang.run.internalLanes.has(lane)) return;
@@ -196,7 +203,6 @@ class FactCollector {
     else this.addSymptoms(lane);
   }
 
-  /** Adds those of the facts that were found. */
   private add(...facts: (HangFact | undefined)[]): void {
     this.facts.push(...facts.filter((fact) => fact !== undefined));
   }
@@ -220,6 +226,7 @@ class FactCollector {
     const lookup = lookups.findLast(
       ({ order, name }) => order < opened.order && address.startsWith(`${name}:`),
     );
+    // An attempt that needed no lookup starts with the connection itself.
     return this.tasksStuckAfter(lane, (lookup ?? opened).atNs);
   }
 
@@ -247,6 +254,7 @@ class FactCollector {
       this.visited.add(node.lane);
     }
     const last = chain.at(-1) as Waiter;
+    // A chain ends in a pool only if that waits for a session earlier in the chain, which is reason enough.
     if (last.kind === 'session') this.addWhyIdle(last.connection);
     if (last.kind === 'call') this.addWhyUnanswered(last.call);
   }

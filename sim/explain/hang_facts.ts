@@ -131,13 +131,17 @@ export function findTimers(hang: HangState, lane: number): Timer[] | undefined {
   // Longer timers come first, except that a very long one is background maintenance and comes last.
   const rankOf = ({ durationMs }: ArmedTimer): number => (durationMs > timeoutMsMax ? 0 : durationMs);
   const timers = processes.flatMap((each) => each.timers ?? []).sort((a, b) => rankOf(b) - rankOf(a));
-  return timers.map((timer) => {
-    // A timer is postponed if it keeps being restarted before it fires. The runtime counts the starts of all
-    // timers with one duration together, so take their average.
-    const sameDuration = timers.filter(({ durationMs }) => durationMs === timer.durationMs);
-    const startsPerTimer = timer.starts / sameDuration.length;
-    return { ...timer, isPostponed: startsPerTimer >= repeatsMin };
-  });
+  return timers.map((timer) => ({ ...timer, isPostponed: isPostponed(timer, timers) }));
+}
+
+/**
+ * Whether a timer keeps being restarted before it fires. `starts` counts how often its line has set a timer
+ * of this duration since one last fired. Six starts mean restarts if one such timer is armed, but not if six
+ * are, so the starts are divided among the armed ones.
+ */
+function isPostponed({ starts, durationMs }: ArmedTimer, armed: readonly ArmedTimer[]): boolean {
+  const armedCount = armed.filter((each) => each.durationMs === durationMs).length;
+  return starts / armedCount >= repeatsMin;
 }
 
 /** Returns the requests that are pending on a dead connection, or else since when it has been silent. */
@@ -149,6 +153,7 @@ export function findLastUse({ snapshot }: HangState, connection: Connection): Ha
   const lastDelivered = delivered.at(-1);
   const [first, ...later] = pending;
   if (first !== undefined) return { kind: 'unanswered', connection, first, later, lastDelivered };
+  // The silence began with the last arrival in either direction, or with the opening if nothing arrived.
   let sinceNs = connection.opened.atNs;
   for (const { request, response } of delivered) {
     const lastArrival = response?.arrival ?? request.arrival;
@@ -199,9 +204,8 @@ function findWhyQuiet(hang: HangState, connection: Connection, toServer: Connect
     return { kind: 'unfinishedResponse', connection, call: last, response: last.response };
   const omitted = findOmittedRequest(connection, toServer);
   if (omitted !== undefined) return { kind: 'omittedRequest', connection, call: omitted };
-  return last !== undefined && last.atNs <= hang.cutoffNs
-    ? { kind: 'quiet', connection, call: last }
-    : undefined;
+  const hasGoneQuiet = last !== undefined && last.atNs <= hang.cutoffNs;
+  return hasGoneQuiet ? { kind: 'quiet', connection, call: last } : undefined;
 }
 
 /**

@@ -204,7 +204,7 @@ function describeAwaited({ reason, inside }: BlockedTask): StructuredMessage {
   const promise = msg('hang/for-promise', 'a promise');
   const what = {
     promise,
-    pool: promise,
+    pool: promise, // The user's code awaits a pool like any other promise.
     lock: msg('hang/for-lock', 'a mutex'),
     send: msg('hang/for-send', 'a receiver on a channel'),
     receive: msg('hang/for-receive', 'a value from a channel'),

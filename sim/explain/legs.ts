@@ -59,6 +59,7 @@ export class Deliveries {
     );
     const deliveries = ends.filter((end) => !drops.includes(end)).sort((a, b) => a - b);
     const [arrival] = deliveries.map((event) => momentOf(trace, event));
+    // A drop matters only if no copy arrived. Otherwise only the receiver's state can explain a delay.
     if (arrival === undefined && drops[0] !== undefined)
       return { ...sent, deliveries, obstacle: this.describeDrop(drops[0]) };
     return { ...sent, arrival, deliveries, obstacle: this.obstacleAtReceiver(to, sent, arrival) };
@@ -124,6 +125,7 @@ export class Deliveries {
     const machine = world.nameOf(lane);
     if (kind === Kind.pause) return msg('explain/by-pause', '{machine} was paused', { machine });
     const isDown = kind === Kind.crash || kind === Kind.failed || kind === Kind.stopped;
+    // Being down loses a message, so it cannot explain one that was only late.
     return isDown && !arrival ? msg('explain/by-down', '{machine} was down', { machine }) : undefined;
   }
 }

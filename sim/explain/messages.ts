@@ -75,6 +75,7 @@ function datagramContent(data: unknown): Pick<Leg, 'summary' | 'payload'> {
   }
   const json = dataText(data);
   let line = compactJson(json);
+  // If the end will be cut off, move the short fields to the front.
   if (line.length > requestSummaryMax) line = compactJson(formatScalarsFirst(data));
   const title = line.split(' ', 1)[0] as string;
   return { summary: abridge(line, requestSummaryMax), payload: boundedPayload({ title, body: json }) };
@@ -231,35 +232,49 @@ function localAction(capture: Capture, { id, invoke, call, result, sql }: Operat
  */
 function remoteAction(capture: Capture, deliveries: Deliveries, operation: Operation): Action | undefined {
   const { trace } = capture;
-  const { id, invoke, call, result } = operation;
+  const { id, invoke, result } = operation;
   const { responseSend, isReturned } = findResponse(trace, operation);
   const requestSends = requestsUpTo(trace, operation, responseSend);
-  const legOf = (send: number, text: string, summaryMax: number): Leg => ({
-    ...transitOf(trace, deliveries, operation, send),
-    text,
-    summary: abridge(text, summaryMax),
-    payload: boundedPayload({ title: text }),
-  });
-  const wasRetried = requestSends.length > 1;
-  const attempts = requestSends.map((send, index) => ({
-    to: receiverOf(trace, send),
-    request: { ...legOf(send, call, requestSummaryMax), ...(wasRetried && { attempt: index + 1 }) },
-  }));
+  const attempts = attemptsOf(trace, deliveries, operation, requestSends);
   const lastAttempt = attempts.at(-1);
   if (lastAttempt === undefined) return undefined;
-  // The content of a response is known only if the client returned it.
-  const responseText = isReturned && result ? result.text : 'response';
+  // The result is either the content of the response, or the client's own error, such as a timeout.
+  const responseResult = isReturned ? result : undefined;
+  const clientError = isReturned ? undefined : result;
+  // The content of a response that the client never returned is unknown.
+  const content = legContent(responseResult?.text ?? 'response', responseSummaryMax);
+  const responseLeg = (send: number): Leg => ({
+    ...transitOf(trace, deliveries, operation, send),
+    ...content,
+  });
   return {
     kind: 'message',
     ...actionAt(capture, invoke),
-    ...lastAttempt,
+    to: lastAttempt.to,
+    request: lastAttempt.request,
     operation: id,
     events: [invoke, result?.event, requestSends.at(-1), responseSend].filter((event) => event !== undefined),
     attempts: attempts.slice(0, -1),
-    response: responseSend === undefined ? undefined : legOf(responseSend, responseText, responseSummaryMax),
-    // A result that came from no response is the client's own error, such as a timeout.
-    failure: result && !isReturned ? { ...momentOf(trace, result.event), text: result.text } : undefined,
+    response: responseSend === undefined ? undefined : responseLeg(responseSend),
+    failure: clientError && { ...momentOf(trace, clientError.event), text: clientError.text },
   };
+}
+
+/** Returns the receiver and the leg of each request of an operation. They are numbered if it was retried. */
+function attemptsOf(trace: Trace, deliveries: Deliveries, operation: Operation, sends: readonly number[]) {
+  return sends.map((send, index) => ({
+    to: receiverOf(trace, send),
+    request: {
+      ...transitOf(trace, deliveries, operation, send),
+      ...legContent(operation.call, requestSummaryMax),
+      ...(sends.length > 1 && { attempt: index + 1 }),
+    },
+  }));
+}
+
+/** Returns a leg's text in its three forms: whole, cut for a label, and as a payload for the viewer. */
+function legContent(text: string, summaryMax: number) {
+  return { text, summary: abridge(text, summaryMax), payload: boundedPayload({ title: text }) };
 }
 
 /** Returns when one of an operation's packets was sent, and when it arrived or why it did not. */

@@ -72,19 +72,23 @@ export class RunActions {
   }
 
   /**
-   * Fills `byInput`, with which `causeOf` gets from a trace event to its action. If a process acts on one of
-   * these events, the action is the cause. For example, a call from c1 to a server is indexed under:
+   * Fills `byInput`, with which `causeOf` gets from an event that woke a process to the action behind it:
    *
-   *     c1        its own inputs: the `invoke` and the `return` (for other actions, a boot or a sync)
-   *     server    the deliveries of the request
-   *     c1        the deliveries of the response
+   *     lane                    events that wake it
+   *     the action's own        its boot, completed sync, `invoke` or `return`, or a delivery of its response
+   *     a message's receiver    a delivery of the request
    */
   private indexInputs(): void {
     const { trace } = this.capture;
     const returnByInvoke = new Map(
       eventsOfKind(trace, 'return').map((event) => [trace.causes[event], event]),
     );
-    const isInput = (event: number): boolean => inputKinds.has(trace.kinds[event] as number);
+    const ownInputsOf = ({ events }: Action): number[] => {
+      // If the first event invokes a client operation, the matching `return` wakes the client too.
+      const returned = returnByInvoke.get(events[0]);
+      const candidates = returned === undefined ? events : [...events, returned];
+      return candidates.filter((event) => inputKinds.has(trace.kinds[event] as number));
+    };
     const index = (action: Action, lane: number, events: readonly number[]): void => {
       for (const event of events) {
         const key = `${lane}:${event}`;
@@ -94,10 +98,7 @@ export class RunActions {
     };
     // Skip a library's handshakes, so that a chain of causes leads on to what the program did before them.
     for (const action of this.all.filter((each) => !isHousekeeping(each))) {
-      // If the action's first event invokes a client operation, the matching `return` wakes the client.
-      const returned = returnByInvoke.get(action.events[0]);
-      const events = returned === undefined ? action.events : [...action.events, returned];
-      index(action, action.lane, events.filter(isInput));
+      index(action, action.lane, ownInputsOf(action));
       if (action.kind !== 'message') continue;
       index(action, action.to, action.request.deliveries);
       index(action, action.lane, action.response?.deliveries ?? []);

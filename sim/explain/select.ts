@@ -210,7 +210,6 @@ class Selector {
     for (const [position, action] of actions.entries()) this.nominate(action, score - position * penalty);
   }
 
-  /** Returns the lanes of the actions that were nominated so far. */
   private involvedLanes(): Set<number> {
     return new Set([...this.scores.keys()].flatMap(lanesOf));
   }
@@ -247,12 +246,13 @@ class Selector {
     this.nominate(action, score);
     // The cause of a client's operation is just its previous operation, which explains nothing.
     if (action.operation === undefined) this.addCauses(action, contextScore - Penalty.context);
+    // A log line reports the program's state, which its last changes to files may explain.
     if (action.kind === 'log') this.addRecentChanges(action, contextScore - Penalty.recentChange);
     this.addSiblings(action, contextScore);
     this.addEffects(action, contextScore - Penalty.consequence, chainMax);
   }
 
-  /** Nominates the actions that follow this one in the same turn of its program's event loop. */
+  /** Nominates the later actions of the same turn of the event loop, above all those that went wrong. */
   private addSiblings({ lane, cause, atNs, order }: Action, score: number): void {
     const sameTurn = this.actionsOf(lane).filter((each) => each.cause === cause && each.atNs === atNs);
     for (const next of sameTurn.filter((each) => each.order > order).slice(0, chainMax))
@@ -268,7 +268,7 @@ class Selector {
         this.nominate(action, score - age * Penalty.perOlderChange);
   }
 
-  /** Nominates the chain of causes of an action or event. It ends where it repeats, as polling does. */
+  /** Nominates the causes of an action or event, back to the machine's start or a repeat, as in polling. */
   private addCauses(effect: Action | Pick<Action, 'cause' | 'order'>, firstScore: number): void {
     const isAction = 'kind' in effect;
     const shapes = new Set(isAction ? [shapeOf(effect)] : []);
@@ -439,23 +439,21 @@ class Selector {
     );
     if (message === undefined) return;
     this.nominate(message, Score.disrupted - penalty);
-    const retry = this.nominateRetry(message, Score.retry - penalty);
-    const calls = retry === undefined ? [message] : [message, retry];
+    const retry = this.findRetry(message);
+    // Unless the caller saw its call fail, the repetition may be mere polling.
+    if (message.failure !== undefined) this.nominate(retry, Score.retry - penalty);
+    // The retry's effects make sense only next to the retry, whichever rule has nominated that.
+    const calls = retry !== undefined && this.scores.has(retry) ? [message, retry] : [message];
     for (const call of calls) {
       const effects = this.run.childrenOf(call).filter(({ lane }) => lane !== call.lane);
       this.nominateEach(effects.slice(0, examplesMax), Score.effect - penalty);
     }
   }
 
-  /**
-   * Nominates the next undisrupted copy of a call, if the caller saw the call fail. Otherwise the copy may be
-   * mere polling. Returns the copy if this rule or an earlier one has nominated it.
-   */
-  private nominateRetry(call: MessageAction, score: number): Action | undefined {
+  /** Finds the next undisrupted call in which the same machine sends the same request. */
+  private findRetry(call: MessageAction): Action | undefined {
     const later = this.actions.filter((each) => each.order > call.order && !isDisrupted(each));
-    const copy = later.find((each) => identityOf(each) === identityOf(call));
-    if (call.failure !== undefined) this.nominate(copy, score);
-    return copy !== undefined && this.scores.has(copy) ? copy : undefined;
+    return later.find((each) => identityOf(each) === identityOf(call));
   }
 
   /** Returns the calls that a faulty server confirmed before a failover, which may lose them. */
@@ -584,7 +582,8 @@ function likelyEvidence(read: readonly Action[], { violation, passing, faultGrou
 
 /**
  * Looks for work that was done twice. Returns `[original, duplicate]` for the first action from `fromNs` on
- * that repeats an earlier one's content, or `[]` if there is none or repetition seems normal.
+ * that repeats an earlier one's content, or `[]`. A repeat is suspicious only if it breaks a pattern, so the
+ * distinct actions before it must make up most of the list, as in `a b c c` but not in `a a b b`.
  */
 function findDuplicate(actions: readonly Action[], fromNs: number): Action[] {
   const originals = new Map<string, Action>();
@@ -592,10 +591,8 @@ function findDuplicate(actions: readonly Action[], fromNs: number): Action[] {
     const original = originals.get(contentOf(action));
     if (original === undefined) originals.set(contentOf(action), action);
     else if (action.atNs >= fromNs) {
-      // Repetition is unusual only if most of the list is distinct. The search stops here, so only the
-      // actions so far can prove that, and a duplicate in the first half of the list never counts.
-      const standsOut = originals.size > actions.length / 2;
-      return standsOut ? [original, action] : [];
+      const breaksPattern = originals.size > actions.length / 2;
+      return breaksPattern ? [original, action] : [];
     }
   }
   return [];

@@ -27,16 +27,19 @@ export function serviceAccountsOf({ capture, all }: RunActions, violation: Viola
     return account === null ? [] : [{ name, ...account }];
   });
   const accounts = [...ofServices, ...consensusAccounts(capture.world, violation)];
-  const steps = accounts.flatMap((account) => account.steps);
-  const operations = new Set<number | undefined>(accounts.flatMap((account) => account.operations));
-  const sends = steps.filter(({ isMessage }) => isMessage);
-  const actions = [
-    ...steps.filter(({ isMessage }) => !isMessage).map((step) => localActionOf(capture, step)),
-    ...(sends.length === 0 ? [] : tracedMessages(capture, sends)),
-  ];
+  const serviceSteps = accounts.flatMap(({ steps }) => steps);
+  const sends = serviceSteps.filter(({ isMessage }) => isMessage);
+  const localSteps = serviceSteps.filter(({ isMessage }) => !isMessage);
+  // `tracedMessages` scans the whole trace, which is wasted without a message to look up.
+  const messages = sends.length === 0 ? [] : tracedMessages(capture, sends);
+  const serviceActions = [...localSteps.map((step) => localActionOf(capture, step)), ...messages];
+  const operationIds = new Set<number | undefined>(accounts.flatMap(({ operations }) => operations));
+  const clientActions = all.filter(({ operation }) => operationIds.has(operation));
+  // An action keeps its step's `order`, the position in the trace, which therefore identifies the flaws.
+  const flawOrders = serviceSteps.filter(({ isFlaw }) => isFlaw).map(({ order }) => order);
   return {
-    steps: [...actions, ...all.filter(({ operation }) => operations.has(operation))],
-    flaws: actions.filter((action) => steps.some(({ order, isFlaw }) => isFlaw && order === action.order)),
+    steps: [...serviceActions, ...clientActions],
+    flaws: serviceActions.filter(({ order }) => flawOrders.includes(order)),
     owners: accounts.map(({ name }) => name),
     firings: accounts.flatMap(({ firings }) => firings),
     figures: accounts.flatMap(({ figures }) => figures),

@@ -143,21 +143,23 @@ export function layOut(
   faultGroups: readonly FaultGroup[],
 ): PlacedStep[] {
   const faults = faultGroups.map((faultGroup) => faultStep(layout, faultGroup));
-  const startOrders = [...actions, ...faults].map(({ order }) => order);
-  const lockWaits = actions.filter(({ lockWait }) => lockWait !== undefined);
-  const waitAndFaultOrders = [...lockWaits, ...faults].map(({ order }) => order);
   const names = nameTransactions(actions);
-  const steps = actions.flatMap((action) => {
-    // A separator between a request and its response puts them in two rows. SQL statements overlap all the
-    // time, so only a lock wait or a fault separates a statement from its result.
-    const separatorOrders = action.sql === undefined ? startOrders : waitAndFaultOrders;
-    return stepsOf(layout, action, separatorOrders).map((placed) => withTransactionName(placed, names));
-  });
+  const steps = actions
+    .flatMap((action) => stepsOf(layout, action, separatorsFor(action, actions, faults)))
+    .map((placed) => withTransactionName(placed, names));
   const rows = [...steps, ...faults].sort(byOrder);
-  // A routine row is a response that simply arrived. It needs spare room, and a later action or fault.
-  const hasRoom = rows.length <= rowsMax;
-  const isWorthARow = ({ order }: PlacedStep): boolean => hasRoom && order < Math.max(...startOrders);
-  return rows.filter((row) => (row.isRoutine ? isWorthARow(row) : true));
+  // A routine row is a response that simply arrived. Such rows are the first to go if room is short.
+  if (rows.length > rowsMax) return rows.filter(({ isRoutine }) => !isRoutine);
+  // Even with room, one that no action or fault follows explains nothing.
+  const lastStartOrder = Math.max(...[...actions, ...faults].map(({ order }) => order));
+  return rows.filter(({ isRoutine, order }) => !isRoutine || order < lastStartOrder);
+}
+
+/** Returns the orders of the rows that split a call into two rows if they come before its response. */
+function separatorsFor(call: Action, actions: readonly Action[], faults: readonly PlacedStep[]): number[] {
+  // SQL statements overlap all the time, so only a lock wait or a fault splits one.
+  const lockWaits = actions.filter(({ lockWait }) => lockWait !== undefined);
+  return [...(call.sql === undefined ? actions : lockWaits), ...faults].map(({ order }) => order);
 }
 
 /** Returns the step of a fault. One that only arms a failpoint is shown when that fires. */
@@ -207,7 +209,6 @@ function stepsOf(layout: Layout, action: Action, separatorOrders: readonly numbe
   ];
 }
 
-/** Returns the fields that all steps of an action have. */
 function commonFields({ evidence, excerptOf }: Layout, action: Action) {
   const { atNs, events, source } = action;
   return {
@@ -218,7 +219,6 @@ function commonFields({ evidence, excerptOf }: Layout, action: Action) {
   };
 }
 
-/** Returns the step of an action on one machine. */
 function localStep(layout: Layout, action: LocalAction): PlacedStep {
   const { order, lane, text, fields } = action;
   const kind = action.kind === 'note' ? action.shownAs : action.kind;
@@ -278,7 +278,6 @@ function arrowSteps(layout: Layout, action: MessageAction, separatorOrders: read
   return [{ order, action, legs: [request, response], step: roundTrip }];
 }
 
-/** Returns the arrow of a call's request to a receiver. */
 function requestArrow(layout: Layout, action: MessageAction, request: Leg, receiver: number): MessageStep {
   const from = layout.columns.indexOf(action.lane);
   const to = layout.columns.indexOf(receiver);
@@ -308,7 +307,7 @@ function responseStep(layout: Layout, action: MessageAction, response: Leg, arro
     atNs: response.atNs,
   };
   const hasSucceeded = step.fate.status === 'delivered' && action.failure === undefined;
-  // A routine row is left out if the diagram is short of room.
+  // A routine row may be left out. SQL results and evidence never are, because their content matters.
   const isRoutine = hasSucceeded && action.sql === undefined && !layout.evidence.has(action);
   return { order: response.order, action, legs: [response], step, isRoutine };
 }

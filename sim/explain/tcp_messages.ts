@@ -199,7 +199,6 @@ function withCall(
   return { ...message, atNs, order, cause, source, events, failure, operation, sql: facts.sql };
 }
 
-/** Returns the error with which a call has ended, if it has. */
 function failureOf({ ended, facts: { outcome } }: RecordedCall): MessageAction['failure'] {
   return ended && outcome && outcome.status !== 'ok' ? { ...ended, text: outcome.text } : undefined;
 }
@@ -273,21 +272,33 @@ function withHttp2Headers({ request, response }: Contents, facts: CallFacts): Co
   };
 }
 
-/** Returns the contents of a gRPC exchange. Only a built-in service can decode its own protobuf messages. */
-function grpcContents({ services }: Capture, exchange: CallExchange): Contents {
+/** Returns the contents of a gRPC exchange: a service's description, or else only the method and error. */
+function grpcContents(capture: Capture, exchange: CallExchange): Contents {
   const { requestHeaders = [], responseHeaders = [] } = exchange.call?.facts ?? {};
   const path = headerOf(requestHeaders, ':path') ?? '';
   const { status, errorMessage } = grpcOutcomeOf(exchange.response, responseHeaders);
-  const bytesOf = (message?: WireMessage) => message && toBytes(message.body as ByteString);
-  const responseBytes = status === 'ok' ? bytesOf(exchange.response) : undefined;
-  const service = services.find(({ machines }) => machines.includes(exchange.server.from.machine))?.instance;
-  const { request, response } = service?.describeCall?.(path, bytesOf(exchange.request), responseBytes) ?? {};
-  const method = request?.label ?? path.slice('/'.length);
-  const outcome = (status === 'ok' ? response?.label : errorMessage) ?? 'response';
+  const described = describeByService(capture, exchange, path, status === 'ok');
+  const method = described.request?.label ?? path.slice('/'.length);
+  const knownOutcome = status === 'ok' ? described.response?.label : errorMessage;
+  const outcome = knownOutcome ?? 'response';
   return {
-    request: { title: path, headers: requestHeaders, body: request?.body ?? '', text: method },
-    response: { title: outcome, headers: responseHeaders, body: response?.body ?? '', text: outcome },
+    request: { title: path, headers: requestHeaders, body: described.request?.body ?? '', text: method },
+    response: {
+      title: outcome,
+      headers: responseHeaders,
+      body: described.response?.body ?? '',
+      text: outcome,
+    },
   };
+}
+
+/** Has the built-in service that got a gRPC call decode it. Other servers' schemas are unknown: `{}`. */
+function describeByService({ services }: Capture, exchange: CallExchange, path: string, isOk: boolean) {
+  const bytesOf = (message?: WireMessage) => message && toBytes(message.body as ByteString);
+  // An error has no protobuf message to decode.
+  const responseBytes = isOk ? bytesOf(exchange.response) : undefined;
+  const service = services.find(({ machines }) => machines.includes(exchange.server.from.machine))?.instance;
+  return service?.describeCall?.(path, bytesOf(exchange.request), responseBytes) ?? {};
 }
 
 type GrpcOutcome = Readonly<{ status: 'ok' | 'error' | 'unknown'; errorMessage?: string | undefined }>;
@@ -306,31 +317,35 @@ function grpcOutcomeOf(response: WireMessage | undefined, headers: HeaderList): 
 // --- Writes and reads
 
 /** Returns when a message was written and read, or how much of it was, and what held it up. */
-function transitOf(obstacles: Deliveries, stream: ByteStream, message: WireMessage): Omit<Leg, 'summary'> {
-  const { writes, reads } = stream;
-  const { start, end, marks, isUnfinished } = message;
-  // A message starts with its first write. A delay counts from its last, because the sender may be slow.
-  const firstWrite = transferOfByte(writes, start) as Transfer;
-  const lastWrite = transferReaching(writes, end) ?? firstWrite;
-  const arrival = transferReaching(reads, end);
-  // The receiver may act on each piece of the message, and at each mark, such as the end of its trailers.
-  const readsOfMarks = marks
-    .map((mark) => transferReaching(reads, mark))
-    .filter((read) => read !== undefined);
-  // A read's `cause` is the trace event that delivered its bytes.
-  const deliveryEvents = [...readsOf(stream, message), ...readsOfMarks].map(({ cause }) => cause);
-  const streamBytesRead = reads.at(-1)?.end ?? 0;
-  const readBytes = streamBytesRead - start;
-  const isPartlyRead = arrival === undefined && readBytes > 0;
+function transitOf(network: Deliveries, stream: ByteStream, message: WireMessage): Omit<Leg, 'summary'> {
+  const { start, end, isUnfinished } = message;
+  const firstWrite = transferOfByte(stream.writes, start) as Transfer;
+  // The sender may be slow, so a delay counts from the write that completed the message, if one did.
+  const lastWrite = transferReaching(stream.writes, end) ?? firstWrite;
+  const arrival = transferReaching(stream.reads, end);
   const headOfQueue = oldestUnreadWrite(stream, message, firstWrite.order);
   return {
     ...firstWrite,
     arrival,
-    deliveries: [...new Set(deliveryEvents)],
+    deliveries: deliveryEventsOf(stream, message),
     isUnfinished,
-    torn: isPartlyRead ? { readBytes, bytes: end - start } : undefined,
-    obstacle: obstacles.obstacleOnStream(stream, lastWrite, arrival, headOfQueue),
+    torn: arrival === undefined ? partialReadOf(stream, message) : undefined,
+    obstacle: network.obstacleOnStream(stream, lastWrite, arrival, headOfQueue),
   };
+}
+
+/** Returns the trace events at which the receiver may have acted on a message: the `cause` of each read. */
+function deliveryEventsOf(stream: ByteStream, message: WireMessage): number[] {
+  // A mark is a further offset at which the receiver may act, such as the end of a response's trailers.
+  const readsOfMarks = message.marks.map((mark) => transferReaching(stream.reads, mark));
+  const reads = [...readsOf(stream, message), ...readsOfMarks].filter((read) => read !== undefined);
+  return [...new Set(reads.map(({ cause }) => cause))];
+}
+
+/** Returns how much the receiver read of a message that never fully arrived, or undefined if nothing. */
+function partialReadOf({ reads }: ByteStream, { start, end }: WireMessage): Leg['torn'] {
+  const streamBytesRead = reads.at(-1)?.end ?? 0;
+  return streamBytesRead > start ? { readBytes: streamBytesRead - start, bytes: end - start } : undefined;
 }
 
 /**

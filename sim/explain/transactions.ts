@@ -29,7 +29,6 @@ interface Transaction {
   readonly written: readonly string[];
 }
 
-/** The clues to the transactions behind a violation. */
 interface Clues {
   readonly evidence: readonly Action[];
   /** The property's own statements. */
@@ -188,7 +187,6 @@ export class Transactions {
     return holders.map((holder) => this.byNumber.get(holder)).filter((each) => each !== undefined);
   }
 
-  /** Returns the database's reports that a transaction waited for a lock. */
   private waitsOf({ number }: Transaction): Action[] {
     return this.actions.filter(({ lockWait }) => lockWait?.transaction === number);
   }

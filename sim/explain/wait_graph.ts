@@ -50,12 +50,14 @@ const isInPoolOf = (lane: number, connection: Connection): boolean =>
   connection.lane === lane && connection.isOpen && connection.opened.isPooled;
 
 /**
- * Returns a process's tasks that wait for a pooled connection. `pool.query` still waits inside the pool's
- * code after it has sent its statement, so each pending call from a line rules out one task at that line.
+ * Returns a process's tasks that are queued for a pooled connection. A task in `pool.query` looks the same
+ * before and after it gets one. So if 5 tasks wait at a line that has 2 statements pending, only 3 are
+ * queued: the last 3, because a pool serves its callers in order.
  */
 function tasksQueuedForPool(tasks: readonly BlockedTask[], pendingCalls: readonly Action[]): BlockedTask[] {
-  const inPool = tasks.filter(({ reason, isInLibrary }) => reason === 'pool' && !isInLibrary);
-  return [...groupBy(inPool, ({ source }) => placeOf(source))].flatMap(([place, atPlace]) => {
+  // `source` is the user's line that called the pool. A task that `isInLibrary` has no such line to match.
+  const poolCallers = tasks.filter(({ reason, isInLibrary }) => reason === 'pool' && !isInLibrary);
+  return [...groupBy(poolCallers, ({ source }) => placeOf(source))].flatMap(([place, atPlace]) => {
     const sent = pendingCalls.filter(({ source }) => source !== undefined && placeOf(source) === place);
     return atPlace.slice(sent.length);
   });
@@ -206,6 +208,7 @@ export class WaitGraph {
     const completed = sent.filter(
       ({ response }) => response?.arrival !== undefined && response.arrival.order < this.snapshot.order,
     );
+    // If no statement has completed, the pending first one stands for the session.
     const last = completed.at(-1) ?? (sent[0] as MessageAction);
     const beginAt = completed.findLastIndex(({ sql }) => opensTransaction.test(sql?.text ?? ''));
     const endAt = completed.findLastIndex(({ sql }) => endsTransaction.test(sql?.text ?? ''));
@@ -230,6 +233,7 @@ export class WaitGraph {
   /** Returns the database's report of the lock that a statement waits for, if it does. */
   private lockWaitOf({ sql, order, response }: MessageAction): LockWaitAction | undefined {
     if (sql === undefined) return undefined;
+    // A report names only the transaction, so it is this statement's if it came while that was pending.
     const endOrder = Math.min(this.snapshot.order, response?.order ?? Infinity);
     return this.run.all
       .filter((each): each is LockWaitAction => each.lockWait?.transaction === sql.transaction)

@@ -55,6 +55,7 @@ function bisect({ limitNs, trialsMax, tryAt }: WindowSearch, timesNs: readonly n
     const atNs = untried[middle] as number;
     const result = tryAt(atNs);
     if (result !== 'unknown') trials.push({ atNs, fails: result === 'fails' });
+    // Only a failure is a reason to look farther away. An unknown result narrows the search as a pass does.
     untried = result === 'fails' ? untried.slice(middle + 1) : untried.slice(0, middle);
   }
   return trials;

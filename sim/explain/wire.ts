@@ -54,7 +54,6 @@ export interface Exchange {
 /** One direction of a connection. `bytes` has one byte per character. */
 export interface WireInput {
   readonly bytes: string;
-  /** The end offset of each write. */
   readonly writeEnds: readonly number[];
 }
 
@@ -85,7 +84,6 @@ function handshakeLength(bytes: string): number {
   return tlsHeader.bytes + contentLength;
 }
 
-/** Returns a stream's bytes without its TLS handshake. */
 function afterHandshake(bytes: string): Uint8Array {
   return toBytes(bytes.slice(handshakeLength(bytes)) as ByteString);
 }
@@ -94,6 +92,7 @@ function afterHandshake(bytes: string): Uint8Array {
 function decodeWrites(client: WireInput, clientAt: number, server: WireInput, serverAt: number): Exchange[] {
   const writesOf = ({ bytes, writeEnds }: WireInput, from: number): WireMessage[] =>
     writeEnds.flatMap((end, i) => {
+      // A write starts where the previous one ended. One that lies wholly before `from` is skipped.
       const start = Math.max(from, writeEnds[i - 1] ?? 0);
       return end > start ? { start, end, marks: [], title: '', body: bytes.slice(start, end) } : [];
     });
@@ -178,27 +177,28 @@ function readHttp(decoder: HttpDecoder, inputEnd: number): WireMessage | undefin
   const { start, end, title, headers } = head;
   const message = { start, end, marks: [end], title, headers, body: '' };
   for (const part of decoder) {
-    if (part.kind === 'end') return { ...message, end: part.end };
-    if (part.kind === 'body') message.body += fromBytes(part.bytes);
-    // Keep track of how far the message reaches, in case the input stops before its end.
-    if (part.kind === 'body' && head.isChunked) {
-      // The receiver can act on each chunk, which ends with a line break.
-      message.end = Math.min(inputEnd, part.end + '\r\n'.length);
-      message.marks.push(message.end);
-    } else if (part.kind === 'lastChunk') {
-      // Only trailers can follow. If they are cut off, they take up the rest of the input.
-      message.end = inputEnd;
-    } else message.end = part.end;
+    // `message.end` follows the parts, in case the input stops before the message is complete.
+    switch (part.kind) {
+      case 'end':
+        return { ...message, end: part.end };
+      case 'body':
+        message.body += fromBytes(part.bytes);
+        // A chunk includes the line break after it, and the receiver can act on each chunk.
+        message.end = head.isChunked ? Math.min(inputEnd, part.end + '\r\n'.length) : part.end;
+        if (head.isChunked) message.marks.push(message.end);
+        break;
+      case 'lastChunk':
+        // Only trailers can follow. If they are cut off, they take up the rest of the input.
+        message.end = inputEnd;
+    }
   }
   return { ...message, isUnfinished: true };
 }
 
 // --- HTTP/2 and gRPC
 
-/** Whether a frame carries a part of a body. */
 const hasData = ({ type, content }: Http2Frame): boolean => type === FrameType.data && content.length > 0;
 
-/** Returns the DATA and HEADERS frames of each stream. */
 function framesByStream(sender: 'client' | 'server', bytes: string): Map<number, Http2Frame[]> {
   const frames = [...new Http2Decoder(sender, handshakeLength(bytes)).push(afterHandshake(bytes))];
   const ofMessages = frames.filter(({ type }) => type === FrameType.data || type === FrameType.headers);
