@@ -45,6 +45,7 @@ export function shrinkToSteps(
 ): StoredFailure | null {
   const faults = withoutRecovery(reported.info.faultSchedule).filter((each) => !isAnnotation(each));
   let shrunk = reported;
+  // People review the stored steps, so a long schedule is worth shrinking further.
   if (faults.length > reviewableLength) {
     const options = { ...stepsBudget, onlyFaults: true, original: reported, ...(onRun && { onRun }) };
     shrunk = shrink(requestOfCase(request, caseOf(reported.info)), options).file;

@@ -49,7 +49,6 @@ const recentNs = 1000 * nsPerMs;
 /** The end of a path, from its first random id, counter or credential on. It differs between runs. */
 const variableSuffix = /(?:[\da-f-]{8,}|\d|\[redacted).*/s;
 
-/** Options of `anchorFaults`. */
 export interface AnchorOptions {
   /** Whether the scenario's nemesis is a script. No wait may then make one of its faults last longer. */
   readonly isScripted: boolean;
@@ -99,6 +98,7 @@ export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
   const writer = new StepWriter(run, boundaries, options);
   const injectedFaults = injector.record;
   for (const [position, fault] of injectedFaults.entries())
+    // Notes and goals have no effect, so only an exact copy of the run needs them.
     if (options.isExact === true || !isAnnotation(fault))
       writer.addFault(fault, boundaryIndexOfFault(boundaries, position));
   writer.addRepairs(injector.pendingRepairs());
@@ -144,8 +144,8 @@ class StepWriter {
   }
 
   /**
-   * Adds the steps that wait for a fault's time or trigger, and inject it. `boundaryIndex` is the fault's
-   * place in the run: the index of the first boundary that does not precede it.
+   * Adds the steps that wait for a fault's time or trigger, and inject it. For a triggered fault,
+   * `boundaryIndex` is the boundary that triggered it. For a timed one, it is the first boundary after it.
    */
   addFault(fault: ScheduledFault, boundaryIndex: number): void {
     const { atNs: _, trigger, ...action } = fault;
@@ -153,7 +153,9 @@ class StepWriter {
     const isTimed = trigger === undefined;
     if (isTimed) this.addWaitForTime(fault, boundaryIndex, isHarmful);
     else this.addWaitForTrigger(boundaryIndex);
+    // A replay aims a fault by role. A repair just follows its fault, and needs no leader.
     if (isHarmful) this.noteLeader(boundaryIndex);
+    // `timeoutMsFor` reads this, so that the next wait does not prolong an active fault.
     this.wasLastHarmful = isHarmful;
     this.addInjection(action);
   }
@@ -164,7 +166,8 @@ class StepWriter {
    */
   private addWaitForTime(fault: ScheduledFault, nextBoundary: number, isHarmful: boolean): void {
     const dependsOnInstant = isHarmful && interruptions.has(familyOf(fault));
-    if (dependsOnInstant && this.options.isExact !== true) {
+    const mustSurviveEdits = this.options.isExact !== true;
+    if (dependsOnInstant && mustSurviveEdits) {
       const victims = victimsOf<number>(fault, this.run.injector.faults);
       const lastIo = this.findLastRecent(nextBoundary, fault.atNs, ({ machine }) =>
         victims.includes(machine),
@@ -181,7 +184,7 @@ class StepWriter {
     if (index >= this.firstUnpassed) this.addWait(index);
   }
 
-  /** Adds a sleep until the end of the fault phase, and then the actions that heal the remaining faults. */
+  /** If the steps leave faults active, adds a sleep until the end of the fault phase, and their repairs. */
   addRepairs(repairs: readonly AnyAction[]): void {
     if (repairs.length === 0 || this.steps.length === 0) return;
     const remainingMs = (this.run.nowNs - this.nowNs) / nsPerMs;
@@ -267,18 +270,22 @@ class StepWriter {
 
   /**
    * Plans how to reach a boundary: sleep until `wakeNs`, then wait for its `nth` occurrence. If it has many
-   * earlier occurrences, the sleep skips them, because "the 40th write" would not survive an edit.
+   * earlier occurrences, the sleep skips them, because "the 40th write" would not survive an edit. `nth`
+   * counts from waking. To reach the last of these writes:
+   *
+   *     at 1 and 2 s                  no sleep, then the second write
+   *     at 1, 2, 3, 4.5 and 4.5 s     sleep until 4 s, then the second write
    */
   private planWait(index: number): { wakeNs: number; nth: number } {
     const { atNs } = this.boundaries[index] as TimedBoundary;
     const occurrences = this.similarBoundaries(this.firstUnpassed, index);
-    const previous = occurrences.findLast((each) => each.atNs < atNs);
-    // No sleep can separate the occurrences of one instant, so those are always counted.
-    const areAllSimultaneous = previous === undefined;
-    if (occurrences.length <= nthMax || areAllSimultaneous)
+    // No sleep can separate the occurrences of one instant, so only earlier ones can be skipped.
+    const simultaneous = occurrences.filter((each) => each.atNs === atNs);
+    const lastSkippable = occurrences.findLast((each) => each.atNs < atNs);
+    if (occurrences.length <= nthMax || lastSkippable === undefined)
       return { wakeNs: this.nowNs, nth: occurrences.length };
-    const sleepNs = roundestBetween(previous.atNs - this.nowNs, atNs - this.nowNs);
-    return { wakeNs: this.nowNs + sleepNs, nth: occurrences.filter((each) => each.atNs === atNs).length };
+    const sleepNs = roundestBetween(lastSkippable.atNs - this.nowNs, atNs - this.nowNs);
+    return { wakeNs: this.nowNs + sleepNs, nth: simultaneous.length };
   }
 
   /** Returns the timeout of a wait that took `waitMs` in this run, or undefined if the default is enough. */

@@ -20,7 +20,8 @@ interface TimedBoundary extends Boundary {
  */
 export function fromNemesisStart(base: RunRequest, steps: readonly FaultStep[]): readonly FaultStep[] {
   const boot = observeBoot(base);
-  if (boot.endNs === 0) return steps;
+  const isBootInstant = boot.endNs === 0;
+  if (isBootInstant) return steps;
   // These steps only name the leader. They take no time, and later faults need them.
   const leaderSteps: FaultStep[] = [];
   for (const [index, step] of steps.entries()) {
@@ -49,6 +50,7 @@ class RemainingBoot {
   /** Advances past a step that ends during the boot, and returns null. Else returns the rest of the step. */
   consume(step: FaultStep): FaultStep | null {
     if ('sleepMs' in step) return this.consumeSleep(step.sleepMs);
+    // A fault is kept whole, and so lands when the script starts.
     return 'until' in step ? this.consumeWait(step.until) : step;
   }
 

@@ -53,7 +53,6 @@ export function activeClients(runCase: RunCase): number[] {
   );
 }
 
-/** A client operation's number and start time. */
 export interface TimedOperation {
   readonly number: number;
   readonly atNs: number;
@@ -123,9 +122,7 @@ export interface SearchOptions {
   readonly onShrunk?: (file: RunFile) => void;
   /** Called after every attempt. */
   readonly onRun?: (search: Search) => void;
-  /**
-   * Called before each candidate, until it returns what runs candidates in parallel (default: nothing does).
-   */
+  /** Called before each candidate, until it returns a runner (default: nothing runs in parallel). */
   readonly parallel?: (search: Search) => ParallelRunner | undefined;
 }
 
@@ -171,7 +168,6 @@ export class Search {
   accepted = 0;
   /** The number of runs that were abandoned because they had too many events. */
   abandoned = 0;
-  /** The name of the current pass. */
   pass = '';
   readonly replays: Replays;
   private readonly options: SearchOptions;
@@ -200,7 +196,6 @@ export class Search {
     return { trace, info: { ...info, verdict: { ...info.verdict, violations } } };
   }
 
-  /** Whether the budget of attempts or of events is used up. */
   get isOutOfBudget(): boolean {
     return this.tried >= this.options.attempts || this.eventsLeft <= 0;
   }
@@ -309,6 +304,7 @@ export class Search {
     // A control run that did not finish proves nothing.
     if (inControl === null) return false;
     if (inControl.length === 0) return true;
+    // If the original's control run did not finish, it excuses no violation.
     const inOriginalControl = this.violationsWithoutFaults(original.case) ?? [];
     return inControl.every((each) => inOriginalControl.some((other) => isSameViolation(each, other)));
   }

@@ -9,7 +9,8 @@
  * The faults are stored as steps, which sleep, wait for an anchor, name the leader or inject a fault. An
  * anchor describes an I/O boundary, such as "n1 writes to wal/". A stand-in is the machine that takes a
  * stored machine's faults in this run. It is settled once a step has used it, and then cannot change. A lane
- * describes a machine or a client. A failure is unexercised if its runs could not test it.
+ * describes a machine or a client. The coverage records which anchors the runs have passed, and whether one
+ * run injected all faults. A failure is unexercised if its runs could not test it.
  *
  * A neighbour must stay within the faults that the scenario's nemesis allows. The default nemesis has options
  * that say so. A scenario's own nemesis script has none, so its steps are neither repeated nor stretched, and
@@ -61,7 +62,6 @@ export interface StoredFailure {
   readonly steps: readonly FaultStep[];
 }
 
-/** The result of replaying a stored failure. */
 export interface FailureReplay {
   /** The run that failed or threw, as a request with its fault schedule. Absent if none did. */
   readonly failing?: RunRequest;
@@ -72,7 +72,6 @@ export interface FailureReplay {
   readonly isOtherInput?: true;
 }
 
-/** Options of `replayFailure`. */
 export interface FailureReplayOptions {
   /** Whether a run ends the replay. */
   readonly isFailure: (info: RunInfo) => boolean;
@@ -123,7 +122,7 @@ export function replayFailure(
   const obstacle = findObstacle(base, stored);
   if (obstacle !== undefined) return { runs: 0, unexercised: obstacle };
   // Each run's player records here how much of the steps it has reached.
-  const coverage: ReplayCoverage = { unseen: new Set(anchorsOf(stored.steps)), isComplete: false };
+  const coverage: ReplayCoverage = { unseen: new Set(anchorsOf(stored.steps)), haveAllFaultsLanded: false };
   let runs = 0;
   for (const variation of [storedRun, ...neighbours].slice(first - 1, last)) {
     const seed = seedOf(stored, variation);
@@ -162,15 +161,18 @@ interface ReplayCoverage {
   /** The anchors that no run has passed. */
   readonly unseen: Set<Anchor>;
   /** Whether some run has injected all faults. */
-  isComplete: boolean;
+  haveAllFaultsLanded: boolean;
   /** The input that the runs drew. */
   input?: string | undefined;
 }
 
-/** Returns the reason why passing runs did not test a stored failure, if there is one. */
+/**
+ * Returns why passing runs did not test a stored failure, if so: an anchor (for the user, a trigger) never
+ * occurred, no run had time for all faults, or the seed now draws another input.
+ */
 function whyUnexercised(
   stored: StoredFailure,
-  { unseen, isComplete, input = 'no input' }: ReplayCoverage,
+  { unseen, haveAllFaultsLanded, input = 'no input' }: ReplayCoverage,
 ): Pick<FailureReplay, 'unexercised' | 'isOtherInput'> | undefined {
   const [missed] = unseen;
   if (missed !== undefined)
@@ -178,11 +180,10 @@ function whyUnexercised(
       unexercised: msg(
         'stored/no-trigger',
         'its trigger ({trigger}) no longer occurs, so its faults landed elsewhere. No run failed. Change its `until` to what the program does now',
-        // An anchor has its machine's name, so no number needs to be looked up.
-        { trigger: describeTrigger({ ...missed, machine: noMachine }, () => missed.machine) },
+        { trigger: describeAnchor(missed) },
       ),
     };
-  if (!isComplete)
+  if (!haveAllFaultsLanded)
     return {
       unexercised: msg('stored/too-short', 'the fault phase ended before all of its faults had landed'),
     };
@@ -196,6 +197,12 @@ function whyUnexercised(
     ),
     isOtherInput: true,
   };
+}
+
+/** Describes an anchor. The formatter looks up a machine by number, so it gets a dummy and a fixed name. */
+function describeAnchor(anchor: Anchor) {
+  const nameOfMachine = (): string => anchor.machine;
+  return describeTrigger({ ...anchor, machine: noMachine }, nameOfMachine);
 }
 
 /** Returns the seed of the stored run or of a neighbour. */
@@ -242,6 +249,7 @@ function findObstacleToFault(
   if (registry.find(action) === undefined) return undefined;
   const fault = asClassifiable(action);
   const isHarmful = isFault(fault, registry, { ...defaultLinks, ...scenario.links });
+  // A harmless action, such as a repair, is always allowed.
   if (!isHarmful || nemesisAllows(scenario, fault, named, lanes)) return undefined;
   return msg('stored/ruled-out', '`nemesis` now rules out its {kind}', { kind });
 }
@@ -370,10 +378,13 @@ class StepPlayer {
     world.startNemesis(this.script(steps));
   }
 
-  /** The run's nemesis script. The stored run plays the steps once and unchanged. */
+  /**
+   * The run's nemesis script. The stored run plays the steps once and unchanged, and a neighbour varies them.
+   * A failure without steps needs no fault, so any run covers it.
+   */
   private *script(steps: readonly FaultStep[]): Script {
     this.checkAnchorKinds();
-    if (steps.length === 0) this.coverage.isComplete = true;
+    if (steps.length === 0) this.coverage.haveAllFaultsLanded = true;
     else if (this.variation === storedRun) yield* this.play(steps, { variesWaits: false });
     else yield* this.playNeighbour(steps, this.variation);
   }
@@ -427,31 +438,36 @@ class StepPlayer {
     yield* this.play(steps, { variesWaits: mayVary && this.nemesis.random.chance(2, 3) });
   }
 
-  /**
-   * Plays the steps once, and notes in `coverage` when the last fault has landed. With `variesWaits`, each
-   * wait is changed at random with a probability of 1/2.
-   */
+  /** Plays the steps once. With `variesWaits`, each wait is changed at random with a probability of 1/2. */
   private *play(steps: readonly FaultStep[], { variesWaits }: { variesWaits: boolean }): Script {
     const { random } = this.nemesis;
-    // At first, each machine stands for itself.
+    this.resetStandIns();
+    // Cap the sleeps of a repeating run, so that a long fault leaves time for the next repetition.
+    const isRepeating = this.variation?.repeats === true;
+    const limitMs = variesWaits && isRepeating ? random.pick(sleepLimitsMs) : Infinity;
+    const lastFault = steps.findLast((step) => 'inject' in step && this.isHarmful(step.inject));
+    const areAllHarmless = lastFault === undefined;
+    for (const step of steps) {
+      const changesThisWait = variesWaits && random.chance(1, 2);
+      if ('sleepMs' in step) yield* this.playSleep(step.sleepMs, limitMs, changesThisWait);
+      else if ('until' in step) yield* this.playUntil(step.until, changesThisWait);
+      else if ('leader' in step) yield* this.assignLeader(step.leader);
+      else yield* this.playInjection(step.inject, { isLastFault: step === lastFault || areAllHarmless });
+    }
+  }
+
+  /** Lets each machine stand in for itself, until a step settles on another. */
+  private resetStandIns(): void {
     this.standIns = this.run.world.lanes.map(({ id }) => id);
     this.settled.clear();
-    // Cap the sleeps of a repeating run, so that a long fault leaves time for the next repetition.
-    const limitMs = variesWaits && this.variation?.repeats === true ? random.pick(sleepLimitsMs) : Infinity;
-    const lastFault = steps.findLast((step) => 'inject' in step && this.isHarmful(step.inject));
-    for (const step of steps) {
-      const varies = variesWaits && random.chance(1, 2);
-      if ('sleepMs' in step) yield* this.playSleep(step.sleepMs, limitMs, varies);
-      else if ('until' in step) yield* this.playUntil(step.until, varies);
-      else if ('leader' in step) yield* this.assignLeader(step.leader);
-      else {
-        // A stored fault may hit a booting program, but must not disturb the test's setup.
-        while (this.run.isSettingUp) yield* sleep(conditionPollMs);
-        this.inject(step.inject);
-        // Later steps only heal faults, which the recovery phase does too if the run ends first.
-        if (lastFault === undefined || step === lastFault) this.coverage.isComplete = true;
-      }
-    }
+  }
+
+  /** Injects a fault once the test's setup, which it must not disturb, is over. */
+  private *playInjection(action: NamedAction, { isLastFault }: { isLastFault: boolean }): Script {
+    while (this.run.isSettingUp) yield* sleep(conditionPollMs);
+    this.inject(action);
+    // Later steps only heal faults, which the recovery phase does too if the run ends first.
+    if (isLastFault) this.coverage.haveAllFaultsLanded = true;
   }
 
   /** Sleeps for the stored time, or for a random multiple of it if it `varies`, but at most for `limitMs`. */
@@ -536,7 +552,7 @@ class StepPlayer {
     return stemOf(name) === stemOf(currentName);
   }
 
-  /** In a neighbour, waits for a leader, and makes it the stand-in for the stored run's leader `name`. */
+  /** In a neighbour, waits for a leader to stand in for the stored leader `name`, unless that is settled. */
   private *assignLeader(name: string): Script {
     const { nemesis } = this;
     const stored = this.numberOf(name);
@@ -548,18 +564,20 @@ class StepPlayer {
   }
 
   /**
-   * Injects a stored fault into the stand-ins of its machines, which are settled from then on. Throws
-   * InvalidFault if the run rejects it.
+   * Injects a stored fault into the stand-ins of its machines, which are settled from then on. It skips a
+   * restart that would run a finished job twice. Throws InvalidFault if the run rejects the fault.
    */
   private inject(action: NamedAction): void {
     const registry = this.run.injector.faults;
     const standInFor = (name: string, isClient: boolean) => {
+      // Clients have no stand-ins.
       if (isClient) return name;
       const standIn = this.standIns[this.numberOf(name)];
       // A machine that no longer exists is left out of the fault.
       return standIn === noMachine ? undefined : standIn;
     };
     for (const name of victimsOf<string>(action, registry)) this.settled.add(this.numberOf(name));
+    // If too few of its machines still exist, the fault keeps its stored names for the nemesis to reject.
     const retargeted = replaceMachines(action, registry, standInFor) ?? action;
     try {
       if (!this.revivesFinishedJob(retargeted)) this.nemesis.inject(retargeted);

@@ -27,7 +27,6 @@ import { openRun, type RunRequest } from '../run/run.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { fromNemesisStart } from './boot_steps.ts';
 
-/** Options of `nemesisScript`. */
 export interface ScriptOptions {
   readonly registry: FaultRegistry;
   /** The primary service's members, if the script should select them by role. Otherwise it names them. */
@@ -135,7 +134,7 @@ class ScriptWriter {
     }
   }
 
-  /** Writes a wait for a leader (0 on a timeout), whose variable then stands for the machine `name`. */
+  /** If the replica `name` needs a role, writes a wait for a leader (0 on a timeout) to stand for it. */
   private addLeader(name: string): void {
     const usesRoles = this.options.replicas !== null;
     if (!usesRoles || this.variables.has(name)) return;

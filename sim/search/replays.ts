@@ -94,7 +94,6 @@ export interface Replay {
   readonly error?: unknown;
 }
 
-/** Options of one replay. */
 export interface ReplayOptions extends Pick<RunRequest, 'capture'> {
   /**
    * Called with the run so far after each violation. The run ends there if this returns true (default: it
@@ -131,7 +130,7 @@ export class Replays {
     this.remember(caseOf(info), outcomeOf(info));
   }
 
-  /** Returns the number of events after which the replay of a case is abandoned. */
+  /** Returns the events after which a replay is abandoned. The essential run without faults gets more. */
   eventsMaxOf({ faultSchedule }: RunCase): number {
     const floor = faultSchedule.length === 0 ? controlEventsMaxFloor : eventsMaxFloor;
     return Math.max(floor, growthMax * this.originalEvents);
@@ -147,7 +146,7 @@ export class Replays {
     this.outcomes.set(caseKey(runCase), outcome);
   }
 
-  /** Repeats a run with a recorder for its explanation. A very long run is recorded without source lines. */
+  /** Repeats a run with a recorder for its explanation. A very long run omits the expensive source lines. */
   record({ info }: RunFile): Replay {
     return this.run(caseOf(info), {
       capture: eventsOf(info) > eventsWithSourcesMax ? 'messages' : 'sources',
@@ -220,6 +219,7 @@ export function simulate(
     return { outcome: outcomeOf(file.info), file: { ...file, services, world } };
   } catch (error) {
     if (error instanceof DeterminismError) throw error;
+    // A run that threw or grew too long has no verdict.
     const outcome = earlyOutcome ?? { verdict: null, faultSchedule: [], events };
     return error instanceof RunStopped ? { outcome } : { outcome, error };
   }

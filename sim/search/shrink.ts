@@ -93,9 +93,7 @@ export interface ShrinkResult {
   readonly exhausted: boolean;
   /** The number of runs that had too many events to be finished. One of them may hide a smaller run. */
   readonly abandoned: number;
-  /**
-   * The parts that the shrinker did not try to reduce, because the smaller run could fail without the bug.
-   */
+  /** The parts that the shrinker left alone, because the smaller run could fail without the bug. */
   readonly kept: readonly KeptPart[];
   /** The runs of the search, for the explanation to reuse. */
   readonly replays: Replays;
@@ -118,7 +116,8 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const { isFinished, kept } = shrinkUnkeptParts(search, request, options);
   checkDeterminism(search, options);
   const { best: file, current: after, violation, tried, accepted } = search;
-  const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : search.violationsWithoutFaults(after);
+  const hasFaults = !after.faultSchedule.every(isAnnotation);
+  const withoutFaults = hasFaults ? search.violationsWithoutFaults(after) : [];
   return {
     file,
     violation,
@@ -140,26 +139,21 @@ interface PassesResult {
   readonly kept: readonly KeptPart[];
 }
 
-/**
- * Decides which parts of the run must be kept for this violation, and shrinks the others in one of three
- * ways:
- *
- *     the caller wants `onlyFaults`    the passes that leave the workload alone
- *     the run's times may change       all passes
- *     the run's times are kept         first the faults and then the workload, without moving either
- */
+/** Decides which parts of the run to keep, and shrinks the rest. Shrinking the workload may keep more. */
 function shrinkUnkeptParts(search: Search, request: RunRequest, { onlyFaults }: ShrinkOptions): PassesResult {
   const { scenario } = request;
   const { violation, file, current } = search;
   const kept: KeptPart[] = [];
+  // The scenario's own code would see a removed operation as refused, so only a client's last ones may go.
   if (mayDependOnOutcomes(violation, file, scenario)) kept.push('earlierOperations');
+  // With less time to recover, a correct system could fail too.
   if (mayBeLackOfProgress(violation, scenario, faultPhaseEndMs(current))) kept.push('time');
 
   if (onlyFaults === true) return { isFinished: shrinkOnlyFaults(search, request, kept), kept };
-  if (!kept.includes('time'))
-    return { isFinished: runPassesAndRoundTimes(search, passesFor(request), kept), kept };
-  const isFinished = shrinkFaultsKeepingTime(search, request);
-  return isFinished ? shrinkWorkloadKeepingTime(search, request, kept) : { isFinished, kept };
+  const mayChangeTimes = !kept.includes('time');
+  if (mayChangeTimes) return { isFinished: runPassesAndRoundTimes(search, passesFor(request), kept), kept };
+  const hasBudgetLeft = shrinkFaultsKeepingTime(search, request);
+  return hasBudgetLeft ? shrinkWorkloadKeepingTime(search, request, kept) : { isFinished: false, kept };
 }
 
 /** Ends the run at its violation, then shrinks its faults and knobs. Returns false if the budget ran out. */
@@ -270,8 +264,11 @@ function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: r
   const hasLateOperations = operations.some(({ atNs }) => atNs >= unroundedMs * nsPerMs);
   search.pass = 'times';
   roundTimes(search);
-  // After the fault phase, a client stops at its first response, so a removal could also lose its late
-  // operations. The longer phase may now include those, which makes such a removal possible.
+  // After the fault phase, a client stops at its first response. So if the bug needs the late operation c, a
+  // removal may have failed only because the client stopped before c. In the longer phase, it reaches c:
+  //
+  //     unrounded    a  b |  c         `|` is the end of the fault phase
+  //     rounded      a  b    c  |
   if (hasLateOperations && search.current.durationMs > unroundedMs) {
     const removals = passes.filter(({ run }) => run === removeOperations);
     runPasses(search, removals, kept);
@@ -438,7 +435,8 @@ function keepOneTriggered(search: Search, { scenario }: RunRequest, registry: Fa
   const triggered = all.filter((each) => each.trigger !== undefined && !isRepair(each, registry, scenario));
   // Entries with the same time belong together, as the two directions of a partition do.
   const times = [...new Set(triggered.map(({ atNs }) => atNs))];
-  if (times.length < triggeredTriedMin) return;
+  const isChunkRemovalAsFast = times.length < triggeredTriedMin;
+  if (isChunkRemovalAsFast) return;
   const withOnlyFaultAt = (faultNs: number): RunCase => {
     const repairNs = all.find((each) => each.atNs > faultNs && isRepair(each, registry, scenario))?.atNs;
     return { ...current, faultSchedule: all.filter(({ atNs }) => atNs === faultNs || atNs === repairNs) };
@@ -558,7 +556,7 @@ export function bisect(low: number, high: number, holds: (value: number) => bool
   return good;
 }
 
-/** Tries to end the fault phase at the time of the violation. */
+/** Tries to end the fault phase at the violation, unless that would make the phase empty or no shorter. */
 function endAtViolation(search: Search): void {
   const { current, violation } = search;
   const seenMs = Math.ceil(violation.atNs / nsPerMs);
@@ -586,7 +584,7 @@ function faultPhaseEndMs({ bootMs = 0, durationMs, faultSchedule }: RunCase): nu
   return faultsEndNsOf(bootMs + durationMs, faultSchedule) / nsPerMs;
 }
 
-/** Returns the case with its fault phase cut off at `endMs`: later faults go, and extensions end there. */
+/** Cuts the fault phase off at `endMs`, but leaves at least 1 ms. Later faults go, and extensions are cut. */
 function endingAt(runCase: RunCase, endMs: number): RunCase {
   const endNs = endMs * nsPerMs;
   const faultSchedule = runCase.faultSchedule
@@ -607,6 +605,7 @@ function closeGaps(search: Search): void {
     const times = startTimesOf(current);
     const timeNs = times[i] as number;
     const gapNs = timeNs - (times[i - 1] ?? 0);
+    // Try to keep ever larger fractions of the gap. A tiny shift is not worth a run.
     const shifts = gapFractions
       .map((fraction) => gapNs - Math.floor(gapNs * fraction))
       .filter((byNs) => byNs >= gapMinNs);
@@ -667,7 +666,8 @@ function roundTime(search: Search, index: number): void {
     const timeNs = times[index];
     if (search.isOutOfBudget || timeNs === undefined) return;
     const roundedNs = roundNs(timeNs, unitMs * nsPerMs);
-    if (roundedNs === timeNs) return;
+    const isAlreadyRound = roundedNs === timeNs;
+    if (isAlreadyRound) return;
     const keepsOrder = roundedNs > (times[index - 1] ?? 0) && roundedNs < (times[index + 1] ?? Infinity);
     const rounded = withMovedTimes(search.current, (atNs) => (atNs === timeNs ? roundedNs : atNs));
     if (keepsOrder && search.attempt(rounded)) return;
@@ -689,7 +689,6 @@ function makeClientsIdle(search: Search): void {
   });
 }
 
-/** Returns a copy of the case in which these clients run no operation. */
 function withIdleClients(runCase: RunCase, clients: readonly number[]): RunCase {
   return clients.reduce((edited, client) => withOperations(edited, client, []), runCase);
 }
@@ -720,7 +719,6 @@ function endClientsEarly(search: Search): void {
   }
 }
 
-/** Removes individual operations. */
 function removeOperations(search: Search): void {
   for (let client = 1; client <= search.current.clients; client++) {
     if (search.isOutOfBudget) return;
@@ -836,8 +834,8 @@ function removeStalledLines(search: Search): void {
   for (let index = search.current.faultSchedule.length - 1; index >= 0 && !search.isOutOfBudget; index--) {
     const fault = search.current.faultSchedule[index];
     if (fault?.kind !== 'preempt') continue;
-    const lines = fault.lines ?? search.file.info.stalledLines ?? [];
     // A fault without a list may stall anywhere. First try to limit it to the lines at which it did stall.
+    const lines = fault.lines ?? search.file.info.stalledLines ?? [];
     if (fault.lines === undefined) {
       const stillFails = attemptStallingAt(search, index, lines);
       if (!stillFails) continue;
@@ -875,6 +873,7 @@ function attemptLineSets(
  */
 function attemptStallingAt(search: Search, index: number, lines: readonly string[]): boolean {
   const fault = search.current.faultSchedule[index];
+  // An accepted run drops the faults without an effect, so another entry may have this index by now.
   if (fault?.kind !== 'preempt') return false;
   return (
     attemptReplacement(search, index, { ...fault, lines }) ||
@@ -882,13 +881,14 @@ function attemptStallingAt(search: Search, index: number, lines: readonly string
   );
 }
 
-/** Replaces each fault with its simplest shrink candidate that still reproduces the violation. */
+/** Replaces each fault that `selects` accepts with its simplest variant that still has the violation. */
 function simplifyFaults(search: Search, registry: FaultRegistry, selects: EntryFilter = () => true): void {
   for (let i = 0; i < search.current.faultSchedule.length; i++) {
     // A simpler fault has shrink candidates of its own.
     let changed = true;
     while (changed && !search.isOutOfBudget) {
       const fault = search.current.faultSchedule[i];
+      // An accepted run drops the faults without an effect, so the schedule may have become shorter.
       if (fault === undefined) return;
       if (!selects(fault)) break;
       changed = registry.shrinkCandidates(fault).some((action) => attemptReplacement(search, i, action));

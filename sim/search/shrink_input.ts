@@ -90,6 +90,7 @@ function faultShiftsNs({ current, file }: Search): number[] {
   if (fault === undefined) return [];
   const times = workloadCalls(file).map(({ atNs }) => atNs);
   const [firstNs = 0] = times;
+  // A side of the fault without an operation gives a shift of 0, which is dropped.
   const afterNs = times.find((atNs) => atNs >= fault.atNs) ?? firstNs;
   const beforeNs = times.findLast((atNs) => atNs < fault.atNs) ?? firstNs;
   return [afterNs - firstNs, beforeNs - firstNs].filter((byNs) => byNs > 0);

@@ -17,8 +17,8 @@ import { groupBy } from '../base/group_by.ts';
 const callsShownMax = 12;
 
 /**
- * Returns a line for the input, the knobs, each fault and each client call. `violation` is the one that the
- * shrinker preserved (default: the run's first).
+ * Returns a line for the input, the knobs, each fault and each client call. Many calls are only counted per
+ * client. `violation` is the one that the shrinker preserved (default: the run's first).
  */
 export function describeShrunkRun(
   file: RunFile,
@@ -169,13 +169,16 @@ export function workloadCalls(file: RunFile): readonly WorkloadCall[] {
   return calls;
 }
 
-/** Returns a call for each watch that a client opened before the end of the fault phase. */
+/**
+ * Returns a call for each watch that a client opened within the run's planned duration, which excludes any
+ * extension for a long outage. The cutoff keeps the recovery phase's watches out of the description.
+ */
 function watchesOpened(file: RunFile): readonly WorkloadCall[] {
-  const endNs = ((file.info.bootMs ?? 0) + file.info.options.durationMs) * nsPerMs;
+  const plannedEndNs = ((file.info.bootMs ?? 0) + file.info.options.durationMs) * nsPerMs;
   const watches: WorkloadCall[] = [];
   for (const { atNs, client, json } of clientEvents(file, 'watched')) {
     const { kind, key, rangeEnd, startRevision } = JSON.parse(json) as WatchText;
-    if (kind !== 'opened' || atNs > endNs) continue;
+    if (kind !== 'opened' || atNs > plannedEndNs) continue;
     const range = rangeEnd === undefined ? '' : `..${rangeEnd}`;
     const from = startRevision === undefined ? '' : ` from revision ${startRevision} on`;
     watches.push({ atNs, client, kind: 'watch', description: `watch ${key ?? ''}${range}${from}` });
@@ -205,7 +208,7 @@ function* clientEvents(
   }
 }
 
-/** Describes a call, such as `cas key0 = b, if it is a`. */
+/** Returns a call's own description, or else builds one from its fields: `cas key0 = b, if it is a`. */
 function formatCall({ description, kind, key, value, expected }: Invocation): string {
   if (description !== undefined) return description;
   const assignment = value === undefined ? '' : ` = ${value}`;

@@ -90,7 +90,8 @@ export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined
     const position = run % scenarios.length;
     const round = Math.floor(run / scenarios.length);
     if (isInShard(round + position)) yield ordinaryRun(plan, round, position);
-    if (canaryEvery === 0) continue;
+    const hasCanaries = canaryEvery !== 0;
+    if (!hasCanaries) continue;
     // Place the canary in the middle of each interval, so that a time-limited swarm runs one early.
     const interval = Math.floor(run / canaryEvery);
     const isMiddle = (run + 1) % canaryEvery === Math.floor(canaryEvery / 2);
@@ -130,9 +131,7 @@ export interface SwarmResult extends RunResult {
   readonly virtualNs: number;
   readonly traceEvents: number;
   readonly operations: number;
-  /**
-   * The run's duration in wall time. `endedMs` is the wall time from the session's start to the run's end.
-   */
+  /** The run's wall time. `endedMs` is the wall time from the session's start to the run's end. */
   readonly wallMs: number;
   readonly endedMs: number;
   /** The coverage goals that this run reached. `missed` has the others. */
@@ -454,7 +453,6 @@ function sum(results: readonly SwarmResult[], of: (result: SwarmResult) => numbe
   return results.reduce((total, result) => total + of(result), 0);
 }
 
-/** Sums up the runs of each scenario. */
 function tallyScenarios(runs: readonly SwarmResult[]): ScenarioTally[] {
   const byName = groupBy(runs, ({ scenario }) => scenario);
   return [...byName].map(([scenario, own]) => ({

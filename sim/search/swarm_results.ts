@@ -76,7 +76,6 @@ export interface SessionSource {
   readonly path: string;
 }
 
-/** One run's line. */
 export interface RunLine extends SwarmResult {
   readonly kind: 'run';
 }
@@ -265,6 +264,7 @@ function parseLine(path: string, line: number, json: string): ResultsLine {
     msg('results/invalid-field', '{path}: line {line}: expected {field} to be {expected}, found {found}', {
       path,
       line,
+      // A problem with the line as a whole has no field.
       field: field || 'JSON',
       expected,
       found,

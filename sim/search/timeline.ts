@@ -42,9 +42,7 @@ const bytesPerDiskByte = 1.6;
 /** This many events take about 15 ms. */
 const defaultEventsApart = 8000;
 
-/**
- * A restart replays its log at a cost of about two events per entry. This dominates runs with many crashes.
- */
+/** A restart replays its log at about two events per entry. This dominates runs with many crashes. */
 const eventsPerEntryRead = 2;
 
 /** The number of times that the survey samples the work done so far. */
@@ -208,7 +206,7 @@ export class Timeline {
     }
   }
 
-  /** Runs the survey until `nextNs`, and adds that step's work and disk usage to it. */
+  /** Surveys until `nextNs`. Adds the step's disk usage and work: wall time, or events without a clock. */
   private measureStep(survey: Survey, nextNs: number): void {
     const { trace, disks } = survey.run;
     const beganMs = this.clock?.() ?? 0;
@@ -252,6 +250,7 @@ export class Timeline {
     run.runUntil(justBeforeNs);
     // The copies share one trace in memory, from which the fork is about to diverge.
     run.trace.unshareColumns();
+    // The nemesis has drawn its faults again, so they differ from a schedule that was shrunk or forked.
     if (fork.rest === 'nemesis') checkSameBeginning(run, recorded, fork.atNs);
     applyFork(run, fork);
     return run;
@@ -265,7 +264,7 @@ export class Timeline {
     return rest === source;
   }
 
-  /** Removes and returns the latest paused run at or before `atNs`, or else opens a new one. */
+  /** Takes the latest run at or before `atNs`: the last seek's or a keyframe's. Else it opens a new one. */
   private takeNearestRun(atNs: number): AdvancingRun {
     const { lastSeek } = this;
     const keyframe = this.keyframes.findLast((each) => each.run !== null && each.atNs <= atNs);
@@ -339,14 +338,11 @@ export interface Fork {
   readonly faultSchedule: readonly ScheduledFault[];
 }
 
-/**
- * An invalid fork: a fault precedes the fork's time, or the nemesis does not reproduce the recorded faults.
- */
+/** A fork has a fault before its own time, or the nemesis does not reproduce the recorded faults. */
 export class ForkError extends Error {
   override readonly name = 'ForkError';
 }
 
-/** Throws ForkError if one of a fork's faults precedes the fork's time. */
 function checkNoEarlierFault(atNs: number, faultSchedule: readonly ScheduledFault[]): void {
   const early = faultSchedule.find((each) => each.atNs < atNs);
   if (early === undefined) return;

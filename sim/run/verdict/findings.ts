@@ -86,6 +86,7 @@ export function unique(items: readonly unknown[], field?: string): void {
  * });
  */
 export function none(items: object | string | null): void {
+  // `file()` gives null for a missing file, which counts as empty.
   const value = items ?? '';
   if (isEmptyData(value)) {
     globals[assertionsKey]?.expectedEmpty.push(value);
@@ -155,7 +156,7 @@ export function evaluate(
     results = [call()].flat(Infinity);
   } catch (error) {
     if (error instanceof UsageError) throw error;
-    // Not `instanceof Error`: a test runner may throw from another realm.
+    // Only `unique` and `none` attach a finding. Not `instanceof Error`: the error may be of another realm.
     const { finding, message, stack } = Object(error) as Partial<Error> & { readonly finding?: Finding };
     results = [finding ?? message ?? dataText(error)];
     context = locate(stack);
@@ -197,12 +198,17 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
   const isClassInstance = typeof result === 'object' && !isPlainObject(result);
   if (isClassInstance && !(Symbol.iterator in result)) return null;
   const finding: ReturnedFinding = result;
+  // A finding needs a text. Any other value, such as `false`, is quoted.
   if (typeof finding.message !== 'string') return describeReturned(result);
-  // The subject classifies a failure. `unique` and `none` supply one, and a user's own message may not.
-  const subject: ViolationSubject =
-    typeof finding.subject?.kind === 'string' ? finding.subject : { kind: 'userMessage' };
-  const message = isMessage(finding) ? { ...messageOf(finding), subject } : verbatim(finding.message);
-  return { ...message, ...logEvidenceOf(finding, logs) };
+  const evidence = logEvidenceOf(finding, logs);
+  // A plain `{ message }` lacks the id and the fields that `msg` gives a structured message.
+  if (!isMessage(finding)) return { ...verbatim(finding.message), ...evidence };
+  return { ...messageOf(finding), subject: subjectOf(finding), ...evidence };
+}
+
+/** Returns the class of a failure. `unique` and `none` supply one, and a user's own message may not. */
+function subjectOf({ subject }: ReturnedFinding): ViolationSubject {
+  return typeof subject?.kind === 'string' ? subject : { kind: 'userMessage' };
 }
 
 /** Describes a result of a property's function that is neither a pass nor a message. */

@@ -41,6 +41,7 @@ export function matchesFailure(pattern: FailurePattern, violation: Violation): b
 function matchesFailureKind({ subject, message, fieldNames }: FailurePattern, violation: Violation): boolean {
   const kind = violation.subject?.kind ?? null;
   if (subject !== undefined && subject !== kind) return false;
+  // `message` matches only the user's own text, because detcd's wording may change.
   const userText = kind === 'userMessage' ? violation.message : undefined;
   if (message !== undefined && !matchesWildcards(message, userText)) return false;
   if (fieldNames === undefined) return true;
@@ -225,22 +226,20 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   };
 }
 
-/**
- * Returns the part of a pattern that tells this kind of failure from the others of its property:
- *
- *     an uncaught error, or a user's plain string   nothing, because the pattern quotes its code or text
- *     a user's message with fields                  { message: 'member * is down' }
- *     one that the runner itself detects            { subject: 'duplicate' }
- *     a checker's, whose subject may be ambiguous   { subject: null, fieldNames: ['key', 'revision'] }
- */
+/** Returns the part of a pattern that tells this kind of failure from the others of its property. */
 function failureKindOf(violation: Violation): Pick<FailurePattern, 'subject' | 'message' | 'fieldNames'> {
   const { scope, fields } = violation;
   const subject = violation.subject?.kind ?? null;
   const isPlainString = subject === null && verbatimText(violation) !== undefined;
+  // The rest of the pattern quotes the code or the text of these two, which is enough.
   if (subject === 'uncaughtError' || isPlainString) return {};
+  // A user's message is known by its wording: `member * is down`.
   if (subject === 'userMessage') return { message: withoutFieldValues(violation) };
+  // The scope is the part that a property is about. The runner checks these three, with distinct subjects.
   const isFromRunner = scope === 'process' || scope === 'workload' || scope === 'scenario';
-  return isFromRunner && subject !== null ? { subject } : { subject, fieldNames: Object.keys(fields) };
+  if (isFromRunner && subject !== null) return { subject };
+  // Another checker's subject may be missing or ambiguous, so the names of its fields must match too.
+  return { subject, fieldNames: Object.keys(fields) };
 }
 
 /** Returns patterns for those fields of a violation that should be the same in every seed with its bug. */

@@ -110,6 +110,7 @@ function normalize(text: string): string {
 /** Whether the text starts with the topic, allowing for another ending or one typo, and does not deny it. */
 function startsLike(text: string, wanted: string): boolean {
   if (text.startsWith(wanted)) return isAffirmed(text.slice(wanted.length));
+  // A short word, or one with another initial, is often one edit from an unrelated word: `lost` and `cost`.
   if (wanted.length < misspeltLengthMin || text[0] !== wanted[0]) return false;
   // One typo makes the word at most one letter shorter or longer than the topic, as in `duplicte ticket`.
   const possibleEnds = [wanted.length - 1, wanted.length, wanted.length + 1];

@@ -215,7 +215,7 @@ function countUnknown(operations: readonly AnyOperation[]): QuietOutcomes {
   const last = unknown.at(-1);
   if (last === undefined || unknown.length <= operations.length / 2) return counts;
   const request = requestText(last.input);
-  const error = last.attempt?.outcome;
+  const error = errorTextOf(last);
   const afterNs = (last.returnNs ?? 0) - last.callNs;
   const cause =
     error === undefined
@@ -232,7 +232,11 @@ function countUnknown(operations: readonly AnyOperation[]): QuietOutcomes {
   return { ...counts, cause };
 }
 
-/** Validates a result of the scenario's `operationKind`. */
+/** For an operation without a response, returns the client's description of the error, if it saw one. */
+function errorTextOf({ attempt }: AnyOperation): string | undefined {
+  return attempt?.outcome;
+}
+
 function checkKind(kind: unknown): string | null {
   if (typeof kind === 'string' || kind === null) return kind;
   throw new UsageError(
@@ -311,7 +315,7 @@ function requestTargetOf(input: unknown): unknown {
 
 // --- Deciding whether an operation succeeded, and explaining failures
 
-/** Whether an operation succeeded. An error response is `ok` in the history, but it is not a success. */
+/** Whether a response is no error, by the client's verdict (as from an HTTP status) or its content. */
 function isSuccess({ outcome, attempt }: AnyOperation): boolean {
   return outcome.status === 'ok' && (attempt?.disposition ?? dispositionOf(outcome.output)) === 'succeeded';
 }
@@ -326,21 +330,21 @@ function isRouteServed(operation: AnyOperation): boolean {
 }
 
 /**
- * Explains why none of the operations succeeded. It prefers to quote an error response, because refusals and
- * timeouts may only be due to faults.
+ * Explains why none of the operations succeeded. Any response was then an error, and it quotes the last one.
+ * Else it looks for a wrong address. Refusals and timeouts come last, because faults may have caused them.
  */
 function explainFailure(world: World, operations: readonly AnyOperation[]): StructuredMessage {
-  const response = operations.findLast(({ outcome }) => outcome.status === 'ok');
-  if (response?.outcome.status === 'ok')
-    return msg('operations/error-response', '{request} got {response}', {
-      request: requestText(response.input),
-      response: dataText(response.outcome.output).slice(0, responseCharsMax),
-    });
+  for (const { input, outcome } of operations.toReversed())
+    if (outcome.status === 'ok')
+      return msg('operations/error-response', '{request} got {response}', {
+        request: requestText(input),
+        response: dataText(outcome.output).slice(0, responseCharsMax),
+      });
   const noListener = explainNoListener(world, operations.at(-1)?.input);
   if (noListener !== undefined) return noListener;
   const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;
   const counts = { refusals, timeouts: operations.length - refusals };
-  const error = operations.map(({ attempt }) => attempt?.outcome).findLast((text) => text !== undefined);
+  const error = operations.map(errorTextOf).findLast((text) => text !== undefined);
   if (error === undefined)
     return msg('operations/no-response', '{refusals} got refused, and {timeouts} timed out or threw', counts);
   return msg(
@@ -350,7 +354,6 @@ function explainFailure(world: World, operations: readonly AnyOperation[]): Stru
   );
 }
 
-/** Formats an operation's input for a message. */
 function requestText(input: unknown): string {
   return isHttp(input) ? `${input.method} ${input.url}` : dataText(input).slice(0, responseCharsMax);
 }

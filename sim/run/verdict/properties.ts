@@ -70,8 +70,8 @@ export function watchInvariant(world: World, invariant: Invariant): void {
 }
 
 /**
- * Converts the result of an `eventually` function so that only `true` passes. An empty list or undefined,
- * which satisfies an invariant, here means that a search found nothing.
+ * Converts the result of an `eventually` function so that only `true` passes. `false` and a string fail as
+ * they are. An empty list or undefined, which satisfies an invariant, here means that a search found nothing.
  */
 function requireTrue(result: unknown): unknown {
   return typeof result === 'boolean' || typeof result === 'string' ? result : describeReturned(result);
@@ -196,35 +196,44 @@ export function reportDeclared({ properties, violations, undecided }: World): Ch
 }
 
 /**
- * Checks the workload's history against the scenario's model. Without a successful operation, the model's
- * properties do not pass. If there is a workload, `uncheckedIds` then lists them, so that the caller can add
- * why its operations failed.
+ * Checks the workload's history against the scenario's model, if it has one. Without a successful operation,
+ * any model accepts the history, so that is no pass.
  */
 export function checkModel(
-  { model, consistency, workload, rejectsVacuousPass }: CompleteScenario,
+  scenario: CompleteScenario,
   history: () => readonly Operation<unknown, unknown>[],
 ): CheckReport & { readonly uncheckedIds?: readonly string[] } {
-  if (model === undefined) return { checks: [], violations: [] };
+  if (scenario.model === undefined) return { checks: [], violations: [] };
   const operations = history();
-  const report = checkAgainstModel(operations, model, {
+  const report = checkAgainstModel(operations, scenario.model, {
     stepsMax: modelStepsMax,
-    isTimeless: consistency === 'sequential',
+    isTimeless: scenario.consistency === 'sequential',
   });
-  if (operations.some(({ outcome }) => outcome.status === 'ok')) return report;
+  const hasSuccess = operations.some(({ outcome }) => outcome.status === 'ok');
+  return hasSuccess ? report : reportWithoutSuccess(report, scenario);
+}
+
+/**
+ * Marks the checks of a model that saw no successful operation. `uncheckedIds` lets the caller add why the
+ * workload's operations failed. The status `unknown` makes this run inconclusive.
+ *
+ *     no workload                      unknown         no other seed would do better
+ *     all seeds are judged together    not exercised   one seed may lose all its operations to faults
+ *     each run is judged alone         unknown         nothing else would notice
+ */
+function reportWithoutSuccess(report: CheckReport, scenario: CompleteScenario) {
   const markChecks = (status: CheckResult['status'], detail: StructuredMessage): CheckResult[] =>
     report.checks.map((check) => ({ ...check, status, detail }));
-  if (workload === undefined) {
+  if (scenario.workload === undefined) {
     const detail = msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
     return { checks: markChecks('unknown', detail), violations: [] };
   }
-  // One seed may lose all its operations to faults. With this flag, vacuity.ts later rejects a test in which
-  // all seeds did, so this run may pass. Without it, `unknown` must make this run inconclusive by itself.
-  const hasCheckOfAllSeeds = rejectsVacuousPass === true;
+  const areSeedsJudgedTogether = scenario.rejectsVacuousPass === true;
   const detail = msg(
     'scenario/model-without-response',
     'no operation succeeded, so the model checked nothing',
   );
-  const checks = markChecks(hasCheckOfAllSeeds ? 'not exercised' : 'unknown', detail);
+  const checks = markChecks(areSeedsJudgedTogether ? 'not exercised' : 'unknown', detail);
   return { checks, violations: [], uncheckedIds: checks.map(({ id }) => id) };
 }
 

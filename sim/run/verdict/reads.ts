@@ -87,7 +87,6 @@ export class Reads {
     );
   }
 
-  /** Creates and registers the record of one property's reads. */
   private add(id: string, role: Role): PropertyReads {
     const reads = new PropertyReads(id, role, this.appendOnly);
     this.properties.push(reads);
@@ -144,27 +143,32 @@ class PropertyReads {
       this.view ??= this.stateView(state);
       const assertions = watchAssertions();
       const result = property(this.view);
+      // A checker's report may rest on data of its own, so a call that returns one needs no reads.
       const hasReports = Array.isArray(result) ? result.some(isReport) : isReport(result);
-      this.classifyPendingReads(assertions, hasReports);
+      if (this.pending.length > 0) this.classifyPendingReads(assertions, hasReports);
+      else if (!hasReports) this.noteCallWithoutReads(assertions);
       return result;
     };
   }
 
+  /** Notes a call such as `unique(ids)` that read nothing from the run. Its list is then its only source. */
+  private noteCallWithoutReads(assertions: Assertions): void {
+    if (!calledOnlyUnique(assertions)) return;
+    const isEmpty = uniqueComparedNothing(assertions);
+    this.updateSource(ownList, { isEmpty, hint: isEmpty ? noStateRead : undefined });
+  }
+
   /**
    * Decides for each read of a finished call whether it gave the property any data to check. `hasReports` is
-   * set if the call returned a checker's report. If `unique` was the only assertion, its argument counts too:
+   * set if the call returned a checker's report. If `unique` did all the checking, its argument counts too:
    *
    *     unique(logs('paid'), 'id')             has data if the topic has lines
    *     unique(logs().filter(isPaid), 'id')    has data only if the filter found something
-   *     unique(ids), without any read          has data if the list has items
    */
   private classifyPendingReads(assertions: Assertions, hasReports: boolean): void {
-    const uniqueCalls = hasReports ? 'irrelevant' : classifyUniqueCalls(assertions);
-    const isEmpty = uniqueCalls === 'comparedNothing';
-    // Without any read, the list itself is the property's only source.
-    if (uniqueCalls !== 'irrelevant' && this.pending.length === 0)
-      this.updateSource(ownList, { isEmpty, hint: isEmpty ? noStateRead : undefined });
-    const filterFoundNothing = isEmpty && !this.pending.some(hasSpecificData);
+    const reliesOnUnique = !hasReports && calledOnlyUnique(assertions);
+    const foundDataByName = (): boolean => this.pending.some(hasSpecificData);
+    const filterFoundNothing = reliesOnUnique && uniqueComparedNothing(assertions) && !foundDataByName();
     for (const read of this.pending) {
       // Checkers select their violations from the whole log, so for them an empty log is normal.
       const isCheckerLog = hasReports && read.topic === wholeLog;
@@ -221,6 +225,7 @@ class PropertyReads {
         }),
       file: (...args) => {
         const text = state.file(...args);
+        // A missing file counts as an empty one.
         this.record(callText('file', args), text ?? '');
         return text;
       },
@@ -253,6 +258,7 @@ class PropertyReads {
   /** Returns a service's state, which records each field or call, such as `services.store.keys('/jobs/')`. */
   private serviceView(name: string, service: unknown): unknown {
     const source = `services.${name}`;
+    // A service may have no state to read. A state such as a Map has no fields to watch, and is one source.
     if (service === undefined) return service;
     if (!isPlainObject(service)) return this.record(source, service, { isUnfiltered: true });
     return viewOf(service, (key, value) =>
@@ -264,11 +270,12 @@ class PropertyReads {
   }
 }
 
-/** Says whether `unique` had items to compare. That is relevant only if it was the only assertion. */
-function classifyUniqueCalls({ expectedEmpty, uniqueLengths }: Assertions) {
-  const calledNone = expectedEmpty.length > 0;
-  if (uniqueLengths.length === 0 || calledNone) return 'irrelevant';
-  return uniqueLengths.every((length) => length === 0) ? 'comparedNothing' : 'comparedItems';
+function calledOnlyUnique({ expectedEmpty: givenToNone, uniqueLengths }: Assertions): boolean {
+  return uniqueLengths.length > 0 && givenToNone.length === 0;
+}
+
+function uniqueComparedNothing({ uniqueLengths }: Assertions): boolean {
+  return uniqueLengths.every((length) => length === 0);
 }
 
 /** Whether a client of the workload has logged a line with this topic. */

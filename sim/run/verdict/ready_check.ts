@@ -183,19 +183,23 @@ export class ReadyCheck {
     };
   }
 
+  /** Whether a log line or an exit is of this process, or of a child, which is named `parent#suffix`. */
+  private belongsTo(gated: GatedProcess, record: { machine: string; process?: string | undefined }): boolean {
+    if (record.machine !== this.world.nameOf(gated.machine)) return false;
+    const isAloneOnMachine = gated.process === undefined;
+    return isAloneOnMachine || record.process?.split('#')[0] === gated.process;
+  }
+
   /** Reports a violation, with the process's last exit, its ports and its last log lines as details. */
   private report(gated: GatedProcess, message: StructuredMessage, hints: readonly StructuredMessage[]): void {
     const { world } = this;
     const { service, machine } = this.fieldsOf(gated);
-    const { process } = gated;
-    // `process` is undefined if the machine's name is enough. A child process is named `parent#suffix`.
-    const isOwn = (each: { readonly machine: string; readonly process?: string | undefined }): boolean =>
-      each.machine === machine && (process === undefined || each.process?.split('#')[0] === process);
-    const lines = world.logs.lines.filter(isOwn).slice(-linesShown);
+    const lines = world.logs.lines.filter((line) => this.belongsTo(gated, line)).slice(-linesShown);
     world.report(readyProperty, message, {
-      cause: { service, ...(process !== undefined && { process }) },
+      // The process is named only if its machine has several.
+      cause: { service, ...(gated.process !== undefined && { process: gated.process }) },
       details: [
-        ...describeLastExit(world.exits.filter(isOwn)),
+        ...describeLastExit(world.exits.filter((exit) => this.belongsTo(gated, exit))),
         ...describeProcess(world, gated),
         ...(lines.length === 0 ? [msg('ready/no-logs', 'It has logged nothing.')] : []),
         ...lines.map(({ atNs, text }) => logLineDetail(atNs, machine, text)),
@@ -218,7 +222,6 @@ function secondsSince({ scheduler }: World, startNs: number): number {
   return Math.round((scheduler.nowNs - startNs) / nsPerSecond);
 }
 
-/** Describes the last of a process's exits, if it has any. */
 function describeLastExit(exits: World['exits']): StructuredMessage[] {
   const last = exits.at(-1);
   if (last === undefined) return [];

@@ -29,16 +29,16 @@ export const readiness: Property = {
 export function rootCauseFirst(world: World, violations: readonly Violation[]): Violation[] {
   const withId = ({ id }: Property): Violation[] => violations.filter((each) => each.id === id);
   const crashes = violations.filter(({ id }) => id === noFailure.id || id === assertionsHold.id);
-  const ofConsensus = violations.filter((each) =>
-    [...world.consensus.values()].some(({ violations: own }) => own.has(each)),
-  );
-  const others = [...withId(readiness), ...ofConsensus, ...violations].filter(
-    (each) => !crashes.includes(each),
-  );
-  const ordered = insertCrashes(others, crashes);
-  const failedServers = crashes.filter((each) => world.rootCauses.has(each));
-  // A violation that is in several of these lists keeps its first place.
-  return [...new Set([...withId(fullySimulated), ...failedServers, ...withId(setupCompletes), ...ordered])];
+  const rank1 = withId(fullySimulated);
+  const { rootCauses: serverFailures } = world;
+  const rank2 = crashes.filter((each) => serverFailures.has(each));
+  const rank3 = withId(setupCompletes);
+  const rank4 = withId(readiness);
+  const protocols = [...world.consensus.values()];
+  const rank5 = violations.filter((each) => protocols.some((protocol) => protocol.violations.has(each)));
+  const ranks4To6 = [...rank4, ...rank5, ...violations].filter((each) => !crashes.includes(each));
+  // A violation that is in several ranks keeps its first place.
+  return [...new Set([...rank1, ...rank2, ...rank3, ...insertCrashes(ranks4To6, crashes)])];
 }
 
 /** Puts each crash before the first other violation that is no earlier, because it may have caused that. */

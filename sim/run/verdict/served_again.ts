@@ -235,6 +235,7 @@ export class ServedAgain {
     this.clients.onEnd = (attempt) => {
       if (wasServed(attempt)) this.servedCount++;
       if (wasAnswered(attempt)) this.waiting.delete(attempt.client);
+      // An exempt attempt, or one of a kind that is new since the faults, has no list.
       const ofSameKind = byKind.get(this.kindOf(attempt) ?? '') ?? [];
       for (const { server, attempts } of ofSameKind) if (wentTo(server, attempt)) attempts.push(attempt);
     };
@@ -247,7 +248,7 @@ export class ServedAgain {
 
   /**
    * Repeats the checks for the clients and kinds whose latest attempt has failed, as when a stale connection
-   * trips a circuit breaker.
+   * trips a circuit breaker. A run that has already failed needs no second look.
    */
   settleRelapses(): void {
     if (this.world.violations.length > 0) return;
@@ -272,24 +273,30 @@ export class ServedAgain {
   }
 
   /**
-   * Retries the requests that were failing when their script ended, and reports the kinds whose recovery the
-   * run has still not shown. Call it after the scenario's checks, which must not see those retries. `resume`
-   * lets the machines go on.
+   * The last step of a run that may still pass. It retries the kinds that were failing when the workload
+   * ended, and warns of those whose recovery is still not shown. Call it after the scenario's checks, which
+   * must not see the retries. The machines are stopped for those checks, and `resume` lets them run again.
    */
   conclude(resume: () => void): void {
     const { world } = this;
     const cannotPass = (): boolean => world.violations.length > 0 || world.undecided.size > 0;
     if (cannotPass()) return;
+    // One retry may rightly fail as a duplicate, so a kind needs several requests to retry.
     const failing = this.obligations.filter((each) => retryableFailuresOf(each).length >= retriesMin);
     if (failing.length > 0) {
       resume();
-      // The retries need running clients, so start them with an empty script.
-      this.clients.start((client) => client.sleep(0), 'finalReads');
-      failing.forEach((each, index) => this.watchKind(each, index, retryableFailuresOf(each)));
-      this.settle();
+      this.retryAfterWorkload(failing);
     }
     const hadFaults = this.firstFaultNs < Infinity;
     if (hadFaults && !cannotPass()) this.warnOfUncheckedKinds();
+  }
+
+  /** Repeats the failed requests of these kinds as probes, until each kind is decided. */
+  private retryAfterWorkload(failing: readonly Obligation[]): void {
+    // Probes need running clients. So start them with nothing to do, in the phase that follows the workload.
+    this.clients.start((client) => client.sleep(0), 'finalReads');
+    failing.forEach((each, index) => this.watchKind(each, index, retryableFailuresOf(each)));
+    this.settle();
   }
 
   /** Warns once for each kind whose recovery the run has not shown, however many machines serve it. */
@@ -398,7 +405,7 @@ export class ServedAgain {
     });
   }
 
-  /** Updates a watch with the attempts that have ended since the last call. */
+  /** Adds the newly ended attempts to a watch. Only one that began during the watch can show a recovery. */
   private examineNewAttempts(watch: KindWatch): void {
     const { attempts } = watch.obligation;
     while (watch.examined < attempts.length && !watch.isDone) {
@@ -502,13 +509,13 @@ export class ServedAgain {
    */
   private concludeFailingKind(obligation: Obligation, failures: readonly Attempt[]): void {
     const { kind } = obligation;
-    const isSecondTry = obligation.wasRateLimited === true;
     const limitStatus = limitStatusOf(failures);
     if (limitStatus === undefined) return this.reportKind(kind, failures);
-    const neverExpires = isSecondTry && this.haveLimitsOutlastedPause();
-    // This mark earns the kind its pause and second try.
-    if (limitStatus === tooManyRequests) obligation.wasRateLimited = true;
-    if (neverExpires || this.goals.hasUserLimit) return this.reportKind(kind, failures);
+    const isSecondTry = obligation.wasRateLimited === true;
+    if (isSecondTry && this.haveLimitsOutlastedPause()) return this.reportKind(kind, failures);
+    // This mark earns the kind its pause and second try. A quota gets none, because it does not expire.
+    if (!isSecondTry && limitStatus === tooManyRequests) obligation.wasRateLimited = true;
+    if (this.goals.hasUserLimit) return this.reportKind(kind, failures);
     this.world.leaveUndecided(
       servesAgain,
       msg(
@@ -532,7 +539,8 @@ export class ServedAgain {
   private reportKind(kind: string, failures: readonly Attempt[]): void {
     const { server, client, outcome, event } = exampleOf(failures);
     const { world } = this;
-    const machine = server === anyServer ? client : world.nameOf(server);
+    const isServerKnown = server !== anyServer;
+    const machine = isServerKnown ? world.nameOf(server) : client;
     const message = about('workload:notServed').msg(
       'workload/not-served',
       '`{kind}` still failed on {machine} {seconds} s after all faults had ended: {outcome}',
@@ -561,19 +569,22 @@ export class ServedAgain {
     const { nowNs: fromNs } = world.scheduler;
     for (const name of names) waiting.add(name);
     const isMet = (): boolean => {
+      // Drop the clients that have finished. `trackEndingAttempts` drops those that get a response.
       for (const name of waiting) if (!clients.running.includes(name)) waiting.delete(name);
       return waiting.size === 0;
     };
-    const onMissed = (waitedMs: number): void => {
-      const stuck = this.findStuckClients(fromNs);
-      // The other clients were only sleeping, so they no longer count as waiting for a response.
-      for (const name of waiting) if (!stuck.some((client) => client.name === name)) waiting.delete(name);
-      stuck.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
-      // Clients that wait for different operations may have met different bugs.
-      for (const [operation, group] of groupBy(stuck, ({ attempts }) => this.awaitedKindOf(attempts, fromNs)))
-        this.reportClients(operation, group, waitedMs);
-    };
-    this.addGoal({ isMet, onMissed });
+    this.addGoal({ isMet, onMissed: (waitedMs) => this.reportStuckClients(names, fromNs, waitedMs) });
+  }
+
+  /** Reports the clients that tried in vain to get a response since `fromNs`, in the order of `names`. */
+  private reportStuckClients(names: readonly string[], fromNs: number, waitedMs: number): void {
+    const stuck = this.findStuckClients(fromNs);
+    // The other clients were only sleeping, so they no longer count as waiting for a response.
+    for (const name of this.waiting) if (!stuck.some((each) => each.name === name)) this.waiting.delete(name);
+    stuck.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
+    // Clients that wait for different operations may have met different bugs.
+    for (const [operation, group] of groupBy(stuck, ({ attempts }) => this.awaitedKindOf(attempts, fromNs)))
+      this.reportClients(operation, group, waitedMs);
   }
 
   /** Returns the waiting clients that had an open operation after `fromNs`. The others were only sleeping. */
@@ -590,7 +601,7 @@ export class ServedAgain {
       .filter(({ attempts }) => attempts.some(wasOpenAfter));
   }
 
-  /** Returns the kind of a client's attempts since `fromNs` (or of its last one). `several` if it varies. */
+  /** Names the kind of a client's attempts since `fromNs`, or of its last. `several` if no one name fits. */
   private awaitedKindOf(attempts: readonly Attempt[], fromNs: number): string {
     const recent = attempts.filter(({ startNs }) => startNs >= fromNs);
     const awaited = recent.length > 0 ? recent : attempts.slice(-1);

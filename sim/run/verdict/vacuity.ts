@@ -84,6 +84,7 @@ export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): In
   const failed = findFailedKinds(runs, scope);
   return [
     ...findMostlyDownPrograms(runs),
+    // A kind that never succeeded would be reported again for its unknown outcomes.
     ...(failed.length > 0 ? failed : findUnknownOutcomes(runs)),
     ...findUncheckedModel(runs, scope),
     ...findEmptyReads(runs, scope),
@@ -161,6 +162,7 @@ export function findNeverHeld(runs: readonly RunFacts[]): InconclusiveReason[] {
 
 /** Says for each property of a run whether it passed on real data, and whether its failure was tolerated. */
 function propertyResultsOf({ activity, checks = {} }: RunFacts) {
+  // A run that did not finish lists no properties, and neither does a built-in scenario.
   if (activity?.properties === undefined) return [];
   return activity.properties.map((id) => {
     const status = statusOf(id, checks);
@@ -368,6 +370,7 @@ function hasFaults({ faults }: Activity): boolean {
 
 /** Returns a reason if a test expects faults, but no fault had an effect in any of its runs. */
 function findMissingFaults(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+  // A few short runs may all end before their first fault.
   if (scope === 'sample' || runs.length < faultlessRunsMin) return [];
   if (runs.some((run) => !run.expectsFaults || hasFaults(run))) return [];
   const families = [...new Set(runs.flatMap(({ idleFaults = [] }) => idleFaults))];

@@ -19,7 +19,6 @@ import {
 } from './vacuity.ts';
 import { hasKnownFailure } from '../../trace/known_failure.ts';
 
-/** The result of one run. */
 export interface RunResult extends RunFacts {
   readonly passed: boolean;
   /** The outcome of a run that did not pass (default: `failed`). */
@@ -82,7 +81,6 @@ function collectNotes(runs: readonly RunResult[]): VerdictNotes {
   return sumNotes(notes);
 }
 
-/** Returns the result of a finished run. */
 export function runResultOf(info: RunInfo): RunResult {
   const outcome = verdictNameOf(info.verdict);
   return { ...factsOf(info), passed: outcome === 'passed', ...(outcome === 'inconclusive' && { outcome }) };
@@ -99,7 +97,6 @@ export function withVacuityCheck(file: RunFile): RunFile {
   return { ...file, info: { ...file.info, verdict: { ...verdict, passed: outcome === 'passed', checks } } };
 }
 
-/** Says that `count` of the runs had this outcome. */
 function describeRuns(outcome: Reason['outcome'], count: number, runs: number) {
   if (outcome === 'failed')
     return msg('swarm/runs-failed', '{failedRuns} of {runs} runs failed', { failedRuns: count, runs });
