@@ -49,6 +49,7 @@ const recentNs = 1000 * nsPerMs;
 /** The end of a path, from its first random id, counter or credential on. It differs between runs. */
 const variableSuffix = /(?:[\da-f-]{8,}|\d|\[redacted).*/s;
 
+/** Options of `anchorFaults`. */
 export interface AnchorOptions {
   /** Whether the scenario's nemesis is a script. No wait may then make one of its faults last longer. */
   readonly isScripted: boolean;

@@ -53,6 +53,7 @@ export function activeClients(runCase: RunCase): number[] {
   );
 }
 
+/** A client operation's number and start time. */
 export interface TimedOperation {
   readonly number: number;
   readonly atNs: number;

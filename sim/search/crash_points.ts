@@ -59,6 +59,7 @@ const defaults = { faults: ['kill', 'crash', 'tear'], downMs: 100, pointsMax: 10
 /** The limit of `CrashPointOptions.downMs`: one hour. */
 export const downMsMax = 3_600_000;
 
+/** Validates `CrashPointOptions`. */
 export const crashPointOptionsSchema = z
   .strictObject({
     faults: z.array(z.enum(crashPointFaults)).min(1),

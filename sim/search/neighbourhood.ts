@@ -62,6 +62,7 @@ export interface StoredFailure {
   readonly steps: readonly FaultStep[];
 }
 
+/** The result of replaying a stored failure. */
 export interface FailureReplay {
   /** The run that failed or threw, as a request with its fault schedule. Absent if none did. */
   readonly failing?: RunRequest;
@@ -72,6 +73,7 @@ export interface FailureReplay {
   readonly isOtherInput?: true;
 }
 
+/** Options of `replayFailure`. */
 export interface FailureReplayOptions {
   /** Whether a run ends the replay. */
   readonly isFailure: (info: RunInfo) => boolean;

@@ -27,6 +27,7 @@ import { openRun, type RunRequest } from '../run/run.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { fromNemesisStart } from './boot_steps.ts';
 
+/** Options of `nemesisScript`. */
 export interface ScriptOptions {
   readonly registry: FaultRegistry;
   /** The primary service's members, if the script should select them by role. Otherwise it names them. */

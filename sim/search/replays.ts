@@ -94,6 +94,7 @@ export interface Replay {
   readonly error?: unknown;
 }
 
+/** Options of one replay. */
 export interface ReplayOptions extends Pick<RunRequest, 'capture'> {
   /**
    * Called with the run so far after each violation. The run ends there if this returns true (default: it

@@ -76,6 +76,7 @@ export interface SessionSource {
   readonly path: string;
 }
 
+/** One run's line. */
 export interface RunLine extends SwarmResult {
   readonly kind: 'run';
 }

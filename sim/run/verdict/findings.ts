@@ -42,6 +42,7 @@ const evidenceMax = 6;
 export function unique(records: readonly LogRecord[], field: string): void;
 /** Throws if a value occurs twice in `values`. */
 export function unique(values: readonly unknown[]): void;
+/** Throws if a value occurs twice in `values`. */
 export function unique(items: readonly unknown[], field?: string): void {
   globals[assertionsKey]?.uniqueLengths.push(items.length);
   const seen = new Map<string, unknown>();

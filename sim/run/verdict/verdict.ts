@@ -19,6 +19,7 @@ import {
 } from './vacuity.ts';
 import { hasKnownFailure } from '../../trace/known_failure.ts';
 
+/** The result of one run. */
 export interface RunResult extends RunFacts {
   readonly passed: boolean;
   /** The outcome of a run that did not pass (default: `failed`). */
@@ -81,6 +82,7 @@ function collectNotes(runs: readonly RunResult[]): VerdictNotes {
   return sumNotes(notes);
 }
 
+/** Returns the result of a finished run. */
 export function runResultOf(info: RunInfo): RunResult {
   const outcome = verdictNameOf(info.verdict);
   return { ...factsOf(info), passed: outcome === 'passed', ...(outcome === 'inconclusive' && { outcome }) };
