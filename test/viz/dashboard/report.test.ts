@@ -8,9 +8,8 @@ import { translatedMessage } from '../../../viz/model/text.ts';
 import { failedRunAddress, spanText } from '../../../viz/page/dashboard.ts';
 import { parseResults } from '../../../sim/search/swarm_results.ts';
 import { swarmReport } from '../../../viz/worker/swarm_report.ts';
-import { failing } from '../../search/swarm/results.ts';
 import { inChinese } from '../languages.ts';
-import { resultsText } from './results.ts';
+import { failure, result, resultsText } from './results.ts';
 
 const report = swarmReport({ type: 'swarm', files: [{ name: 'r.jsonl', text: resultsText() }] });
 
@@ -29,7 +28,7 @@ describe('the report of a swarm', () => {
 
   it('tells the runs of one seed apart by their crash points', () => {
     const crashPoint = { point: 2, fault: 'kill', description: 'kill app' } as const;
-    const text = resultsText([{ ...failing('a', 1, 'a/b', 'wrong'), crashPoint }]);
+    const text = resultsText([result({ passed: false, failures: [failure], crashPoint })]);
     const { failures } = swarmReport({ type: 'swarm', files: [{ name: 'r.jsonl', text }] });
     expect(failures).toMatchObject([{ runs: [{ fault: 'kill app' }] }]);
   });

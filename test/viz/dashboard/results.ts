@@ -38,7 +38,7 @@ export function result(change: Partial<SwarmResult>): SwarmResult {
   };
 }
 
-const failure = {
+export const failure = {
   id: 'history/linearizability',
   signature: 'history/linearizability: get N',
   ...verbatim('get(x) is stale'),
