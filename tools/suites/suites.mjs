@@ -249,7 +249,7 @@ export const suites = {
     inputs: ['etcd', 'cli', 'examples/'],
     pages: { 'docs/how-to/check-a-history.md': codeBlocks },
   },
-  lab: { cpuMinutes: 5, tests: ['test/lab/'], inputs: ['lab', 'cli'] },
+  lab: { cpuMinutes: 15, tests: ['test/lab/'], inputs: ['lab', 'cli'] },
   node: {
     cpuMinutes: 8,
     tests: below('test', 'runtimes/node/ node_suite/'),
