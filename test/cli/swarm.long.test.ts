@@ -126,7 +126,7 @@ describe('detcd swarm', () => {
       { location: { file: 'throws.mjs' }, message: expect.stringContaining('Error: oh 12') },
     ]);
     expect(failures[0]?.details[0]?.message).toMatch(/^at .*nemesis.*\(throws\.mjs:\d+:\d+\)$/);
-    expect(failures[0]?.runs[0]?.reproduce).toContain('npx detcd run throws.mjs --seed 1 ');
+    expect(failures[0]?.runs[0]?.reproduce).toBe('npx detcd run throws.mjs --seed 1');
   });
 
   it('leaves goals to `detcd show` when it is sharded', () => {
