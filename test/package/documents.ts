@@ -97,7 +97,7 @@ function readyOf(line: string): RegExp | null {
   if (line.startsWith('for ')) return /(?:ready to serve client requests[^]*){3}/;
   if (line.endsWith('&'))
     return /^etcd |detcd etcd serve/.test(line) ? /ready to serve client requests/ : /./;
-  return /detcd view|--listen /.test(line) ? /http:\/\/\S+/ : null;
+  return /detcd view(?!.* --html )|--listen /.test(line) ? /http:\/\/\S+/ : null;
 }
 
 async function begin(line: string, folder: string, until: RegExp): Promise<void> {
