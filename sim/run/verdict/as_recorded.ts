@@ -13,6 +13,7 @@ export function asRecorded(recorded: RunFile, replayed: RunFile): RunFile {
   const [first] = recorded.info.verdict.violations;
   const { verdict } = replayed.info;
   const same = verdict.violations.find(({ id, atNs }) => id === first?.id && atNs === first.atNs);
+  // The recorded run passed, or the replay did not reproduce its violation.
   if (same === undefined) return replayed;
   const violations = [same, ...verdict.violations.filter((each) => each !== same)];
   return { ...replayed, info: { ...replayed.info, verdict: { ...verdict, violations } } };

@@ -7,8 +7,8 @@ import type { World } from '../world/world.ts';
 import type { QuietPeriod } from './fault_counts.ts';
 
 /**
- * Returns the programs that never stayed up, each with one failed start as an example. A program is suspect
- * if it also failed in a `quiet` period, where no fault can be the cause.
+ * Returns the programs that never stayed up, each with one failed start as an example. It prefers a start in
+ * a `quiet` period, where no fault can be the cause. That makes the program suspect: broken in any seed.
  */
 export function findDownPrograms(
   world: World,
@@ -40,7 +40,7 @@ function wereLogsRead({ logs }: World, name: string): boolean {
   return logs.lines.some(({ event, machine }) => machine === name && read.has(event));
 }
 
-/** Says how a program's start failed, and how to fix that. */
+/** Says how a program's start failed, and how to fix that. `text` is its last log line, if it has one. */
 function describeFailedStart(
   { startedNs, endedNs, code, text }: FailedStart,
   exits: number,

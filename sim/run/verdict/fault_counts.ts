@@ -48,7 +48,10 @@ export function findQuietPeriods(
   ];
 }
 
-/** Whether a schedule entry breaks something. `links` has the parameters without faults. */
+/**
+ * Whether a schedule entry breaks something, as opposed to a note, a repair or a setting of the run. `links`
+ * has the network's parameters without faults.
+ */
 export function isFault(fault: ScheduledFault, registry: FaultRegistry, links: LinkParameters): boolean {
   const differsFrom = (usual: object): boolean =>
     Object.entries(usual).some(([key, value]) => Reflect.get(fault, key) !== value);

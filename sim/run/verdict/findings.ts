@@ -42,7 +42,7 @@ const evidenceMax = 6;
 export function unique(records: readonly LogRecord[], field: string): void;
 /** Throws if a value occurs twice in `values`. */
 export function unique(values: readonly unknown[]): void;
-/** Throws if a value occurs twice in `values`. */
+/** Throws if two items, or their values in `field`, are equal. The error's finding cites them. */
 export function unique(items: readonly unknown[], field?: string): void {
   globals[assertionsKey]?.uniqueLengths.push(items.length);
   const seen = new Map<string, unknown>();
@@ -65,6 +65,7 @@ export function unique(items: readonly unknown[], field?: string): void {
         field: field ?? 'value',
         value: key,
       });
+      // Bare values cannot be cited. They are all kept, so that their log records can be found later.
       const evidence = field === undefined ? { comparedValues: items } : { logs: [seen.get(key), item] };
       throw Object.assign(new Error(finding.message), { finding: { ...finding, ...evidence } });
     }
@@ -130,7 +131,7 @@ export function watchAssertions(): Assertions {
   return (globals[assertionsKey] = { expectedEmpty: [], uniqueLengths: [] });
 }
 
-/** Whether the value is a string or a collection without items. */
+/** Whether the value is an empty string, array, plain object, or collection such as a Set or a Map. */
 export function isEmptyData(value: unknown): boolean {
   if (Array.isArray(value) || typeof value === 'string') return value.length === 0;
   if (isPlainObject(value)) return Object.keys(value).length === 0;
@@ -156,6 +157,7 @@ export function evaluate(
     // The function may return one result, or lists of them at any depth.
     results = [call()].flat(Infinity);
   } catch (error) {
+    // A misuse of detcd is an error in the test, and no violation.
     if (error instanceof UsageError) throw error;
     // Only `unique` and `none` attach a finding. Not `instanceof Error`: the error may be of another realm.
     const { finding, message, stack } = Object(error) as Partial<Error> & { readonly finding?: Finding };
@@ -221,6 +223,7 @@ export function describeReturned(result: unknown): ViolationMessage {
 function logEvidenceOf({ logs: cited, comparedValues }: ReturnedFinding, logs: Logs): ViolationContext {
   // If `unique` compared bare values, the log records that they came from must be found first.
   const records = cited ?? (comparedValues === undefined ? [] : findDuplicateRecords(comparedValues, logs));
+  // A cited item that did not come from the log has no line.
   const lines = records
     .slice(0, evidenceMax)
     .map((record) => logs.lineOf(record))

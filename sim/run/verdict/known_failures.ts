@@ -22,7 +22,7 @@ import { type CheckResult, sourceLinesOf, type SourceLine, type Violation } from
 import { fullySimulated, noFailure } from '../machines/process.ts';
 import { readSourceLines } from '../world/location.ts';
 
-/** Whether the violation agrees with every field of the pattern. */
+/** Whether the violation agrees with every field that the pattern has. The id `*` matches any property. */
 export function matchesFailure(pattern: FailurePattern, violation: Violation): boolean {
   const { id, location, cause = {}, fields } = violation;
   const lines = sourceLinesOf(location);
@@ -32,13 +32,14 @@ export function matchesFailure(pattern: FailurePattern, violation: Violation): b
     (pattern.file === undefined || pattern.file === location?.file) &&
     matchesValues(pattern.cause, cause) &&
     matchesValues(pattern.fields, fields) &&
-    matchesCallChain(pattern.function, lines, (line) => line.function ?? '') &&
+    matchesCallChain(pattern.function, lines, functionNameAt) &&
     matchesCallChain(pattern.code, lines, codeAt)
   );
 }
 
 /** Whether the violation has the pattern's `subject`, `message` and `fieldNames`, where those are given. */
 function matchesFailureKind({ subject, message, fieldNames }: FailurePattern, violation: Violation): boolean {
+  // In a pattern, `subject: null` selects the violations that have no subject.
   const kind = violation.subject?.kind ?? null;
   if (subject !== undefined && subject !== kind) return false;
   // `message` matches only the user's own text, because detcd's wording may change.
@@ -49,7 +50,10 @@ function matchesFailureKind({ subject, message, fieldNames }: FailurePattern, vi
   return names.length === fieldNames.length && names.every((name) => fieldNames.includes(name));
 }
 
-/** Whether the innermost `lines` have the wanted texts, such as their functions' names, in that order. */
+/**
+ * Whether a call stack (`lines`, innermost first) starts with the wanted texts, such as function names. A
+ * pattern that wants none accepts any stack.
+ */
 function matchesCallChain(
   wanted: FailurePattern['code'],
   lines: readonly SourceLine[],
@@ -78,6 +82,9 @@ function matchesWildcards(pattern: string, text: string | undefined): boolean {
 function textOf(value: MessageField | undefined): string | undefined {
   return typeof value === 'string' ? value : verbatimText(value);
 }
+
+/** Returns the name of the function that contains a line. A pattern writes an unnamed one as ''. */
+const functionNameAt = (line: SourceLine): string => line.function ?? '';
 
 /** Returns the source text of a line without its indentation, if its file can be read. */
 function codeAt(line: SourceLine): string | undefined {
@@ -110,7 +117,10 @@ export class KnownFailures {
     return this.entries.filter((entry) => matchesFailure(entry, violation));
   }
 
-  /** Returns the verdict without its known violations, and with the count of each entry. */
+  /**
+   * Returns the verdict without its tolerated violations, and with the count of each entry. It passes if no
+   * violation is left, and no check is still violated or undecided (`unknown`).
+   */
   applyTo(verdict: Verdict): Verdict {
     if (this.entries.length === 0) return verdict;
     const matches = verdict.violations.flatMap((known) =>
@@ -165,7 +175,8 @@ function findToleratingEntry(violation: Violation, matches: readonly Match[]): K
  * reports a phase that the known one broke, as in "the setup failed" after a known crash.
  */
 function isConsequence(violation: Violation, { entry, known }: Match): boolean {
-  if (isNeverTolerated(violation) || violation.atNs < known.atNs) return false;
+  const precedesKnown = violation.atNs < known.atNs;
+  if (isNeverTolerated(violation) || precedesKnown) return false;
   if (entry.consequences?.includes(violation.id) === true) return true;
   // A failed phase copies the evidence of its cause, which ends with that violation's own trace event.
   const citesKnown = violation.evidence.some((event) => event === known.evidence.at(-1));
@@ -188,7 +199,7 @@ function withKnownStatus(
 /** If a known failure of another property came first, adds a hint that it may be the violation's cause. */
 function withConsequenceHint(violation: Violation, matches: readonly Match[]): Violation {
   const earlier = matches.find(({ known }) => known.atNs <= violation.atNs && known.id !== violation.id);
-  // A crash should get an entry of its own.
+  // A crash should get an entry of its own. As a consequence, its id would excuse every later crash.
   const isCrash = violation.id === noFailure.id;
   if (earlier === undefined || isNeverTolerated(violation) || isCrash) return violation;
   const hint = msg(
@@ -206,12 +217,13 @@ function withConsequenceHint(violation: Violation, matches: readonly Match[]): V
 export function patternOf(violation: Violation): FailurePattern | undefined {
   const { id, location, cause, operations } = violation;
   if (isNeverTolerated(violation)) return undefined;
-  // A history checker describes one bug as a stale read in one seed, and as a lost write in the next.
+  // A history checker describes one bug as a stale read in one seed, and as a lost write in the next. So
+  // only its property and its `cause`, which are stable, go into the pattern.
   const isFromHistoryChecker = operations.length > 0 && location === undefined;
   if (isFromHistoryChecker) return { id, ...(cause && { cause }) };
   const lines = sourceLinesOf(location);
   const code = quotableCodeOf(lines);
-  const functions = lines.map((line) => line.function ?? '');
+  const functions = lines.map(functionNameAt);
   // Function names are the fallback for lines whose text is ambiguous or cannot be quoted.
   const needsFunctions = !isIdentifiedByCode(lines) && functions.some((name) => name !== '');
   const fields = stableFieldsOf(violation);
@@ -226,34 +238,37 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   };
 }
 
-/** Returns the part of a pattern that tells this kind of failure from the others of its property. */
+/**
+ * Returns the part of a pattern that tells this kind of failure from the others of its property:
+ *
+ *     an uncaught error, a plain string   nothing: the rest of the pattern quotes its code or its text
+ *     a user's message with fields        its wording: { message: 'member * is down' }
+ *     one of the runner's own checks      its subject, which is unique: { subject: 'duplicate' }
+ *     any other                           also its fields' names: its subject may be missing or ambiguous
+ */
 function failureKindOf(violation: Violation): Pick<FailurePattern, 'subject' | 'message' | 'fieldNames'> {
   const { scope, fields } = violation;
   const subject = violation.subject?.kind ?? null;
   const isPlainString = subject === null && verbatimText(violation) !== undefined;
-  // The rest of the pattern quotes the code or the text of these two, which is enough.
   if (subject === 'uncaughtError' || isPlainString) return {};
-  // A user's message is known by its wording: `member * is down`.
   if (subject === 'userMessage') return { message: withoutFieldValues(violation) };
-  // The scope is the part that a property is about. The runner checks these three, with distinct subjects.
   const isFromRunner = scope === 'process' || scope === 'workload' || scope === 'scenario';
   if (isFromRunner && subject !== null) return { subject };
-  // Another checker's subject may be missing or ambiguous, so the names of its fields must match too.
   return { subject, fieldNames: Object.keys(fields) };
 }
 
 /** Returns patterns for those fields of a violation that should be the same in every seed with its bug. */
 function stableFieldsOf(violation: Violation): Record<string, string> {
   const { subject, fields } = violation;
-  // An uncaught error has its class, such as `TypeError`, in the field `name`.
+  // An uncaught error has its class, such as `TypeError`, in the field `name`. `*` accepts any class.
   const errorClass = subject?.kind === 'uncaughtError' ? { name: textOf(fields['name']) ?? '*' } : undefined;
   return { ...topicPatternOf(violation), ...errorClass, ...textPatternOf(violation) };
 }
 
 /**
- * If the assertion `none` failed, returns a pattern for the first log line that it found: `corrupted page 7`
- * gives `{ first: 'corrupted*' }`. A source line with a single `none` implies the topic, and needs no
- * pattern.
+ * For a failure of `none(logs(topic))`, returns a pattern that keeps the entry from excusing other topics. If
+ * the first line found was `corrupted page 7`, that is `{ first: 'corrupted*' }`. It is not needed if the
+ * source line has a single `none`, because the line then implies the topic.
  */
 function topicPatternOf({ subject, location, fields }: Violation): Record<string, string> {
   if (subject?.kind !== 'unexpectedItem' || callsNoneOnce(sourceLinesOf(location)[0])) return {};

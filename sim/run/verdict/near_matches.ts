@@ -73,7 +73,9 @@ interface Candidate {
 function* findCandidates({ logs, trace }: World, topic: string): Generator<Candidate> {
   const firstLetters = /^[a-z\d]{0,3}/.exec(normalize(topic))?.[0] ?? '';
   const stem = new RegExp(firstLetters, 'i');
-  if (!logs.lines.some(({ text }) => stem.test(text)) || logs.find(topic).length > 0) return;
+  if (!logs.lines.some(({ text }) => stem.test(text))) return;
+  const isSpeltCorrectly = logs.find(topic).length > 0;
+  if (isSpeltCorrectly) return;
   // Without a topic, these return one item for each line of the log.
   const allRecords = logs.find();
   const allMessages = logs.messages();
@@ -88,17 +90,22 @@ function* findCandidates({ logs, trace }: World, topic: string): Generator<Candi
   }
 }
 
-/** Whether a line probably reports the wanted topic, by the table at the top of this file. */
+/** Whether a line probably reports the wanted topic. The examples below are for `duplicate`. */
 function isSuspect(candidate: Candidate, wanted: string, firstFaultNs: number): boolean {
   const { line, record, message, hasErrorLevel } = candidate;
   const isError = hasErrorLevel || errorLabel.test(message);
+  // `Duplicate ticket` or `Error: duplicate ticket`. Both forms are tried, as a topic may look like a label.
   const unlabelled = message.replace(errorLabel, '');
   const startsWithTopic = [message, unlabelled].some((text) => startsLike(normalize(text), wanted));
+  // `Duplicate detection enabled` reports no duplicate.
   const namesFeature = !isError && featureWord.test(message);
   if (startsWithTopic && !namesFeature) return true;
+  // Otherwise the topic must occur, and not be denied, somewhere in the raw line, which includes all fields.
   if (!mentions(normalize(line.text), wanted)) return false;
-  const isErrorBeforeFaults = isError && line.atNs < firstFaultNs;
-  return isErrorBeforeFaults || hasTopicInField(record, wanted);
+  // `Error: found a duplicate`. After a fault, even a correct program logs errors, so those prove nothing.
+  if (isError && line.atNs < firstFaultNs) return true;
+  // `issued { status: 'duplicate' }`
+  return hasTopicInField(record, wanted);
 }
 
 /** Gives `lostUpdate`, `LOST_UPDATE` and `lost-update` the same form. */
@@ -136,7 +143,7 @@ function mentions(text: string, wanted: string): boolean {
 /** Whether a log record has the topic as a flag (`isDuplicate: true`) or a value (`status: 'duplicate'`). */
 function hasTopicInField(fields: object, wanted: string, depth = 0): boolean {
   return Object.entries(fields).some(([key, value]: [string, unknown]) => {
-    // detcd adds these fields to every record.
+    // detcd adds these fields to every record, so they are not the program's report.
     if (depth === 0 && ['machine', 'process', 'text'].includes(key)) return false;
     // A setting such as `logLevel: 'error'` reports nothing.
     if (settingName.test(key)) return false;
@@ -150,6 +157,7 @@ function hasTopicInField(fields: object, wanted: string, depth = 0): boolean {
 
 /** Returns a hint that quotes the start of the line which resembles the topic. */
 function describeMatch(topic: string, { machine, text }: LogLine): NearMatch['hint'] {
+  // Twice the limit leaves enough text after its whitespace is collapsed.
   const line = text.slice(0, 2 * exampleLengthMax).replaceAll(/\s+/g, ' ');
   // It cuts between words, because redaction might not recognize the start of a credential.
   const example =

@@ -73,7 +73,10 @@ export function countOperations(
   return outcomes;
 }
 
-/** Groups by the user's `operationKind`, or else by name. If there are too many names, it groups by shape. */
+/**
+ * Groups by the user's `operationKind`, or else by name (`add`). Too many names must contain data, such as
+ * keys, so it then groups by shape (`{key, value}`).
+ */
 function groupByKind(operations: readonly AnyOperation[], operationKind: Scenario['operationKind']) {
   if (operationKind !== undefined)
     return groupByInput(operations, (input) => checkKind(operationKind(input)));
@@ -105,9 +108,10 @@ function countSuccesses(
 }
 
 /**
- * Returns a function that names the kind of an input: by route (`GET /orders/*`), else by name (`GET`), else
- * by shape. It takes the first that gives these inputs few enough kinds. Routes come first, so that a working
- * health check does not hide a failing route.
+ * Returns a function that names the kind of an input. It uses the user's `operationKind`, whose null exempts
+ * an input. Otherwise it takes the first of these that gives the inputs few enough kinds: route (`GET
+ * /orders/*`), name (`GET`), shape (`{key, value}`). Routes come first, so that a working health check does
+ * not hide a failing route.
  */
 export function createKindClassifier(
   inputs: readonly unknown[],
@@ -145,6 +149,7 @@ function createRouteClassifier(inputs: readonly unknown[], world: World): (input
 function serviceOf({ dns, lanes }: World, input: unknown): string {
   if (!isHttp(input)) return '';
   const [machine] = dns.resolve(parseHttpUrl(input.url)?.name ?? '');
+  // A machine's lane in the trace has the name of its service as its `group`.
   return machine === undefined ? '' : (lanes[machine]?.group ?? '');
 }
 
@@ -161,18 +166,20 @@ function joinWithoutKeys(path: readonly string[], fixedNames: FixedNames): strin
 }
 
 /**
- * Tells fixed names from keys in the requested paths, which are in order of time. If a parent has more than
- * `siblingsMax` children, a fixed name needs `usesMin` uses that span more than a quarter of all requests:
+ * Tells fixed names from keys in the requested paths, which are in order of time. A parent with at most
+ * `siblingsMax` children has no keys, and gets no entry. Under any other, a child is a fixed name if it is
+ * used often, and its first and last use are far apart:
  *
- *     posts/hello, posts/my-cat, ... each used briefly     posts/*
- *     posts/latest, used throughout                        posts/latest
+ *     posts/hello, posts/my-cat, ... each used briefly     keys
+ *     posts/latest, used throughout                        a fixed name: `posts` maps to { latest }
  */
 function findFixedNames(paths: readonly string[][]): FixedNames {
   const fixedNames: FixedNames = new Map();
   const requests = paths.map((path, position) => ({ path, position }));
+  const farApart = requests.length / 4;
   const recurs = (uses: typeof requests): boolean => {
-    const span = (uses.at(-1)?.position ?? 0) - (uses[0]?.position ?? 0);
-    return uses.length >= usesMin && span > requests.length / 4;
+    const firstToLastUse = (uses.at(-1)?.position ?? 0) - (uses[0]?.position ?? 0);
+    return uses.length >= usesMin && firstToLastUse > farApart;
   };
   // It works from the root down, so that the keys within a parent's own path are already known.
   for (let depth = 1; depth < segmentsMax; depth++) {
@@ -191,7 +198,8 @@ function findFixedNames(paths: readonly string[][]): FixedNames {
 /**
  * Returns the operations that began and ended in a period without faults. It skips those before their
  * client's first response, because the system may be starting or recovering until then. At the start of a
- * run, it skips them for at most `warmUpNsMax`, so that a system that never responds is still noticed.
+ * run, it skips them for at most `warmUpNsMax`, so that a system that never responds is still noticed. A
+ * recovery needs no such limit, because it has its own deadline.
  */
 function operationsWithin({ fromNs, toNs }: QuietPeriod, history: readonly AnyOperation[]): AnyOperation[] {
   const isStartOfRun = fromNs === 0;
@@ -208,7 +216,10 @@ function operationsWithin({ fromNs, toNs }: QuietPeriod, history: readonly AnyOp
   return within;
 }
 
-/** Counts the operations with an unknown outcome. If they are the majority, it explains the last one. */
+/**
+ * Counts the operations with an unknown outcome. A majority of them can make the test inconclusive, so it
+ * then adds a `cause` for the user, which describes the last one.
+ */
 function countUnknown(operations: readonly AnyOperation[]): QuietOutcomes {
   const unknown = operations.filter(({ outcome }) => outcome.status === 'unknown');
   const counts = { attempts: operations.length, unknown: unknown.length };
@@ -237,6 +248,7 @@ function errorTextOf({ attempt }: AnyOperation): string | undefined {
   return attempt?.outcome;
 }
 
+/** Returns the result of the user's `operationKind`. Throws UsageError if it has the wrong type. */
 function checkKind(kind: unknown): string | null {
   if (typeof kind === 'string' || kind === null) return kind;
   throw new UsageError(
@@ -274,7 +286,10 @@ function kindOf(input: unknown): string {
   return names.find((name) => name !== undefined) ?? shapeOf(input);
 }
 
-/** Names an input by its field names, as in `{key, value}`. A name with a digit is data, and becomes `*`. */
+/**
+ * Names an input by its field names, as in `{key, value}`. A name with a digit is data, and becomes `*`. HTTP
+ * requests all have similar fields, so they keep their method. Inputs without fields share one kind.
+ */
 function shapeOf(input: unknown): string {
   if (isHttp(input)) return input.method.toUpperCase();
   if (typeof input !== 'object' || input === null || Array.isArray(input)) return otherKind;
@@ -321,12 +336,12 @@ function isSuccess({ outcome, attempt }: AnyOperation): boolean {
 }
 
 /**
- * Whether a request counts as a success of its route. A 404 for a lookup does, because the path may name a
- * key that is never written. It does not count as a success of the HTTP method.
+ * Whether a request shows that its route, such as `GET /kv/*`, works. Besides a success, a 404 shows that for
+ * a request that needs an existing key, such as GET or DELETE: the workload may never write that key.
  */
 function isRouteServed(operation: AnyOperation): boolean {
-  const isLookup = !/^(?:POST|PUT|PATCH)$/i.test(kindOf(operation.input));
-  return isSuccess(operation) || (isLookup && operation.attempt?.status === 404);
+  const isWrite = /^(?:POST|PUT|PATCH)$/i.test(kindOf(operation.input));
+  return isSuccess(operation) || (!isWrite && operation.attempt?.status === 404);
 }
 
 /**
@@ -360,7 +375,10 @@ function requestText(input: unknown): string {
 
 const hostAndPort = /^http:\/\/(?<name>[^/:]+)(?::(?<port>\d+))?/;
 
-/** Explains the failure of an HTTP request to an address that no client could ever reach. */
+/**
+ * Explains the failure of an HTTP request to an address that no client could ever reach: nothing listened on
+ * its port, or only on localhost. Returns undefined for any other input.
+ */
 export function explainNoListener(world: World, input: unknown): StructuredMessage | undefined {
   if (!isHttp(input)) return undefined;
   const { name, port = '80' } = hostAndPort.exec(input.url)?.groups ?? {};

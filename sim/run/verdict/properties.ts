@@ -43,13 +43,17 @@ function evaluateProperty(
 /** Returns the failures of a property's function, including those in the reports that it returns. */
 function failuresOf(world: World, id: string, call: () => unknown): Failure[] {
   const { failures, reports } = evaluateProperty(world, id, call);
+  // This runs after every event, so the usual case avoids a copy.
   return reports.length === 0 ? failures : [...failures, ...reports.flatMap(({ violations }) => violations)];
 }
 
 /** The interval for an invariant that has a known failure. */
 const recheckMs = 100;
 
-/** Checks an invariant after every event, until it is violated in a way that is not known. */
+/**
+ * Checks an invariant after every event. A violation that is no known failure decides the run, so it ends
+ * both the checking and the faults.
+ */
 export function watchInvariant(world: World, invariant: Invariant): void {
   world.declare(invariant);
   let isWatched = true;
@@ -78,8 +82,9 @@ function requireTrue(result: unknown): unknown {
 }
 
 /**
- * Starts the deadlines of `eventually` now. Returns a function that runs the world, with the workload, until
- * they are decided.
+ * Starts the deadlines of the `eventually` properties now. Returns a function that runs the world until they
+ * are decided. A deadline that the user has set applies under full load, so those properties are decided
+ * first. The others also get a break from the workload.
  */
 export function watchLiveness(
   world: World,
@@ -89,21 +94,21 @@ export function watchLiveness(
 ): () => void {
   const startNs = world.scheduler.nowNs;
   const newWorkHints = watchNewWork(world, scenario);
-  const all: ReturnType<RecoveryGoals['watch']>[] = [];
-  const withUserDeadline: typeof all = [];
-  for (const [name, given] of Object.entries(scenario.eventually ?? {})) {
+  const properties = Object.entries(scenario.eventually ?? {}).map(([name, given]) => {
     const { holds, withinMs } = typeof given === 'function' ? { holds: given } : given;
-    const hasOwnDeadline = withinMs !== undefined;
-    const hintsIfMissed = () => [...(hasOwnDeadline ? [] : goals.describeDeadline()), ...newWorkHints()];
+    // A property's own `withinMs` needs no hint about where the deadline comes from.
+    const hintsIfMissed = () => [
+      ...(withinMs === undefined ? goals.describeDeadline() : []),
+      ...newWorkHints(),
+    ];
     const goal = declareEventually(world, name, () => holds(state), hintsIfMissed);
-    const watched = goals.watch({ ...goal, withinMs });
-    all.push(watched);
-    // The user sets a deadline either for one property, or as a limit for the whole scenario.
-    if (hasOwnDeadline || goals.hasUserLimit) withUserDeadline.push(watched);
-  }
+    // `hasUserLimit` means that the scenario sets one deadline for all properties.
+    const hasUserDeadline = withinMs !== undefined || goals.hasUserLimit;
+    return { watched: goals.watch({ ...goal, withinMs }), hasUserDeadline };
+  });
   return () => {
-    // A deadline that the user has set applies under full load, so those properties are decided first.
-    goals.settle(withUserDeadline);
+    goals.settle(properties.filter((each) => each.hasUserDeadline).map((each) => each.watched));
+    const all = properties.map((each) => each.watched);
     settleWithWorkloadBreak(world, goals, all, startNs);
   };
 }
@@ -207,6 +212,7 @@ export function checkModel(
   const operations = history();
   const report = checkAgainstModel(operations, scenario.model, {
     stepsMax: modelStepsMax,
+    // Sequential consistency ignores the real-time order between clients.
     isTimeless: scenario.consistency === 'sequential',
   });
   const hasSuccess = operations.some(({ outcome }) => outcome.status === 'ok');
@@ -276,7 +282,10 @@ function reportOfCheck({ trace, logs }: World, failures: readonly Failure[]): Pr
   };
 }
 
-/** Derives the status of a property from its checker's report. */
+/**
+ * Derives the status of a property from its checker's report. `undecided` says why the checker could not
+ * tell, and `notGuaranteed` why the property need not hold in this run.
+ */
 function resultOf(
   { violations, notGuaranteed, undecided, ...property }: PropertyReport,
   statusIfViolated: CheckResult['status'],
@@ -297,6 +306,7 @@ export function withEvidence(world: World, violation: Violation): Violation {
   const { trace } = world;
   const violationEvent = world.addEvent('violation', violation.id);
   const invocations = new Map<number, number>();
+  // Scanning the trace is slow, so it is skipped if no operation is cited.
   if (violation.operations.length > 0)
     for (const event of eventsOfKind(trace, 'invoke'))
       invocations.set(trace.arg(event, argument('invoke', 'operation')), event);

@@ -60,20 +60,10 @@ export class Reads {
     };
   }
 
-  /**
-   * Lists each source that each property has read. For a log topic, it adds whether the workload's clients
-   * logged it, and a hint at the cause if the property found no data anywhere.
-   */
+  /** Lists each source that each property has read. */
   list(world: World): PropertyRead[] {
-    return this.properties.flatMap(({ id: property, sources, hasData }) =>
-      [...sources].map(([source, { isEmpty, topic, hint }]) => ({
-        property,
-        source,
-        isEmpty,
-        ...(hint && { hint }),
-        ...(topic !== undefined && hasClientLines(world, topic) && { hasClientLines: true }),
-        ...(!hasData && topic !== undefined && explainEmptyTopic(world, topic)),
-      })),
+    return this.properties.flatMap((property) =>
+      [...property.sources].map(([name, source]) => describeSource(world, property, name, source)),
     );
   }
 
@@ -153,22 +143,19 @@ class PropertyReads {
 
   /** Notes a call such as `unique(ids)` that read nothing from the run. Its list is then its only source. */
   private noteCallWithoutReads(assertions: Assertions): void {
+    // Any other call may check data that is not visible here, so it must not count as empty.
     if (!calledOnlyUnique(assertions)) return;
     const isEmpty = uniqueComparedNothing(assertions);
     this.updateSource(ownList, { isEmpty, hint: isEmpty ? noStateRead : undefined });
   }
 
   /**
-   * Decides for each read of a finished call whether it gave the property any data to check. `hasReports` is
-   * set if the call returned a checker's report. If `unique` did all the checking, its argument counts too:
-   *
-   *     unique(logs('paid'), 'id')             has data if the topic has lines
-   *     unique(logs().filter(isPaid), 'id')    has data only if the filter found something
+   * Notes for each read of a finished call whether it gave the property any data to check. `hasReports` is
+   * set if the call returned the report of a checker, such as one for a consensus protocol.
    */
   private classifyPendingReads(assertions: Assertions, hasReports: boolean): void {
-    const reliesOnUnique = !hasReports && calledOnlyUnique(assertions);
-    const foundDataByName = (): boolean => this.pending.some(hasSpecificData);
-    const filterFoundNothing = reliesOnUnique && uniqueComparedNothing(assertions) && !foundDataByName();
+    // A checker may have used the data even if the property's own filter dropped it all.
+    const filterFoundNothing = !hasReports && didFilterFindNothing(assertions, this.pending);
     for (const read of this.pending) {
       // Checkers select their violations from the whole log, so for them an empty log is normal.
       const isCheckerLog = hasReports && read.topic === wholeLog;
@@ -270,6 +257,27 @@ class PropertyReads {
   }
 }
 
+/** Describes a source that a property has read: whether it was always empty, and if possible why. */
+function describeSource(world: World, property: PropertyReads, name: string, source: Source): PropertyRead {
+  const { isEmpty, topic, hint } = source;
+  const read = { property: property.id, source: name, isEmpty };
+  // Only a log topic can be investigated further. Any other source keeps the hint that was noted with it.
+  if (topic === undefined) return { ...read, ...(hint && { hint }) };
+  const topicRead: PropertyRead = hasClientLines(world, topic) ? { ...read, hasClientLines: true } : read;
+  // An empty topic needs no explanation if the property found data elsewhere.
+  return property.hasData ? topicRead : { ...topicRead, ...explainEmptyTopic(world, topic) };
+}
+
+/**
+ * Whether a call checked nothing, because its own filter left no item for its only assertion, `unique`:
+ *
+ *     unique(logs().filter(isPaid), 'id')          yes, if no line passed: the filter may be misspelt
+ *     unique(logs('paid').filter(isLate), 'id')    no, if the topic has lines: it has found its data by name
+ */
+function didFilterFindNothing(assertions: Assertions, reads: readonly Read[]): boolean {
+  return calledOnlyUnique(assertions) && uniqueComparedNothing(assertions) && !reads.some(hasSpecificData);
+}
+
 function calledOnlyUnique({ expectedEmpty: givenToNone, uniqueLengths }: Assertions): boolean {
   return uniqueLengths.length > 0 && givenToNone.length === 0;
 }
@@ -358,6 +366,7 @@ function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hin
 /** Describes the log lines that start with a similar topic, or else those that contain this one, if any. */
 function explainSimilarLines(messages: readonly string[], topic: string): StructuredMessage | undefined {
   const wordCount = topic.split(' ').length;
+  // A line's topic is its first words, so a line that starts with punctuation suggests none.
   const startingWithWord = messages.filter((message) => /^\w/.test(message));
   const topics = countByFrequency(startingWithWord.map((message) => firstWords(message, wordCount)));
   const near = nearName(topic, [...topics.keys()]);

@@ -3,6 +3,8 @@
  * become ready in the boot phase, where no fault is injected, and must be ready again after the faults.
  *
  * Such a process is called gated. Its field `readiness` is the state of its latest start, if it has started.
+ * There, `wasReached` says that the condition has held, and `holds` that it does now. A process `isFinished`
+ * if it has exited and is not restarted. A group is the machines of one service.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
@@ -50,11 +52,13 @@ export class ReadyCheck {
     this.world = world;
     this.groups = groups;
     this.limitMs = groups.reduce((sum, group) => sum + limitMsOf(this.processesOf([group])), 0);
+    // The verdict lists the property only if some process has a condition.
     if (this.limitMs > 0) world.declare(readyProperty);
     for (const { condition, machine } of this.processesOf(groups)) {
       const name = 'url' in condition ? parseHttpUrl(condition.url)?.name : undefined;
-      if (name === undefined || ['localhost', '127.0.0.1', '0.0.0.0'].includes(name)) continue;
-      if (!world.dns.resolve(name).includes(machine))
+      if (name === undefined) continue;
+      const isLocalhost = ['localhost', '127.0.0.1', '0.0.0.0'].includes(name);
+      if (!isLocalhost && !world.dns.resolve(name).includes(machine))
         throw new UsageError(
           `machines.${world.lanes[machine]?.group}: \`ready.url\` has the host "${name}", but it is requested on the process's own machine: use localhost.`,
         );
@@ -81,6 +85,7 @@ export class ReadyCheck {
   /** Reports a process that exited or timed out in the boot phase, which began for its group at `startNs`. */
   private reportFailedBoot(gated: GatedProcess, group: MachineGroup, startNs: number): void {
     const fields = { ...this.fieldsOf(gated), seconds: secondsSince(this.world, startNs) };
+    // The process may be waiting for a service that boots after it.
     const later = this.groups.slice(this.groups.indexOf(group) + 1).map(({ name }) => name);
     const hints = later.length === 0 ? [] : [describeBootOrder(group.name, later)];
     if (!cannotStart(gated))
@@ -103,37 +108,36 @@ export class ReadyCheck {
 
   /** Starts the deadline by which each process must be ready again. By default it allows for another boot. */
   watchRecovery(goals: RecoveryGoals, bootMs: number): void {
-    const isAlreadyViolated = this.world.violations.some(({ id }) => id === readyProperty.id);
-    if (isAlreadyViolated) return;
-    for (const { name, machine, readiness: latestStart } of this.processesOf(this.groups)) {
-      // The process is looked up each time, because it may have restarted.
-      const findIfNotReady = (): GatedProcess | undefined => {
-        const { gatedProcesses } = this.world.endpoints[machine] as ProcessMachine;
-        const gated = gatedProcesses.find((each) => each.name === name);
-        return gated?.readiness?.holds === true ? undefined : gated;
-      };
-      // The wait ends when the process is ready, or has ended for good. The latter is reported at once.
-      const pollIsDecided = (): boolean => {
-        const notReady = findIfNotReady();
-        if (notReady === undefined) return true;
-        if (notReady.isFinished) this.reportNotReady(notReady, goals);
-        return notReady.isFinished;
-      };
+    // A process that failed to boot would only be reported twice.
+    if (this.world.violations.some(({ id }) => id === readyProperty.id)) return;
+    for (const gated of this.processesOf(this.groups)) {
       // If the condition is a URL, request it again, because its earlier response says nothing now.
-      latestStart?.probe();
-      goals.watch({
-        subject: name,
-        // A getter, because the default deadline can grow during the run.
-        get defaultMs() {
-          return goals.defaultMs + bootMs;
-        },
-        isMet: pollIsDecided,
-        onMissed: () => {
-          const notReady = findIfNotReady();
-          if (notReady !== undefined) this.reportNotReady(notReady, goals);
-        },
-      });
+      gated.readiness?.probe();
+      this.watchProcess(gated, goals, bootMs);
     }
+  }
+
+  /** Reports a process if it is not ready by the deadline, or as soon as it has ended for good. */
+  private watchProcess({ name, machine }: GatedProcess, goals: RecoveryGoals, bootMs: number): void {
+    const poll = ({ isOverdue }: { isOverdue: boolean }): 'ready' | 'waiting' | 'reported' => {
+      // Look it up again, because it may have restarted, even as a version without a condition to wait for.
+      const { gatedProcesses } = this.world.endpoints[machine] as ProcessMachine;
+      const gated = gatedProcesses.find((each) => each.name === name);
+      if (gated === undefined || gated.readiness?.holds === true) return 'ready';
+      if (!gated.isFinished && !isOverdue) return 'waiting';
+      this.reportNotReady(gated, goals);
+      return 'reported';
+    };
+    goals.watch({
+      subject: name,
+      // A getter, because the default deadline can grow during the run.
+      get defaultMs() {
+        return goals.defaultMs + bootMs;
+      },
+      // This is called after every event, and true ends the wait.
+      isMet: () => poll({ isOverdue: false }) !== 'waiting',
+      onMissed: () => poll({ isOverdue: true }),
+    });
   }
 
   /** Reports a process that is not ready again after the faults. */
@@ -250,7 +254,10 @@ function describeCondition(condition: ReadyCondition): StructuredMessage {
     : msg('ready/port', 'listen on port {port}', { port: condition.port });
 }
 
-/** Describes the ports and the outgoing connections of a process that is running. */
+/**
+ * Describes a running process, to show why it is not ready: its ports, the last response of its readiness
+ * URL, and the connections that it opened to machines, on which it may be waiting. Empty if it is down.
+ */
 function describeProcess(world: World, { readiness: start }: GatedProcess): StructuredMessage[] {
   if (start === undefined || start.host.hasEnded) return [];
   const ports = start.ports.map(({ port, ip }) => (isLoopback(ip) ? `localhost:${port}` : `port ${port}`));

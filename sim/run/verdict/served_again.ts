@@ -20,7 +20,9 @@
  * rejection such as a 404. Otherwise it has failed. An obligation is a kind that must be served again. A goal
  * is a condition with a deadline: its `isMet` is polled after every event, and ends the wait if it is true.
  * A probe is a request that the runner repeats by itself. An attempt has a `route` if the workload generated
- * it from a list of HTTP routes, and `repeat` if it can be sent again. Its kind is null if it is exempt.
+ * it from a list of HTTP routes, and `repeat` if it can be sent again.
+ * Kinds are names such as `GET /orders/*`. A null kind need not be served again. A watch is the state of
+ * waiting for one obligation. `server` is a machine's number, or `anyServer` if it is unknown or any will do.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -104,7 +106,8 @@ function wasServedRegularly(attempts: readonly Attempt[], early: readonly Attemp
   if (!early.some(wasServed)) return attempts.some(wasServed);
   const first = early.findIndex(wasServed);
   const last = early.findLastIndex(wasServed);
-  const steady = last > first ? early.slice(first, last + 1) : early.slice(first);
+  const wasServedOnce = first === last;
+  const steady = wasServedOnce ? early.slice(first) : early.slice(first, last + 1);
   return steady.filter(wasServed).length >= steady.length / 2;
 }
 
@@ -118,7 +121,10 @@ function hasUsedUpQuota(attempts: readonly Attempt[], early: readonly Attempt[])
   return fromLastEarlyAttempt.every(hasFailed);
 }
 
-/** Returns the machines that served these attempts side by side. Empty for one machine, or with a standby. */
+/**
+ * Returns the machines that served these attempts side by side, and so must each serve again. Empty if any
+ * machine will do: there is only one, one is a standby that never served, or they took turns.
+ */
 function findReplicas(attempts: readonly Attempt[]): number[] {
   const withKnownServer = attempts.filter(({ server }) => server !== anyServer);
   const byServer = groupBy(withKnownServer, ({ server }) => server);
@@ -184,8 +190,8 @@ export class ServedAgain {
   private readonly goals: RecoveryGoals;
   private readonly clients: ScriptClients;
   private readonly firstFaultNs: number;
-  /** Names an attempt's kind. Returns null if the attempt need not be served again. */
-  private readonly kindOf: (attempt: Attempt) => string | null;
+  /** Returns null for an input that the user's `operationKind` exempts. */
+  private readonly kindOfInput: (input: unknown) => string | null;
   private readonly obligations: readonly Obligation[];
   /** The kinds that have no obligation, because they were not served regularly. */
   private readonly irregular: readonly Obligation[];
@@ -209,24 +215,25 @@ export class ServedAgain {
     this.goals = goals;
     this.clients = clients;
     this.firstFaultNs = firstFaultNs;
-    const nameOf = createKindClassifier(
-      clients.ended.map(({ input }) => input),
-      operationKind,
-      world,
-    );
-    this.kindOf = ({ route, input }) => {
-      if (route === undefined) return nameOf(input);
-      // A route that has not accepted duplicates of generated requests may fail without any bug.
-      return route.isRepeatable() ? route.name : null;
-    };
+    const inputs = clients.ended.map(({ input }) => input);
+    this.kindOfInput = createKindClassifier(inputs, operationKind, world);
     const { obligations, irregular } = this.classifyKinds();
     this.obligations = obligations;
     this.irregular = irregular;
     this.trackEndingAttempts();
+    // The verdict lists each declared property, so one with nothing to check is left out.
     world.declare(progress);
     if (this.obligations.length > 0) world.declare(servesAgain);
     this.watchClients(clients.running);
     this.obligations.forEach((each, index) => this.watchKind(each, index));
+  }
+
+  /** Names an attempt's kind, by its route or else by its input. Null if it need not be served again. */
+  private kindOf({ route, input }: Attempt): string | null {
+    if (route === undefined) return this.kindOfInput(input);
+    // A correct `POST /users` may fail whenever the workload generates the same name again. So a route counts
+    // only once it has shown that it accepts repeated requests.
+    return route.isRepeatable() ? route.name : null;
   }
 
   /** From now on, notes each attempt that ends: for its client's progress, and in the lists of its kind. */
@@ -252,6 +259,7 @@ export class ServedAgain {
    */
   settleRelapses(): void {
     if (this.world.violations.length > 0) return;
+    // A kind that missed its first deadline with the status 429 can pass only once that limit has expired.
     if (this.obligations.some(({ wasRateLimited }) => wasRateLimited)) this.waitOutRateLimits();
     const { ended, running } = this.clients;
     const lastOf = (name: string) => ended.findLast(({ client }) => client === name);
@@ -288,6 +296,7 @@ export class ServedAgain {
       this.retryAfterWorkload(failing);
     }
     const hadFaults = this.firstFaultNs < Infinity;
+    // Without faults, there was nothing to recover from. The retries may also have failed the run.
     if (hadFaults && !cannotPass()) this.warnOfUncheckedKinds();
   }
 
@@ -301,6 +310,7 @@ export class ServedAgain {
 
   /** Warns once for each kind whose recovery the run has not shown, however many machines serve it. */
   private warnOfUncheckedKinds(): void {
+    // Each kind has exactly one entry for `anyServer`, which holds all its attempts.
     const onePerKind = [...this.obligations, ...this.irregular].filter(({ server }) => server === anyServer);
     for (const each of onePerKind) {
       const warning = this.explainUnchecked(each);
@@ -310,8 +320,15 @@ export class ServedAgain {
 
   // --- Kinds of operation
 
-  /** Says why the run has not shown that a kind recovered. Undefined if it has, or does not need to. */
+  /**
+   * Returns a warning if the run leaves a kind's recovery in doubt, for one of three reasons:
+   *
+   * - It was served again, but in the end only with rejections, although it once succeeded.
+   * - It was not served again, and had not been served regularly before the faults either.
+   * - It was not served again, because the workload stopped trying it.
+   */
   private explainUnchecked({ kind, attempts }: Obligation): StructuredMessage | undefined {
+    // Scripted attempts are the workload's own, as opposed to its setup, its final reads and probes.
     const scripted = attempts.filter(({ isScripted }) => isScripted);
     // An operation that each client's script performs only once, such as logging in, need not recur.
     const clientCount = new Set(scripted.map(({ client }) => client)).size;
@@ -341,7 +358,10 @@ export class ServedAgain {
     );
   }
 
-  /** Divides the kinds of operation so far into those that must be served again, and the irregular rest. */
+  /**
+   * Divides the kinds of operation so far into obligations, and the irregular rest, which may fail without a
+   * bug. A kind gets one obligation for any machine, and one for each machine that served it side by side.
+   */
   private classifyKinds(): { obligations: Obligation[]; irregular: Obligation[] } {
     const { ended } = this.clients;
     const isEarly = ({ endNs }: Attempt): boolean => endNs < this.firstFaultNs;
@@ -350,7 +370,7 @@ export class ServedAgain {
     const wasBrokenFromStart = !ended.filter(isEarly).some(wasAnswered) && !ended.some(wasServed);
     const obligations: Obligation[] = [];
     const irregular: Obligation[] = [];
-    for (const [kind, attempts] of groupBy(ended, this.kindOf)) {
+    for (const [kind, attempts] of groupBy(ended, (each) => this.kindOf(each))) {
       const early = attempts.filter(isEarly);
       const isExpectedToWork = wasBrokenFromStart || wasServedRegularly(attempts, early);
       if (isExpectedToWork && !hasUsedUpQuota(attempts, early))
@@ -418,7 +438,10 @@ export class ServedAgain {
     }
   }
 
-  /** Ends the watch and records the recovery time, unless the watch is still waiting for a success. */
+  /**
+   * Notes a served attempt, which ends the watch and gives the kind's recovery time. But if the watch
+   * `needsSuccess`, a rejection such as a 404 is not enough.
+   */
   private noteServed(watch: KindWatch, attempt: Attempt): void {
     const { obligation, servedInRow, failures, needsSuccess } = watch;
     servedInRow.push(attempt);
@@ -442,6 +465,7 @@ export class ServedAgain {
 
   /** Repeats the requests in turn, with a capped exponential backoff, until the watch is done. */
   private sendProbes(watch: KindWatch, probes: readonly Attempt[], delayMs: number, sentCount = 0): void {
+    // The cap fits `repeatsMin` probes into the deadline, enough to use up a pool's dead connections.
     const cappedMs = Math.min(delayMs, this.goals.deadlineMs / repeatsMin);
     this.world.after(Math.ceil(cappedMs * nsPerMs), () => {
       if (watch.isDone) return;
@@ -503,19 +527,19 @@ export class ServedAgain {
   }
 
   /**
-   * Reports a kind that still fails. If a rate limit or a quota may explain that, the check is undecided,
-   * unless the user has set the deadline. `settleRelapses` gives a rate-limited kind a second try after a
-   * long pause. A limit that outlasts the pause is a violation.
+   * Reports a kind that still fails. If a rate limit or a quota may explain that, it leaves the check
+   * undecided instead. A limit is no excuse if the user has set the deadline, or if it has outlasted a long
+   * pause of the workload.
    */
   private concludeFailingKind(obligation: Obligation, failures: readonly Attempt[]): void {
     const { kind } = obligation;
     const limitStatus = limitStatusOf(failures);
     if (limitStatus === undefined) return this.reportKind(kind, failures);
     const isSecondTry = obligation.wasRateLimited === true;
-    if (isSecondTry && this.haveLimitsOutlastedPause()) return this.reportKind(kind, failures);
-    // This mark earns the kind its pause and second try. A quota gets none, because it does not expire.
-    if (!isSecondTry && limitStatus === tooManyRequests) obligation.wasRateLimited = true;
-    if (this.goals.hasUserLimit) return this.reportKind(kind, failures);
+    const isViolation = this.goals.hasUserLimit || (isSecondTry && this.haveLimitsOutlastedPause());
+    // Unlike a quota, a rate limit expires. If the run has no violation, a pause and a second try follow.
+    if (limitStatus === tooManyRequests) obligation.wasRateLimited = true;
+    if (isViolation) return this.reportKind(kind, failures);
     this.world.leaveUndecided(
       servesAgain,
       msg(
@@ -535,7 +559,10 @@ export class ServedAgain {
     return wasPaused && !attempts.some((each) => each.startNs > this.pausedNs && wasServed(each));
   }
 
-  /** Reports a violation of `workload/serves-again`, with one failure and its machine's last log line. */
+  /**
+   * Reports a violation of `workload/serves-again`. It quotes one failure, and the last log line of its
+   * server, or of its client if the server is unknown.
+   */
   private reportKind(kind: string, failures: readonly Attempt[]): void {
     const { server, client, outcome, event } = exampleOf(failures);
     const { world } = this;
@@ -587,12 +614,15 @@ export class ServedAgain {
       this.reportClients(operation, group, waitedMs);
   }
 
-  /** Returns the waiting clients that had an open operation after `fromNs`. The others were only sleeping. */
+  /**
+   * Returns the clients that are still `waiting` for a response, although they had an open operation after
+   * `fromNs`. A client without one was only sleeping.
+   */
   private findStuckClients(fromNs: number): StuckClient[] {
     const { ended, pending } = this.clients;
-    // A null kind means that the user has exempted the operation. For a route, it only means "not
-    // repeatable", and the client still needs a response.
-    const isExempt = (each: Attempt): boolean => each.route === undefined && this.kindOf(each) === null;
+    // The user can exempt an operation, such as a long poll, from needing a response, unless it has a route.
+    const isExempt = ({ route, input }: Attempt): boolean =>
+      route === undefined && this.kindOfInput(input) === null;
     const all = [...ended, ...pending].filter((each) => this.waiting.has(each.client) && !isExempt(each));
     // A pending attempt ends at Infinity.
     const wasOpenAfter = ({ endNs }: Attempt): boolean => endNs > fromNs;
@@ -601,11 +631,14 @@ export class ServedAgain {
       .filter(({ attempts }) => attempts.some(wasOpenAfter));
   }
 
-  /** Names the kind of a client's attempts since `fromNs`, or of its last. `several` if no one name fits. */
+  /**
+   * Names the kind that a stuck client waits for: that of its attempts since `fromNs`, or else that of its
+   * last attempt, which has hung since before then. Returns `several` if no one name fits.
+   */
   private awaitedKindOf(attempts: readonly Attempt[], fromNs: number): string {
     const recent = attempts.filter(({ startNs }) => startNs >= fromNs);
     const awaited = recent.length > 0 ? recent : attempts.slice(-1);
-    const [kind, ...otherKinds] = new Set(awaited.map(this.kindOf));
+    const [kind, ...otherKinds] = new Set(awaited.map((each) => this.kindOf(each)));
     if (!kind || otherKinds.length > 0) return 'several';
     return kind;
   }

@@ -14,6 +14,8 @@
  * verdict.ts applies these rules. One seed may miss a rare event. So if only some of a
  * test's seeds ran (the scope `sample`), they are inconclusive only if more seeds are unlikely to help.
  * Evidence is called suspect if it points to an error in the test, and not to an unlucky seed.
+ * An activity records what one run did: its operations, its faults and the data that its properties read.
+ * `none(logs(topic))` asserts that no log line starts with the words in `topic`.
  */
 import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
@@ -113,11 +115,15 @@ export function markVacuousChecks(
     const near = activity.nearMatches?.find(({ property }) => property === check.id);
     return near === undefined ? check : { ...check, detail: near.hint };
   });
+  // A reason such as "a program never stayed up" belongs to no existing check, so it gets a new one.
   const withoutCheck = reasons.filter(({ id }) => !checks.some((check) => check.id === id));
   return [...withoutCheck.map(createUndecidedCheck), ...checks];
 }
 
-/** Creates the check of a property that a verdict lists only if it makes the run inconclusive. */
+/**
+ * Creates the check of a property that a verdict lists only if it makes the run inconclusive. If the reason
+ * belongs to none of those properties, its own message serves as the guarantee.
+ */
 function createUndecidedCheck(reason: InconclusiveReason): CheckResult {
   const properties = [operationsSucceed, outcomesKnown, staysUp, currentBuild, hasSubject];
   const guarantee = properties.find(({ id }) => id === reason.id)?.guarantee ?? reason.message;
@@ -207,6 +213,7 @@ export function withFailedKinds(
   activity: Activity,
   uncheckedModelIds: readonly string[] = [],
 ): Verdict {
+  // The scope `test` also lists kinds with few attempts. That is safe, because they only add details here.
   const causes = findFailedKinds([activity], 'test').map(messageOf);
   if (causes.length === 0) return verdict;
   const detail = msg('earned/model-unchecked', 'the model checked nothing: {causes}', { causes });
@@ -249,20 +256,21 @@ function findMissedSymptoms(runs: readonly Activity[]): InconclusiveReason[] {
 }
 
 /**
- * Returns a reason for each kind of operation whose outcome was mostly unknown although no fault was active.
- * Such operations test nothing, because an unknown outcome satisfies any model.
+ * Returns a reason for each kind of operation that had too many unknown outcomes while no fault was active.
+ * Those test nothing, because they satisfy any model. Both of these must hold:
+ *
+ * - Over all runs, the unknown share exceeds its limit, either for this kind or for all kinds together.
+ * - In some run, most outcomes of this kind were unknown. Only such a run records a `cause` to quote.
  */
 function findUnknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
   // `quiet` counts the operations of one kind and run while no fault was active.
   const all = runs
     .flatMap(({ operations }) => operations)
     .flatMap(({ kind, quiet }) => (quiet ? { kind, ...quiet } : []));
-  // A single kind may wait by design, so it has a higher limit than all kinds together.
   const hasTooManyOverall = exceedsUnknownShare(sumOutcomes(all), unknownShareMax.ofAllKinds);
   return [...groupBy(all, ({ kind }) => kind)].flatMap(([kind, own]) => {
     const counts = sumOutcomes(own);
     const hasTooMany = hasTooManyOverall || exceedsUnknownShare(counts, unknownShareMax.ofOneKind);
-    // Only a run in which most outcomes of this kind were unknown has a cause.
     const cause = own.find((each) => each.cause)?.cause;
     if (!hasTooMany || cause === undefined) return [];
     const reason = msg(
@@ -373,6 +381,7 @@ function findMissingFaults(runs: readonly Activity[], scope: Scope): Inconclusiv
   // A few short runs may all end before their first fault.
   if (scope === 'sample' || runs.length < faultlessRunsMin) return [];
   if (runs.some((run) => !run.expectsFaults || hasFaults(run))) return [];
+  // An idle fault was injected, but no I/O met it. That needs another fix than having no fault at all.
   const families = [...new Set(runs.flatMap(({ idleFaults = [] }) => idleFaults))];
   const reason =
     families.length > 0

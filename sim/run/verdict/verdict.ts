@@ -55,34 +55,34 @@ export function verdictOf(
 ): TestVerdict {
   const notPassed = runs.filter(({ passed }) => !passed);
   const byOutcome = groupBy(notPassed, ({ outcome }) => outcome ?? 'failed');
-  const reasons = [
-    ...[...byOutcome].map(([outcome, { length }]) => ({
-      outcome,
-      ...describeRuns(outcome, length, runs.length),
-    })),
-    ...ofSearch,
-    // A run that did not pass may have ended early, so its lack of activity means nothing.
-    ...(notPassed.length > 0 ? [] : findVacuity(runs, scope)),
-  ].sort((a, b) => precedence.indexOf(a.outcome) - precedence.indexOf(b.outcome));
+  const ofRuns = [...byOutcome].map(([outcome, own]) => ({
+    outcome,
+    ...describeRuns(outcome, own.length, runs.length),
+  }));
+  // A run that did not pass may have ended early, so its lack of activity means nothing.
+  const ofTestingTooLittle = notPassed.length > 0 ? [] : findVacuity(runs, scope);
+  const reasons = [...ofRuns, ...ofSearch, ...ofTestingTooLittle];
+  // The reason that decides the outcome comes first.
+  reasons.sort((a, b) => precedence.indexOf(a.outcome) - precedence.indexOf(b.outcome));
   return { outcome: outcomeOf(reasons), reasons, ...collectNotes(runs) };
 }
 
-/** Sums the runs' notes, such as warnings. It also warns if each run of a scenario had a known failure. */
+/**
+ * Sums the runs' notes, such as warnings. It also warns if each run of a scenario had a known failure,
+ * because that failure may have kept all of them from testing the rest.
+ */
 function collectNotes(runs: readonly RunResult[]): VerdictNotes {
   const scenariosWithCleanRun = new Set(
     runs.filter((run) => !hasKnownFailure(run)).map(({ scenario }) => scenario),
   );
-  const notes = runs.map((run) =>
-    notesOf(
-      scenariosWithCleanRun.has(run.scenario)
-        ? run
-        : { ...run, warnings: [...(run.warnings ?? []), alwaysKnown] },
-    ),
-  );
+  const notes = runs.map((run) => {
+    if (scenariosWithCleanRun.has(run.scenario)) return notesOf(run);
+    return notesOf({ ...run, warnings: [...(run.warnings ?? []), alwaysKnown] });
+  });
   return sumNotes(notes);
 }
 
-/** Returns the result of a finished run. */
+/** Returns the result of a finished run. A failed run needs no `outcome`, because that is the default. */
 export function runResultOf(info: RunInfo): RunResult {
   const outcome = verdictNameOf(info.verdict);
   return { ...factsOf(info), passed: outcome === 'passed', ...(outcome === 'inconclusive' && { outcome }) };
@@ -91,6 +91,7 @@ export function runResultOf(info: RunInfo): RunResult {
 /** Makes a single passing run inconclusive if it has tested nothing, and marks the checks that show why. */
 export function withVacuityCheck(file: RunFile): RunFile {
   const { verdict, activity } = file.info;
+  // `activity` records what the run did. Without it, nothing can show that the pass is vacuous.
   if (!verdict.passed || activity === undefined) return file;
   const { outcome, reasons } = verdictOf([runResultOf(file.info)], 'sample');
   // A reason that is about no particular property gets an empty id.
