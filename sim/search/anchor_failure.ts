@@ -43,14 +43,9 @@ export function shrinkToSteps(
   reported: RunFile,
   { redact, onRun }: { readonly redact: Redact; readonly onRun?: ShrinkOptions['onRun'] },
 ): StoredFailure | null {
-  const faults = withoutRecovery(reported.info.faultSchedule).filter((each) => !isAnnotation(each));
-  let shrunk = reported;
-  // People review the stored steps, so a long schedule is worth shrinking further.
-  if (faults.length > reviewableLength) {
-    const options = { ...stepsBudget, onlyFaults: true, original: reported, ...(onRun && { onRun }) };
-    shrunk = shrink(requestOfCase(request, caseOf(reported.info)), options).file;
-  }
+  const shrunk = shrinkForReview(request, reported, onRun);
   const isFailure = hasViolation(reported.info.verdict.violations[0] as Violation);
+  // The first run of a replay has the stored seed and waits. Later runs, which vary them, are skipped.
   const failsInFirstRun = (stored: StoredFailure): boolean =>
     replayFailure(request, stored, { isFailure, last: 1 }).failing !== undefined;
   // Steps are replayed at the scenario's full duration, where the faults of a shortened run may no longer
@@ -65,7 +60,18 @@ export function shrinkToSteps(
   return null;
 }
 
-/** Returns the faults of a failing run as steps. `request` has the run's scenario, seed and injected bugs. */
+/** Shrinks a run's faults further if they are too many for a person to review. Else returns the same run. */
+function shrinkForReview(request: RunRequest, file: RunFile, onRun: ShrinkOptions['onRun']): RunFile {
+  const faults = withoutRecovery(file.info.faultSchedule).filter((each) => !isAnnotation(each));
+  if (faults.length <= reviewableLength) return file;
+  const options = { ...stepsBudget, onlyFaults: true, original: file, ...(onRun && { onRun }) };
+  return shrink(requestOfCase(request, caseOf(file.info)), options).file;
+}
+
+/**
+ * Repeats a failing run to find the event before each fault, and returns it as a stored failure. `request`
+ * has the run's scenario, seed and injected bugs. `redact` removes credentials from the steps.
+ */
 export function anchoredFailure(request: RunRequest, info: RunInfo, redact: Redact): StoredFailure {
   const { seed, input, options, verdict } = info;
   const run = openRun(requestOfCase(request, caseOf(info)));

@@ -78,6 +78,22 @@ const noLeader = 0;
  * last steps heal the faults that are still active, which would otherwise last longer in a longer run.
  */
 export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
+  const boundaries = recordFaultPhase(run);
+  const writer = new StepWriter(run, boundaries, options);
+  const injectedFaults = run.injector.record;
+  for (const [position, fault] of injectedFaults.entries())
+    // Notes and goals have no effect, so only an exact copy of the run needs them.
+    if (options.isExact === true || !isAnnotation(fault))
+      writer.addFault(fault, boundaryIndexOfFault(boundaries, position));
+  writer.addRepairs(run.injector.pendingRepairs());
+  return writer.steps;
+}
+
+/**
+ * Runs the fault phase, and returns the boundaries that it passed. Each has its time, the number of faults so
+ * far, and the leader of the scenario's primary service, if there is one.
+ */
+function recordFaultPhase(run: Run): TimedBoundary[] {
   const { world, injector } = run;
   const primaryName = run.services.find(({ isPrimary }) => isPrimary)?.name ?? '';
   const primary = injector.groups.get(primaryName);
@@ -96,14 +112,7 @@ export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
   });
   run.runUntil(Infinity);
   stopListening();
-  const writer = new StepWriter(run, boundaries, options);
-  const injectedFaults = injector.record;
-  for (const [position, fault] of injectedFaults.entries())
-    // Notes and goals have no effect, so only an exact copy of the run needs them.
-    if (options.isExact === true || !isAnnotation(fault))
-      writer.addFault(fault, boundaryIndexOfFault(boundaries, position));
-  writer.addRepairs(injector.pendingRepairs());
-  return writer.steps;
+  return boundaries;
 }
 
 /**
@@ -154,7 +163,7 @@ class StepWriter {
     const isTimed = trigger === undefined;
     if (isTimed) this.addWaitForTime(fault, boundaryIndex, isHarmful);
     else this.addWaitForTrigger(boundaryIndex);
-    // A replay aims a fault by role. A repair just follows its fault, and needs no leader.
+    // A replay may elect another leader, and then redirects the fault. A repair just follows its fault.
     if (isHarmful) this.noteLeader(boundaryIndex);
     // `timeoutMsFor` reads this, so that the next wait does not prolong an active fault.
     this.wasLastHarmful = isHarmful;
@@ -252,7 +261,10 @@ class StepWriter {
     this.addUntil(index);
   }
 
-  /** Adds an `until` step that ends at a boundary, such as "until the second write to the log". */
+  /**
+   * Adds an `until` step that ends at the boundary with this index, such as "until the second write to the
+   * log". A sleep before it may skip earlier occurrences. Fields that have their default are left out.
+   */
   private addUntil(index: number): void {
     const boundary = this.boundaries[index] as TimedBoundary;
     const { wakeNs, nth } = this.planWait(index);
@@ -270,12 +282,13 @@ class StepWriter {
   }
 
   /**
-   * Plans how to reach a boundary: sleep until `wakeNs`, then wait for its `nth` occurrence. If it has many
-   * earlier occurrences, the sleep skips them, because "the 40th write" would not survive an edit. `nth`
-   * counts from waking. To reach the last of these writes:
+   * Plans how to reach a boundary: sleep until `wakeNs`, then wait for its `nth` occurrence after waking.
+   * "The 40th write" would not survive an edit, so with more than `nthMax` occurrences, the sleep skips the
+   * earlier ones. It has the roundest length that ends between the last skipped one and the target. From time
+   * 0, to reach the last of these writes:
    *
    *     at 1 and 2 s                  no sleep, then the second write
-   *     at 1, 2, 3, 4.5 and 4.5 s     sleep until 4 s, then the second write
+   *     at 1, 2, 3, 4.5 and 4.5 s     sleep 4 s (above 3, at most 4.5), then the second write
    */
   private planWait(index: number): { wakeNs: number; nth: number } {
     const { atNs } = this.boundaries[index] as TimedBoundary;
@@ -285,7 +298,9 @@ class StepWriter {
     const lastSkippable = occurrences.findLast((each) => each.atNs < atNs);
     if (occurrences.length <= nthMax || lastSkippable === undefined)
       return { wakeNs: this.nowNs, nth: occurrences.length };
-    const sleepNs = roundestBetween(lastSkippable.atNs - this.nowNs, atNs - this.nowNs);
+    const untilSkippedNs = lastSkippable.atNs - this.nowNs;
+    const untilTargetNs = atNs - this.nowNs;
+    const sleepNs = roundestBetween(untilSkippedNs, untilTargetNs);
     return { wakeNs: this.nowNs + sleepNs, nth: simultaneous.length };
   }
 
@@ -312,7 +327,9 @@ class StepWriter {
   /** Describes a boundary without the parts that vary: a write to `wal/0007.log` has the target `wal/`. */
   private anchorAt({ machine, kind, target, text }: Boundary): Anchor {
     const redact = this.options.redact ?? ((unchanged: string) => unchanged);
+    // The target is a peer's name, which never varies, or else a path.
     const stableTarget = targetsPeer(kind) ? target : redact(target).replace(variableSuffix, '');
+    // A log line is reduced to one identifying word. Other text, such as a message's type, is kept.
     const stableText = kind === 'log' ? topicOf(text, redact(text)) : text;
     return {
       machine: this.run.world.nameOf(machine),
@@ -336,6 +353,7 @@ function topicOf(line: string, redactedLine: string): string {
   const jsonMessage = /"(?:msg|message)":\s*"([^"]*)/;
   const wordWithoutDigits = /(?<![\w-])[a-z][a-z_-]+(?![\w-])/gi;
   const logLevel = /^(?:trace|debug|info|warn|warning)$/i;
+  // A line that is not JSON is itself the message.
   const message = jsonMessage.exec(redactedLine)?.[1] ?? redactedLine;
   const words: readonly string[] = message.match(wordWithoutDigits) ?? [];
   // The redaction adds words that the program never logs.
@@ -347,6 +365,7 @@ function topicOf(line: string, redactedLine: string): string {
  * between 7.38 s and 7.41 s.
  */
 function roundestBetween(lowNs: number, highNs: number): number {
+  // Try the first multiple above `lowNs` of ever smaller units.
   for (let unit = 1000 * nsPerMs; ; unit /= 10) {
     const value = (Math.floor(lowNs / unit) + 1) * unit;
     if (value <= highNs) return value;

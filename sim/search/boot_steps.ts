@@ -30,6 +30,7 @@ export function fromNemesisStart(base: RunRequest, steps: readonly FaultStep[]):
       continue;
     }
     const partAfterBoot = boot.consume(step);
+    // A step that ends during the boot gives null, and is dropped. The script starts with the first other.
     if (partAfterBoot !== null) return [...leaderSteps, partAfterBoot, ...steps.slice(index + 1)];
   }
   return leaderSteps;
@@ -73,8 +74,10 @@ class RemainingBoot {
   private consumeWait({ nth = 1, ...anchor }: Anchor): FaultStep | null {
     const occurrences = this.boundaries.filter((each) => matchesAnchor(anchor, each));
     const awaited = occurrences[nth - 1];
-    const missing = nth - occurrences.length;
-    if (awaited === undefined) return { until: { ...anchor, ...(missing > 1 && { nth: missing }) } };
+    if (awaited === undefined) {
+      const nthAfterBoot = nth - occurrences.length;
+      return { until: nthAfterBoot > 1 ? { ...anchor, nth: nthAfterBoot } : anchor };
+    }
     this.nowNs = awaited.atNs;
     this.boundaries = this.boundaries.slice(this.boundaries.indexOf(awaited) + 1);
     return null;
@@ -88,7 +91,8 @@ function observeBoot(base: RunRequest): RemainingBoot {
   run.world.boundaries.listen(({ machine, kind, target, text }) => {
     boundaries.push({ machine, kind, target, text, name: run.world.nameOf(machine), atNs: run.nowNs });
   });
-  // Advance from event to event, in order to stop exactly where the boot ends.
+  // Advance from event to event, in order to stop exactly where the boot ends. Each step takes at least 1 ns,
+  // because `runUntil` does nothing for the current time.
   while (run.isBooting && run.nextNs < run.world.faultsEndNs)
     run.runUntil(Math.max(run.nextNs, run.nowNs + 1));
   // A script starts 1 ns after a boot that takes any time (`startNemesis` in sim/run/run.ts).
@@ -100,5 +104,6 @@ function observeBoot(base: RunRequest): RemainingBoot {
 /** Whether a wait for the anchor would count this boundary. */
 function matchesAnchor(anchor: Anchor, boundary: TimedBoundary): boolean {
   if (boundary.name !== anchor.machine || !hasKindAndText(anchor, boundary)) return false;
+  // An anchor without a target accepts any peer or path.
   return anchor.target === undefined || hasTarget(anchor, boundary);
 }

@@ -102,6 +102,7 @@ function isSameViolation(a: Violation, b: Violation): boolean {
  */
 function distinguishingWords(violation: Violation): string {
   const { location, subject, fields } = violation;
+  // The free text is a thrown error's message, or else the violation's own if it has no template.
   const text = subject?.kind === 'uncaughtError' ? fields['text'] : verbatimText(violation);
   if (location !== undefined || typeof text !== 'string') return '';
   const word = /[\p{L}\p{N}_-]+/gu;
@@ -178,6 +179,7 @@ export class Search {
   private readonly rejected = new Set<string>();
   private readonly original: { readonly case: RunCase; readonly violation: Violation };
 
+  /** Starts from `file`, the original failing run, whose `violation` becomes the target. */
   constructor(replays: Replays, file: RunFile, violation: Violation, options: SearchOptions) {
     this.replays = replays;
     this.file = file;
@@ -233,12 +235,12 @@ export class Search {
     // Skip a candidate that is known to lack the violation. One that has it must run again for its trace.
     const cached = this.replays.known(candidate);
     if (cached !== undefined && findViolation(cached, this.target) === undefined) return null;
-    const ahead = upcoming.map((each) => each.candidate);
+    const casesToPrefetch = upcoming.map((each) => each.candidate);
     // A spare thread starts the control run, which is needed if the candidate reproduces.
     const hasFaults = !candidate.faultSchedule.every(isAnnotation);
-    if (hasFaults) ahead.push(withoutFaults(candidate));
-    const { file: runIfReproduced } = this.run(candidate, ahead);
-    return runIfReproduced;
+    if (hasFaults) casesToPrefetch.push(withoutFaults(candidate));
+    // The result has a file only if the run has the target violation.
+    return this.run(candidate, casesToPrefetch).file;
   }
 
   /** Yields each candidate while the budget lasts, with one upcoming candidate for each other thread. */
@@ -251,7 +253,8 @@ export class Search {
       this.parallel ??= this.options.parallel?.(this);
       const threads = 1 + (this.parallel?.width ?? 0);
       const attemptsLeft = this.options.attempts - this.tried;
-      queue.push(...take(candidates, Math.min(threads, attemptsLeft) - queue.length));
+      const wantedLength = Math.min(threads, attemptsLeft);
+      queue.push(...take(candidates, wantedLength - queue.length));
       const next = queue.shift();
       if (next === undefined) return;
       yield { next, upcoming: queue };
@@ -272,8 +275,8 @@ export class Search {
   }
 
   /** Returns a candidate's result, from another thread if one started it, and charges it to the budget. */
-  private run(candidate: RunCase, ahead: readonly RunCase[] = []): CandidateResult {
-    const result = this.parallel?.take(candidate) ?? this.runInThisThread(candidate, ahead);
+  private run(candidate: RunCase, casesToPrefetch: readonly RunCase[] = []): CandidateResult {
+    const result = this.parallel?.take(candidate) ?? this.runInThisThread(candidate, casesToPrefetch);
     this.replays.remember(candidate, result.outcome);
     const { verdict, events } = result.outcome;
     const wasTooLongToFinish = verdict === null && events > this.replays.eventsMaxOf(candidate);
@@ -282,10 +285,10 @@ export class Search {
     return result;
   }
 
-  /** Simulates a candidate, while the other threads start on the cases that are `ahead`. */
-  private runInThisThread(candidate: RunCase, ahead: readonly RunCase[]): CandidateResult {
+  /** Simulates a candidate, while the other threads start on `casesToPrefetch`. */
+  private runInThisThread(candidate: RunCase, casesToPrefetch: readonly RunCase[]): CandidateResult {
     const { replays } = this;
-    this.parallel?.start(ahead.filter((each) => replays.known(each) === undefined));
+    this.parallel?.start(casesToPrefetch.filter((each) => replays.known(each) === undefined));
     // The explanation compares the failure with a run without faults, and can reuse this one's messages.
     const isRecorded = this.options.isExplained === true && candidate.faultSchedule.length === 0;
     return candidateResultOf(replays.run(candidate, isRecorded ? { capture: 'messages' } : {}), this.target);
@@ -304,13 +307,14 @@ export class Search {
     const inControl = this.violationsWithoutFaults(candidate);
     // A control run that did not finish proves nothing.
     if (inControl === null) return false;
+    // There is nothing to excuse, so the original's control run is not needed.
     if (inControl.length === 0) return true;
     // If the original's control run did not finish, it excuses no violation.
     const inOriginalControl = this.violationsWithoutFaults(original.case) ?? [];
     return inControl.every((each) => inOriginalControl.some((other) => isSameViolation(each, other)));
   }
 
-  /** A case that ran without any fault landing is its own control run. Caches it as that, to avoid a run. */
+  /** If a case has already run and no fault landed, caches it as its own control run, which saves a run. */
   private cacheIfFaultless(runCase: RunCase): void {
     const outcome = this.replays.known(runCase);
     if (outcome === undefined) return;

@@ -146,17 +146,17 @@ export function planCrashPoints(
   const { scenario, seed, lanes, fingerprint, verdict } = file.info;
   const common = { scenario, seed, canary: false, surveyedCode: fingerprint } as const;
   const redact = redactorOf(request.scenario, file);
-  const registry = new FaultRegistry();
+  const faultRegistry = new FaultRegistry();
   const planRun = (point: CrashPoint, fault: CrashPointFault): CrashPointRun => {
     const schedule = scheduleOf(fault, point, lanes, options.downMs ?? defaults.downMs);
-    const [start] = schedule;
+    const [injection] = schedule;
     return {
       ...common,
       crashPoint: {
         point: point.number,
         fault,
         site: point.site,
-        description: redact(registry.describeTimed(start, file.info).message),
+        description: redact(faultRegistry.describeTimed(injection, file.info).message),
         machines: options.machines,
         downMs: options.downMs,
       },
@@ -209,8 +209,9 @@ export function checkFaultLanded(run: Partial<Omit<CrashPointRun, 'canary'>>, in
   const planned = firstTriggeredFault(run.faultSchedule);
   if (planned === undefined) return;
   const landed = firstTriggeredFault(info.faultSchedule);
-  if (landed?.atNs === planned.atNs && JSON.stringify(landed.trigger) === JSON.stringify(planned.trigger))
-    return;
+  const hasLandedAsPlanned =
+    landed?.atNs === planned.atNs && JSON.stringify(landed.trigger) === JSON.stringify(planned.trigger);
+  if (hasLandedAsPlanned) return;
   // An edit during the search moves the points too. The verdict reports that as different code.
   const wasCodeEdited = new FingerprintUnion([run.surveyedCode, info.fingerprint]).conflicts.length > 0;
   if (wasCodeEdited) return;
@@ -224,6 +225,7 @@ export function checkFaultLanded(run: Partial<Omit<CrashPointRun, 'canary'>>, in
  * running the scenario with a nemesis that injects nothing.
  */
 function automaticUpgrades(given: RunRequest): ScheduledFault[] {
+  // A given schedule would replace the upgrades that the run is meant to reveal.
   const { faultSchedule: _, ...request } = given;
   const hasVersions = ({ kind, parts = {} }: AnyService): boolean =>
     kind === 'versions' || Object.values(parts).some(hasVersions);
@@ -247,6 +249,7 @@ function listCrashPoints(
   try {
     const machines = machinesToCrash(run, request, names);
     const stopListening = run.world.boundaries.listen((boundary) => {
+      // No fault may disturb the test's setup, so it has no crash points.
       if (run.isSettingUp || !machines.includes(boundary.machine)) return;
       // A site is a place in the program. Sites are numbered in the order of their first use.
       const site = siteNumbers.get(boundary.site) ?? siteNumbers.size;
@@ -285,21 +288,26 @@ function machinesToCrash(run: Run, request: RunRequest, names: readonly string[]
   );
 }
 
-/** Returns the numbers of the named machines, or else of those that the default nemesis may crash. */
-function resolveTargets(
-  { injector, services }: Run,
-  { scenario }: RunRequest,
-  names: readonly string[] | undefined,
-): number[] {
-  // Only a nemesis can resolve names. This one injects nothing, so any group and random stream will do.
+/**
+ * Returns the numbers of the named machines, or else of those that the default nemesis may crash. Throws
+ * UsageError for an unknown name.
+ */
+function resolveTargets(run: Run, { scenario }: RunRequest, names: readonly string[] | undefined): number[] {
+  const resolver = createNameResolver(run);
+  // Reject an unknown name now, because the error of `targetsOf` would blame the scenario's options.
+  resolver.machines(names);
+  // A scenario with a nemesis script has no nemesis options, so the defaults apply.
+  const scenarioOptions = typeof scenario.nemesis === 'object' ? scenario.nemesis : {};
+  const selection = names === undefined ? scenarioOptions : { machines: names };
+  const { generic: crashTargets } = targetsOf(resolver, selection);
+  return crashTargets;
+}
+
+/** Creates a nemesis only to look up machines. It injects nothing, so any group and random stream will do. */
+function createNameResolver({ injector, services }: Run) {
   const anyGroup = services[0]?.name ?? '';
   const streamLabel = 'crash points';
-  const resolver = injector.createNemesis(anyGroup, streamLabel);
-  // Called only to throw for an unknown name. The error of `targetsOf` would blame the scenario's options.
-  resolver.machines(names);
-  const scenarioOptions = typeof scenario.nemesis === 'object' ? scenario.nemesis : {};
-  // `generic` lists the targets of faults that fit any service, such as a crash.
-  return targetsOf(resolver, names === undefined ? scenarioOptions : { machines: names }).generic;
+  return injector.createNemesis(anyGroup, streamLabel);
 }
 
 /** Returns the schedule that starts a fault at a point, on the machine that passes it, and later ends it. */
@@ -318,6 +326,7 @@ function scheduleOf(
       .slice(1)
       .map(({ id }) => id)
       .filter((id) => id !== member);
+    // A partition blocks one direction, so it takes two to isolate the machine.
     return [
       start({ kind: 'partition', from: [member], to: others }),
       start({ kind: 'partition', from: others, to: [member] }),
@@ -327,5 +336,6 @@ function scheduleOf(
   if (fault === 'pause') return [start({ kind: 'pause', member }), end({ kind: 'resume', member })];
   const restart = end({ kind: 'restart', member });
   if (fault === 'kill' || fault === 'stop') return [start({ kind: fault, member }), restart];
+  // Both are power losses: `crash` drops all unsynced writes, and `tear` keeps some.
   return [start({ kind: 'crash', member, mode: fault === 'crash' ? 'drop' : 'tear' }), restart];
 }

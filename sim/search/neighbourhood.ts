@@ -114,7 +114,8 @@ export const runsPerStoredFailure = 2 + neighbours.length;
 
 /**
  * Runs a stored failure and its neighbours with the scenario and the settings of `base`, until one fails. If
- * none does, the result also says whether the runs missed something that the failure needs.
+ * none does, the result also says whether the runs missed something that the failure needs. Nothing runs if
+ * the scenario no longer allows the faults. `first` and `last` select runs, and the stored run is number 1.
  */
 export function replayFailure(
   base: RunRequest,
@@ -128,6 +129,7 @@ export function replayFailure(
   let runs = 0;
   for (const variation of [storedRun, ...neighbours].slice(first - 1, last)) {
     const seed = seedOf(stored, variation);
+    // The empty schedule turns the scenario's nemesis off. The player injects the faults instead.
     const request = { ...base, seed, knobs: stored.knobs ?? {}, faultSchedule: [] };
     const run = openRun(request);
     // The label gives each run's player its own random stream.
@@ -140,6 +142,7 @@ export function replayFailure(
       hasFailed = isFailure(info);
       coverage.input = info.input;
     } catch (error) {
+      // A step that the run rejects shows no bug in the program.
       if (error instanceof InvalidFault) return { runs, unexercised: invalidFault(error) };
       // The error is not lost: the caller repeats the failing run, and reports it then.
       hasFailed = true;
@@ -153,7 +156,7 @@ function anchorsOf(steps: readonly FaultStep[]): Anchor[] {
   return steps.filter((step) => 'until' in step).map((step) => step.until);
 }
 
-/** Returns the reason for a stored fault that a run has rejected with this error. */
+/** Returns the reason to report for an unexercised failure, if a run rejected its fault with this error. */
 export function invalidFault({ message }: Error): StructuredMessage {
   return msg('stored/invalid-fault', 'a step is invalid: {reason}', { reason: message });
 }
@@ -212,6 +215,7 @@ function seedOf({ seed, input }: StoredFailure, variation: Variation | null): st
   // Another seed would draw another input than the one that failed.
   if (input !== undefined) return seed;
   if (variation === storedRun || variation.seedOffset === 0) return seed;
+  // The stride keeps a neighbour far from the seeds that a test runs anyway.
   return String(BigInt(seed) + BigInt(variation.seedOffset * seedStride));
 }
 
@@ -289,6 +293,7 @@ function nemesisAllows(
   const { nemesis = {} } = scenario;
   // A script that injects any fault at all might inject this one.
   if (typeof nemesis === 'function') return injectsFaults(scenario);
+  // Without a list of fault families, the scenario rules out none.
   const isEnabled = nemesis.faults === undefined || nemesis.faults.some((each) => each === familyOf(fault));
   if (!isEnabled) return false;
   // This kind affects every machine, so all must be targets. The first lane is the simulator's own.
@@ -300,7 +305,10 @@ function nemesisAllows(
   return named.some((each) => isTarget(nemesis, each));
 }
 
-/** Whether the default nemesis may inject faults into a machine. By default it spares only clients. */
+/**
+ * Whether the default nemesis may inject faults into a machine. Its options list machines by name or by
+ * group. Without a list, it spares only clients.
+ */
 function isTarget({ machines, exempt = [] }: NemesisOptions, { name, group = name, kind }: Lane): boolean {
   const isIn = (names: readonly string[]): boolean => names.includes(name) || names.includes(group);
   if (isIn(exempt)) return false;
@@ -372,6 +380,7 @@ class StepPlayer {
   start(steps: readonly FaultStep[]): void {
     const { world } = this.run;
     const { unseen } = this.coverage;
+    // Steps that name a leader aim at roles, so any replica may stand in for another.
     this.hasRoles = steps.some((step) => 'leader' in step);
     if (unseen.size > 0)
       world.boundaries.listen((boundary) => {
@@ -409,6 +418,7 @@ class StepPlayer {
   /** Throws InvalidFault if a step waits for a kind of boundary that does not exist, as after a typo. */
   private checkAnchorKinds(): void {
     const kinds = [...boundaryKinds, ...this.run.injector.serviceBoundaryKinds];
+    // An anchor that some run has passed is evidently valid.
     for (const { kind } of this.coverage.unseen)
       if (!kinds.includes(kind))
         throw new InvalidFault(
@@ -448,13 +458,17 @@ class StepPlayer {
     const isRepeating = this.variation?.repeats === true;
     const limitMs = variesWaits && isRepeating ? random.pick(sleepLimitsMs) : Infinity;
     const lastFault = steps.findLast((step) => 'inject' in step && this.isHarmful(step.inject));
-    const areAllHarmless = lastFault === undefined;
+    // The run covers the failure once its last harmful fault lands. If none is harmful, any injection does.
+    const completesCoverage = (step: FaultStep): boolean => step === lastFault || lastFault === undefined;
     for (const step of steps) {
       const changesThisWait = variesWaits && random.chance(1, 2);
       if ('sleepMs' in step) yield* this.playSleep(step.sleepMs, limitMs, changesThisWait);
       else if ('until' in step) yield* this.playUntil(step.until, changesThisWait);
       else if ('leader' in step) yield* this.assignLeader(step.leader);
-      else yield* this.playInjection(step.inject, { isLastFault: step === lastFault || areAllHarmless });
+      else {
+        yield* this.playInjection(step.inject);
+        if (completesCoverage(step)) this.coverage.haveAllFaultsLanded = true;
+      }
     }
   }
 
@@ -465,11 +479,9 @@ class StepPlayer {
   }
 
   /** Injects a fault once the test's setup, which it must not disturb, is over. */
-  private *playInjection(action: NamedAction, { isLastFault }: { isLastFault: boolean }): Script {
+  private *playInjection(action: NamedAction): Script {
     while (this.run.isSettingUp) yield* sleep(conditionPollMs);
     this.inject(action);
-    // Later steps only heal faults, which the recovery phase does too if the run ends first.
-    if (isLastFault) this.coverage.haveAllFaultsLanded = true;
   }
 
   /** Sleeps for the stored time, or for a random multiple of it if it `varies`, but at most for `limitMs`. */
@@ -516,6 +528,7 @@ class StepPlayer {
       return count === nth;
     }, timeoutMs);
     const hasTimedOut = boundary === null;
+    // The later steps still run, with the stand-ins as they are.
     if (hasTimedOut) return;
     this.assignStandIn(boundary.machine, this.numberOf(anchor.machine));
     const storedPeer = this.peerOf(anchor);
@@ -554,15 +567,18 @@ class StepPlayer {
     return stemOf(name) === stemOf(currentName);
   }
 
-  /** In a neighbour, waits for a leader to stand in for the stored leader `name`, unless that is settled. */
+  /**
+   * Waits for a leader, and makes it the stand-in for the stored leader `name`, so that the faults hit the
+   * same role. Nothing changes in the stored run, for a settled machine, or if the wait times out.
+   */
   private *assignLeader(name: string): Script {
     const { nemesis } = this;
     const stored = this.numberOf(name);
     if (this.variation === storedRun || this.settled.has(stored)) return;
-    const hasLeader = (): boolean =>
+    const hasEligibleLeader = (): boolean =>
       nemesis.leader() !== noMachine && this.mayStandIn(nemesis.leader(), stored);
-    if (hasLeader() || (yield* nemesis.until(hasLeader, anchorTimeoutMs)))
-      this.assignStandIn(nemesis.leader(), stored);
+    const isElected = hasEligibleLeader() || (yield* nemesis.until(hasEligibleLeader, anchorTimeoutMs));
+    if (isElected) this.assignStandIn(nemesis.leader(), stored);
   }
 
   /**
@@ -571,21 +587,26 @@ class StepPlayer {
    */
   private inject(action: NamedAction): void {
     const registry = this.run.injector.faults;
-    const standInFor = (name: string, isClient: boolean) => {
-      // Clients have no stand-ins.
-      if (isClient) return name;
-      const standIn = this.standIns[this.numberOf(name)];
-      // A machine that no longer exists is left out of the fault.
-      return standIn === noMachine ? undefined : standIn;
-    };
     for (const name of victimsOf<string>(action, registry)) this.settled.add(this.numberOf(name));
-    // If too few of its machines still exist, the fault keeps its stored names for the nemesis to reject.
-    const retargeted = replaceMachines(action, registry, standInFor) ?? action;
+    const retargeted = this.retarget(action);
     try {
       if (!this.revivesFinishedJob(retargeted)) this.nemesis.inject(retargeted);
     } catch (error) {
       throw error instanceof UsageError ? new InvalidFault(error.message) : error;
     }
+  }
+
+  /** Returns a fault in which the number of each machine's stand-in replaces its stored name. */
+  private retarget(action: NamedAction): NamedAction {
+    const retargeted = replaceMachines(action, this.run.injector.faults, (name: string, isClient) => {
+      // Clients have no stand-ins.
+      if (isClient) return name;
+      const stored = this.numberOf(name);
+      // A machine that no longer exists is left out of the fault.
+      return stored === noMachine ? undefined : this.standIns[stored];
+    });
+    // If too few of its machines still exist, the fault keeps its stored names for the nemesis to reject.
+    return retargeted ?? action;
   }
 
   /**
@@ -620,6 +641,7 @@ class StepPlayer {
   private areInterchangeable(one: Lane, other: Lane): boolean {
     const { scenarioNemesis } = this;
     if (one.kind !== other.kind || one.group !== other.group) return false;
+    // Clients get faults without being targets of the nemesis, so they are all alike.
     if (one.kind === 'client') return true;
     // A script may single out any machine, so only replicas that elect a leader count as equal.
     if (scenarioNemesis === 'script') return this.hasRoles && one.group === this.primary;
@@ -633,7 +655,8 @@ class StepPlayer {
   private assignStandIn(machine: number, stored: number): void {
     const { standIns } = this;
     if (stored === noMachine || !this.mayStandIn(machine, stored)) return;
-    standIns[standIns.indexOf(machine)] = standIns[stored] as number;
+    const displaced = standIns.indexOf(machine);
+    standIns[displaced] = standIns[stored] as number;
     standIns[stored] = machine;
     this.settled.add(stored);
   }

@@ -60,9 +60,11 @@ export function scriptsFor(
     (step) => 'inject' in step && registry.find(step.inject)?.isRequest === true,
   );
   const replicas = hasRequests ? null : lanes.filter(({ id }) => primary.members.includes(id));
+  // A repetition could exceed the faults that a scenario's own script allows.
   const repeats = typeof scenario.nemesis !== 'function' && steps.length > 0;
   const programs = machinesThatMayFinish(base);
   const options = { registry, programs, durationMs: base.durationMs ?? scenario.durationMs };
+  // The steps count from time 0, but a script starts only after the boot.
   const afterBoot = fromNemesisStart(base, steps);
   return {
     general: nemesisScript(afterBoot, { ...options, replicas, repeats }),
@@ -89,7 +91,7 @@ export function nemesisMethod(script: readonly string[]): string[] {
   return ['*nemesis(nemesis) {', ...script.map((line) => `  ${line}`), '},'];
 }
 
-/** Returns the script's lines, without the indentation of its function. */
+/** Returns the script's lines, without the indentation of its function. With `repeats`, they form a loop. */
 export function nemesisScript(steps: readonly FaultStep[], options: ScriptOptions): string[] {
   const writer = new ScriptWriter(options);
   const [first] = steps;
@@ -135,7 +137,13 @@ class ScriptWriter {
     }
   }
 
-  /** If the replica `name` needs a role, writes a wait for a leader (0 on a timeout) to stand for it. */
+  /**
+   * Declares a variable for the replica `name`, which led the stored run, unless it has one or the script
+   * uses no roles. The script ends if no leader is elected in time:
+   *
+   *     const leader = yield* nemesis.untilLeader();
+   *     if (leader === 0) return;
+   */
   private addLeader(name: string): void {
     const usesRoles = this.options.replicas !== null;
     if (!usesRoles || this.variables.has(name)) return;
@@ -179,7 +187,10 @@ class ScriptWriter {
     return isNumbered ? new Expression(`/^${escapePattern(stem)}\\d/`) : target;
   }
 
-  /** Writes a fault as a call of its own method of the nemesis, or of `inject` if it has none. */
+  /**
+   * Writes a fault as a call of its own nemesis method, or of `inject` if it has none. A long `inject` call
+   * gets one line for each field.
+   */
   private addFault(action: NamedAction): void {
     this.addExitGuard(action);
     const printable = this.withMachineExpressions(action);
@@ -228,9 +239,11 @@ class ScriptWriter {
    * already ended needs no guard, so this also keeps `down` up to date.
    */
   private addExitGuard({ kind, member }: NamedAction): void {
-    if (typeof member !== 'string' || !this.options.programs.includes(member)) return;
+    const mayExitByItself = typeof member === 'string' && this.options.programs.includes(member);
+    if (!mayExitByItself) return;
     if (kind === 'restart') this.down.delete(member);
-    if (!['crash', 'kill', 'stop'].includes(kind) || this.down.has(member)) return;
+    const endsProgram = ['crash', 'kill', 'stop'].includes(kind);
+    if (!endsProgram || this.down.has(member)) return;
     this.down.add(member);
     const machine = String(this.referTo(member));
     this.lines.push(`if (!nemesis.isUp(${machine})) return;`);
@@ -264,14 +277,16 @@ class ScriptWriter {
    */
   private referToAll(given: unknown): Expression {
     const names = given as readonly string[];
-    const replicas = (this.options.replicas ?? []).map(({ name }) => name);
-    const excluded = replicas.filter((name) => !names.includes(name));
-    const included = names.filter((name) => this.hasRole(name));
+    const listEach = () => new Expression(literal(names.map((name) => this.referTo(name))));
+    const { replicas } = this.options;
+    const usesRoles = replicas !== null;
+    // A single replica reads better as its own variable.
+    if (!usesRoles || names.filter((name) => this.hasRole(name)).length <= 1) return listEach();
     // `peers(a, b)` means all replicas but a and b, so each excluded one needs a variable.
-    const canUsePeers = included.length > 1 && excluded.every((name) => this.variables.has(name));
-    if (!canUsePeers) return new Expression(literal(names.map((name) => this.referTo(name))));
-    const peers = `nemesis.peers(${excluded.map((name) => this.variables.get(name)).join(', ')})`;
-    const others = names.filter((name) => !included.includes(name)).map(literal);
+    const excluded = replicas.filter(({ name }) => !names.includes(name));
+    if (excluded.some(({ name }) => !this.variables.has(name))) return listEach();
+    const peers = `nemesis.peers(${excluded.map(({ name }) => this.variables.get(name)).join(', ')})`;
+    const others = names.filter((name) => !this.hasRole(name)).map(literal);
     return new Expression(others.length === 0 ? peers : `[...${[peers, ...others].join(', ')}]`);
   }
 
@@ -299,7 +314,10 @@ function hasValidFields(action: NamedAction, registry: FaultRegistry): boolean {
   return parsed !== null;
 }
 
-/** Whether two steps are the two directions of one partition. */
+/**
+ * Whether two steps are the two directions of one partition, which a single `nemesis.partition` call can
+ * replace. That call blocks all messages, so a partition of `only` some types does not count.
+ */
 function areOppositePartitions({ inject }: { inject: NamedAction }, other: FaultStep | undefined): boolean {
   const reverse = { kind: 'partition', from: inject['to'], to: inject['from'] };
   const blocksAllMessages = inject.kind === 'partition' && inject['only'] === undefined;

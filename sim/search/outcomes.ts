@@ -15,7 +15,10 @@ import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Violation } from '../trace/violation.ts';
 
-/** Whether code that sees the outcomes of operations may have caused or reported the violation. */
+/**
+ * Whether code that sees the outcomes of operations may have caused or reported the violation. Such code is a
+ * client that crashed, or a user's check that relies on the clients' records.
+ */
 export function mayDependOnOutcomes(
   violation: Violation,
   file: RunFile,
@@ -38,13 +41,14 @@ export function mayDependOnOutcomes(
  *     a duplicate, such as a double charge         only if it was found in the clients' own records
  *     a property of the scenario or the workload   yes, because it may assume anything about outcomes
  *     a history checker's, such as a stale read    no, because removed operations are not in the history
- *     any other, which `check` may have reported   only if `check` read the clients' logs
+ *     any other                                    only if the scenario's final `check` read client logs
  */
 function mayRestOnClientView(
   { id: propertyId, scope, subject, evidence, operations: citedOperations }: Violation,
   { info, trace }: RunFile,
   { model }: CompleteScenario,
 ): boolean {
+  // The run records which data each property has read.
   const reads = info.activity?.reads ?? [];
   const readsClientLogs = (property: string): boolean =>
     reads.some((each) => each.property === property && each.hasClientLines === true);

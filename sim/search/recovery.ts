@@ -19,20 +19,22 @@ import type { Violation } from '../trace/violation.ts';
 import { checkId } from '../run/verdict/reads.ts';
 
 /**
- * Whether more time or more work might prevent the violation. The scenario's final `check` function can
- * assert anything, so its failures count, except for a duplicate, which no further progress would undo.
+ * Whether more time or more work might prevent the violation. That depends on the code that reported it:
+ *
+ *     the scenario's final `check` function    yes, unless it found a duplicate, which no progress undoes
+ *     the workload                             yes, because it demands that operations are served
+ *     a liveness property of the scenario      yes, unlike a service's, whose deadline allows for recovery
+ *     any other                                only if it may really be `check`, under an id of its choice
  */
 export function mayBeLackOfProgress(
-  { id, kind, scope, subject, atNs, operations: citedOperations }: Violation,
+  { id, kind, scope: reporter, subject, atNs, operations: citedOperations }: Violation,
   { check }: CompleteScenario,
   durationMs: number,
 ): boolean {
   if (id === checkId) return subject?.kind !== 'duplicate';
-  // The workload's properties demand that operations are served, which takes time.
-  if (scope === 'workload') return true;
-  // Only the scenario's own liveness counts. A service's deadline allows for recovery in any run.
-  if (scope === 'scenario' && kind === 'liveness') return true;
-  // `check` can also report under other ids, so suspect it of each late violation that has no other source.
+  if (reporter === 'workload') return true;
+  if (reporter === 'scenario' && kind === 'liveness') return true;
+  // `check` runs after the fault phase. So do the history checkers, but they cite operations.
   const isAfterFaultPhase = atNs >= durationMs * nsPerMs;
   const isFromHistoryChecker = citedOperations.length > 0;
   return check !== undefined && isAfterFaultPhase && !isFromHistoryChecker;
@@ -46,6 +48,7 @@ export function isSameBehaviour(a: Trace, b: Trace): boolean {
   for (let i = 0, j = 0; ; i++, j++) {
     while (i < a.length && a.kinds[i] === Kind.fault) i++;
     while (j < b.length && b.kinds[j] === Kind.fault) j++;
+    // Once one trace has ended, the runs are the same only if the other has ended too.
     if (i === a.length || j === b.length) return i === a.length && j === b.length;
     if (a.kinds[i] !== b.kinds[j] || a.lanes[i] !== b.lanes[j] || a.timesNs[i] !== b.timesNs[j]) return false;
   }

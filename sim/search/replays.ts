@@ -131,7 +131,10 @@ export class Replays {
     this.remember(caseOf(info), outcomeOf(info));
   }
 
-  /** Returns the events after which a replay is abandoned. The essential run without faults gets more. */
+  /**
+   * Returns the number of events after which a replay is abandoned. A run without faults gets more, because
+   * the shrinker can accept nothing unless that run finishes.
+   */
   eventsMaxOf({ faultSchedule }: RunCase): number {
     const floor = faultSchedule.length === 0 ? controlEventsMaxFloor : eventsMaxFloor;
     return Math.max(floor, growthMax * this.originalEvents);
@@ -161,6 +164,7 @@ export class Replays {
   run(runCase: RunCase, options: ReplayOptions = {}): Replay {
     const { capture: recordingKind, isDecided } = options;
     const key = caseKey(runCase);
+    // A run without `capture` never finds one, and so is always simulated.
     const lastRecording = this.recordings.get(recordingKind);
     if (lastRecording?.key === key) return lastRecording.replay;
     const replay = simulate(this.request, runCase, this.eventsMaxOf(runCase), options);
@@ -222,6 +226,7 @@ export function simulate(
     if (error instanceof DeterminismError) throw error;
     // A run that threw or grew too long has no verdict.
     const outcome = earlyOutcome ?? { verdict: null, faultSchedule: [], events };
+    // A deliberate stop is not an error of the run.
     return error instanceof RunStopped ? { outcome } : { outcome, error };
   }
 }

@@ -139,21 +139,31 @@ interface PassesResult {
   readonly kept: readonly KeptPart[];
 }
 
-/** Decides which parts of the run to keep, and shrinks the rest. Shrinking the workload may keep more. */
-function shrinkUnkeptParts(search: Search, request: RunRequest, { onlyFaults }: ShrinkOptions): PassesResult {
-  const { scenario } = request;
-  const { violation, file, current } = search;
+/** Returns the parts of the run without which a correct system could have this violation too. */
+function partsToKeep({ violation, file, current }: Search, { scenario }: RunRequest): KeptPart[] {
   const kept: KeptPart[] = [];
   // The scenario's own code would see a removed operation as refused, so only a client's last ones may go.
   if (mayDependOnOutcomes(violation, file, scenario)) kept.push('earlierOperations');
-  // With less time to recover, a correct system could fail too.
+  // A shorter run would leave the system less time to recover.
   if (mayBeLackOfProgress(violation, scenario, faultPhaseEndMs(current))) kept.push('time');
+  return kept;
+}
 
+/**
+ * Shrinks the run with one of three strategies. Returns whether the budget sufficed, and the kept parts.
+ *
+ *     `onlyFaults` is set       shrink the faults, the knobs and the duration
+ *     the times may change      run all passes
+ *     the times must be kept    shrink the faults, and then the workload, without moving anything
+ */
+function shrinkUnkeptParts(search: Search, request: RunRequest, { onlyFaults }: ShrinkOptions): PassesResult {
+  const kept = partsToKeep(search, request);
   if (onlyFaults === true) return { isFinished: shrinkOnlyFaults(search, request, kept), kept };
   const mayChangeTimes = !kept.includes('time');
   if (mayChangeTimes) return { isFinished: runPassesAndRoundTimes(search, passesFor(request), kept), kept };
   const hasBudgetLeft = shrinkFaultsKeepingTime(search, request);
-  return hasBudgetLeft ? shrinkWorkloadKeepingTime(search, request, kept) : { isFinished: false, kept };
+  if (!hasBudgetLeft) return { isFinished: false, kept };
+  return shrinkWorkloadKeepingTime(search, request, kept);
 }
 
 /** Ends the run at its violation, then shrinks its faults and knobs. Returns false if the budget ran out. */
@@ -178,13 +188,17 @@ function partsToReport(search: Search, kept: readonly KeptPart[]): KeptPart[] {
   return [...parts];
 }
 
-/** Runs the smallest case again, and throws ShrinkError unless that gives the same digest. */
+/**
+ * Runs the smallest case again, and throws ShrinkError unless that gives the same digest. The error blames an
+ * edit to the tested code if there was one, and else nondeterminism.
+ */
 function checkDeterminism({ best, current, replays }: Search, { isExplained = false }: ShrinkOptions): void {
   // A cached replay may be the very run that is being checked, so the trace must be another object.
   const repeatsBest = ({ file }: Replay): boolean =>
     file?.info.digest === best.info.digest && file.trace !== best.trace;
   // The explanation needs a recording anyway, so that can serve as the second run.
   if (isExplained && repeatsBest(replays.record(best))) return;
+  // A run without a recording never comes from the cache, so it settles the question.
   if (repeatsBest(replays.run(current))) return;
   const wasCodeEdited = replays.tested.conflicts.length > 0;
   throw new ShrinkError(
@@ -260,20 +274,23 @@ function passesFor(request: RunRequest): readonly Pass[] {
 function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: readonly KeptPart[]): boolean {
   if (!runPasses(search, passes, kept)) return false;
   const unroundedMs = search.current.durationMs;
-  const operations = activeClients(search.current).flatMap((client) => startedOperations(search, client));
-  const hasLateOperations = operations.some(({ atNs }) => atNs >= unroundedMs * nsPerMs);
+  const hadLateOperations = hasLateOperations(search);
   search.pass = 'times';
   roundTimes(search);
-  // After the fault phase, a client stops at its first response. So if the bug needs the late operation c, a
-  // removal may have failed only because the client stopped before c. In the longer phase, it reaches c:
-  //
-  //     unrounded    a  b |  c         `|` is the end of the fault phase
-  //     rounded      a  b    c  |
-  if (hasLateOperations && search.current.durationMs > unroundedMs) {
+  // After the fault phase, a client stops at its first response, which may be before an operation that the
+  // bug needs. A longer phase lets it continue, so a removal that lost the bug may now keep it.
+  const isLonger = search.current.durationMs > unroundedMs;
+  if (hadLateOperations && isLonger) {
     const removals = passes.filter(({ run }) => run === removeOperations);
     runPasses(search, removals, kept);
   }
   return !search.isOutOfBudget;
+}
+
+/** Whether a client of the current run started an operation after the run's planned duration. */
+function hasLateOperations(search: Search): boolean {
+  const operations = activeClients(search.current).flatMap((client) => startedOperations(search, client));
+  return operations.some(({ atNs }) => atNs >= search.current.durationMs * nsPerMs);
 }
 
 /**
@@ -301,7 +318,9 @@ function shrinkFaultsKeepingTime(search: Search, request: RunRequest): boolean {
 /**
  * Shrinks the workload of a run that may have failed from a lack of progress. A property such as "40 jobs are
  * done" fails for any small workload, even without a bug. So operations are removed only if the property
- * holds with idle clients. Shrink the faults first, or too little work could make a fault look unnecessary.
+ * holds with idle clients. Otherwise, or if no client has operations, only the scenario's input is shrunk.
+ *
+ * Call it after the faults have been shrunk, because too little work could make a fault look unnecessary.
  */
 function shrinkWorkloadKeepingTime(
   search: Search,
@@ -333,6 +352,7 @@ function shrinkOnlyInput(search: Search, request: RunRequest, kept: readonly Kep
   return { isFinished: runPasses(search, [inputPassKeepingTime(request)], kept), kept };
 }
 
+/** Returns the pass that simplifies the scenario's input without moving any fault. */
 function inputPassKeepingTime(request: RunRequest): Pass {
   return { name: 'input', run: (search) => shrinkInput(search, request, { movesFaults: false }) };
 }
@@ -386,7 +406,11 @@ interface RemovalOptions {
   readonly mayExtend?: boolean;
 }
 
-/** Removes as many of the removable entries of the fault schedule as the violation allows. */
+/**
+ * Removes as many of the fault schedule's removable entries as the violation allows. `removeChunks` proposes
+ * subsets of them to keep. `acceptsRun` can reject a run that has the violation. With `mayExtend`, the fault
+ * phase may grow, so that a triggered fault that now comes later still lands.
+ */
 function removeEntries(
   search: Search,
   isRemovable: EntryFilter,
@@ -403,7 +427,7 @@ function removeEntries(
     const position = search.attemptFirst(mapLazily(subsets, caseKeeping), acceptsRun);
     const isAccepted = position !== null;
     // Continue from the accepted run's schedule, which also lacks the faults that no longer have an effect.
-    return isAccepted ? { position, left: removableEntries() } : null;
+    return isAccepted ? { position, remaining: removableEntries() } : null;
   });
 }
 
@@ -447,6 +471,7 @@ function keepOneTriggered(search: Search, { scenario }: RunRequest, registry: Fa
 
 /** Removes two entries of a short schedule at a time, such as a crash and its restart. */
 function removeFaultPairs(search: Search): void {
+  // The number of pairs grows quadratically.
   if (search.current.faultSchedule.length > pairsMax) return;
   removePairs(search.current.faultSchedule, (subsets) => {
     const { current } = search;
@@ -454,7 +479,7 @@ function removeFaultPairs(search: Search): void {
       mapLazily(subsets, (faultSchedule) => ({ ...current, faultSchedule })),
     );
     // The new schedule also lacks the faults that no longer have an effect.
-    return position === null ? null : { position, left: search.current.faultSchedule };
+    return position === null ? null : { position, remaining: search.current.faultSchedule };
   });
 }
 
@@ -463,7 +488,7 @@ function removeFaultPairs(search: Search): void {
 /** The position of the first accepted candidate, and the items that remain. */
 interface AcceptedRemoval<Item> {
   readonly position: number;
-  readonly left: readonly Item[];
+  readonly remaining: readonly Item[];
 }
 
 /** Tries the candidate lists in order until one reproduces the violation. Returns null if none does. */
@@ -477,60 +502,71 @@ export type TrySubsets<Item> = (subsets: Iterable<readonly Item[]>) => AcceptedR
 export function removeChunks<Item>(items: readonly Item[], trySubsets: TrySubsets<Item>): readonly Item[] {
   const noItems: Item[] = [];
   if (items.length === 0 || trySubsets([noItems]) !== null) return noItems;
-  let left = items;
+  let remaining = items;
   for (let size = Math.ceil(items.length / 2); size > 1; size = Math.ceil(size / 2))
-    left = removeChunksOfSize(left, size, trySubsets);
+    remaining = removeChunksOfSize(remaining, size, trySubsets);
   // The removal of one item can make another one unnecessary.
   for (;;) {
-    const before = left;
-    left = removeChunksOfSize(left, 1, trySubsets);
-    const removedNothing = left === before;
-    if (removedNothing) return left;
+    const before = remaining;
+    remaining = removeChunksOfSize(remaining, 1, trySubsets);
+    const removedNothing = remaining === before;
+    if (removedNothing) return remaining;
   }
 }
 
 /**
  * Tries to remove each chunk of `size` items once. It works backwards, because later items depend on earlier
  * ones. Returns the remaining items, or `items` itself if no chunk can go.
+ *
+ * `trySubsets` stops at the first subset that keeps the violation, and returns its position and the items
+ * that remain. It returns null if no subset does.
  */
 function removeChunksOfSize<Item>(
   items: readonly Item[],
   size: number,
   trySubsets: TrySubsets<Item>,
 ): readonly Item[] {
-  let left = items;
-  let untriedCount = items.length;
-  while (untriedCount > 0) {
+  let remaining = items;
+  // The items before this index have not been tried yet.
+  let untriedEnd = items.length;
+  while (untriedEnd > 0) {
     // Skip a chunk that is the whole list, because the caller has already tried the empty list.
-    const chunks = chunksBefore(untriedCount, size).filter(({ length }) => length < left.length);
-    const accepted = trySubsets(chunks.map(({ start, length }) => left.toSpliced(start, length)));
+    const chunks = chunksBefore(untriedEnd, size).filter(({ length }) => length < remaining.length);
+    const accepted = trySubsets(chunks.map(({ start, length }) => remaining.toSpliced(start, length)));
     if (accepted === null) break;
-    left = accepted.left;
+    remaining = accepted.remaining;
     // Continue before the removed chunk. The attempt may have dropped other items too.
-    const removedStart = chunks[accepted.position]?.start ?? 0;
-    untriedCount = Math.min(removedStart, left.length);
+    const removed = chunks[accepted.position] as Chunk;
+    untriedEnd = Math.min(removed.start, remaining.length);
   }
-  return left;
+  return remaining;
 }
 
+type Chunk = { start: number; length: number };
+
 /** Divides the indexes below `count` into chunks, last first. For 5 and a size of 2: 3-4, 1-2 and 0. */
-function chunksBefore(count: number, size: number): { start: number; length: number }[] {
+function chunksBefore(count: number, size: number): Chunk[] {
   const chunks = [];
   for (let end = count; end > 0; end -= size)
     chunks.push({ start: Math.max(0, end - size), length: Math.min(size, end) });
   return chunks;
 }
 
-/** Removes pairs of items that cannot be removed singly, such as a crash and its restart. */
+/**
+ * Removes pairs of items that cannot be removed singly, such as a crash and its restart, and returns the
+ * rest. `trySubsets` accepts the first subset that keeps the violation, or returns null.
+ */
 export function removePairs<Item>(items: readonly Item[], trySubsets: TrySubsets<Item>): readonly Item[] {
-  let left = items;
-  for (let first = left.length - 2; first >= 0; first--) {
+  let remaining = items;
+  for (let first = remaining.length - 2; first >= 0; first--) {
     // Pair the item with each later one, starting from the end.
-    const partners = [...left.keys()].slice(first + 1).reverse();
-    const accepted = trySubsets(partners.map((second) => left.filter((_, i) => i !== first && i !== second)));
-    if (accepted !== null) left = accepted.left;
+    const partners = [...remaining.keys()].slice(first + 1).reverse();
+    const accepted = trySubsets(
+      partners.map((second) => remaining.filter((_, i) => i !== first && i !== second)),
+    );
+    if (accepted !== null) remaining = accepted.remaining;
   }
-  return left;
+  return remaining;
 }
 
 /** Maps on demand, so that the candidates after an accepted one are never built. */
@@ -566,7 +602,7 @@ function endAtViolation(search: Search): void {
 /** The fractions of the fault phase to try keeping. All are exact in floating point. */
 const durationFractions = [1 / 4, 1 / 2, 3 / 4, 7 / 8];
 
-/** Shortens the fault phase as far as the violation allows. */
+/** Shortens the fault phase: first to the violation, then to fractions of its length after the boot. */
 function shortenRun(search: Search): void {
   endAtViolation(search);
   for (const fraction of durationFractions) {
@@ -574,7 +610,8 @@ function shortenRun(search: Search): void {
     for (;;) {
       const { bootMs = 0 } = search.current;
       const endMs = bootMs + Math.floor((faultPhaseEndMs(search.current) - bootMs) * fraction);
-      if (endMs <= bootMs || !search.attempt(endingAt(search.current, endMs))) break;
+      const wouldBeEmpty = endMs <= bootMs;
+      if (wouldBeEmpty || !search.attempt(endingAt(search.current, endMs))) break;
     }
   }
 }
@@ -584,7 +621,10 @@ function faultPhaseEndMs({ bootMs = 0, durationMs, faultSchedule }: RunCase): nu
   return faultsEndNsOf(bootMs + durationMs, faultSchedule) / nsPerMs;
 }
 
-/** Cuts the fault phase off at `endMs`, but leaves at least 1 ms. Later faults go, and extensions are cut. */
+/**
+ * Cuts the fault phase off at `endMs`, but leaves at least 1 ms after the boot. Later faults are dropped. An
+ * `extendFaults` entry prolongs the phase, so it is shortened to end by then too.
+ */
 function endingAt(runCase: RunCase, endMs: number): RunCase {
   const endNs = endMs * nsPerMs;
   const faultSchedule = runCase.faultSchedule
@@ -664,11 +704,14 @@ function roundTime(search: Search, index: number): void {
   for (const unitMs of unitsMs) {
     const times = startTimesOf(search.current);
     const timeNs = times[index];
+    // An accepted run drops the faults without an effect, so the index may no longer exist.
     if (search.isOutOfBudget || timeNs === undefined) return;
     const roundedNs = roundNs(timeNs, unitMs * nsPerMs);
     const isAlreadyRound = roundedNs === timeNs;
     if (isAlreadyRound) return;
-    const keepsOrder = roundedNs > (times[index - 1] ?? 0) && roundedNs < (times[index + 1] ?? Infinity);
+    const previousNs = times[index - 1] ?? 0;
+    const nextNs = times[index + 1] ?? Infinity;
+    const keepsOrder = previousNs < roundedNs && roundedNs < nextNs;
     const rounded = withMovedTimes(search.current, (atNs) => (atNs === timeNs ? roundedNs : atNs));
     if (keepsOrder && search.attempt(rounded)) return;
   }
@@ -704,7 +747,7 @@ function attemptSubsets<Item>(
 ): AcceptedRemoval<Item> | null {
   const all = [...subsets];
   const position = search.attemptFirst(mapLazily(all, caseWith));
-  return position === null ? null : { position, left: all[position] as readonly Item[] };
+  return position === null ? null : { position, remaining: all[position] as readonly Item[] };
 }
 
 /** Finds the shortest prefix of each client's operations that reproduces the violation. */
@@ -719,6 +762,7 @@ function endClientsEarly(search: Search): void {
   }
 }
 
+/** Removes as many of each client's operations as the violation allows: in chunks, then individually. */
 function removeOperations(search: Search): void {
   for (let client = 1; client <= search.current.clients; client++) {
     if (search.isOutOfBudget) return;
@@ -741,6 +785,7 @@ function startedOperations({ current, file }: Search, client: number): TimedOper
   const ranges = operationRangesOf(current, client);
   const runsWholeScript = ranges === null;
   const numbers = runsWholeScript ? times.map((_, i) => i + 1) : numbersIn(ranges);
+  // The run may have ended before the client started all of its operations.
   return numbers.slice(0, times.length).map((number, i) => ({ number, atNs: times[i] as number }));
 }
 
@@ -809,6 +854,7 @@ function withoutClient(runCase: RunCase, removed: number, { otherMachines, regis
   const machineCount = runCase.members + otherMachines;
   const endpoints = renumberWithout(machineCount + removed, machineCount + runCase.clients);
   const clients = renumberWithout(removed, runCase.clients);
+  // `load` has an entry only for a client whose operations have been reduced.
   const load = [...clients].flatMap(([oldNumber, client]) => {
     const operations = operationRangesOf(runCase, oldNumber);
     const runsWholeScript = operations === null;
@@ -860,7 +906,7 @@ function attemptLineSets(
     if (lines.length === 0) continue;
     if (attemptStallingAt(search, index, lines)) {
       misses.inRow = 0;
-      return { position, left: lines };
+      return { position, remaining: lines };
     }
     misses.inRow++;
   }

@@ -37,7 +37,6 @@ export function shrinkInput(
   }
 }
 
-/** An arbitrary may offer simpler values forever. */
 const depthMax = 1000;
 
 /** Returns the case with the simplest input, or null if it has no input or there is no simpler one. */
@@ -47,6 +46,7 @@ export function withSimplestInput(runCase: RunCase, request: RunRequest): RunCas
   const seedStream = rootStream(worldSeedOf(request));
   // Start from the seed's value. A shrunk value no longer offers the candidates that were tried before it.
   let input = DrawnInput.draw(arbitrary, seedStream);
+  // Keep taking the first candidate. An arbitrary may offer simpler values forever, hence the limit.
   while (input.path.length < depthMax) {
     const [simpler] = input.candidates();
     if (simpler === undefined) break;
@@ -69,7 +69,8 @@ function* casesWithSimplerInput(
   for (const candidate of input.candidates()) {
     const simpler = { ...current, inputPath: candidate.path };
     yield simpler;
-    if (countValues(candidate.copy()) >= size) continue;
+    const hasFewerValues = countValues(candidate.copy()) < size;
+    if (!hasFewerValues) continue;
     for (const byNs of shiftsNs) {
       const faultSchedule = current.faultSchedule.map((each) => ({
         ...each,
@@ -81,15 +82,18 @@ function* casesWithSimplerInput(
 }
 
 /**
- * Returns the amounts by which to try moving the faults earlier. A shorter input may start with one of the
- * two operations around the first fault, so each amount is that operation's distance from the first one. With
- * operations at 1, 4 and 9 s and a fault at 5 s, they are 9 - 1 and 4 - 1 s.
+ * Returns the amounts by which to try moving the faults earlier. The bug probably needs the operation just
+ * before or just after the first fault. An input without the earlier operations moves that one to the start,
+ * so the faults must move as far.
+ *
+ * With operations at 1, 4 and 9 s and a fault at 5 s, the third would move by 8 s, and the second by 3 s.
  */
 function faultShiftsNs({ current, file }: Search): number[] {
   const [fault] = current.faultSchedule;
   if (fault === undefined) return [];
   const times = workloadCalls(file).map(({ atNs }) => atNs);
-  const [firstNs = 0] = times;
+  const [firstNs] = times;
+  if (firstNs === undefined) return [];
   // A side of the fault without an operation gives a shift of 0, which is dropped.
   const afterNs = times.find((atNs) => atNs >= fault.atNs) ?? firstNs;
   const beforeNs = times.findLast((atNs) => atNs < fault.atNs) ?? firstNs;

@@ -40,7 +40,10 @@ export function describeShrunkRun(
   ];
 }
 
-/** Describes the scheduled faults, and what the recovery phase injected or healed before the violation. */
+/**
+ * Describes the scheduled faults. It adds what the recovery phase injected or healed before the violation, if
+ * there is one, because that may have contributed to it.
+ */
 function describeFaults(
   file: RunFile,
   faultSchedule: RunCase['faultSchedule'],
@@ -75,7 +78,10 @@ function healingTimeNs({ trace, info }: RunFile): number | null {
   return unscheduled.at(-1)?.atNs ?? null;
 }
 
-/** States whether the shrunk run needs its faults, going by its control run: the same run without faults. */
+/**
+ * States whether the shrunk run `after` needs its faults. `withoutFaults` has the violations of the same run
+ * without them, or is null if that run did not finish.
+ */
 export function describeControlRun({
   after,
   violation,
@@ -132,12 +138,12 @@ interface Invocation {
 /** The fields in which a workload's own request may name its kind. `f` is Jepsen's. */
 const kindFields = ['f', 'op', 'type', 'kind'];
 
-/** Returns the name under which a call is counted, such as `put`. */
+/** Returns the name under which a call is counted, such as `put`, or `request` if it has no name. */
 function kindOf({ kind, description = '' }: Invocation): string {
   // A call without a kind has no arguments, so its description is its name.
   if (kind === undefined) return description;
   if (kind !== 'other') return kind;
-  // For a workload's own request, the description is the request as JSON, such as `{"op":"enqueue"}`.
+  // The kind `other` is a workload's own request, described as JSON, such as `{"op":"enqueue"}`.
   try {
     const request = JSON.parse(description) as Readonly<Record<string, unknown>> | null;
     const names = kindFields.map((field) => request?.[field]);
@@ -212,6 +218,7 @@ function* clientEvents(
 function formatCall({ description, kind, key, value, expected }: Invocation): string {
   if (description !== undefined) return description;
   const assignment = value === undefined ? '' : ` = ${value}`;
+  // A compare-and-swap expects null if the key must not exist.
   const condition = expected === undefined ? '' : `, if it is ${expected ?? 'absent'}`;
   return `${kind} ${key}${assignment}${condition}`;
 }

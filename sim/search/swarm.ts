@@ -90,14 +90,22 @@ export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined
     const position = run % scenarios.length;
     const round = Math.floor(run / scenarios.length);
     if (isInShard(round + position)) yield ordinaryRun(plan, round, position);
-    const hasCanaries = canaryEvery !== 0;
-    if (!hasCanaries) continue;
-    // Place the canary in the middle of each interval, so that a time-limited swarm runs one early.
-    const interval = Math.floor(run / canaryEvery);
-    const isMiddle = (run + 1) % canaryEvery === Math.floor(canaryEvery / 2);
-    if (isMiddle && isInShard(interval))
-      yield { scenario: canary.scenario, seed: String(firstSeed + interval), canary: true };
+    const canaryIndex = canaryAfter(run, canaryEvery);
+    if (canaryIndex !== null && isInShard(canaryIndex))
+      yield { scenario: canary.scenario, seed: String(firstSeed + canaryIndex), canary: true };
   }
+}
+
+/**
+ * Returns the index of the canary that follows an ordinary run, or null if none does. A canary comes in the
+ * middle of its interval, so that a time-limited swarm runs one early. With an interval of 20, canary 0 comes
+ * after 10 runs, and canary 1 after 30. An interval of 0 disables canaries.
+ */
+function canaryAfter(runIndex: number, interval: number): number | null {
+  if (interval === 0) return null;
+  const runsSoFar = runIndex + 1;
+  const isMiddle = runsSoFar % interval === Math.floor(interval / 2);
+  return isMiddle ? Math.floor(runIndex / interval) : null;
 }
 
 /**
@@ -112,6 +120,7 @@ function ordinaryRun(
   const scenario = scenarios[position] as string;
   const countIn = (names: readonly string[]): number => names.filter((name) => name === scenario).length;
   const seed = firstSeed + round * countIn(scenarios) + countIn(scenarios.slice(0, position));
+  // Short runs try more seeds in the same time. Some bugs need a long run, so every few seeds get one.
   const isShort = hasShortRuns && seed % fullLengthEvery !== 0;
   return { scenario, seed: String(seed), canary: false, ...(isShort && { isShort }) };
 }
@@ -162,7 +171,7 @@ export interface Timing {
 const failuresMax = 3;
 const linesMax = 12;
 
-/** Summarizes a run that finished. */
+/** Summarizes a run that finished, as an ordinary one. The caller sets `canary` if it was a canary. */
 export function resultOf(file: RunFile, timing: Timing): SwarmResult {
   const { info } = file;
   const { options, verdict, summary, sometimes } = info;
@@ -247,6 +256,7 @@ function sortedRecord(counts: ReadonlyMap<string, number>): Record<string, numbe
 function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
   if (verdict.violations.length > 0)
     return verdict.violations.slice(0, failuresMax).map((each) => {
+      // The pattern lets the user list this violation as a known failure.
       const pattern = patternOf(each);
       return { ...failureOf(scenario, each), ...(pattern && { pattern }) };
     });
@@ -254,6 +264,7 @@ function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
   const undecided = verdict.checks.filter(({ status }) => status === 'unknown' || status === 'violated');
   return undecided.slice(0, failuresMax).map(({ id, status, detail = '' }) => {
     const message = msg('check/undecided', '{status}: {detail}', { status, detail });
+    // An undecided check has no time of its own.
     const atNs = 0;
     return failureOf(scenario, createViolation({ id }, message, atNs));
   });
@@ -261,7 +272,7 @@ function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
 
 /**
  * Prepares a violation for a result: adds the key that groups it, and shortens its details. `origin` is the
- * function that threw, if any.
+ * function that threw, if any. It is part of the key, so that unrelated exceptions form separate groups.
  */
 function failureOf(scenario: string, violation: Violation, origin?: string): Failure {
   const key = failureSignature(scenario, violation);
@@ -354,7 +365,10 @@ export function tally(results: readonly SwarmResult[]): SwarmTally {
   };
 }
 
-/** Returns the failures of a swarm that no single run shows. */
+/**
+ * Returns the failures of a swarm that no single run shows: a goal that `goalRuns` or more runs all missed,
+ * an undetected canary, or a seed that gave different digests.
+ */
 export function failureReasons(counted: SwarmTally, goalRuns: number): Reason[] {
   const reasons: StructuredMessage[] = [];
   const { canary: canaries, disagreements } = counted;

@@ -203,7 +203,10 @@ export function fingerprintsIn(
   return unions;
 }
 
-/** Parses a results file, ignoring an incomplete last line. Throws ResultsError. */
+/**
+ * Parses a results file, ignoring an incomplete last line. It also adds up the sessions' wall times, each
+ * until its last result, and the bytes of the complete lines. Throws ResultsError.
+ */
 export function parseResults(path: string, text: string): ResultsFile {
   const sessions: SessionLine[] = [];
   const results: SwarmResult[] = [];

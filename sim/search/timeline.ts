@@ -118,6 +118,7 @@ export class Timeline {
   private rebuilding: (AdvancingRun & { readonly keyframe: Keyframe }) | null = null;
   private endNs: number;
 
+  /** Prepares the survey, which `refill` runs. Work is wall time with `options.clock`, and else events. */
   constructor(request: RunRequest, options: TimelineOptions = {}) {
     const { keyframesMax = defaultKeyframes, eventsApart = defaultEventsApart, clock } = options;
     const { msApart = defaultMsApart, megabytes = defaultMegabytes } = options;
@@ -131,7 +132,7 @@ export class Timeline {
     this.clock = clock;
     this.bytesMax = megabytes * 1_000_000;
     this.survey = { run: openRun(request), nowNs: 0, eventsCounted: 0, work: 0, workAt: [0], diskBytes: 0 };
-    // This allows for the longest boot that `ready` permits. The survey finds the real end.
+    // The fault phase's end depends on the boot, so this is an upper limit. The survey finds the real end.
     this.endNs = this.survey.run.world.faultsEndNs;
   }
 
@@ -188,15 +189,16 @@ export class Timeline {
     for (const disk of run.disks) disk.settle();
   }
 
-  /** Continues the survey by `sliceNs`, measuring each step. At its end, places the keyframes. */
+  /** Continues the survey by `sliceNs`, in equal steps. At the fault phase's end, places the keyframes. */
   private advanceSurvey(survey: Survey, sliceNs: number): void {
     const stepNs = Math.ceil(this.endNs / surveySteps);
-    const towardsNs = Math.min(this.endNs, survey.nowNs + sliceNs);
-    while (survey.nowNs < towardsNs) {
-      const nextNs = Math.min(this.endNs, survey.nowNs + stepNs);
-      this.measureStep(survey, nextNs);
+    const sliceEndNs = Math.min(this.endNs, survey.nowNs + sliceNs);
+    while (survey.nowNs < sliceEndNs) {
+      const stepEndNs = Math.min(this.endNs, survey.nowNs + stepNs);
+      survey.nowNs = this.measureStep(survey, stepEndNs);
       // A violation ends the fault phase early, so no later keyframes are needed.
-      if (survey.nowNs < nextNs) this.endNs = survey.nowNs;
+      const hasEndedEarly = survey.nowNs < stepEndNs;
+      if (hasEndedEarly) this.endNs = survey.nowNs;
       if (survey.nowNs >= this.endNs) {
         this.keyframes = this.placeKeyframes(survey, stepNs);
         this.finishedRun = survey.run;
@@ -206,16 +208,20 @@ export class Timeline {
     }
   }
 
-  /** Surveys until `nextNs`. Adds the step's disk usage and work: wall time, or events without a clock. */
-  private measureStep(survey: Survey, nextNs: number): void {
+  /**
+   * Runs the survey until `untilNs`, and returns the time that it reached. Records the step's disk usage and
+   * its work, which is wall time if there is a clock, and else a number of events.
+   */
+  private measureStep(survey: Survey, untilNs: number): number {
     const { trace, disks } = survey.run;
     const beganMs = this.clock?.() ?? 0;
-    survey.nowNs = survey.run.runUntil(nextNs);
+    const reachedNs = survey.run.runUntil(untilNs);
     survey.work +=
       this.clock === undefined ? estimateWork(trace, survey.eventsCounted) : this.clock() - beganMs;
     survey.eventsCounted = trace.length;
     survey.workAt.push(survey.work);
     for (const disk of disks) survey.diskBytes += disk.usedSpaceBytes;
+    return reachedNs;
   }
 
   /** Spaces the keyframes evenly by work, within the memory budget. */
@@ -250,7 +256,7 @@ export class Timeline {
     run.runUntil(justBeforeNs);
     // The copies share one trace in memory, from which the fork is about to diverge.
     run.trace.unshareColumns();
-    // The nemesis has drawn its faults again, so they differ from a schedule that was shrunk or forked.
+    // The nemesis has drawn its faults again. If the recorded ones were edited, this is now another run.
     if (fork.rest === 'nemesis') checkSameBeginning(run, recorded, fork.atNs);
     applyFork(run, fork);
     return run;
@@ -264,7 +270,10 @@ export class Timeline {
     return rest === source;
   }
 
-  /** Takes the latest run at or before `atNs`: the last seek's or a keyframe's. Else it opens a new one. */
+  /**
+   * Takes the latest paused run at or before `atNs`: the last seek's or a keyframe's. The caller will advance
+   * it, so it is removed from its place. If there is none, opens a new run.
+   */
   private takeNearestRun(atNs: number): AdvancingRun {
     const { lastSeek } = this;
     const keyframe = this.keyframes.findLast((each) => each.run !== null && each.atNs <= atNs);
@@ -280,7 +289,10 @@ export class Timeline {
     return { run, nowNs: keyframe.atNs };
   }
 
-  /** Opens a run for the missing keyframe nearest to the last seek. Returns null if none is missing. */
+  /**
+   * Opens a run for the missing keyframe nearest to the last seek, where the next seek is likeliest. Returns
+   * null if none is missing.
+   */
   private startRebuilding(): (AdvancingRun & { readonly keyframe: Keyframe }) | null {
     const lastSeekNs = this.lastSeek?.nowNs ?? 0;
     const distanceNs = ({ atNs }: Keyframe): number => Math.abs(atNs - lastSeekNs);
@@ -343,6 +355,7 @@ export class ForkError extends Error {
   override readonly name = 'ForkError';
 }
 
+/** Throws ForkError for a fault before the fork's time `atNs`, up to which the run must stay unchanged. */
 function checkNoEarlierFault(atNs: number, faultSchedule: readonly ScheduledFault[]): void {
   const early = faultSchedule.find((each) => each.atNs < atNs);
   if (early === undefined) return;

@@ -43,8 +43,9 @@ export function requestOfUnshrunk(
 }
 
 /**
- * Replays the recorded schedule, and converts it to steps on the way. If that run passes, and the scenario
- * still allows its faults, runs the neighbours until one fails.
+ * Replays the recorded schedule. If that run passes, and the scenario still allows its faults, runs the
+ * neighbours until one fails. They need the faults as steps, which wait for events rather than for times, so
+ * the first run also converts the schedule.
  */
 export function replayUnshrunk(
   seeded: RunRequest,
@@ -73,7 +74,8 @@ export function replayUnshrunk(
   const obstacle = findObstacle(seeded, { steps });
   if (obstacle !== undefined) return { runs: 1, unexercised: obstacle };
   if (isFailure(info)) return { failing: request, runs: 1 };
-  if (steps.length === 0 && unshrunk.faults.length > 0)
+  const hasLostAllFaults = steps.length === 0 && unshrunk.faults.length > 0;
+  if (hasLostAllFaults)
     return { runs: 1, unexercised: msg('stored/no-fault', 'none of its faults could be injected') };
   // A replay ignores the `violation` id, because `isFailure` decides what counts.
   const stored = { ...unshrunk, violation: '', steps, knobs: info.options.knobs ?? {} };

@@ -9,8 +9,8 @@ function firstOf<Item>(keep: (rest: readonly Item[]) => readonly Item[] | null):
   return (rests) => {
     let position = 0;
     for (const rest of rests) {
-      const left = keep(rest);
-      if (left !== null) return { position, left };
+      const remaining = keep(rest);
+      if (remaining !== null) return { position, remaining };
       position++;
     }
     return null;
@@ -22,11 +22,11 @@ describe('removing chunks', () => {
     fc.assert(
       fc.property(sortedSet, fc.uniqueArray(fc.nat(60), { maxLength: 6 }), (items, wanted) => {
         const needed = items.filter((item) => wanted.includes(item));
-        const left = removeChunks(
+        const remaining = removeChunks(
           items,
           firstOf((rest) => (needed.every((each) => rest.includes(each)) ? rest : null)),
         );
-        expect(left).toEqual(needed);
+        expect(remaining).toEqual(needed);
       }),
     );
   });
@@ -34,23 +34,23 @@ describe('removing chunks', () => {
   it('needs few tries for one item of many', () => {
     let tries = 0;
     const items = Array.from({ length: 1000 }, (_, i) => i);
-    const left = removeChunks(
+    const remaining = removeChunks(
       items,
       firstOf((rest) => {
         tries++;
         return rest.includes(617) ? rest : null;
       }),
     );
-    expect(left).toEqual([617]);
+    expect(remaining).toEqual([617]);
     expect(tries).toBeLessThan(40);
   });
 
   it('continues from the accepted list, which may be shorter than the candidate', () => {
-    const left = removeChunks(
+    const remaining = removeChunks(
       [1, 2, 3, 4, 5, 6, 7, 8],
       firstOf((rest) => (rest.includes(3) ? rest.filter((item) => item % 2 === 1) : null)),
     );
-    expect(left).toEqual([3]);
+    expect(remaining).toEqual([3]);
   });
 
   it('returns the list unchanged if no item can be removed', () => {
