@@ -18,6 +18,7 @@ export function labelOf(action: LocalAction): StructuredMessage {
     case 'log':
       return verbatim(action.summary);
     case 'operation':
+      // An operation has no outcome if it never returned.
       return action.outcome === ''
         ? verbatim(action.summary)
         : describeOutcome(action.summary, action.outcome);
@@ -34,6 +35,7 @@ export function labelOf(action: LocalAction): StructuredMessage {
 export function textOf(action: Action): string {
   if (action.kind === 'message') return action.request.summary;
   if (action.kind === 'file') return describeFileChange(action.change).message;
+  // `text` is the full text of a log line or a statement, of which the label may show only a part.
   return action.text ?? labelOf(action).message;
 }
 

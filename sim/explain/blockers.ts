@@ -81,7 +81,7 @@ export class HangState {
   programs(): number[] {
     const lanes = [...this.actionsByLane.keys()].sort((a, b) => a - b);
     return sortByPreference(
-      // Lane 0 is the scenario itself.
+      // Lane 0 is the scenario itself, and internal lanes belong to built-in services.
       lanes.filter((lane) => lane > 0 && !this.run.internalLanes.has(lane)),
       (lane) => this.blockerOf(lane).kind === 'deadConnection',
       (lane) => this.isDefinitelyStuck(lane),
@@ -113,7 +113,11 @@ export class HangState {
     return { kind: tasks.length > 0 ? 'otherWait' : 'none' };
   }
 
-  /** Returns the dead connection that a lane most likely waits on, if it has any. */
+  /**
+   * Returns the dead connection that a lane most likely waits on, if it has any: preferably one that it
+   * opened, and then one with a pending request. A connection that it has replaced and given up does not
+   * count.
+   */
   deadConnectionOf(lane: number): Connection | undefined {
     const dead = this.connectionsOf(lane).filter((each) => isDead(each) && !this.isAbandoned(each));
     const hasPendingRequest = (each: Connection): boolean => unansweredOn(each, this.snapshot).length > 0;

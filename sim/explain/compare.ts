@@ -6,6 +6,8 @@
  *
  * An action is something that a program did, and a step is a row of the diagram that shows it. A leg is a
  * request or a response. An action is disrupted if it failed, or was lost or held up.
+ * An arrow's fate is whether its leg was delivered, delayed or lost. The evidence is the actions that the
+ * violation rests on. A lane is the number of a machine or a client, and `order` sorts a run's actions.
  */
 import { groupBy } from '../base/group_by.ts';
 import { type MessageField, msg, type StructuredMessage } from '../base/message.ts';
@@ -33,8 +35,8 @@ import type { Selection } from './select.ts';
 const phraseMax = 48;
 
 /**
- * Returns the programs' own actions, by lane. An event that merely happens to a program, such as the loss of
- * data, is left out, because it is part of the fault.
+ * Returns the actions that the user's programs chose to take, by lane. That leaves out built-in services, the
+ * pings and handshakes of client libraries, and the loss of data, which is part of the fault.
  */
 function behaviourOf(run: RunActions): Map<number, Action[]> {
   const own = run.all
@@ -82,8 +84,11 @@ export function firstDifference(
 }
 
 /**
- * Returns the passing run's actions to show next to the failing run's: its side of the first difference, and
- * its copy of each action that is worth comparing. Evidence that has no copy gets a similar action instead.
+ * Returns the actions of the passing run to draw next to the selected ones of the failing run:
+ *
+ * - the action with which the passing run first differs
+ * - each action worth comparing that the passing run has too
+ * - a similar action for any evidence that it lacks, so that the reader sees what happens instead
  */
 export function counterparts(
   selection: Selection,
@@ -98,9 +103,9 @@ export function counterparts(
     const same = sameOccurrence(action, failing, passing);
     if (same !== undefined) found.push(same);
     else if (selection.evidence.has(action)) {
-      // Search only after the counterparts so far, to keep the sequence of the failing run.
-      const followsAllFound = (each: Action): boolean => found.every(({ order }) => each.order > order);
-      const later = passing.all.filter((each) => each.atNs >= divergedNs && followsAllFound(each));
+      // Search only after the last action found, so that both runs show the same sequence.
+      const lastFoundOrder = Math.max(-Infinity, ...found.map(({ order }) => order));
+      const later = passing.all.filter(({ atNs, order }) => atNs >= divergedNs && order > lastFoundOrder);
       found.push(...findSimilar(action, later, passing));
     }
   }
@@ -158,9 +163,13 @@ function alignmentKey({ step, action, legs }: PlacedStep): string {
  * delivered and answered, a log line's exact text, or whether a write was synced.
  */
 function outcomeKey({ step, action, legs = [] }: PlacedStep): string {
-  const [sent, reply] = legs;
-  if (step.kind === 'message' && sent !== undefined)
-    return [step.fate.status, deliveryKey(sent), reply?.summary, step.reply?.fate.status].join();
+  const [request, response] = legs;
+  if (step.kind === 'message' && request !== undefined) {
+    const requestKey = [step.fate.status, deliveryKey(request)].join();
+    // `step.reply` is the response's arrow. Both are absent unless the response is drawn in this row.
+    const responseKey = [response?.summary, step.reply?.fate.status].join();
+    return `${requestKey},${responseKey}`;
+  }
   if (action?.kind === 'log') return `${action.lane} ${action.summary}`;
   return action?.kind === 'file' && action.isUnsynced ? 'unsynced' : '';
 }
@@ -243,6 +252,7 @@ export function describeDifference(
   if (failing.kind === 'message' && failing.request.payload === undefined && passing.kind === 'message')
     return msg('explain/unsent', '{machine} gets no connection for: {failing}', ofFailing);
   if (identityOf(failing) !== identityOf(passing)) return describeOtherAction(failing, passing, machine);
+  // Both runs make the same call, so only its outcome can differ.
   return msg('explain/other-outcome', 'for "{call}", {machine} gets {failing} instead of {passing}', {
     call: phraseOf(failing),
     machine,
@@ -270,6 +280,9 @@ function phraseOf(action: Action): string {
   return abridge(action.kind === 'message' ? action.request.summary : labelOf(action).message, phraseMax);
 }
 
+/**
+ * Returns an action's text before it was cut for a label. A message has that in its payload, if it was sent.
+ */
 function fullTextOf(action: Action): string {
   const payload = action.kind === 'message' ? action.request.payload : undefined;
   return payload === undefined ? textOf(action) : `${payload.title} ${payload.body ?? ''}`;

@@ -101,7 +101,8 @@ export function findDeath(trace: Trace, { peer, state }: Connection): Death {
   if (isPathBroken && faultNs <= peerEndedNs) return { cause: fault, atNs: faultNs, fault: faultEvent };
   const peerCrashes = eventsOfKind(trace, 'crash').filter((event) => trace.lanes[event] === peer);
   const crash = peerCrashes.find((event) => trace.timesNs[event] === peerEndedNs);
-  // A `crash` event is a power loss, and its cause is the fault that injected it.
+  // A `crash` event is a power loss, and its cause is the fault that injected it. After any other end the
+  // peer sends a FIN or a reset, so a fault on the connection, if any, is to blame for losing that.
   if (crash === undefined) return { cause: 'peerEnded', atNs: peerEndedNs, fault: faultEvent };
   return { cause: 'peerLostPower', atNs: peerEndedNs, fault: trace.causes[crash] };
 }

@@ -46,6 +46,7 @@ function accountOf(world: World, group: GroupConsensus, violation: Violation) {
     const changes = group.changes.filter(({ atNs }) => atNs <= violation.atNs);
     return { steps: [], figures: [logGrid(world, group, changes, violation.atNs)] };
   }
+  // Keep only the changes up to the one at which the check failed.
   const changes = group.changes.slice(0, detection.changeCount);
   const { flaw, history } = findCause(world, violation, changes, detection.member);
   // `history` has the most important changes first, and may repeat a change or the flaw.
@@ -256,17 +257,21 @@ function logGrid(
     ...textCell(each),
     ...(each === index && { isMarked: true }),
   }));
-  const entryCellsOf = (state: MemberState) => indexes.map((each) => entryCell(state, each));
-  const headsAtCommit = commit ? [columnGroup(commit.atNs, entryHeads)] : [];
-  const headsAtEnd = columnGroup(endNs, [...entryHeads, ...stateHeads]);
+  const groups = [columnGroup(endNs, [...entryHeads, ...stateHeads])];
+  if (commit) groups.unshift(columnGroup(commit.atNs, entryHeads));
   const rows = members.map((member) => {
-    const cellsAtCommit = commit ? entryCellsOf(stateAfter(commit.changes, member)) : [];
     const final = stateAfter(changes, member);
-    const vote = final.vote === noVote ? '' : world.nameOf(final.vote);
-    const cellsAtEnd = [...entryCellsOf(final), ...[lastIndexOf(final), final.term, vote].map(textCell)];
-    return { label: verbatim(world.nameOf(member)), cells: [...cellsAtCommit, ...cellsAtEnd] };
+    const states = commit ? [stateAfter(commit.changes, member), final] : [final];
+    const entryCells = states.flatMap((state) => indexes.map((each) => entryCell(state, each)));
+    return { label: verbatim(world.nameOf(member)), cells: [...entryCells, ...stateCells(world, final)] };
   });
-  return { kind: 'table', title: gridTitle, groups: [...headsAtCommit, headsAtEnd], rows };
+  return { kind: 'table', title: gridTitle, groups, rows };
+}
+
+/** Returns the cells that end a member's row: its last index, its term and its vote. */
+function stateCells(world: World, state: MemberState): FigureCell[] {
+  const vote = state.vote === noVote ? '' : world.nameOf(state.vote);
+  return [lastIndexOf(state), state.term, vote].map(textCell);
 }
 
 const gridTitle = msg(
@@ -302,7 +307,10 @@ function columnGroup(atNs: number, columns: readonly FigureCell[]): TableFigure[
 /** Returns a cell whose text is not translated. */
 const textCell = (text: string | number): FigureCell => ({ text: verbatim(String(text)) });
 
-/** Returns the cell of a member's entry: its term, in parentheses if uncommitted, or S if in a snapshot. */
+/**
+ * Returns the cell of a member's entry: its term, in parentheses if uncommitted, or S if in a snapshot. It is
+ * blank if the log has no such entry. Entries of the same term get the same shade.
+ */
 function entryCell({ terms, snapshotIndex, commitIndex }: MemberState, index: number): FigureCell {
   const term = terms[index];
   if (index <= snapshotIndex) return textCell('S');

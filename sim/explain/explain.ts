@@ -139,9 +139,9 @@ function findPassing(
   const { faultGroups, actions, endNs } = select(failure);
   // `schedule` does not include the recovery phase, so a fault of that phase cannot be removed from it.
   for (const faultGroup of faultGroups.filter(({ inRecovery }) => !inRecovery).slice(0, removalsMax)) {
-    const capture = budget.recordIfPassing(withoutFaultGroup(schedule, faultGroup));
-    if (capture === undefined) continue;
-    const run = new RunActions(capture);
+    const passingCapture = budget.recordIfPassing(withoutFaultGroup(schedule, faultGroup));
+    if (passingCapture === undefined) continue;
+    const run = new RunActions(passingCapture);
     // The clients' first difference says nothing about a failure inside a service.
     if (failure.isExplainedByService) return { run, faultGroup, difference: undefined };
     const selectedLanes = new Set(actions.flatMap(lanesOf));
@@ -162,6 +162,7 @@ function findFaultWindow(
   return findWindow({
     fault: faultGroups.indexOf(faultGroup),
     atNs: faultGroup.atNs,
+    // The fault must not move into the recovery phase.
     limitNs: faultsEndNsOf(bootMs + options.durationMs, faultSchedule),
     trialsMax: Math.min(budget.left, movesMax),
     tryAt: (atNs) => {
@@ -189,25 +190,28 @@ function trialResultOf(
 
 // --- The diagram
 
-/** Lays out the selected steps of the failing run, and next to them those of the passing run. */
+/**
+ * Lays out the selected steps of the failing run. There are three cases for the passing run:
+ *
+ * - None was found: the diagram does not mention one.
+ * - A service explains the failure: only the removed fault is named, as that run has no account to compare.
+ * - Otherwise the steps of both runs are shown side by side.
+ */
 function drawDiagram(
   failure: Failure,
   selection: Selection,
   excerptOf: Layout['excerptOf'],
 ): Pick<Explanation, 'columns' | 'steps' | 'passing'> {
-  const { run, faultGroups, passing: replay, isExplainedByService } = failure;
-  // A service's own steps are known only for the failing run, so they cannot be compared.
-  const isSideBySide = replay !== undefined && !isExplainedByService;
-  const passingActions = isSideBySide ? counterparts(selection, run, replay.run, replay.difference) : [];
+  const { run, faultGroups, passing, isExplainedByService } = failure;
+  const passingActions =
+    passing && !isExplainedByService ? counterparts(selection, run, passing.run, passing.difference) : [];
   const layout = layoutOf(failure, selection, passingActions, excerptOf);
   const steps = [...layOut(layout, selection.actions, selection.faultGroups), violationStep(layout, failure)];
   const diagram = { columns: layout.columns.list, steps: steps.map(({ step }) => step) };
-  if (replay === undefined) return diagram;
-  // Even without a comparison, the diagram names the fault without which the run passes.
-  const withoutFault = faultGroups.indexOf(replay.faultGroup);
-  const comparison = isSideBySide
-    ? compareSteps(layout, replay, steps, passingActions)
-    : { steps: [], rows: [] };
+  if (passing === undefined) return diagram;
+  const withoutFault = faultGroups.indexOf(passing.faultGroup);
+  if (isExplainedByService) return { ...diagram, passing: { withoutFault, steps: [], rows: [] } };
+  const comparison = compareSteps(layout, passing, steps, passingActions);
   return { ...diagram, passing: { withoutFault, ...comparison } };
 }
 
@@ -389,16 +393,15 @@ function detailOf(run: RunActions, endNs: number, excerptOf: Layout['excerptOf']
 }
 
 /**
- * Returns the actions for which the viewer has more to show, a source line or a message's content, by their
- * main trace event. Their number is limited: the last ones up to `endNs` are kept, and any spare room goes to
- * later ones.
+ * Returns the actions with a source line or a message's content for the viewer, by their main trace event.
+ * The viewer shows one action per event, so the first one wins.
  */
 function detailedActions({ all, capture: { trace } }: RunActions, endNs: number): Map<number, Action> {
-  const candidates = all.filter((each) => each.source || (each.kind === 'message' && each.to !== each.lane));
-  const countBeforeEnd = candidates.findLastIndex(({ atNs }) => atNs <= endNs) + 1;
-  const start = Math.max(0, countBeforeEnd - detailedEventsMax);
+  // A call that never got a connection is addressed to its own lane, and has no content.
+  const hasDetail = (action: Action): boolean =>
+    action.source !== undefined || (action.kind === 'message' && action.to !== action.lane);
   const byEvent = new Map<number, Action>();
-  for (const action of candidates.slice(start, start + detailedEventsMax)) {
+  for (const action of limitAround(all.filter(hasDetail), endNs, detailedEventsMax)) {
     const event = action.events[0] as number;
     // A TCP write that sent no packet at once has no event of its own, and borrows the preceding one. If that
     // is another machine's event, the detail would appear on the wrong lane.
@@ -406,6 +409,16 @@ function detailedActions({ all, capture: { trace } }: RunActions, endNs: number)
     if (!isOtherLane && !byEvent.has(event)) byEvent.set(event, action);
   }
   return byEvent;
+}
+
+/**
+ * Keeps the last `count` actions up to `endNs`, and fills any spare room with later ones. With a count of 3
+ * and `|` at `endNs`, `a b c d | e` gives `b c d`, and `a | b c d` gives `a b c`.
+ */
+function limitAround(actions: readonly Action[], endNs: number, count: number): Action[] {
+  const countUpToEnd = actions.findLastIndex(({ atNs }) => atNs <= endNs) + 1;
+  const start = Math.max(0, countUpToEnd - count);
+  return actions.slice(start, start + count);
 }
 
 /** Returns the contents of a call's request and response, and whether each ever arrived. */

@@ -16,13 +16,15 @@
  * A log line's `order` is the index of its trace event. `internalLanes` belong to services, such as etcd.
  * A lane is the number of a machine or a client, and a task is a pending `await` or a blocked goroutine. A
  * wait is stuck if it began by `cutoffNs`. A dead connection looks open, but nothing can arrive on it.
+ * A process is definitely stuck if it waits in a way that a healthy, idle one would not. `deadClient` is a
+ * weaker sign: a dead connection that it has accepted. The final check is the scenario's `check`.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { noFailure } from '../run/machines/process.ts';
 import { readSourceLines } from '../run/world/location.ts';
 import type { Snapshot } from '../run/world/snapshot.ts';
 import type { Violation } from '../trace/violation.ts';
-import { lanesOf, type MessageAction } from './action.ts';
+import { type Action, lanesOf, type MessageAction } from './action.ts';
 import { HangState, type StuckTask, waitStartNs } from './blockers.ts';
 import { type Connection, findDeath, isDead, isOutgoing } from './connections.ts';
 import type { DraftDiagnosis } from './diagnosis.ts';
@@ -103,6 +105,7 @@ function cutoffNsOf({ capture: { world } }: RunActions, { atNs }: Snapshot, viol
   // A hang that is also a crash is a deadlock that Go has detected itself, so every wait counts.
   if (violation.id === noFailure.id) return atNs;
   const sinceFaultsNs = world.healedNs <= atNs ? atNs - world.healedNs : atNs;
+  // However short that time is, a wait below `waitNsMin` is ordinary latency.
   return atNs - Math.max(waitNsMin, sinceFaultsNs / 2);
 }
 
@@ -197,6 +200,7 @@ class FactCollector {
     this.visited.add(lane);
     const processExit = findEnd(hang, lane);
     const blocker = hang.blockerOf(lane);
+    // A process that has ended waits for nothing, but a lost connection may be why it ended.
     if (processExit !== undefined) this.add(processExit, ...findConnectionProblems(hang, lane));
     else if (blocker.kind === 'deadConnection') this.addDeadConnection(blocker.connection);
     else if (blocker.kind === 'pendingCall') this.addWaitChain(blocker.waiter);
@@ -254,9 +258,9 @@ class FactCollector {
       this.visited.add(node.lane);
     }
     const last = chain.at(-1) as Waiter;
-    // A chain ends in a pool only if that waits for a session earlier in the chain, which is reason enough.
     if (last.kind === 'session') this.addWhyIdle(last.connection);
     if (last.kind === 'call') this.addWhyUnanswered(last.call);
+    // A pool needs no further fact, because it ends a chain only if it waits for a session earlier in it.
   }
 
   /** Whether a call is clearly older than every wait in the user's code, and so may block none of them. */
@@ -270,6 +274,7 @@ class FactCollector {
     if (connection !== undefined && isDead(connection)) return this.addDeath(connection);
     // Without the call's own line, the stuck tasks show where the caller waits.
     if (call.source === undefined) this.addTasks(call.lane);
+    // The caller's timers show whether the call will ever time out.
     this.addTimers(call.lane);
     this.visit(call.to);
   }
@@ -286,14 +291,19 @@ class FactCollector {
     // A client that has closed the session is not holding it idle, so its code is not to blame.
     if (!isOpen) return;
     this.add({ kind: 'idleHolder', lane });
+    // Only a task that got stuck after the session's last statement can be the one that was using it.
     const lastStatementNs = sent.at(-1)?.atNs ?? 0;
     this.addTasks(lane, this.tasksStuckAfter(lane, lastStatementNs));
   }
 
-  /** Adds the first of these that a process has: refused connections, ignored requests, or a dead client. */
+  /**
+   * Adds the first symptom that a process without a pending call has: refused connections, ignored requests,
+   * or a dead connection from a client. Without any of these, it adds an overview.
+   */
   private addSymptoms(lane: number): void {
     const refused = findRefusedConnection(this.hang, lane);
     const ignored = findIgnoredRequests(this.hang, lane);
+    // This can only be an accepted connection, because `visit` handles those that the process opened.
     const dead = this.hang.deadConnectionOf(lane);
     if (refused !== undefined) {
       this.add({ kind: 'refused', connection: refused });
@@ -312,22 +322,30 @@ class FactCollector {
   private addOverview(lane: number): void {
     const { hang } = this;
     const loop = findLoop(hang, lane);
-    this.addTasks(lane);
+    const waitingTasks = this.addTasks(lane);
     this.add(findFullBuffer(hang, lane), ...findConnectionProblems(hang, lane), loop);
     // The timers show whether a wait has a timeout, which is irrelevant for a process that only loops.
-    const isWaiting = this.selectTasks(hang.stuckTasksOf(lane)).length > 0;
-    if (isWaiting || loop === undefined) this.addTimers(lane);
-    // Go on to the server that it keeps calling, or else to that of its newest connection if that waits too.
-    if (loop?.first.kind === 'message') return this.visit(loop.first.to);
-    const server = hang.connectionsOf(lane).findLast((each) => each.isOpen && isOutgoing(each))?.peer;
-    if (server !== undefined && hang.blockerOf(server).kind !== 'none') this.visit(server);
+    if (waitingTasks.length > 0 || loop === undefined) this.addTimers(lane);
+    const server = this.suspectServerOf(lane, loop?.first);
+    if (server !== undefined) this.visit(server);
   }
 
-  /** Adds the lines at which a lane's code waits. Two waits for mutexes suggest a deadlock. */
-  private addTasks(lane: number, candidates = this.hang.stuckTasksOf(lane)): void {
+  /**
+   * Returns the server that may hold up a process: the receiver of the action that it keeps repeating, or
+   * else the server of its newest open connection, if that server waits for something too.
+   */
+  private suspectServerOf(lane: number, repeated: Action | undefined): number | undefined {
+    if (repeated?.kind === 'message') return repeated.to;
+    const server = this.hang.connectionsOf(lane).findLast((each) => each.isOpen && isOutgoing(each))?.peer;
+    return server !== undefined && this.hang.blockerOf(server).kind !== 'none' ? server : undefined;
+  }
+
+  /** Adds a few of a lane's stuck tasks, and returns them. Two waits for mutexes suggest a deadlock. */
+  private addTasks(lane: number, candidates = this.hang.stuckTasksOf(lane)): StuckTask[] {
     const tasks = this.selectTasks(candidates);
     for (const task of tasks) this.add({ kind: 'stuckTask', lane, task });
     if (tasks.filter(({ reason }) => reason === 'lock').length === 2) this.add({ kind: 'twoMutexes', lane });
+    return tasks;
   }
 
   /** Selects the first few tasks to report, either all in the user's code or all in libraries. */

@@ -65,7 +65,7 @@ const repeatsMin = 3;
 /** The most servers whose connections are reported for one process. */
 const serversMax = 2;
 
-/** Returns how a lane's process has ended, or undefined if it is running. */
+/** Returns how a lane's process has ended and its last action before that, or undefined if it is running. */
 export function findEnd(hang: HangState, lane: number): HangFact | undefined {
   const actions = hang.actionsOf(lane);
   const end = actions.findLast((action) => action.kind === 'process');
@@ -100,6 +100,7 @@ export function findIgnoredRequests(hang: HangState, lane: number): FactOf<'igno
     .slice(lastAnsweredIndex + 1)
     .filter(({ request }) => request.arrival !== undefined);
   const [first] = ignored;
+  // A series that is recent or short may only mean that the server is slow.
   if (first === undefined || first.atNs > hang.cutoffNs || ignored.length < repeatsMin) return undefined;
   return {
     kind: 'ignoredRequests',
@@ -127,6 +128,7 @@ export function findLoop(hang: HangState, lane: number): FactOf<'loop'> | undefi
 /** Returns a lane's armed timers, the likeliest timeouts first, or undefined if they are not known. */
 export function findTimers(hang: HangState, lane: number): Timer[] | undefined {
   const processes = hang.processesOf(lane);
+  // Some runtimes cannot list their timers, and a partial list would wrongly suggest that no timeout is set.
   if (processes.length === 0 || processes.some(({ timers }) => timers === undefined)) return undefined;
   // Longer timers come first, except that a very long one is background maintenance and comes last.
   const rankOf = ({ durationMs }: ArmedTimer): number => (durationMs > timeoutMsMax ? 0 : durationMs);
@@ -140,6 +142,7 @@ export function findTimers(hang: HangState, lane: number): Timer[] | undefined {
  * are, so the starts are divided among the armed ones.
  */
 function isPostponed({ starts, durationMs }: ArmedTimer, armed: readonly ArmedTimer[]): boolean {
+  // Timers from other lines count too. That can hide a postponed timer, but never invents one.
   const armedCount = armed.filter((each) => each.durationMs === durationMs).length;
   return starts / armedCount >= repeatsMin;
 }
@@ -197,7 +200,11 @@ function findReconnects(hang: HangState, newest: Connection, toServer: Connectio
   return { kind: 'reconnects', connection: newest, count, sinceNs: hang.cutoffNs };
 }
 
-/** Finds why nothing happens on a healthy connection. `toServer` includes those that it has replaced. */
+/**
+ * Finds why nothing happens on a healthy connection: the server has not finished a response, or the client
+ * forgot a request after reconnecting, or it has just stopped sending. Returns undefined if none applies.
+ * `toServer` is all of the client's connections to that server, including closed ones.
+ */
 function findWhyQuiet(hang: HangState, connection: Connection, toServer: Connection[]): HangFact | undefined {
   const last = connection.sent.at(-1);
   if (last?.response?.isUnfinished === true)

@@ -26,6 +26,7 @@ const timerExamples = 2;
 export function describeHangFact(fact: HangFact, hang: HangState): DraftFinding {
   if ('connection' in fact) return describeConnectionFact(fact, hang);
   if ('lane' in fact) return describeProcessFact(fact, hang);
+  // Only a deadlock is about neither one connection nor one process.
   const label = msg(
     'hang/deadlock',
     'Deadlock in {machines}: each of the following waits for the next, and the last for the first.',
@@ -38,6 +39,7 @@ const asSentence = (text: StructuredMessage): StructuredMessage => msg('hang/sen
 
 // --- Processes
 
+/** Returns the finding for a fact about one process. Its `lane` is the number of its machine. */
 function describeProcessFact(fact: ProcessFact, hang: HangState): DraftFinding {
   const machine = hang.run.nameOf(fact.lane);
   switch (fact.kind) {
@@ -109,6 +111,7 @@ function describePendingCall(
 /** States where a process waits for a connection from its pool. */
 function describePoolWait({ lane, task, openCount }: FactOf<'poolWait'>, machine: string): DraftFinding {
   const { source, since } = task;
+  // The pool is identified by its library's line, or by the caller's if that is unknown.
   const lineInPool = task.inside ?? source;
   const time = formatShortTime(waitStartNs(task));
   const label = msg(
@@ -117,6 +120,7 @@ function describePoolWait({ lane, task, openCount }: FactOf<'poolWait'>, machine
     { machine, place: placeOf(source), pool: placeOf(lineInPool), time, count: openCount },
   );
   const row = msg('explain/waits-for-pool', 'waits for a connection from its pool');
+  // Without a known start, the wait has no place in the diagram.
   const start = since === undefined ? undefined : noteAt({ ...since, lane, source }, 'operation', row);
   return { label, source, actions: [start] };
 }
@@ -143,7 +147,10 @@ function describeHolder(fact: FactOf<'holder'>, machine: string): DraftFinding {
   return { label, source: last.source, actions: [last, ...earlier] };
 }
 
-/** States when and how a process has ended. */
+/**
+ * States when and how a process has ended. In an `idleExit`, Node ran out of work, possibly while the line
+ * `awaited` was still waiting.
+ */
 function describeEnd(fact: FactOf<'ended' | 'idleExit'>, machine: string): DraftFinding {
   const time = formatShortTime(fact.end.atNs);
   const actions = [fact.end, fact.before];
@@ -216,10 +223,12 @@ function describeAwaited({ reason, inside }: BlockedTask): StructuredMessage {
   return inside ? msg('hang/inside', '{what} in {place}', { what, place: placeOf(inside) }) : what;
 }
 
-/** Lists a machine's armed timers. Those with the same line and the same rounded duration are named once. */
+/** Lists a machine's armed timers, or a few examples of many. Those that read the same are named once. */
 function describeTimers(timers: readonly Timer[], machine: string): StructuredMessage {
   const count = timers.length;
   if (count === 0) return msg('hang/no-timer', '{machine} has no timeout or other timer armed', { machine });
+  // The key has all that a name shows: the duration, the line and, only for a timer that the program keeps
+  // restarting (`isPostponed`), the number of its starts.
   const keyOf = ({ durationMs, source, isPostponed, starts }: Timer): string =>
     `${formatShortDuration(durationMs * nsPerMs)}${placeSuffix(source)} ${isPostponed ? starts : ''}`;
   const names = lastOfEach(timers, keyOf).map(describeTimer);
@@ -229,7 +238,10 @@ function describeTimers(timers: readonly Timer[], machine: string): StructuredMe
   return msg('hang/many-timers', '{machine} has {count} timers armed, such as {timers}', fields);
 }
 
-/** Names a timer by its duration and the line that set it: `5 s (app.js:7)`. */
+/**
+ * Names a timer by its duration and the line that set it: `5 s (app.js:7)`. One without a line is Node's own.
+ * If the program keeps restarting it before it fires (`isPostponed`), the name says how often.
+ */
 function describeTimer({ durationMs, source, starts, isPostponed }: Timer): StructuredMessage {
   const duration = formatShortDuration(durationMs * nsPerMs);
   const place = source ? placeOf(source) : msg('hang/in-node', "Node's own");
@@ -261,6 +273,7 @@ function describeRepeated(action: Action): StructuredMessage {
 
 // --- Connections
 
+/** Returns the finding for a fact about one end of a connection. `sent` is that end's messages, in order. */
 function describeConnectionFact(fact: ConnectionFact, { run, snapshot }: HangState): DraftFinding {
   const { lane, peer, address, opened, sent } = fact.connection;
   const machine = run.nameOf(lane);
@@ -409,6 +422,7 @@ function describeDetection({ connection, timers }: FactOf<'undetected'>, machine
 
 /** States whether the kernel will ever notice that a connection is dead. */
 function describeTcpTimeout({ state: { keepAlive, isRetransmitting } }: Connection): StructuredMessage {
+  // TCP sends no keep-alive probes while it has unacknowledged data.
   if (isRetransmitting)
     return msg('hang/retransmitting', 'TCP gives up retransmitting only after about 15 minutes');
   if (keepAlive === null) return msg('hang/no-keep-alive', 'The connection has no TCP keep-alive');

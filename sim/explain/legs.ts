@@ -104,6 +104,7 @@ export class Deliveries {
     if (reason === 'targetDown' || reason === 'restarted') {
       const lane = trace.lanes[drop] as number;
       const machine = world.nameOf(lane);
+      // A process's first event is its boot, so any event before the drop shows that it had started.
       const hasStarted = this.processEvents.get(lane)?.some((event) => event < drop);
       if (hasStarted) return msg('explain/by-down', '{machine} was down', { machine });
       return msg('explain/by-unstarted', '{machine} had not started yet', { machine });
@@ -115,7 +116,10 @@ export class Deliveries {
     return reason === 'reset' ? msg('explain/by-reset', 'a reset') : msg('explain/by-loss', 'packet loss');
   }
 
-  /** Finds whether the receiver of a late or lost message was paused or down when the message was due. */
+  /**
+   * Finds whether the receiver of a late or lost message was paused or down when the message was due. Its
+   * last start, pause, resumption or end before that time gives its state.
+   */
   private obstacleAtReceiver(lane: number, sent: Moment, arrival: Moment | undefined): Leg['obstacle'] {
     if (!isSlow(sent, arrival)) return undefined;
     const { trace, world } = this.capture;

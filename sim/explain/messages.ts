@@ -7,6 +7,7 @@
  *
  * An event is an index into the trace, so a smaller one is earlier. A leg is one request, response or
  * datagram on its way, and its ends are the events that deliver or drop it.
+ * An operation's `packets` are the events that send, deliver or drop its requests and responses.
  */
 import { fromBytes } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -66,6 +67,7 @@ function datagramActions(capture: Capture, deliveries: Deliveries): MessageActio
  * which normally names the kind of message: `UDP` for the packet `UDP ping`, or `vote` for `vote {term: 2}`.
  */
 function datagramContent(data: unknown): Pick<Leg, 'summary' | 'payload'> {
+  // A datagram is either a UDP packet, or any value that a program has sent as a message, even null.
   const { type, bytes } = (data ?? {}) as { readonly type?: unknown; readonly bytes?: unknown };
   if (type === 'udp' && bytes instanceof Uint8Array) {
     const body = `UDP ${textOrSize(fromBytes(bytes)) || '(0 bytes)'}`;
@@ -84,7 +86,8 @@ function datagramContent(data: unknown): Pick<Leg, 'summary' | 'payload'> {
 /** Formats data with an object's nested fields last, because the end of a long summary is cut off. */
 function formatScalarsFirst(data: unknown): string {
   const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
-  if (!isObject(data) || Object.getPrototypeOf(data) !== Object.prototype) return dataText(data);
+  const isPlainObject = isObject(data) && Object.getPrototypeOf(data) === Object.prototype;
+  if (!isPlainObject) return dataText(data);
   const fields = sortByPreference(Object.entries(data), ([, value]) => !isObject(value));
   return `{${fields.map(([name, value]) => `${dataText(name)}: ${dataText(value)}`).join(', ')}}`;
 }
@@ -233,20 +236,13 @@ function localAction(capture: Capture, { id, invoke, call, result, sql }: Operat
 function remoteAction(capture: Capture, deliveries: Deliveries, operation: Operation): Action | undefined {
   const { trace } = capture;
   const { id, invoke, result } = operation;
-  const { responseSend, isReturned } = findResponse(trace, operation);
+  const { responseSend, clientUsedResponse } = findResponse(trace, operation);
   const requestSends = requestsUpTo(trace, operation, responseSend);
   const attempts = attemptsOf(trace, deliveries, operation, requestSends);
   const lastAttempt = attempts.at(-1);
   if (lastAttempt === undefined) return undefined;
-  // The result is either the content of the response, or the client's own error, such as a timeout.
-  const responseResult = isReturned ? result : undefined;
-  const clientError = isReturned ? undefined : result;
-  // The content of a response that the client never returned is unknown.
-  const content = legContent(responseResult?.text ?? 'response', responseSummaryMax);
-  const responseLeg = (send: number): Leg => ({
-    ...transitOf(trace, deliveries, operation, send),
-    ...content,
-  });
+  // A result that did not come from a response is the client's own error, such as a timeout.
+  const clientError = clientUsedResponse ? undefined : result;
   return {
     kind: 'message',
     ...actionAt(capture, invoke),
@@ -255,8 +251,20 @@ function remoteAction(capture: Capture, deliveries: Deliveries, operation: Opera
     operation: id,
     events: [invoke, result?.event, requestSends.at(-1), responseSend].filter((event) => event !== undefined),
     attempts: attempts.slice(0, -1),
-    response: responseSend === undefined ? undefined : responseLeg(responseSend),
+    response: responseOf(trace, deliveries, operation),
     failure: clientError && { ...momentOf(trace, clientError.event), text: clientError.text },
+  };
+}
+
+/** Returns the leg of an operation's response, or undefined if no server sent one. */
+function responseOf(trace: Trace, deliveries: Deliveries, operation: Operation): Leg | undefined {
+  const { responseSend, clientUsedResponse } = findResponse(trace, operation);
+  if (responseSend === undefined) return undefined;
+  // The trace has a response's content only as the operation's result, so an unused one gets a placeholder.
+  const text = clientUsedResponse && operation.result ? operation.result.text : 'response';
+  return {
+    ...transitOf(trace, deliveries, operation, responseSend),
+    ...legContent(text, responseSummaryMax),
   };
 }
 
@@ -286,7 +294,7 @@ function transitOf(trace: Trace, deliveries: Deliveries, { packets }: Operation,
 
 /**
  * Finds the event that sent an operation's response. With retries there can be several. It is the one that
- * the client returned (`isReturned`), or else the last one that was sent, which was lost or came too late.
+ * the client used as its result, or else the last one that was sent, which was lost or came too late.
  */
 function findResponse(trace: Trace, { packets, result }: Operation) {
   // The status `unknown` means that the client gave up without a response.
@@ -294,10 +302,10 @@ function findResponse(trace: Trace, { packets, result }: Operation) {
     const deliveries = packets.filter((event) => trace.kinds[event] === Kind.responseDeliver);
     const lastBeforeReturn = deliveries.findLast((event) => event < result.event);
     if (lastBeforeReturn !== undefined)
-      return { responseSend: trace.causes[lastBeforeReturn], isReturned: true };
+      return { responseSend: trace.causes[lastBeforeReturn], clientUsedResponse: true };
   }
   const lastSent = packets.findLast((event) => trace.kinds[event] === Kind.responseSend);
-  return { responseSend: lastSent, isReturned: false };
+  return { responseSend: lastSent, clientUsedResponse: false };
 }
 
 /** Returns the events that sent an operation's requests, up to the one that `response` answers, if any. */

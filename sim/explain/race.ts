@@ -43,6 +43,7 @@ function findOvertakenStall({ all, capture }: RunActions, endNs: number): Overta
   const stalls = all.filter(({ isStall, atNs }) => isStall && atNs <= endNs);
   for (const stall of stalls.toReversed()) {
     const { lane, source, order } = stall;
+    // A stall at an unknown line has no file to compare.
     if (source === undefined) continue;
     // An overtaking belongs to the last stall before it on its machine.
     const nextStall = stalls.find((each) => each.lane === lane && each.order > order);
@@ -135,5 +136,6 @@ function describeHandling({ request, arrival, steps, end }: Handling): DraftFind
           '{call} arrived at {time}, went through {step}, and led to {end} at {endTime}.',
           { ...fields, step: quoteWithPlace(step) },
         );
+  // Show the handler's earliest known line, which is nearest to where it was suspended.
   return { label, source: (step ?? end).source, actions: [request, ...steps.slice(0, shownMax)] };
 }

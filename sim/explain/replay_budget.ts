@@ -63,7 +63,8 @@ export class ReplayBudget {
     if (this.left <= 0) return undefined;
     const edited = { ...caseOf(this.failing.info), faultSchedule };
     const known = this.replays.known(edited);
-    // A known outcome has no recording, so a passing run is repeated if the caller wants one.
+    // A known outcome lacks the recording that `capture` asks for. Only a passing run is shown beside the
+    // failure, so a failing one is not worth repeating for that.
     const needsRecording = options.capture !== undefined && known?.verdict?.passed === true;
     const needsRun = known === undefined || needsRecording;
     const replay = needsRun ? this.attempt(() => this.replays.run(edited, options)) : { outcome: known };

@@ -64,45 +64,44 @@ export class RunActions {
     this.indexInputs();
   }
 
-  /** Whether an action belongs to the hidden internals of a service. Its events, starts and exits do not. */
+  /**
+   * Whether an action is hidden inside a service. The user still sees the service's messages to other
+   * machines, the events that it reports, such as elections, and its starts and exits.
+   */
   private isInternal(action: Action): boolean {
     if (!this.internalLanes.has(action.lane)) return false;
     if (action.kind === 'message') return this.internalLanes.has(action.to);
     return action.kind !== 'service' && action.kind !== 'process';
   }
 
-  /**
-   * Fills `byInput`, with which `causeOf` gets from an event that woke a process to the action behind it:
-   *
-   *     lane                    events that wake it
-   *     the action's own        its boot, completed sync, `invoke` or `return`, or a delivery of its response
-   *     a message's receiver    a delivery of the request
-   */
+  /** Fills `byInput`, with which `causeOf` gets from an event that woke a process to the action behind it. */
   private indexInputs(): void {
     const { trace } = this.capture;
     const returnByInvoke = new Map(
       eventsOfKind(trace, 'return').map((event) => [trace.causes[event], event]),
     );
-    const ownInputsOf = ({ events }: Action): number[] => {
-      // If the first event invokes a client operation, the matching `return` wakes the client too.
-      const returned = returnByInvoke.get(events[0]);
-      const candidates = returned === undefined ? events : [...events, returned];
-      return candidates.filter((event) => inputKinds.has(trace.kinds[event] as number));
-    };
-    const index = (action: Action, lane: number, events: readonly number[]): void => {
-      for (const event of events) {
-        const key = `${lane}:${event}`;
+    // Skip a library's handshakes, so that a chain of causes leads on to what the program did before them.
+    for (const action of this.all.filter((each) => !isHousekeeping(each))) {
+      // If the action is a client operation, its first event is its `invoke`.
+      for (const key of this.inputKeysOf(action, returnByInvoke.get(action.events[0]))) {
         const earlier = this.byInput.get(key) ?? [];
         this.byInput.set(key, [...earlier, action]);
       }
-    };
-    // Skip a library's handshakes, so that a chain of causes leads on to what the program did before them.
-    for (const action of this.all.filter((each) => !isHousekeeping(each))) {
-      index(action, action.lane, ownInputsOf(action));
-      if (action.kind !== 'message') continue;
-      index(action, action.to, action.request.deliveries);
-      index(action, action.lane, action.response?.deliveries ?? []);
     }
+  }
+
+  /**
+   * Returns the inputs with which an action wakes a process, as `lane:event`. A boot, a completed sync or an
+   * operation's `returnEvent` wakes its own lane. A request wakes its receiver, and a response its caller.
+   */
+  private inputKeysOf(action: Action, returnEvent: number | undefined): string[] {
+    const keysOf = (lane: number, inputs: readonly number[]) => inputs.map((event) => `${lane}:${event}`);
+    const events = returnEvent === undefined ? action.events : [...action.events, returnEvent];
+    const ownInputs = events.filter((event) => inputKinds.has(this.capture.trace.kinds[event] as number));
+    const keys = keysOf(action.lane, ownInputs);
+    if (action.kind !== 'message') return keys;
+    const ofResponse = action.response ? keysOf(action.lane, action.response.deliveries) : [];
+    return [...keys, ...keysOf(action.to, action.request.deliveries), ...ofResponse];
   }
 
   nameOf(lane: number): string {
@@ -131,6 +130,7 @@ export class RunActions {
     // The chain ends at a negative event, which stands for no cause.
     for (let hops = 0; event >= 0 && hops < hopsMax; hops++) {
       const actions = this.byInput.get(`${trace.lanes[event]}:${event}`);
+      // One input can belong to several actions, as when a packet has two messages. The latest counts.
       const found = actions?.findLast((each) => each.order < order);
       if (found !== undefined) return found;
       event = trace.causes[event] as number;
@@ -184,7 +184,10 @@ function logActions(capture: Capture): LocalAction[] {
   }));
 }
 
-/** Returns a line's summary, text and fields. The summary of `{"msg":"paid","id":7}` is `paid id=7`. */
+/**
+ * Returns a line's summary, its fields, and its full text if that differs. The summary of
+ * `{"msg":"paid","id":7}` is `paid id=7`.
+ */
 function summarizeLog(line: LogLine) {
   // `message` is the message field of a JSON line, or else the text without prefixes such as a timestamp.
   const { message, fields } = parseSingleLine(line);

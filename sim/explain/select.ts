@@ -225,6 +225,8 @@ class Selector {
       const [main, ...others] = actions;
       this.nominateEach(others, Score.findingContext, Penalty.tieBreak);
       if (main === undefined || !this.isInTime(main)) continue;
+      // Bypass `nominate`, which rejects handshakes. This replaces even a higher score, but `Score.diagnosed`
+      // is enough to guarantee a row.
       this.scores.set(main, Score.diagnosed);
       this.evidence.add(main);
     }
@@ -270,6 +272,7 @@ class Selector {
 
   /** Nominates the causes of an action or event, back to the machine's start or a repeat, as in polling. */
   private addCauses(effect: Action | Pick<Action, 'cause' | 'order'>, firstScore: number): void {
+    // A bare trace event has no shape that a cause could repeat.
     const isAction = 'kind' in effect;
     const shapes = new Set(isAction ? [shapeOf(effect)] : []);
     for (const [distance, cause] of this.run.ancestorsOf(effect, chainMax).entries()) {
@@ -306,6 +309,7 @@ class Selector {
     // For a hang, the last one is enough: it shows where progress stopped.
     if (this.failure.diagnosis?.kind === 'hang') return this.nominate(read.at(-1), Score.readByProperty);
     for (const [position, action] of likelyEvidence(read, this.failure).entries()) {
+      // All guesses score the same, but the causes and effects of a less likely one score lower.
       const contextScore = Score.readByProperty - position * Penalty.perRead;
       this.addEvidence(action, Score.readByProperty, contextScore);
     }
@@ -317,6 +321,7 @@ class Selector {
     const logEvents = new Set(topics.flatMap((topic) => this.run.capture.world.logs.eventsOf(topic)));
     const paths = new Set(files.map(({ lane, path }) => `${lane} ${path}`));
     return this.actions.filter((action) => {
+      // A log line's order is its trace event.
       if (action.kind === 'log') return logEvents.has(action.order);
       return action.kind === 'file' && paths.has(`${action.lane} ${action.change.path}`);
     });
@@ -347,6 +352,7 @@ class Selector {
     const { trace } = this.run.capture;
     const { evidence } = this.failure.violation;
     const violationEvent = evidence.find((event) => trace.kinds[event] === Kind.violation);
+    // Without the violation's own trace event, there is no telling which machine ran just before it.
     if (violationEvent === undefined) return;
     // A failure is recorded at once, so the preceding trace event is taken for its cause.
     const precedingEvent = violationEvent - 1;
@@ -354,11 +360,15 @@ class Selector {
       this.addCauses({ cause: precedingEvent, order: violationEvent }, Score.causeOfFailure);
   }
 
-  /** Nominates the SQL transactions behind the violation. `mentions` are the actions with its values. */
+  /**
+   * Nominates the SQL transactions behind the violation (suspects), and those that blocked them or wrote
+   * their tables (rivals). `mentions` are the actions with the violation's values.
+   */
   private addTransactions(mentions: readonly Action[]): void {
     const { queries } = this.run.readsOf(this.failure.violation);
     const transactions = new Transactions(this.run, this.actions);
     const { suspects, rivals } = transactions.select({ evidence: [...this.evidence], queries, mentions });
+    // A bare BEGIN says least about its transaction, so it is the first to lose its row.
     const penaltyOf = (action: Action): number => (isBegin(action) ? Penalty.context : 0);
     for (const action of suspects) this.nominate(action, Score.transaction - penaltyOf(action));
     for (const action of rivals) this.nominate(action, Score.rivalTransaction - penaltyOf(action));
@@ -373,7 +383,10 @@ class Selector {
       if (!kept.includes(action)) this.scores.set(action, Math.min(score, Score.background));
   }
 
-  /** Nominates each program's last action and its causes. They matter if the violation cites nothing. */
+  /**
+   * Nominates each program's last action and its causes, to show where it stopped. If a long silence follows,
+   * that gets a row too. A bystander is a program that no action nominated so far involves.
+   */
   private addLastActions(): void {
     const involved = this.involvedLanes();
     const own = this.actions.filter(
@@ -381,6 +394,7 @@ class Selector {
     );
     for (const last of lastOfEach(own, ({ lane }) => lane)) {
       const isBystander = involved.size > 0 && !involved.has(last.lane);
+      // A bystander's action only fills a spare row. Its causes fall below `Score.min`, and get none.
       const score = isBystander ? Score.min : Score.lastAction;
       this.nominate(last, isDisrupted(last) ? score + disruptionBonus : score);
       this.addCauses(last, score - Penalty.perStep);
@@ -456,14 +470,16 @@ class Selector {
     return later.find((each) => identityOf(each) === identityOf(call));
   }
 
-  /** Returns the calls that a faulty server confirmed before a failover, which may lose them. */
+  /** Returns the calls that a service's faulty machines confirmed before a failover, which may lose them. */
   private callsBeforeFailover({ event, targets }: FaultGroup): Action[] {
     // The first event of a service after the fault, such as an election, is taken for the failover.
     const failover = this.actions.find((action) => isServiceEvent(action) && action.order > event);
     if (failover === undefined) return [];
-    const servers = targets.filter((lane) => this.run.internalLanes.has(lane));
-    const calls = this.actions.filter((action) => action.kind === 'message' && servers.includes(action.to));
-    return calls.filter((call) => call.order < failover.order && !isDisrupted(call));
+    const faultyServers = targets.filter((lane) => this.run.internalLanes.has(lane));
+    const calls = this.actions.filter((each) => each.kind === 'message' && faultyServers.includes(each.to));
+    // An error or a lost response would make a call disrupted, so any other is taken for confirmed.
+    const wasConfirmed = (call: Action): boolean => !isDisrupted(call);
+    return calls.filter((call) => call.order < failover.order && wasConfirmed(call));
   }
 
   /** Nominates a program's last actions before a fault interrupted it, and its first ones afterwards. */
@@ -504,7 +520,10 @@ class Selector {
     this.nominateEach(this.actions.filter(({ isStall }) => isStall).slice(-examplesMax), Score.relatedEvent);
   }
 
-  /** Returns the best actions that fit the rows, in time order. A tie goes to the later action. */
+  /**
+   * Returns the best actions that fit the rows, in time order. A tie goes to the later action. An essential
+   * action is shown even without room, and a background one only if none of its shape is shown yet.
+   */
   private fillRows(rows: number): Action[] {
     const candidates = [...this.scores].map(([action, score]) => ({ action, score }));
     candidates.sort((a, b) => b.score - a.score || b.action.order - a.action.order);
@@ -563,7 +582,8 @@ function citedBy({ evidence, operations }: Violation, actions: readonly Action[]
 /** Guesses which of the actions that a property read made it fail, the likeliest first. */
 function likelyEvidence(read: readonly Action[], { violation, passing, faultGroups }: Failure): Action[] {
   if (read.length === 0) return [];
-  // The fault to blame is the one without which a replay passes, or else the last one.
+  // The fault to blame is the one without which a replay passes, or else the last one. Without any fault, all
+  // actions count as before it.
   const faultNs = (passing?.faultGroup ?? faultGroups.at(-1))?.atNs ?? Infinity;
   const inPassingRun = new Set(passing?.run.all.map(identityOf));
   const disrupted = read.filter(isDisrupted).slice(-examplesMax);

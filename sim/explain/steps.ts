@@ -16,6 +16,7 @@ import type {
   SourceExcerpt,
   Step,
 } from '../trace/explanation.ts';
+import type { LockWait } from '../trace/sql.ts';
 import type { SourceLine } from '../trace/violation.ts';
 import {
   abridge,
@@ -184,23 +185,28 @@ export function shownEndOf(faultGroup: FaultGroup): { endNs?: number } {
 
 /** Adds the name of a step's transaction to its label, if it has one: `T1: COMMIT`, or `T1 waits for T2`. */
 function withTransactionName(placed: PlacedStep, names: ReadonlyMap<number, string>): PlacedStep {
-  const lockWait = placed.action?.lockWait;
-  const transaction = placed.action?.sql?.transaction ?? lockWait?.transaction;
+  const { action, step } = placed;
+  // Only a SQL statement or a wait for a lock belongs to a transaction.
+  const transaction = action?.sql?.transaction ?? action?.lockWait?.transaction;
   const name = transaction === undefined ? undefined : names.get(transaction);
   if (name === undefined) return placed;
-  const holderNumbers = lockWait?.holders ?? [];
-  const holders = holderNumbers.map((number) => names.get(number)).filter((each) => each !== undefined);
-  const lock = lockWait?.lock.name ?? '';
-  const label =
-    holders.length > 0
-      ? msg('explain/transaction-waits', '{name} waits for {holders} ({lock})', { name, holders, lock })
-      : msg('explain/in-transaction', '{name}: {step}', { name, step: placed.step.label });
-  return { ...placed, step: { ...placed.step, label } };
+  const prefixed = msg('explain/in-transaction', '{name}: {step}', { name, step: step.label });
+  const waitForHolders = action?.lockWait ? describeLockWait(name, action.lockWait, names) : undefined;
+  return { ...placed, step: { ...step, label: waitForHolders ?? prefixed } };
+}
+
+/** States for which transactions the one called `name` waits, or returns undefined if none has a name. */
+function describeLockWait(name: string, wait: LockWait, names: ReadonlyMap<number, string>) {
+  const holders = wait.holders.map((number) => names.get(number)).filter((each) => each !== undefined);
+  if (holders.length === 0) return undefined;
+  const lock = wait.lock.name;
+  return msg('explain/transaction-waits', '{name} waits for {holders} ({lock})', { name, holders, lock });
 }
 
 /** Returns an action's steps. A separator's order between a request and its response splits their row. */
 function stepsOf(layout: Layout, action: Action, separatorOrders: readonly number[]): PlacedStep[] {
   if (action.kind !== 'message') return [localStep(layout, action)];
+  // An arrow needs two columns.
   if (action.to === action.lane) return [localCallStep(layout, action)];
   return [
     ...firstAttemptSteps(layout, action),
@@ -219,14 +225,16 @@ function commonFields({ evidence, excerptOf }: Layout, action: Action) {
   };
 }
 
+/** Returns the row of an action that stays on one machine, such as a log line or a write to a file. */
 function localStep(layout: Layout, action: LocalAction): PlacedStep {
   const { order, lane, text, fields } = action;
+  // A note is a row that the analysis has added, such as a wait. It borrows the style of another kind.
   const kind = action.kind === 'note' ? action.shownAs : action.kind;
   const column = layout.columns.indexOf(lane);
   // An action has another summary here if its own would read the same as a different action's.
   const summary = layout.summaries?.get(action);
   const what = labelOf({ ...action, ...(summary !== undefined && { summary }) });
-  // In a column for several machines, the label must name the machine.
+  // A service's machines can share a column, so a start or an exit there must name its machine.
   const needsName = kind === 'process' && (layout.columns.list[column]?.lanes.length ?? 0) > 1;
   const machine = layout.capture.world.nameOf(lane);
   const label = needsName ? msg('explain/on-machine', '{machine} {what}', { machine, what }) : what;
@@ -237,6 +245,7 @@ function localStep(layout: Layout, action: LocalAction): PlacedStep {
 /** Returns the step of a call without an arrow, because it got no connection or went to its own machine. */
 function localCallStep(layout: Layout, action: MessageAction): PlacedStep {
   const { order, lane, request, response, failure } = action;
+  // A call with neither an error nor a response is still pending.
   const outcome = failure?.text ?? response?.summary;
   const label =
     outcome === undefined
@@ -252,14 +261,15 @@ function outcomeLabel(call: string, outcome: string): StructuredMessage {
 }
 
 /**
- * Returns the arrows of a call up to `endNs`. The request and the response share a row, unless the caller's
- * error or one of the `separatorOrders`, the orders of other rows, comes between them.
+ * Returns the rows of a call's arrows, without those that start after `endNs`:
+ *
+ * - the request alone, if there is no response
+ * - two rows, if the caller's error or another row (`separatorOrders`) comes before the response
+ * - otherwise one row for the round trip
  */
 function arrowSteps(layout: Layout, action: MessageAction, separatorOrders: readonly number[]): PlacedStep[] {
   const { request, failure } = action;
-  // Only a client operation lists earlier `attempts`. It may wait or retry, so its arrow starts with its last
-  // request. Any other arrow starts with its call.
-  const { order, atNs } = action.attempts === undefined ? action : request;
+  const { order, atNs } = startOfArrow(action);
   if (atNs > layout.endNs) return [];
   const isAnsweredInTime = action.response !== undefined && action.response.atNs <= layout.endNs;
   const response = isAnsweredInTime ? action.response : undefined;
@@ -276,6 +286,12 @@ function arrowSteps(layout: Layout, action: MessageAction, separatorOrders: read
   if (hasFailedFirst || hasRowBetween) return [requestRow, responseStep(layout, action, response, arrow)];
   const roundTrip = { ...arrow, reply: labelAndFate(layout, response) };
   return [{ order, action, legs: [request, response], step: roundTrip }];
+}
+
+/** Returns when a call's arrow starts. If the call can wait or retry, that is when its last request does. */
+function startOfArrow(call: MessageAction): Pick<Leg, 'order' | 'atNs'> {
+  const canRetry = call.attempts !== undefined;
+  return canRetry ? call.request : call;
 }
 
 function requestArrow(layout: Layout, action: MessageAction, request: Leg, receiver: number): MessageStep {
@@ -316,6 +332,7 @@ function responseStep(layout: Layout, action: MessageAction, response: Leg, arro
 function failureSteps(layout: Layout, action: MessageAction): PlacedStep[] {
   const { lane, request, failure } = action;
   if (failure === undefined || failure.atNs > layout.endNs) return [];
+  // The request's arrow already shows its body, so leave the room to the error.
   const label = outcomeLabel(request.summary.replace(jsonBody, ''), failure.text);
   const column = layout.columns.indexOf(lane);
   const step: Step = {

@@ -28,9 +28,11 @@ const isBlamed = ({ diagnosis }: Failure, { event }: FaultGroup): boolean =>
 /** Returns the few faults up to `endNs` that most likely led to these actions, the likeliest first. */
 export function suspectFaults(failure: Failure, actions: readonly Action[], endNs: number): FaultGroup[] {
   const faults = failure.faultGroups.filter(({ atNs }) => atNs <= endNs);
+  // If the diagnosis blames no fault, none counts as coming after it.
   const blamedNs = faults.find((fault) => isBlamed(failure, fault))?.atNs ?? Infinity;
   const ranked = faults
     .map((fault) => ({ fault, score: scoreOf(fault, failure, actions, endNs) }))
+    // A tie goes to the later fault, which is closer to the failure.
     .sort((a, b) => b.score - a.score || b.fault.event - a.fault.event);
   const relevant = ranked.filter(({ fault, score }, position) => {
     // Always keep a fault that a replay, the diagnosis or several signs point to.
@@ -60,6 +62,7 @@ function scoreOf(fault: FaultGroup, failure: Failure, actions: readonly Action[]
   const firesDuringActions = firings.some(({ event }) => momentOf(run.capture.trace, event).atNs >= startNs);
   // A long outage expires timeouts and leases, so it is a good guess as long as there is no better one.
   const isDefaultSuspect = !isCauseKnown && isLongOutage(fault);
+  // A fault without a recorded end counts as an instant.
   const lastsIntoActions = (fault.endNs ?? fault.atNs) >= startNs;
   const targetsTheirMachine = actions.flatMap(lanesOf).some((lane) => fault.targets.includes(lane));
   const count = (...signs: boolean[]): number => signs.filter(Boolean).length;
@@ -101,7 +104,10 @@ export function disrupts(fault: FaultGroup, action: Action): boolean {
   return doneNs >= fault.atNs && affectsPath(fault, lanesOf(action));
 }
 
-/** Whether a fault affects the messages between these endpoints. */
+/**
+ * Whether a fault affects the messages between these endpoints. A fault on machines needs only one of them. A
+ * fault on links must name them all, with at least one on its smaller side.
+ */
 function affectsPath({ lanes, targets, isOnLinks }: FaultGroup, endpoints: readonly number[]): boolean {
   const hasTarget = endpoints.some((lane) => targets.includes(lane));
   if (!isOnLinks) return hasTarget;

@@ -80,7 +80,8 @@ function timeoutsOf(trace: Trace): Map<number, MessageAction['failure']> {
 
 /** Decodes every connection, except those of clients whose calls the trace already has as operations. */
 function exchangesOf({ recorder }: Capture): CallExchange[] {
-  // A call is sent when it gets its connection (`linked`), which can be long after it started.
+  // A call is sent when it gets its connection (`linked`), which can be long after it started. Calls without
+  // a connection match no socket, so their place does not matter.
   const inSendOrder = recorder.calls.toSorted((a, b) => (a.linked?.order ?? 0) - (b.linked?.order ?? 0));
   const callsBySocket = groupBy(inSendOrder, ({ lane, facts }) => `${lane}:${facts.port}`);
   return pairStreams(recorder).flatMap((streams) => {
@@ -155,6 +156,7 @@ function actionOfExchange(capture: Capture, deliveries: Deliveries, exchange: Ca
     };
   };
   if (exchange.request === undefined) {
+    // An action stores a one-way message as its `request`, whichever side has sent it.
     const pushed = legOf(server, exchange.response as WireMessage, contents.response, requestSummaryMax);
     return { ...actionOfLegs(capture.trace, server, pushed), isUnpaired };
   }
@@ -182,7 +184,10 @@ const isEvent = (event: number): boolean => event >= 0;
 
 const distinctEvents = (events: readonly number[]): number[] => [...new Set(events)].filter(isEvent);
 
-/** Adds the caller's view to a message: the call's start, and its error if no response came first. */
+/**
+ * Adds the caller's view to a message: the call's start, and its error if no response came first. `timeout`
+ * is set if the client gave up waiting, which the runtime may not report as an error.
+ */
 function withCall(
   trace: Trace,
   message: MessageAction,
@@ -190,6 +195,7 @@ function withCall(
   timeout: MessageAction['failure'],
 ): MessageAction {
   const { atNs, order, cause, facts } = call;
+  // The line that made the call says more than the one that wrote its bytes.
   const source = call.source ?? message.source;
   const error = failureOf(call) ?? timeout;
   const answeredOrder = message.response?.arrival?.order ?? Infinity;
@@ -199,6 +205,7 @@ function withCall(
   return { ...message, atNs, order, cause, source, events, failure, operation, sql: facts.sql };
 }
 
+/** Returns the time and the text of a call's error, or undefined if it is pending or has succeeded. */
 function failureOf({ ended, facts: { outcome } }: RecordedCall): MessageAction['failure'] {
   return ended && outcome && outcome.status !== 'ok' ? { ...ended, text: outcome.text } : undefined;
 }
@@ -245,7 +252,7 @@ function contentsOf(capture: Capture, exchange: CallExchange): Contents {
   const response = decodeContent(exchange.response);
   if (exchange.protocol === 'http2')
     return withHttp2Headers({ request, response }, exchange.call?.facts ?? {});
-  // The rows of a SQL result are text already, and its title summarizes them.
+  // The rows of a SQL result are text already, so undo their decoding. The title alone summarizes them.
   if (exchange.protocol === 'sql')
     return { request, response: { ...response, body: exchange.response?.body ?? '', text: response.title } };
   if (exchange.protocol !== 'http' || response.body === '') return { request, response };
@@ -261,7 +268,10 @@ function decodeContent({ title = '', headers = [], body = '' }: Partial<WireMess
   return { title, headers, body: isText(start) ? toText(start as ByteString) : `(${body.length} bytes)` };
 }
 
-/** Adds the titles and the headers that the runtime reported. On the wire, HTTP/2 compresses them. */
+/**
+ * Adds the titles and the headers that the runtime reported, because on the wire HTTP/2 compresses them.
+ * Without a report, the titles are just `request` and `response`.
+ */
 function withHttp2Headers({ request, response }: Contents, facts: CallFacts): Contents {
   const { requestHeaders = [], responseHeaders = [] } = facts;
   const title = `${headerOf(requestHeaders, ':method') ?? 'request'} ${headerOf(requestHeaders, ':path') ?? ''}`;
@@ -272,24 +282,28 @@ function withHttp2Headers({ request, response }: Contents, facts: CallFacts): Co
   };
 }
 
-/** Returns the contents of a gRPC exchange: a service's description, or else only the method and error. */
+/**
+ * Returns the contents of a gRPC exchange. Only a built-in service can decode its protobuf messages. For any
+ * other server the bodies stay empty, and the labels have only the method's path and any error.
+ */
 function grpcContents(capture: Capture, exchange: CallExchange): Contents {
   const { requestHeaders = [], responseHeaders = [] } = exchange.call?.facts ?? {};
   const path = headerOf(requestHeaders, ':path') ?? '';
-  const { status, errorMessage } = grpcOutcomeOf(exchange.response, responseHeaders);
-  const described = describeByService(capture, exchange, path, status === 'ok');
+  const outcome = grpcOutcomeOf(exchange.response, responseHeaders);
+  const described = describeByService(capture, exchange, path, outcome.status === 'ok');
   const method = described.request?.label ?? path.slice('/'.length);
-  const knownOutcome = status === 'ok' ? described.response?.label : errorMessage;
-  const outcome = knownOutcome ?? 'response';
+  const label = grpcResponseLabel(outcome, described.response?.label);
   return {
     request: { title: path, headers: requestHeaders, body: described.request?.body ?? '', text: method },
-    response: {
-      title: outcome,
-      headers: responseHeaders,
-      body: described.response?.body ?? '',
-      text: outcome,
-    },
+    response: { title: label, headers: responseHeaders, body: described.response?.body ?? '', text: label },
   };
+}
+
+/** Labels a success with its decoded content, an error with its message, and anything unknown `response`. */
+function grpcResponseLabel({ status, errorMessage }: GrpcOutcome, decoded: string | undefined): string {
+  if (status === 'ok' && decoded !== undefined) return decoded;
+  if (status === 'error' && errorMessage !== undefined) return errorMessage;
+  return 'response';
 }
 
 /** Has the built-in service that got a gRPC call decode it. Other servers' schemas are unknown: `{}`. */
@@ -371,6 +385,7 @@ function framingOf(stream: ByteStream, message: WireMessage, protocol: Exchange[
   const { start, end } = message;
   const pieces = readsOf(stream, message);
   const endsWithinWrite = (read: Transfer): boolean => !isBoundary(stream.writes, read.end);
+  // The last read completes the message, so only an earlier one can split it.
   if (pieces.slice(0, -1).some(endsWithinWrite)) {
     const sizes = pieces.map((read, index) => {
       const pieceStart = pieces[index - 1]?.end ?? start;

@@ -141,6 +141,7 @@ export class Transactions {
       number,
       statements,
       start: (statements[0] as Statement).order,
+      // A statement has no response if it is pending, or if its database is embedded.
       end: (lastResponse ?? last).order,
       tables: statements.flatMap(({ sql }) => tablesIn(sql.text, tablePattern)),
       written: isRolledBack ? [] : written,

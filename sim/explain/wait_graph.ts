@@ -190,17 +190,21 @@ export class WaitGraph {
     }
   }
 
-  /** Returns the state of a node. `previous` is the node that waits for it. */
+  /**
+   * Returns the state of a node. `previous` is the node that waits for it, and shows what a session holds: a
+   * pool waits for its connection, and a call for its lock.
+   */
   factOf(node: Waiter, previous: Waiter | undefined): WaitFact {
     const { kind, lane } = node;
     if (kind === 'call')
       return { kind: 'pendingCall', lane, call: node.call, wait: this.lockWaitOf(node.call) };
     if (kind === 'session')
       return this.holderFact(node.connection, previous?.kind === 'pool' ? 'pooledConnection' : 'lock');
-    // A task that already holds one of the pool's connections is the likeliest cause.
+    // Of a pool's queued tasks, one that already holds a connection is the likeliest cause. Otherwise the
+    // first stands for them all.
     const task =
       node.tasks.find((each) => this.holdsConnection(each, node)) ?? (node.tasks[0] as BlockedTask);
-    return { kind: 'poolWait', lane, task, openCount: this.dependenciesOf(node).length };
+    return { kind: 'poolWait', lane, task, openCount: this.sessionsOf(node).length };
   }
 
   /** Returns the last statements of a session that holds a resource, and whether its transaction is open. */
@@ -225,9 +229,16 @@ export class WaitGraph {
    * that the task ran is also the last one that was sent on that connection.
    */
   private holdsConnection({ since }: BlockedTask, pool: Waiter): boolean {
-    const statement = since && this.statementBefore(pool.lane, since);
-    const sessions = this.dependenciesOf(pool).filter((each) => each.kind === 'session');
-    return sessions.some(({ connection }) => connection.sent.at(-1) === statement);
+    // Without the start of its wait, a task cannot be traced back to a statement.
+    const statement = since === undefined ? undefined : this.statementBefore(pool.lane, since);
+    if (statement === undefined) return false;
+    return this.sessionsOf(pool).some(({ connection }) => connection.sent.at(-1) === statement);
+  }
+
+  /** Returns the nodes of a pool's open connections. */
+  private sessionsOf(pool: Waiter) {
+    const sessions = this.nodes.filter((each) => each.kind === 'session');
+    return sessions.filter(({ connection }) => isInPoolOf(pool.lane, connection));
   }
 
   /** Returns the database's report of the lock that a statement waits for, if it does. */
@@ -249,8 +260,8 @@ export class WaitGraph {
   /** Finds the nodes that a node waits for, by the table at the top of this module. */
   private findDependencies(node: Waiter): Waiter[] {
     if (node.kind === 'session') return this.findSessionDependencies(node.connection);
+    if (node.kind === 'pool') return this.sessionsOf(node);
     const sessions = this.nodes.filter((each) => each.kind === 'session');
-    if (node.kind === 'pool') return sessions.filter(({ connection }) => isInPoolOf(node.lane, connection));
     const { call } = node;
     const wait = this.lockWaitOf(call);
     if (wait !== undefined) return sessions.filter(({ connection }) => this.holdsLock(connection, wait));
@@ -282,6 +293,7 @@ export class WaitGraph {
     const waitedForSameLock = (call: MessageAction): boolean =>
       this.lockWaitOf(call)?.lockWait.lock.object === report.lock.object;
     const succeeded = completedSinceReport.filter(({ sql }) => sql?.result?.error === undefined);
+    // A statement that waited for the lock and then succeeded must have acquired it.
     const acquiring = succeeded.findLast(waitedForSameLock);
     // If the session has not acquired the lock since the report, it can only have held it all along.
     if (acquiring?.sql === undefined) return keepsReportedLock(session, report, completedSinceReport);

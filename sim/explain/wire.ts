@@ -12,6 +12,7 @@
  *
  * A message's `start` and `end` are byte offsets in its direction. Its `marks` are further offsets at which
  * the receiver may act on it, such as the end of its headers.
+ * A direction may start with a simulated TLS handshake, which is skipped. The rest is not encrypted.
  */
 import { type ByteString, fromBytes, toBytes } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -122,25 +123,24 @@ function pairInOrder(
  * requests and responses. `serverBytes` is the total that the server has written.
  */
 export function sqlExchanges(statements: readonly SqlFacts[], serverBytes: number): Exchange[] {
+  const exchanges: Exchange[] = [];
   let responsesEnd = 0;
-  return statements.map(({ text, request, result, isSetup, ...statement }) => {
+  for (const { text, result, isSetup, request: requestRange, response: decodedRange } of statements) {
     // A response that the client never read is not decoded. The server's remaining bytes stand for it.
-    const unread = responsesEnd < serverBytes ? { start: responsesEnd, end: serverBytes } : undefined;
-    const response = statement.response ?? unread;
-    responsesEnd = response?.end ?? responsesEnd;
-    return {
+    const remainingRange = responsesEnd < serverBytes ? { start: responsesEnd, end: serverBytes } : undefined;
+    const responseRange = decodedRange ?? remainingRange;
+    if (responseRange !== undefined) responsesEnd = responseRange.end;
+    const title = result === undefined ? 'response' : formatSqlResult(result);
+    const body = result === undefined ? '' : formatSqlBody(result);
+    exchanges.push({
       protocol: 'sql',
-      request: request && { ...request, marks: [], title: text, body: '' },
-      response: response && {
-        ...response,
-        marks: [],
-        title: result === undefined ? 'response' : formatSqlResult(result),
-        body: result === undefined ? '' : formatSqlBody(result),
-      },
+      request: requestRange && { ...requestRange, marks: [], title: text, body: '' },
+      response: responseRange && { ...responseRange, marks: [], title, body },
       // A driver's setup statements are normally hidden, but one that failed is worth showing.
       isSetup: isSetup === true && result?.error === undefined,
-    };
-  });
+    });
+  }
+  return exchanges;
 }
 
 // --- HTTP/1
@@ -158,6 +158,7 @@ function decodeHttp(client: WireInput, server: WireInput): Exchange[] {
   for (;;) {
     const request = readHttp(requests, client.bytes.length);
     if (request === undefined) return exchanges;
+    // A response to HEAD has no body, whatever its Content-Length says.
     responses.isResponseToHead = request.title.startsWith('HEAD ');
     let response = readHttp(responses, server.bytes.length);
     // An interim response, such as 100 Continue, precedes the real one.
@@ -199,6 +200,7 @@ function readHttp(decoder: HttpDecoder, inputEnd: number): WireMessage | undefin
 
 const hasData = ({ type, content }: Http2Frame): boolean => type === FrameType.data && content.length > 0;
 
+/** Groups one direction's headers and data by HTTP/2 stream. Other frames, such as pings, are no messages. */
 function framesByStream(sender: 'client' | 'server', bytes: string): Map<number, Http2Frame[]> {
   const frames = [...new Http2Decoder(sender, handshakeLength(bytes)).push(afterHandshake(bytes))];
   const ofMessages = frames.filter(({ type }) => type === FrameType.data || type === FrameType.headers);
