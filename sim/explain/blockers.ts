@@ -2,6 +2,8 @@
  * Finds what blocks each process in the snapshot of a hang. A lane is the number of a machine or a client. A
  * task is a pending `await` or a blocked goroutine. A connection is dead if it looks open, but nothing can
  * arrive on it.
+ * An `order` is a position in the trace. Actions count only up to the snapshot's. `cutoffNs` is an earlier
+ * limit: a wait that began by then is stuck, and anything later is recent.
  */
 import { groupBy } from '../base/group_by.ts';
 import type { BlockedTask, ProcessSnapshot, Snapshot } from '../run/world/snapshot.ts';
@@ -84,6 +86,7 @@ export class HangState {
       // Lane 0 is the scenario itself, and internal lanes belong to built-in services.
       lanes.filter((lane) => lane > 0 && !this.run.internalLanes.has(lane)),
       (lane) => this.blockerOf(lane).kind === 'deadConnection',
+      // This adds `pendingCall` and `blockedGoroutine`, which rank equally.
       (lane) => this.isDefinitelyStuck(lane),
       (lane) => this.blockerOf(lane).kind === 'deadClient',
       (lane) => this.blockerOf(lane).kind === 'otherWait',
@@ -129,14 +132,16 @@ export class HangState {
    * recently read from a newer connection to the same server, and nothing can still wait on the old one.
    */
   private isAbandoned(connection: Connection): boolean {
+    if (!isOutgoing(connection)) return false;
     const { lane, address, opened } = connection;
     const isReplaced = this.connectionsOf(lane)
       .filter((other) => other.address === address && other.opened.order > opened.order)
       .some(({ lastRead }) => lastRead !== undefined && lastRead.atNs > this.cutoffNs);
     // A message in an unknown protocol (`isUnpaired`) may need no response.
     const expectsResponse = unansweredOn(connection, this.snapshot).some((call) => !call.isUnpaired);
+    // No runtime records which connection a task waits on, so any stuck task may wait on this one.
     const mayBeAwaited = expectsResponse || this.stuckUserTasksOf(lane).length > 0;
-    return isOutgoing(connection) && isReplaced && !mayBeAwaited;
+    return isReplaced && !mayBeAwaited;
   }
 
   /** Returns a lane's long waits, one for each line of code, the likeliest cause of the hang first. */

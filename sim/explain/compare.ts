@@ -8,6 +8,7 @@
  * request or a response. An action is disrupted if it failed, or was lost or held up.
  * An arrow's fate is whether its leg was delivered, delayed or lost. The evidence is the actions that the
  * violation rests on. A lane is the number of a machine or a client, and `order` sorts a run's actions.
+ * `endNs` is the time of the violation. In either run, a response that is held up past it counts as missing.
  */
 import { groupBy } from '../base/group_by.ts';
 import { type MessageField, msg, type StructuredMessage } from '../base/message.ts';
@@ -72,7 +73,7 @@ export function firstDifference(
     const failing = failingByLane.get(lane) ?? [];
     const passing = passingByLane.get(lane) ?? [];
     let index = 0;
-    while (isSameBehaviour(failing[index], passing[index], endNs)) index++;
+    while (index < failing.length && isSameBehaviour(failing[index], passing[index], endNs)) index++;
     // An action after the violation cannot have caused it, so it counts as missing.
     const isInTime = (failing[index]?.atNs ?? Infinity) <= endNs;
     return { lane, failing: isInTime ? failing[index] : undefined, passing: passing[index] };
@@ -87,7 +88,7 @@ export function firstDifference(
  * Returns the actions of the passing run to draw next to the selected ones of the failing run:
  *
  * - the action with which the passing run first differs
- * - each action worth comparing that the passing run has too
+ * - each selected action that it has too (after the runs diverge, only evidence and disrupted actions)
  * - a similar action for any evidence that it lacks, so that the reader sees what happens instead
  */
 export function counterparts(
@@ -106,7 +107,7 @@ export function counterparts(
       // Search only after the last action found, so that both runs show the same sequence.
       const lastFoundOrder = Math.max(-Infinity, ...found.map(({ order }) => order));
       const later = passing.all.filter(({ atNs, order }) => atNs >= divergedNs && order > lastFoundOrder);
-      found.push(...findSimilar(action, later, passing));
+      found.push(...findSimilarWithCause(action, later, passing));
     }
   }
   return [...new Set([difference?.passing, ...found])].filter((action) => action !== undefined);
@@ -124,7 +125,7 @@ function actionsToCompare({ actions, evidence }: Selection, divergedNs: number):
  * Finds a substitute for an action that the passing run lacks: the first candidate that differs only in
  * numbers and ids. Returns it after the message that caused it, if one did.
  */
-function findSimilar(action: Action, candidates: readonly Action[], passing: RunActions): Action[] {
+function findSimilarWithCause(action: Action, candidates: readonly Action[], passing: RunActions): Action[] {
   const content = withoutNumbers(contentOf(action));
   const similar = candidates.find((each) => withoutNumbers(contentOf(each)) === content);
   if (similar === undefined) return [];
@@ -142,34 +143,38 @@ function sameOccurrence(action: Action, failing: RunActions, passing: RunActions
 
 // --- Aligning the steps of both runs
 
-/** Returns a key that is equal for the steps of both runs that may share a row. */
+/** Returns a key that is equal for a failing and a passing step that may be drawn side by side. */
 function alignmentKey({ step, action, legs }: PlacedStep): string {
   if (step.kind === 'fault') return `fault ${step.fault}`;
   if (step.kind === 'message') {
+    // An arrow matches by its columns, its attempt number if it was retried, and its text.
     const sent = legs?.[0];
     return `message ${step.from} ${step.to} ${sent?.attempt} ${sent?.summary}`;
   }
   // The violation's step has no action.
   if (action === undefined) return step.kind;
-  // Log lines match even if their counters or ids differ. Other local steps need the same label.
+  // Log lines match even if their counters or ids differ: `job 7 done` has the key `log job # done`.
   if (action.kind === 'log') return `log ${withoutNumbers(action.summary)}`;
+  // Another action on one machine, such as a write to a file, must show the same data.
   if (action.kind !== 'message') return `${step.kind} ${action.lane} ${labelKeyOf(action)}`;
   // This step belongs to a call but is no arrow: it shows the call's error, or a call within one machine.
   return `${step.kind} ${action.lane} ${action.request.summary} ${outcomeOf(action)}`;
 }
 
 /**
- * Returns a key for the details in which two steps that share a row can still differ: how a message was
+ * Returns a key for the details in which two runs' side-by-side steps can still differ: how a message was
  * delivered and answered, a log line's exact text, or whether a write was synced.
  */
 function outcomeKey({ step, action, legs = [] }: PlacedStep): string {
   const [request, response] = legs;
   if (step.kind === 'message' && request !== undefined) {
+    // `deliveryKey` adds finer points to the fate, such as whether the request was read in pieces or in part.
     const requestKey = [step.fate.status, deliveryKey(request)].join();
     // `step.reply` is the response's arrow. Both are absent unless the response is drawn in this row.
     const responseKey = [response?.summary, step.reply?.fate.status].join();
     return `${requestKey},${responseKey}`;
   }
+  // Log lines are aligned even across machines, so their lanes can differ too.
   if (action?.kind === 'log') return `${action.lane} ${action.summary}`;
   return action?.kind === 'file' && action.isUnsynced ? 'unsynced' : '';
 }
@@ -227,30 +232,30 @@ export function describeDifference(
   machine: string,
   endNs: number,
 ): StructuredMessage {
-  const ofFailing = { machine, failing: failing ? phraseOf(failing) : '' };
-  const ofPassing = { machine, passing: passing ? phraseOf(passing) : '' };
+  const failingFields = { machine, failing: failing ? phraseOf(failing) : '' };
+  const passingFields = { machine, passing: passing ? phraseOf(passing) : '' };
   if (failing === undefined)
     return msg(
       'explain/only-passing',
       '{machine} does not reach this step of the passing run: {passing}',
-      ofPassing,
+      passingFields,
     );
   if (passing === undefined)
     return msg(
       'explain/only-failing',
       '{machine} takes a step that the passing run lacks: {failing}',
-      ofFailing,
+      failingFields,
     );
   // A restart counts as an end, because the fault that ended the process is not an action.
   if (isProcessChange(failing, 'restart', 'exit', 'failure') && passing.kind !== 'process')
     return msg(
       'explain/interrupted',
       '{machine} ends before this step of the passing run: {passing}',
-      ofPassing,
+      passingFields,
     );
   // A request without a payload never got a connection, so it has no content to compare.
   if (failing.kind === 'message' && failing.request.payload === undefined && passing.kind === 'message')
-    return msg('explain/unsent', '{machine} gets no connection for: {failing}', ofFailing);
+    return msg('explain/unsent', '{machine} gets no connection for: {failing}', failingFields);
   if (identityOf(failing) !== identityOf(passing)) return describeOtherAction(failing, passing, machine);
   // Both runs make the same call, so only its outcome can differ.
   return msg('explain/other-outcome', 'for "{call}", {machine} gets {failing} instead of {passing}', {

@@ -93,17 +93,18 @@ export interface Death {
 
 /** Finds what killed a dead connection first: a fault on its path, or the end of the peer's socket. */
 export function findDeath(trace: Trace, { peer, state }: Connection): Death {
-  const { fault, faultEvent } = state;
+  const { fault: faultKind, faultEvent } = state;
   // Something that never happened gets an infinite time, so that the other cause comes first.
   const faultNs = faultEvent === undefined ? Infinity : (trace.timesNs[faultEvent] ?? Infinity);
   const peerEndedNs = state.peerEndedNs ?? Infinity;
-  const isPathBroken = fault === 'blackhole' || fault === 'forgotten';
-  if (isPathBroken && faultNs <= peerEndedNs) return { cause: fault, atNs: faultNs, fault: faultEvent };
+  // `forgotten` means that a NAT on the path has dropped its entry for the connection.
+  const isPathBroken = faultKind === 'blackhole' || faultKind === 'forgotten';
+  if (isPathBroken && faultNs <= peerEndedNs) return { cause: faultKind, atNs: faultNs, fault: faultEvent };
   const peerCrashes = eventsOfKind(trace, 'crash').filter((event) => trace.lanes[event] === peer);
   const crash = peerCrashes.find((event) => trace.timesNs[event] === peerEndedNs);
-  // A `crash` event is a power loss, and its cause is the fault that injected it. After any other end the
-  // peer sends a FIN or a reset, so a fault on the connection, if any, is to blame for losing that.
+  // A peer that kept its power sent a FIN or a reset. The connection's fault, if any, is why that was lost.
   if (crash === undefined) return { cause: 'peerEnded', atNs: peerEndedNs, fault: faultEvent };
+  // A `crash` event is a power loss, and its cause is the event of the injected fault.
   return { cause: 'peerLostPower', atNs: peerEndedNs, fault: trace.causes[crash] };
 }
 

@@ -134,9 +134,12 @@ function entryHistory(changes: readonly Change[], index: number): Change[] {
   const proposals = writes.filter(({ isLeader, isRecovery }) => isLeader && !isRecovery);
   const overwrites = writes.filter(({ removed }) => removed > 0);
   const firstCommit = changes.filter((each) => each.kind === 'commit' && each.index >= index).slice(0, 1);
-  // The elections that matter are those of the terms that proposed or committed it, and of the last change.
-  const relevantTerms = [...proposals, ...firstCommit, ...changes.slice(-1)].map(({ term }) => term);
+  // `changes` ends with the one at which the check failed.
+  const failedCheck = changes.slice(-1);
+  const relevantTerms = [...proposals, ...firstCommit, ...failedCheck].map(({ term }) => term);
   const elections = newestFirst.filter(({ kind, term }) => kind === 'lead' && relevantTerms.includes(term));
+  // Only the first few get a row. They show that the entry was committed, who proposed it, what replaced it,
+  // and who led those terms. The followers' copies and further elections fill any rows that are left.
   return [firstCommit, proposals, overwrites, elections.slice(0, examplesMax), writes, elections].flat();
 }
 
@@ -241,6 +244,8 @@ const gridWidth = { forOneTime: 7, forTwoTimes: 3 };
  *           at the commit  |  at the end
  *           4   5   6      |  4   5   6   last  term  vote
  *     m1    1   2  (2)     |  1   3   3   6     3     m2
+ *
+ * A cell is its entry's term, in parentheses if uncommitted. `changes` must end at `endNs`.
  */
 function logGrid(
   world: World,

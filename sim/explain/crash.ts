@@ -62,7 +62,8 @@ const hasJustFailed = ({ state }: Connection, { atNs }: Crash): boolean =>
 
 /** Finds the connection whose failure or close the process was handling when it crashed. */
 function findEndedConnection(run: RunActions, crash: Crash): Connection | undefined {
-  // A crash has no snapshot of the processes, so each connection comes with its final state.
+  // `processes` would supply the states of open sockets at `order`. A crash records none, so each connection
+  // has its state at the end of the run.
   const connections = connectionsOf(run, { order: crash.order, processes: [] });
   const own = connections.filter(({ lane }) => lane === crash.lane);
   const isJustBefore = (atNs: number | null | undefined): boolean =>

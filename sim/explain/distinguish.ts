@@ -52,7 +52,9 @@ function abridgeAround(words: readonly string[], index: number): string {
   const spareRoom = headMax - head.length;
   if (spareRoom >= 0) return head + abridge(rest, restMax + spareRoom);
   const shortHead = abridge(head, headMax);
-  return `${shortHead}${shortHead.endsWith(ellipsis) ? '' : ellipsis} ${abridge(rest, restMax)}`;
+  // `abridge` adds no ellipsis if collapsing whitespace was enough to make the head fit.
+  const headWithEllipsis = shortHead.endsWith(ellipsis) ? shortHead : shortHead + ellipsis;
+  return `${headWithEllipsis} ${abridge(rest, restMax)}`;
 }
 
 /** Returns new summaries for those actions, requests and responses that differ but would read the same. */

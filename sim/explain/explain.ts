@@ -12,6 +12,9 @@
  * machine or a client. A fault group is what a reader sees as one fault, such as all links of a partition.
  * A service, such as etcd, may explain a violation with steps of its own, its account. `passing` is a replay
  * that passes because it lacks one fault group.
+ * The window is the range of times at which that fault causes the failure. The detail is extra data for the
+ * viewer's timeline. `endNs` is the violation's time in the diagram, and an `order` is a position in the
+ * trace.
  */
 import { messageOf } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
@@ -85,7 +88,9 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const budget = new ReplayBudget(options.earlier ?? new Replays(request, file), file, options);
   const capture = budget.recordFailing();
   if (capture?.info.digest !== info.digest) return file;
-  const analysis = analyze(capture, violation, faultGroupsOf(file, faultsOf(request.scenario)));
+  const faultTypes = faultsOf(request.scenario);
+  const analysis = analyze(capture, violation, faultGroupsOf(file, faultTypes));
+  // Each replay derives the faults of the final recovery phase again, so they are not part of its input.
   const schedule = withoutRecovery(info.faultSchedule);
   const failure = { ...analysis, passing: findPassing(analysis, schedule, budget) };
   const window = findFaultWindow(failure, schedule, budget);
@@ -195,7 +200,7 @@ function trialResultOf(
  *
  * - None was found: the diagram does not mention one.
  * - A service explains the failure: only the removed fault is named, as that run has no account to compare.
- * - Otherwise the steps of both runs are shown side by side.
+ * - Otherwise the steps of both runs are shown side by side, and `rows` pairs them up.
  */
 function drawDiagram(
   failure: Failure,
@@ -205,18 +210,22 @@ function drawDiagram(
   const { run, faultGroups, passing, isExplainedByService } = failure;
   const passingActions =
     passing && !isExplainedByService ? counterparts(selection, run, passing.run, passing.difference) : [];
-  const layout = layoutOf(failure, selection, passingActions, excerptOf);
-  const steps = [...layOut(layout, selection.actions, selection.faultGroups), violationStep(layout, failure)];
-  const diagram = { columns: layout.columns.list, steps: steps.map(({ step }) => step) };
+  const settings = sharedSettingsOf(failure, selection, passingActions, excerptOf);
+  const steps = [
+    ...layOut(settings, selection.actions, selection.faultGroups),
+    violationStep(settings, failure),
+  ];
+  const diagram = { columns: settings.columns.list, steps: steps.map(({ step }) => step) };
   if (passing === undefined) return diagram;
-  const withoutFault = faultGroups.indexOf(passing.faultGroup);
-  if (isExplainedByService) return { ...diagram, passing: { withoutFault, steps: [], rows: [] } };
-  const comparison = compareSteps(layout, passing, steps, passingActions);
-  return { ...diagram, passing: { withoutFault, ...comparison } };
+  const removedFaultIndex = faultGroups.indexOf(passing.faultGroup);
+  if (isExplainedByService)
+    return { ...diagram, passing: { withoutFault: removedFaultIndex, steps: [], rows: [] } };
+  const comparison = compareSteps(settings, passing, steps, passingActions);
+  return { ...diagram, passing: { withoutFault: removedFaultIndex, ...comparison } };
 }
 
 /** Returns the columns, labels and other settings that the steps of both runs share. */
-function layoutOf(
+function sharedSettingsOf(
   failure: Failure,
   selection: Selection,
   passingActions: Action[],
@@ -228,9 +237,10 @@ function layoutOf(
     endNs: selection.endNs,
     evidence: selection.evidence,
     excerptOf,
-    firings: failure.accounts.firings,
+    firings: failure.accounts.firings, // The failpoints that fired.
     faultGroups: failure.faultGroups,
   };
+  // Add new labels (`summaries`) for different texts that would read the same once they are shortened.
   return withDistinctSummaries(draft, selection, passingActions);
 }
 
@@ -267,11 +277,13 @@ function columnsOf(
   const lanes = [...actionLanes, ...faultLanes, run.failedLaneOf(violation)].filter(
     (lane) => lane !== undefined,
   );
-  // A service's machines share one column, unless it explains the violation or a fault sets them apart.
+  // A service's machines share one column, unless it has given an account (`owners`), or a fault sets them
+  // apart, as when one of several called members crashes.
   const explainingNames = accounts.owners;
   const setApart = run.capture.services.filter(({ machines }) => needsSeparateColumns(machines, selection));
   const expandedNames = new Set([...explainingNames, ...setApart.map(({ name }) => name)]);
-  // The members of an explaining service are easier to find in numerical order.
+  // Columns normally follow first appearance. With an account, sort them all so that its members are in
+  // order.
   if (explainingNames.length > 0) lanes.sort((a, b) => a - b);
   return new Columns(run.capture, lanes, expandedNames);
 }
@@ -377,19 +389,23 @@ function detailOf(run: RunActions, endNs: number, excerptOf: Layout['excerptOf']
   const detailed = detailedActions(run, endNs);
   const lines = [...detailed.values()].map(({ source }) => source).filter((line) => line !== undefined);
   // Each excerpt is stored once, and events refer to it by index. `excerptOf` returns one object per line.
-  const sources = [...new Set(lines.map(excerptOf))];
+  const excerpts = [...new Set(lines.map(excerptOf))];
   const events: Record<number, EventDetail> = {};
   for (const [event, action] of detailed) {
-    const source = action.source && { source: sources.indexOf(excerptOf(action.source)) };
-    events[event] = { ...source, ...(action.kind === 'message' && payloadDetailOf(action)) };
+    const excerptIndex = action.source && excerpts.indexOf(excerptOf(action.source));
+    events[event] = {
+      ...(excerptIndex !== undefined && { source: excerptIndex }),
+      ...(action.kind === 'message' && payloadDetailOf(action)),
+    };
   }
+  // A service's reports of its own work are not in the trace, so each links to the trace event before it.
   const serviceEvents = run.capture.recorder.serviceEvents.map(({ atNs, lane, order, label }) => ({
     atNs,
     lane,
     event: lastEventAt(order),
     label,
   }));
-  return { events, sources, serviceEvents };
+  return { events, sources: excerpts, serviceEvents };
 }
 
 /**
@@ -423,8 +439,10 @@ function limitAround(actions: readonly Action[], endNs: number, count: number): 
 
 /** Returns the contents of a call's request and response, and whether each ever arrived. */
 function payloadDetailOf({ to, request, response }: MessageAction): EventDetail {
+  const endOfRunNs = Infinity;
+  // A request without a payload never got a connection, so it has no real receiver (`to`).
   return {
-    ...(request.payload && { to, request: request.payload, requestFate: fateOf(request, Infinity) }),
-    ...(response?.payload && { response: response.payload, responseFate: fateOf(response, Infinity) }),
+    ...(request.payload && { to, request: request.payload, requestFate: fateOf(request, endOfRunNs) }),
+    ...(response?.payload && { response: response.payload, responseFate: fateOf(response, endOfRunNs) }),
   };
 }

@@ -2,6 +2,8 @@
  * Finds what programs did to their files, and which of it a power loss may have undone. A write is safe once
  * a sync of its file that started after it has completed. A rename or a removal needs a sync of its
  * directory. A lane is the number of a machine, and an action's `order` is the index of its trace event.
+ * A change needs a sync of its `syncPath`. An action is disrupted if it failed or may have been
+ * undone.
  */
 import { toText } from '../../core/base/bytes.ts';
 import { argument, diskErrorNames, Kind } from '../trace/kinds.ts';
@@ -135,20 +137,21 @@ class DiskActions {
     const crash = actionAt(this.capture, event);
     const faultEvent = crash.cause;
     const disruption = { isDisrupted: true, disruptedBy: faultEvent };
-    const directoryEntries = outcome.droppedNames;
+    const lostEntryCount = outcome.droppedNames;
     const files = outcome.files
       .map(({ path, droppedSectors }) => ({ path, sectors: droppedSectors }))
       .filter(({ path, sectors }) => sectors > 0 && !isWalIndex(path));
     for (const { action, syncPath } of this.unsynced) {
       // The crash reports only how much it dropped, so any unsynced change of that sort may be among it.
       const mayBeLost = changesDirectory(action.change)
-        ? directoryEntries > 0
+        ? lostEntryCount > 0
         : files.some(({ path }) => path === syncPath);
       if (mayBeLost) this.actions.set(action.order, { ...action, ...disruption, isUnsynced: true });
     }
     this.unsynced = [];
-    if (files.length === 0 && directoryEntries === 0) return;
-    const change = { kind: 'dataLoss' as const, files, directoryEntries };
+    if (files.length === 0 && lostEntryCount === 0) return;
+    const change = { kind: 'dataLoss' as const, files, directoryEntries: lostEntryCount };
+    // A `file` action has one path. The loss can span many, so it counts as an event of the process.
     this.actions.set(event, { ...crash, ...disruption, kind: 'process', change });
   }
 }

@@ -8,8 +8,8 @@
  *
  *     dead connection    its request, what killed the connection, and what could notice that
  *     pending call       the chain through locks, pools and handlers (wait_graph.ts). A cycle is a deadlock
- *     failing calls      connections that are refused, or requests that it keeps giving up
- *     otherwise          its blocked code, its connections, and what it keeps repeating
+ *     failing calls      connections that are refused, or requests that the server reads but ignores
+ *     otherwise          an overview: its blocked code, its connections, and what it keeps repeating
  *
  * blockers.ts classifies the processes, this module collects the facts, and hang_text.ts renders them.
  *
@@ -18,6 +18,7 @@
  * wait is stuck if it began by `cutoffNs`. A dead connection looks open, but nothing can arrive on it.
  * A process is definitely stuck if it waits in a way that a healthy, idle one would not. `deadClient` is a
  * weaker sign: a dead connection that it has accepted. The final check is the scenario's `check`.
+ * A topic is the start of the log lines that a property reads, such as `paid` in `logs('paid')`.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { noFailure } from '../run/machines/process.ts';
@@ -80,6 +81,7 @@ const isFinalCheck = ({ id }: Violation): boolean => id === 'scenario/check';
 function snapshotOf({ capture: { recorder } }: RunActions, violation: Violation): Snapshot | undefined {
   if (isFinalCheck(violation)) {
     const final = recorder.snapshots.get(finalSnapshotKey);
+    // The check may have found a hang only if it cites neither wrong data nor an earlier event.
     return final !== undefined && mayBeAboutProgress(violation, final) ? final : undefined;
   }
   const snapshot = recorder.snapshots.get(violation.id);
@@ -102,9 +104,11 @@ function mayBeAboutProgress({ evidence, atNs }: Violation, finalSnapshot: Snapsh
  * time since the faults were healed, or for half of the run if they were not.
  */
 function cutoffNsOf({ capture: { world } }: RunActions, { atNs }: Snapshot, violation: Violation): number {
+  const isCrash = violation.id === noFailure.id;
   // A hang that is also a crash is a deadlock that Go has detected itself, so every wait counts.
-  if (violation.id === noFailure.id) return atNs;
-  const sinceFaultsNs = world.healedNs <= atNs ? atNs - world.healedNs : atNs;
+  if (isCrash) return atNs;
+  const wasHealed = world.healedNs <= atNs;
+  const sinceFaultsNs = wasHealed ? atNs - world.healedNs : atNs;
   // However short that time is, a wait below `waitNsMin` is ordinary latency.
   return atNs - Math.max(waitNsMin, sinceFaultsNs / 2);
 }
@@ -146,7 +150,7 @@ function analyzeWaits(hang: HangState, violation: Violation): HangAnalysis {
  * Returns the programs that may be hanging. The first of these rules that applies decides:
  *
  * 1. Those that the violation names, unless it is from the final check, which need not be about a hang.
- * 2. Those that have stopped logging a topic that the property read, and so probably waits for.
+ * 2. Those that have stopped logging a topic that the property read. The property probably waits for it.
  * 3. Those whose code mentions such a topic.
  * 4. All programs.
  */
@@ -172,13 +176,13 @@ function hasStoppedLogging(hang: HangState, lane: number, topic: string): boolea
   return last !== undefined && last.atNs < hang.cutoffNs;
 }
 
-/** Whether a string literal in a lane's code starts with a log topic, so that it probably logs it. */
+/** Guesses whether a lane logs one of the failed property's topics: a string in its code starts with one. */
 function hasTopicInSource(hang: HangState, lane: number, topics: readonly string[]): boolean {
   const sources = [...hang.stuckUserTasksOf(lane), ...hang.actionsOf(lane)]
     .map(({ source }) => source)
     .filter((source) => source !== undefined);
-  const files = lastOfEach(sources, ({ file }) => file);
-  const lines = files.flatMap((file) => readSourceLines(file) ?? []);
+  const oneSourcePerFile = lastOfEach(sources, ({ file }) => file);
+  const lines = oneSourcePerFile.flatMap((source) => readSourceLines(source) ?? []);
   const literals = topics.flatMap((topic) => ["'", '"', '`'].map((quoteMark) => quoteMark + topic));
   return lines.some((line) => literals.some((literal) => line.includes(literal)));
 }
@@ -215,7 +219,7 @@ class FactCollector {
   private addDeadConnection(connection: Connection): void {
     this.addTasks(connection.lane, this.tasksWaitingOn(connection));
     this.add(findLastUse(this.hang, connection));
-    this.addDeath(connection);
+    this.addWhyDead(connection);
   }
 
   /** Guesses which stuck tasks wait on a connection, because no runtime records that. */
@@ -223,7 +227,7 @@ class FactCollector {
     const userTasks = this.hang.stuckUserTasksOf(lane);
     const onNetwork = userTasks.filter(({ reason }) => reason === 'network');
     if (onNetwork.length > 0) return onNetwork;
-    // The user's code is stuck, but nothing shows on what, so no task can be ruled out.
+    // The user's code is stuck, but nothing shows on what, so return all tasks, including the libraries'.
     if (userTasks.length > 0) return this.hang.stuckTasksOf(lane);
     // Only libraries wait. Rule out the waits from before the attempt to connect, which starts with DNS.
     const lookups = this.hang.run.capture.recorder.lookups.filter((each) => each.lane === lane);
@@ -231,7 +235,8 @@ class FactCollector {
       ({ order, name }) => order < opened.order && address.startsWith(`${name}:`),
     );
     // An attempt that needed no lookup starts with the connection itself.
-    return this.tasksStuckAfter(lane, (lookup ?? opened).atNs);
+    const connectStartNs = (lookup ?? opened).atNs;
+    return this.tasksStuckAfter(lane, connectStartNs);
   }
 
   /** Returns a lane's stuck tasks that began to wait at `fromNs` or later. */
@@ -240,13 +245,16 @@ class FactCollector {
   }
 
   /** Adds why a connection is dead, and why its process has not detected that. */
-  private addDeath(connection: Connection): void {
+  private addWhyDead(connection: Connection): void {
     this.visited.add(connection.lane).add(connection.peer);
     this.add({ kind: 'dead', connection, death: findDeath(this.hang.run.capture.trace, connection) });
     this.add({ kind: 'undetected', connection, timers: findTimers(this.hang, connection.lane) });
   }
 
-  /** Adds a wait, the waits that it depends on, and the reason why the last of them does not end. */
+  /**
+   * Adds a wait, the waits that it depends on, and the reason why the last of them does not end. A waiter is
+   * a pending call, a wait for a connection pool, or a SQL session that holds a lock or a pooled connection.
+   */
   private addWaitChain(first: Waiter): void {
     // This call may not be what blocks the process: a long poll stays pending while the code goes on.
     // In that case, also show where the code got stuck after sending it.
@@ -254,13 +262,14 @@ class FactCollector {
       this.addTasks(first.lane, this.tasksStuckAfter(first.lane, first.call.atNs));
     const chain = this.hang.graph.chainFrom(first);
     for (const [index, node] of chain.entries()) {
-      this.add(this.hang.graph.factOf(node, chain[index - 1]));
+      const blockedByNode = chain[index - 1];
+      this.add(this.hang.graph.factOf(node, blockedByNode));
       this.visited.add(node.lane);
     }
     const last = chain.at(-1) as Waiter;
     if (last.kind === 'session') this.addWhyIdle(last.connection);
     if (last.kind === 'call') this.addWhyUnanswered(last.call);
-    // A pool needs no further fact, because it ends a chain only if it waits for a session earlier in it.
+    // If the chain ends at a pool, the session that the pool waits for has been reported already.
   }
 
   /** Whether a call is clearly older than every wait in the user's code, and so may block none of them. */
@@ -271,7 +280,7 @@ class FactCollector {
   /** Adds why a call gets no response: its connection is dead, or its server is stuck. */
   private addWhyUnanswered(call: MessageAction): void {
     const connection = this.hang.connections.find(({ sent }) => sent.includes(call));
-    if (connection !== undefined && isDead(connection)) return this.addDeath(connection);
+    if (connection !== undefined && isDead(connection)) return this.addWhyDead(connection);
     // Without the call's own line, the stuck tasks show where the caller waits.
     if (call.source === undefined) this.addTasks(call.lane);
     // The caller's timers show whether the call will ever time out.
@@ -287,7 +296,7 @@ class FactCollector {
     const isOtherEnd = (other: Connection): boolean => other.state.remote === state.local;
     const serverEnds = this.hang.connections.filter(isOtherEnd);
     const dead = [session, ...serverEnds].find(isDead);
-    if (dead !== undefined) return this.addDeath(dead);
+    if (dead !== undefined) return this.addWhyDead(dead);
     // A client that has closed the session is not holding it idle, so its code is not to blame.
     if (!isOpen) return;
     this.add({ kind: 'idleHolder', lane });
@@ -298,7 +307,8 @@ class FactCollector {
 
   /**
    * Adds the first symptom that a process without a pending call has: refused connections, ignored requests,
-   * or a dead connection from a client. Without any of these, it adds an overview.
+   * or a dead connection from a client. Without any of these, it adds an overview. After a failing call, it
+   * goes on to add the facts about the server (`visit`).
    */
   private addSymptoms(lane: number): void {
     const refused = findRefusedConnection(this.hang, lane);
@@ -310,11 +320,12 @@ class FactCollector {
       this.visit(refused.peer);
     } else if (ignored !== undefined) {
       this.add(ignored);
-      this.visit(ignored.first.to);
+      const silentServer = ignored.first.to;
+      this.visit(silentServer);
     } else if (dead !== undefined) {
       this.addTasks(lane);
       this.add(findLastUse(this.hang, dead));
-      this.addDeath(dead);
+      this.addWhyDead(dead);
     } else this.addOverview(lane);
   }
 
@@ -322,11 +333,13 @@ class FactCollector {
   private addOverview(lane: number): void {
     const { hang } = this;
     const loop = findLoop(hang, lane);
-    const waitingTasks = this.addTasks(lane);
+    const addedTasks = this.addTasks(lane);
     this.add(findFullBuffer(hang, lane), ...findConnectionProblems(hang, lane), loop);
     // The timers show whether a wait has a timeout, which is irrelevant for a process that only loops.
-    if (waitingTasks.length > 0 || loop === undefined) this.addTimers(lane);
-    const server = this.suspectServerOf(lane, loop?.first);
+    if (addedTasks.length > 0 || loop === undefined) this.addTimers(lane);
+    // Suspect the server that the loop calls, or else that of the newest open connection.
+    const repeatedAction = loop?.first;
+    const server = this.suspectServerOf(lane, repeatedAction);
     if (server !== undefined) this.visit(server);
   }
 

@@ -4,6 +4,7 @@
  * Housekeeping is a client library's handshakes and pings. A call `isUnpaired` if its protocol is unknown, so
  * that its response cannot be recognized. Actions have the same shape if they differ only in numbers and ids.
  * A request or a response has no `arrival` if its receiver never read it.
+ * The snapshot is the state of all processes when the hang was detected.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -174,18 +175,20 @@ export function findFullBuffer(hang: HangState, lane: number): HangFact | undefi
   return connection && { kind: 'bufferFull', connection };
 }
 
-/** Finds, for each of a lane's last servers, whether it keeps reconnecting, is quiet or is disconnected. */
+/** Finds, for each of a lane's newest servers, whether it keeps reconnecting, is quiet or is disconnected. */
 export function findConnectionProblems(hang: HangState, lane: number): HangFact[] {
   const byServer = groupBy(hang.connectionsOf(lane).filter(isOutgoing), ({ address }) => address);
   const facts: (HangFact | undefined)[] = [];
-  for (const toServer of [...byServer.values()].slice(-serversMax)) {
+  // The servers are in the order in which the lane first connected to them.
+  const toNewestServers = [...byServer.values()].slice(-serversMax);
+  for (const toServer of toNewestServers) {
     const newest = toServer.at(-1) as Connection;
     const hasConnectedRecently = newest.opened.atNs > hang.cutoffNs;
     // A process can still hold a socket open after its connection is over, as after a reset.
-    const live = toServer.findLast(({ isOpen, state }) => isOpen && state.state !== 'over');
+    const live = toServer.findLast(({ isOpen, state: socket }) => isOpen && socket.state !== 'over');
     if (hasConnectedRecently) facts.push(findReconnects(hang, newest, toServer));
     else if (live !== undefined) facts.push(findWhyQuiet(hang, live, toServer));
-    else if (!hasEndedNormally(hang, newest)) facts.push(...findDisconnection(hang, newest));
+    else if (!hasEndedNormally(hang, newest)) facts.push(...disconnectionFacts(hang, newest));
   }
   return facts.filter((fact) => fact !== undefined);
 }
@@ -239,10 +242,11 @@ function hasEndedNormally(hang: HangState, { lane, sent, state }: Connection): b
 }
 
 /** Returns the end of a connection that was never replaced, and a later DNS lookup that led to no new one. */
-function findDisconnection(hang: HangState, connection: Connection): HangFact[] {
+function disconnectionFacts(hang: HangState, connection: Connection): HangFact[] {
   const { lane, state } = connection;
   // TCP may end a closed socket's connection only after the snapshot, or never (null).
   const endedNs = Math.min(state.endedNs ?? Infinity, hang.snapshot.atNs);
+  // The next log line may show how the program reacted.
   const nextLog = hang.actionsOf(lane).find(({ atNs, kind }) => kind === 'log' && atNs >= endedNs);
   const facts: HangFact[] = [{ kind: 'notReopened', connection, endedNs, nextLog }];
   const { lookups } = hang.run.capture.recorder;

@@ -3,6 +3,8 @@
  * `actions` that the diagram shows for it, the most important first. An undefined action is skipped. A task
  * is a pending `await` or a blocked goroutine. Its `since` is the start of its wait, if that is known, and
  * `inside` is the line in a library to which its own line has led.
+ * The snapshot is the state of all processes when the hang was detected. `noteAt(place, style, label)`
+ * creates an action for a row of the diagram that has no trace event.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
@@ -35,7 +37,8 @@ export function describeHangFact(fact: HangFact, hang: HangState): DraftFinding 
   return { label };
 }
 
-const asSentence = (text: StructuredMessage): StructuredMessage => msg('hang/sentence', '{text}.', { text });
+const withFullStop = (text: StructuredMessage): StructuredMessage =>
+  msg('hang/sentence', '{text}.', { text });
 
 // --- Processes
 
@@ -57,7 +60,7 @@ function describeProcessFact(fact: ProcessFact, hang: HangState): DraftFinding {
     case 'stuckTask':
       return describeStuckTask(fact, machine, hang);
     case 'timers':
-      return { label: asSentence(describeTimers(fact.timers, machine)) };
+      return { label: withFullStop(describeTimers(fact.timers, machine)) };
     case 'loop':
       return describeLoop(fact, machine);
     case 'idleHolder':
@@ -203,7 +206,9 @@ function describeStuckTask(fact: FactOf<'stuckTask'>, machine: string, hang: Han
   );
   const row = msg('explain/waits', 'starts to wait for {what}', { what });
   const start = noteAt({ ...since, lane: fact.lane, source }, 'operation', row);
-  return { label, source, actions: [start, hang.run.causeOf(since)] };
+  // Besides a time, `since` has the event that the process was handling.
+  const actionBeforeWait = hang.run.causeOf(since);
+  return { label, source, actions: [start, actionBeforeWait] };
 }
 
 /** Names the thing that a task waits for: `a mutex`, or `a promise in pg/client.js:7`. */
@@ -277,7 +282,7 @@ function describeRepeated(action: Action): StructuredMessage {
 function describeConnectionFact(fact: ConnectionFact, { run, snapshot }: HangState): DraftFinding {
   const { lane, peer, address, opened, sent } = fact.connection;
   const machine = run.nameOf(lane);
-  const opening = openingOf(fact.connection);
+  const connectAction = openingOf(fact.connection);
   switch (fact.kind) {
     case 'unanswered':
       return describeUnanswered(fact, machine, snapshot);
@@ -286,9 +291,12 @@ function describeConnectionFact(fact: ConnectionFact, { run, snapshot }: HangSta
     case 'dead':
       return { label: describeDeath(fact.death, machine, run.nameOf(peer)), fault: fact.death.fault };
     case 'undetected':
-      return { label: asSentence(describeDetection(fact, machine)) };
+      return { label: withFullStop(describeWhyDeathIsUnnoticed(fact, machine)) };
     case 'notReopened':
-      return { label: describeDisconnection(fact, machine), actions: [opening, sent.at(-1), fact.nextLog] };
+      return {
+        label: describeDisconnection(fact, machine),
+        actions: [connectAction, sent.at(-1), fact.nextLog],
+      };
     case 'refused': {
       const label = msg(
         'hang/refused',
@@ -311,7 +319,7 @@ function describeConnectionFact(fact: ConnectionFact, { run, snapshot }: HangSta
         '{machine} has connected to {address} {count} times since {time}.',
         { machine, address, count: fact.count, time: formatShortTime(fact.sinceNs) },
       );
-      return { label, actions: [opening, sent.at(-1)] };
+      return { label, actions: [connectAction, sent.at(-1)] };
     }
     case 'unfinishedResponse': {
       const label = msg(
@@ -327,7 +335,7 @@ function describeConnectionFact(fact: ConnectionFact, { run, snapshot }: HangSta
         '{machine} reconnected to {address} at {time}, but has not sent {call} on that connection, as it did on an earlier one.',
         { machine, address, time: formatShortTime(opened.atNs), call: quoteWithPlace(fact.call) },
       );
-      return { label, source: fact.call.source, actions: [fact.call, opening, sent.at(-1)] };
+      return { label, source: fact.call.source, actions: [fact.call, connectAction, sent.at(-1)] };
     }
     case 'quiet': {
       const label = msg(
@@ -355,7 +363,9 @@ function describeUnanswered(fact: FactOf<'unanswered'>, machine: string, snapsho
         );
   // Without this row, a later call on another connection looks like the response.
   const row = msg('explain/unanswered', 'still has no response to {call} of {time}', fields);
+  // The row is placed at the snapshot's time, and links to the request's events in the viewer.
   const stillWaiting = noteAt({ ...snapshot, lane, events: first.events }, 'process', row);
+  // `lastDelivered`, a message in either direction, shows when the connection last worked.
   return { label, actions: [first, stillWaiting, openingOf(connection), lastDelivered, later.at(-1)] };
 }
 
@@ -413,7 +423,10 @@ function describeDeath({ cause, atNs }: Death, machine: string, peer: string): S
 }
 
 /** States the two ways in which a process could detect a dead connection: TCP's timeouts, and its own. */
-function describeDetection({ connection, timers }: FactOf<'undetected'>, machine: string): StructuredMessage {
+function describeWhyDeathIsUnnoticed(
+  { connection, timers }: FactOf<'undetected'>,
+  machine: string,
+): StructuredMessage {
   const first = describeTcpTimeout(connection);
   // Some runtimes cannot list their timers.
   if (timers === undefined) return first;

@@ -29,21 +29,23 @@ export function boundedPayload({ title, headers = [], body = '' }: Payload): Pay
   };
 }
 
+const linkKey = (sender: number, receiver: number): string => `${sender} ${receiver}`;
+
 /** Finds out whether the messages of a run arrived, and what stood in their way. */
 export class Deliveries {
   private readonly capture: Capture;
-  /** The `drop` events, by `sender receiver`. */
-  private readonly drops: Map<string, number[]>;
+  private readonly dropsByLink: Map<string, number[]>;
   /** The events that start, pause, resume or end a process, by lane. */
   private readonly processEvents: Map<number, number[]>;
 
+  /** Indexes the run's dropped packets, and the events that change whether a process is running. */
   constructor(capture: Capture) {
     const { trace } = capture;
     this.capture = capture;
-    const from = argument('drop', 'from');
-    this.drops = groupBy(
-      eventsOfKind(trace, 'drop'),
-      (drop) => `${trace.arg(drop, from)} ${trace.lanes[drop]}`,
+    const senderOf = (drop: number): number => trace.arg(drop, argument('drop', 'from'));
+    const receiverOf = (drop: number): number => trace.lanes[drop] as number;
+    this.dropsByLink = groupBy(eventsOfKind(trace, 'drop'), (drop) =>
+      linkKey(senderOf(drop), receiverOf(drop)),
     );
     const kinds = ['boot', 'pause', 'resume', 'crash', 'failed', 'stopped'] as const;
     const events = kinds.flatMap((kind) => eventsOfKind(trace, kind)).sort((a, b) => a - b);
@@ -54,14 +56,16 @@ export class Deliveries {
   packetLeg(send: number, to: number, ends: readonly number[]): Omit<Leg, 'summary'> {
     const { trace } = this.capture;
     const sent = momentOf(trace, send);
+    // `requestDrop` is the drop of a client operation's request or response.
     const drops = ends.filter(
       (end) => trace.kinds[end] === Kind.drop || trace.kinds[end] === Kind.requestDrop,
     );
     const deliveries = ends.filter((end) => !drops.includes(end)).sort((a, b) => a - b);
     const [arrival] = deliveries.map((event) => momentOf(trace, event));
-    // A drop matters only if no copy arrived. Otherwise only the receiver's state can explain a delay.
+    // A drop matters only if no copy arrived.
     if (arrival === undefined && drops[0] !== undefined)
       return { ...sent, deliveries, obstacle: this.describeDrop(drops[0]) };
+    // The packet arrived, or is missing without a drop. Only the receiver can have held it up.
     return { ...sent, arrival, deliveries, obstacle: this.obstacleAtReceiver(to, sent, arrival) };
   }
 
@@ -77,7 +81,7 @@ export class Deliveries {
     oldestUnreadWrite?: Moment,
   ): Leg['obstacle'] {
     if (!isSlow(sent, arrival)) return undefined;
-    const drops = this.drops.get(`${from.machine} ${to.machine}`) ?? [];
+    const drops = this.dropsByLink.get(linkKey(from.machine, to.machine)) ?? [];
     const writes = oldestUnreadWrite === undefined ? [sent] : [sent, oldestUnreadWrite];
     const drop = drops.find((event) => writes.some((write) => this.isDropOf(event, write)));
     const arrivalOrder = arrival?.order ?? Infinity;
@@ -120,13 +124,17 @@ export class Deliveries {
    * Finds whether the receiver of a late or lost message was paused or down when the message was due. Its
    * last start, pause, resumption or end before that time gives its state.
    */
-  private obstacleAtReceiver(lane: number, sent: Moment, arrival: Moment | undefined): Leg['obstacle'] {
-    if (!isSlow(sent, arrival)) return undefined;
+  private obstacleAtReceiver(receiver: number, sent: Moment, arrival?: Moment): Leg['obstacle'] {
+    const isLateOrLost = isSlow(sent, arrival);
+    if (!isLateOrLost) return undefined;
     const { trace, world } = this.capture;
+    // A message that nothing holds up arrives within `slowNs`.
     const dueNs = sent.atNs + slowNs;
-    const last = this.processEvents.get(lane)?.findLast((event) => (trace.timesNs[event] as number) < dueNs);
+    const last = this.processEvents
+      .get(receiver)
+      ?.findLast((event) => (trace.timesNs[event] as number) < dueNs);
     const kind = last === undefined ? undefined : trace.kinds[last];
-    const machine = world.nameOf(lane);
+    const machine = world.nameOf(receiver);
     if (kind === Kind.pause) return msg('explain/by-pause', '{machine} was paused', { machine });
     const isDown = kind === Kind.crash || kind === Kind.failed || kind === Kind.stopped;
     // Being down loses a message, so it cannot explain one that was only late.

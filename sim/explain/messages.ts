@@ -8,6 +8,7 @@
  * An event is an index into the trace, so a smaller one is earlier. A leg is one request, response or
  * datagram on its way, and its ends are the events that deliver or drop it.
  * An operation's `packets` are the events that send, deliver or drop its requests and responses.
+ * An action is one step of a run as a reader sees it, such as a call with its response.
  */
 import { fromBytes } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -35,9 +36,10 @@ import { tcpMessages } from './tcp_messages.ts';
 export function messagesOf(capture: Capture): Action[] {
   const deliveries = new Deliveries(capture);
   const overTcp = tcpMessages(capture, deliveries);
-  // An operation that is a call on a connection has an action already.
+  // An operation that is a call on a connection has an action already, whose first event is its `invoke`.
   const invokesOverTcp = new Set(overTcp.map(({ events }) => events[0]));
   const invokes = eventsOfKind(capture.trace, 'invoke').filter((invoke) => !invokesOverTcp.has(invoke));
+  // An operation is remote if it sent a request, and otherwise local.
   const operations = operationsOf(capture, invokes).map(
     (operation) => remoteAction(capture, deliveries, operation) ?? localAction(capture, operation),
   );
@@ -70,12 +72,14 @@ function datagramContent(data: unknown): Pick<Leg, 'summary' | 'payload'> {
   // A datagram is either a UDP packet, or any value that a program has sent as a message, even null.
   const { type, bytes } = (data ?? {}) as { readonly type?: unknown; readonly bytes?: unknown };
   if (type === 'udp' && bytes instanceof Uint8Array) {
-    const body = `UDP ${textOrSize(fromBytes(bytes)) || '(0 bytes)'}`;
+    const text = textOrSize(fromBytes(bytes));
+    const body = text === '' ? 'UDP (0 bytes)' : `UDP ${text}`;
     // The packet may carry JSON, whose keys then lose their quotes.
     const summary = abridge(compactJson(body), requestSummaryMax);
     return { summary, payload: boundedPayload({ title: 'UDP', body }) };
   }
   const json = dataText(data);
+  // `{"term": 2, "type": "vote"}` becomes `vote {term: 2}`.
   let line = compactJson(json);
   // If the end will be cut off, move the short fields to the front.
   if (line.length > requestSummaryMax) line = compactJson(formatScalarsFirst(data));
@@ -93,8 +97,8 @@ function formatScalarsFirst(data: unknown): string {
 }
 
 /**
- * Converts the messages in a service's own explanation to actions, by looking up in the trace whether each
- * arrived. The `order` of such a step is its `send` event.
+ * Returns actions for the messages that a service, such as etcd, lists to explain a violation. Each one's
+ * `order` is its `send` event, from which the trace shows whether it arrived.
  */
 export function tracedMessages(capture: Capture, sends: readonly ServiceStep[]): MessageAction[] {
   const { trace } = capture;
@@ -104,6 +108,7 @@ export function tracedMessages(capture: Capture, sends: readonly ServiceStep[]):
     const end = allEnds.find((event) => trace.causes[event] === send);
     const to = receiverOf(trace, send);
     const ends = end === undefined ? [] : [end];
+    // The diagram shows `label`. `summary` is its plain text, by which actions are compared.
     const request = { ...deliveries.packetLeg(send, to, ends), summary: label.message, label };
     return { kind: 'message', ...momentOf(trace, send), lane, to, events: [send, ...ends], request };
   });
@@ -133,7 +138,10 @@ function extractTag(json: string): { tag?: string; rest: string } {
   return { rest: json };
 }
 
-/** Shortens the output of `dataText`: `{"key": "x", "type": "put"}` becomes `put {key: "x"}`. */
+/**
+ * Shortens JSON for a label. The value that names its kind, the tag, moves to the front, and keys lose their
+ * quotes: `{"key": "x", "type": "put"}` becomes `put {key: "x"}`. A space always follows the tag.
+ */
 function compactJson(json: string): string {
   const { tag, rest } = extractTag(json);
   // If the tag was the last field, it has left a comma behind.
@@ -171,15 +179,16 @@ const packetKinds = [
 /** Gathers the events of the operations that start with these `invoke` events. */
 function operationsOf({ trace, recorder }: Capture, invokes: readonly number[]): Operation[] {
   const packets = packetKinds.flatMap((kind) => eventsOfKind(trace, kind));
+  // All kinds of packet event store the operation's id in the same argument as `requestSend`.
   const packetsById = groupBy(packets, (event) => trace.arg(event, argument('requestSend', 'operation')));
-  const returnsById = groupBy(eventsOfKind(trace, 'return'), (event) =>
-    trace.arg(event, argument('return', 'operation')),
+  const returnsById = new Map(
+    eventsOfKind(trace, 'return').map((event) => [trace.arg(event, argument('return', 'operation')), event]),
   );
   const sqlByInvoke = new Map(recorder.calls.map(({ event, facts }) => [event, facts.sql]));
   return invokes.map((invoke) => {
     const id = trace.arg(invoke, argument('invoke', 'operation'));
     const call = formatCall(JSON.parse(trace.text(invoke, argument('invoke', 'text'))) as EventJson);
-    const returned = returnsById.get(id)?.at(-1);
+    const returned = returnsById.get(id);
     const result = returned === undefined ? undefined : resultOf(trace, returned, call);
     return { id, invoke, call, result, packets: packetsById.get(id) ?? [], sql: sqlByInvoke.get(invoke) };
   });
@@ -194,15 +203,18 @@ function formatCall({ description, kind, key, value, expected }: EventJson): str
   return `${kind as string} ${key as string}${written}${condition}`;
 }
 
-/** Reads a `return` event. Its text is a JSON object, a plain value, or the message of an error. */
-function resultOf(trace: Trace, event: number, call: string): Operation['result'] {
+/**
+ * Reads the `status` and `text` arguments of the `return` event of a call such as `get x`. The text is a JSON
+ * object, a plain value, or an error message. A result without a value shows its status, such as `ok`.
+ */
+function resultOf(trace: Trace, event: number, callText: string): Operation['result'] {
   const status = statusNames[trace.arg(event, argument('return', 'status'))] ?? '';
   const text = trace.text(event, argument('return', 'text'));
   const isObject = text.startsWith('{"') || text === '{}';
   if (isObject) return { event, status, text: formatResult(JSON.parse(text) as EventJson, status) };
   // From a `get`, null means that the key is absent. Another operation just has nothing to return.
   if (status === 'ok' && text === 'null')
-    return { event, status, text: call.startsWith('get ') ? 'absent' : status };
+    return { event, status, text: callText.startsWith('get ') ? 'absent' : status };
   return { event, status, text };
 }
 
@@ -237,6 +249,7 @@ function remoteAction(capture: Capture, deliveries: Deliveries, operation: Opera
   const { trace } = capture;
   const { id, invoke, result } = operation;
   const { responseSend, clientUsedResponse } = findResponse(trace, operation);
+  // Retries after the answered request are left out, so that the response is shown with its own request.
   const requestSends = requestsUpTo(trace, operation, responseSend);
   const attempts = attemptsOf(trace, deliveries, operation, requestSends);
   const lastAttempt = attempts.at(-1);
@@ -251,13 +264,13 @@ function remoteAction(capture: Capture, deliveries: Deliveries, operation: Opera
     operation: id,
     events: [invoke, result?.event, requestSends.at(-1), responseSend].filter((event) => event !== undefined),
     attempts: attempts.slice(0, -1),
-    response: responseOf(trace, deliveries, operation),
+    response: responseLegOf(trace, deliveries, operation),
     failure: clientError && { ...momentOf(trace, clientError.event), text: clientError.text },
   };
 }
 
 /** Returns the leg of an operation's response, or undefined if no server sent one. */
-function responseOf(trace: Trace, deliveries: Deliveries, operation: Operation): Leg | undefined {
+function responseLegOf(trace: Trace, deliveries: Deliveries, operation: Operation): Leg | undefined {
   const { responseSend, clientUsedResponse } = findResponse(trace, operation);
   if (responseSend === undefined) return undefined;
   // The trace has a response's content only as the operation's result, so an unused one gets a placeholder.
