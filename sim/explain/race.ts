@@ -107,7 +107,8 @@ function describeStall(run: RunActions, { stall, source, overtakings }: Overtake
     const place = placeOf(other.source);
     const label = msg('race/overtakes', 'Before it went on, another goroutine reached {place}.', { place });
     const row = msg('explain/overtakes', 'another goroutine reaches {place}', { place });
-    return { label, source: other.source, actions: [noteAt(other, 'service', row)] };
+    const rowStyle = 'service';
+    return { label, source: other.source, actions: [noteAt(other, rowStyle, row)] };
   });
   return [{ label: stalled, source, actions: [stall] }, ...others];
 }

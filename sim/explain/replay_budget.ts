@@ -11,7 +11,7 @@ import { DeterminismError } from '../world/guard.ts';
 import type { Capture } from './action.ts';
 
 export interface ReplayBudgetOptions {
-  /** The most replays besides the first (default: up to 9, fewer for a long run). */
+  /** The most replays besides the first (default: enough for 200,000 events). explain.ts caps them too. */
   readonly replays?: number;
   /** Called before each replay, with its number from 1. */
   readonly onReplay?: (number: number) => void;
@@ -25,22 +25,23 @@ const eventsMax = 750_000;
 export class ReplayBudget {
   /** The number of optional replays that may still start. */
   left: number;
-  private readonly replays: Replays;
+  private readonly replayer: Replays;
   private readonly failing: RunFile;
   private readonly onReplay: ReplayBudgetOptions['onReplay'];
   private count = 0;
   private events = 0;
 
-  constructor(replays: Replays, failing: RunFile, options: ReplayBudgetOptions) {
-    this.replays = replays;
+  constructor(replayer: Replays, failing: RunFile, options: ReplayBudgetOptions) {
+    this.replayer = replayer;
     this.failing = failing;
+    // The `+ 1` avoids a division by zero.
     this.left = options.replays ?? Math.floor(plannedTraceEvents / (failing.trace.length + 1));
     this.onReplay = options.onReplay;
   }
 
   /** Records the failing run. This replay is not optional. */
   recordFailing(): Capture | undefined {
-    return captureOf(this.attempt(() => this.replays.record(this.failing)));
+    return captureOf(this.attempt(() => this.replayer.record(this.failing)));
   }
 
   /** Records the run with other faults. Returns undefined unless it passes. */
@@ -58,16 +59,18 @@ export class ReplayBudget {
     return this.runOptional(faultSchedule, { isDecided })?.outcome;
   }
 
-  /** Spends one replay of the budget on a schedule, if one is left. A known outcome is not run again. */
+  /**
+   * Spends one replay, if any is left, on the failing run's inputs with another schedule. A known outcome is
+   * reused, unless it is a pass and `options.capture` asks for a recording of its messages.
+   */
   private runOptional(faultSchedule: readonly ScheduledFault[], options: ReplayOptions): Replay | undefined {
     if (this.left <= 0) return undefined;
     const edited = { ...caseOf(this.failing.info), faultSchedule };
-    const known = this.replays.known(edited);
-    // A known outcome lacks the recording that `capture` asks for. Only a passing run is shown beside the
-    // failure, so a failing one is not worth repeating for that.
+    const known = this.replayer.known(edited);
+    // Only a passing run is compared with the failure, so a failing one needs no recording.
     const needsRecording = options.capture !== undefined && known?.verdict?.passed === true;
     const needsRun = known === undefined || needsRecording;
-    const replay = needsRun ? this.attempt(() => this.replays.run(edited, options)) : { outcome: known };
+    const replay = needsRun ? this.attempt(() => this.replayer.run(edited, options)) : { outcome: known };
     this.events += replay?.outcome.events ?? 0;
     // Replays that are much longer than planned use up the whole budget early.
     this.left = this.events < eventsMax ? this.left - 1 : 0;

@@ -123,19 +123,26 @@ export class RunActions {
     };
   }
 
-  /** Returns the action that led to a moment, by following the trace's causes back to an action's input. */
+  /**
+   * Returns the action that led to a point in the run. It follows the trace's causes back to an event with
+   * which an action woke a process, such as the delivery of its request or its response.
+   */
   causeOf({ cause, order }: Pick<Moment, 'cause' | 'order'>): Action | undefined {
     const { trace } = this.capture;
     let event = cause;
     // The chain ends at a negative event, which stands for no cause.
     for (let hops = 0; event >= 0 && hops < hopsMax; hops++) {
-      const actions = this.byInput.get(`${trace.lanes[event]}:${event}`);
-      // One input can belong to several actions, as when a packet has two messages. The latest counts.
-      const found = actions?.findLast((each) => each.order < order);
+      // One event can deliver several actions, as when a packet has two messages. The latest counts.
+      const found = this.actionsDeliveredBy(event).findLast((each) => each.order < order);
       if (found !== undefined) return found;
       event = trace.causes[event] as number;
     }
     return undefined;
+  }
+
+  /** Returns the actions with which an event wakes the process on its own lane. */
+  private actionsDeliveredBy(event: number): readonly Action[] {
+    return this.byInput.get(`${this.capture.trace.lanes[event]}:${event}`) ?? [];
   }
 
   /** Returns the action that led to a moment, its parent, and so on, up to `count` actions. */

@@ -20,9 +20,11 @@
  * in numbers and ids. A service may explain a failure with steps of its own, its account.
  *
  * `cited` is the actions that the violation itself points to. `evidence` also has the actions that its
- * property read, the main action of each finding of the diagnosis, and the faulty steps of an account.
+ * property read, the main action of each finding of the diagnosis, and an account's faulty steps (`flaws`).
  * `internalLanes` are the machines of services such as a database, as opposed to the user's programs.
  * `passing` is a replay that passes because it lacks one fault, or undefined if none was found.
+ * `end` is the time and the order at which the violation is complete. An id is a word with a digit, such as
+ * `order-17`. A `faultPenalty` lowers the scores of a fault's effects: the less likely the fault, the more.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { isMessage, type MessageField, msg } from '../base/message.ts';
@@ -72,6 +74,7 @@ const chainMax = 3;
 /** The most actions that a rule takes as examples of their kind. */
 const examplesMax = 2;
 const effectsMax = 6;
+const effectDepthMax = 3;
 const lossesExaminedMax = 100;
 /** A change to a file is recent if it is among this many last actions, and within this time. */
 const recent = { actions: 4, ns: 100 * nsPerMs };
@@ -88,7 +91,7 @@ const Score = {
   cited: 100,
   /** A step of a service's account, or the main action of a finding. */
   diagnosed: 95,
-  causeOfFailure: 93,
+  causeOfCrash: 93,
   /** From this score on, an action is shown even if there is no room. */
   firstDifference: 92,
   findingContext: 88,
@@ -98,7 +101,7 @@ const Score = {
   onNamedMachine: 84,
   relatedEvent: 83,
   disrupted: 80,
-  eventBeforeEvidence: 70,
+  eventLeadingToCited: 70,
   retry: 68,
   mentionsValue: 64,
   beforeFault: 62,
@@ -125,7 +128,7 @@ const Penalty = {
   context: 14,
   recentChange: 30,
   ordinaryEffect: 32,
-  ordinarySibling: 50,
+  ordinaryInSameTurn: 50,
 } as const;
 
 /** The score that a program's last action gains if something went wrong with it. */
@@ -149,10 +152,11 @@ class Selector {
   constructor(failure: Failure) {
     this.failure = failure;
     this.run = failure.run;
+    // The rules add the rest of the evidence, including `cited`, when `select` runs.
     this.evidence = new Set(failure.accounts.flaws);
     this.cited = citedBy(failure.violation, this.run.all);
     this.end = endOfViolation(failure, this.cited);
-    this.actions = this.run.all.filter((action) => this.isEligible(action));
+    this.actions = this.run.all.filter((action) => this.canExplainViolation(action));
   }
 
   /** Applies the rules, and fills the rows. Later rules build on the nominations of earlier ones. */
@@ -187,19 +191,21 @@ class Selector {
     return { actions, evidence: this.evidence, faultGroups, endNs: this.end.atNs };
   }
 
-  /** Whether an action starts no later than the violation is complete. */
-  private isInTime({ atNs, order }: Action): boolean {
+  private startsByViolationEnd({ atNs, order }: Action): boolean {
     return atNs < this.end.atNs || (atNs === this.end.atNs && order <= this.end.order);
   }
 
-  /** Whether an action can explain anything. A machine's first start and a library's pings cannot. */
-  private isEligible(action: Action): boolean {
-    return this.isInTime(action) && !isProcessChange(action, 'start') && !isHousekeeping(action);
+  /** Rejects actions after the violation, a machine's first start, and a library's handshakes and pings. */
+  private canExplainViolation(action: Action): boolean {
+    return this.startsByViolationEnd(action) && !isProcessChange(action, 'start') && !isHousekeeping(action);
   }
 
-  /** Proposes an action for a row, unless the diagnosis rules out its machines. Its best score counts. */
+  /**
+   * Proposes an action for a row. Its best score counts. It is ignored if it comes after the violation, is
+   * routine (a first start, a handshake or a ping), or involves a machine that the diagnosis rules out.
+   */
   private nominate(action: Action | undefined, score: number): void {
-    if (action === undefined || !this.isEligible(action)) return;
+    if (action === undefined || !this.canExplainViolation(action)) return;
     const onlyLanes = this.failure.diagnosis?.lanes;
     if (onlyLanes !== undefined && !lanesOf(action).every((lane) => onlyLanes.has(lane))) return;
     this.scores.set(action, Math.max(score, this.scores.get(action) ?? 0));
@@ -219,12 +225,12 @@ class Selector {
     return this.actions.filter((action) => action.lane === lane);
   }
 
-  /** Nominates the actions of each finding. Its main one is always shown, even a library's handshake. */
+  /** Nominates each finding's actions. The main one is sure of a row, unless it follows the violation. */
   private addDiagnosis(): void {
     for (const { actions = [] } of this.failure.diagnosis?.findings ?? []) {
       const [main, ...others] = actions;
       this.nominateEach(others, Score.findingContext, Penalty.tieBreak);
-      if (main === undefined || !this.isInTime(main)) continue;
+      if (main === undefined || !this.startsByViolationEnd(main)) continue;
       // Bypass `nominate`, which rejects handshakes. This replaces even a higher score, but `Score.diagnosed`
       // is enough to guarantee a row.
       this.scores.set(main, Score.diagnosed);
@@ -250,15 +256,16 @@ class Selector {
     if (action.operation === undefined) this.addCauses(action, contextScore - Penalty.context);
     // A log line reports the program's state, which its last changes to files may explain.
     if (action.kind === 'log') this.addRecentChanges(action, contextScore - Penalty.recentChange);
-    this.addSiblings(action, contextScore);
-    this.addEffects(action, contextScore - Penalty.consequence, chainMax);
+    // The rest of this turn of the event loop. Each action's penalty depends on whether it is disrupted.
+    this.addRestOfTurn(action, contextScore);
+    this.addEffects(action, contextScore - Penalty.consequence, effectDepthMax);
   }
 
   /** Nominates the later actions of the same turn of the event loop, above all those that went wrong. */
-  private addSiblings({ lane, cause, atNs, order }: Action, score: number): void {
+  private addRestOfTurn({ lane, cause, atNs, order }: Action, score: number): void {
     const sameTurn = this.actionsOf(lane).filter((each) => each.cause === cause && each.atNs === atNs);
     for (const next of sameTurn.filter((each) => each.order > order).slice(0, chainMax))
-      this.nominate(next, score - (isDisrupted(next) ? Penalty.consequence : Penalty.ordinarySibling));
+      this.nominate(next, score - (isDisrupted(next) ? Penalty.consequence : Penalty.ordinaryInSameTurn));
   }
 
   /** Nominates the file changes just before an action. Memory is not traced, so they best show its state. */
@@ -270,7 +277,10 @@ class Selector {
         this.nominate(action, score - age * Penalty.perOlderChange);
   }
 
-  /** Nominates the causes of an action or event, back to the machine's start or a repeat, as in polling. */
+  /**
+   * Nominates the causes of an action or event, the nearest first. It stops at the machine's start, or at a
+   * shape that it has already seen, which suggests a loop such as polling.
+   */
   private addCauses(effect: Action | Pick<Action, 'cause' | 'order'>, firstScore: number): void {
     // A bare trace event has no shape that a cause could repeat.
     const isAction = 'kind' in effect;
@@ -280,12 +290,12 @@ class Selector {
       shapes.add(shapeOf(cause));
       const score = firstScore - distance * Penalty.perStep;
       this.nominate(cause, score);
-      // The receiver may have been acting on any message of the same read.
+      // The receiver may have been acting on any message that arrived in the same socket read.
       this.nominateEach(this.readTogetherWith(cause).slice(-examplesMax), score - Penalty.tieBreak);
     }
   }
 
-  /** Returns the messages received in the same read as this one, if TCP has split or joined it. */
+  /** Returns the messages received in the same socket read as this one, if TCP has split or joined it. */
   private readTogetherWith(action: Action): Action[] {
     if (action.kind !== 'message' || action.request.framing === undefined) return [];
     const { arrival } = action.request;
@@ -330,34 +340,35 @@ class Selector {
   /** Returns the actions that mention an id from the violation, other than the name of a machine. */
   private actionsWithViolationIds(): Action[] {
     const { lanes } = this.run.capture.info;
+    const isSingleDigit = (id: string): boolean => id.length === 1;
+    const looksLikeTime = (id: string): boolean => id.includes('.');
     const ids = idsIn(valuesIn(this.failure.violation))
       // Single digits and times turn up everywhere, with different meanings.
-      .filter((id) => id.length > 1 && !id.includes('.'))
+      .filter((id) => !isSingleDigit(id) && !looksLikeTime(id))
       .filter((id) => !lanes.some(({ name }) => name === id));
     return actionsMentioning(ids, this.actions);
   }
 
-  /** Nominates the last actions of each machine that the violation names, and the causes of its failure. */
+  /** Nominates the last actions of each machine that the violation names, and the causes of its crash. */
   private addNamedMachines(): void {
     const values = valuesIn(this.failure.violation);
     for (const { id: lane } of this.run.capture.info.lanes.filter(({ name }) => values.includes(name))) {
       const own = this.actions.filter((action) => lanesOf(action).includes(lane));
       this.nominateEach(own.slice(-chainMax).reverse(), Score.onNamedMachine, Penalty.context);
-      this.addCausesOfFailure(lane);
+      this.addCausesOfCrash(lane);
     }
   }
 
-  /** Nominates the actions that led a machine to fail, as in a crash, if it ran just before the violation. */
-  private addCausesOfFailure(lane: number): void {
+  /** Nominates the causes of a machine's presumed crash, if that machine ran just before the violation. */
+  private addCausesOfCrash(lane: number): void {
     const { trace } = this.run.capture;
-    const { evidence } = this.failure.violation;
-    const violationEvent = evidence.find((event) => trace.kinds[event] === Kind.violation);
+    const citedEvents = this.failure.violation.evidence;
+    const violationEvent = citedEvents.find((event) => trace.kinds[event] === Kind.violation);
     // Without the violation's own trace event, there is no telling which machine ran just before it.
     if (violationEvent === undefined) return;
-    // A failure is recorded at once, so the preceding trace event is taken for its cause.
-    const precedingEvent = violationEvent - 1;
-    if (trace.lanes[precedingEvent] === lane)
-      this.addCauses({ cause: precedingEvent, order: violationEvent }, Score.causeOfFailure);
+    // A crash is recorded at once, so the preceding trace event is taken for its cause.
+    const crash = { order: violationEvent, cause: violationEvent - 1 };
+    if (trace.lanes[crash.cause] === lane) this.addCauses(crash, Score.causeOfCrash);
   }
 
   /**
@@ -385,14 +396,14 @@ class Selector {
 
   /**
    * Nominates each program's last action and its causes, to show where it stopped. If a long silence follows,
-   * that gets a row too. A bystander is a program that no action nominated so far involves.
+   * that gets a row too. A program is a bystander if some actions are nominated, but none involves it.
    */
   private addLastActions(): void {
     const involved = this.involvedLanes();
-    const own = this.actions.filter(
+    const programActions = this.actions.filter(
       ({ lane, kind }) => !this.run.internalLanes.has(lane) && kind !== 'service',
     );
-    for (const last of lastOfEach(own, ({ lane }) => lane)) {
+    for (const last of lastOfEach(programActions, ({ lane }) => lane)) {
       const isBystander = involved.size > 0 && !involved.has(last.lane);
       // A bystander's action only fills a spare row. Its causes fall below `Score.min`, and get none.
       const score = isBystander ? Score.min : Score.lastAction;
@@ -409,7 +420,7 @@ class Selector {
     // Unlike `this.actions`, these include the pings of client libraries.
     const messages = this.run.all
       .filter((each) => each.kind === 'message')
-      .filter((each) => this.isInTime(each));
+      .filter((each) => this.startsByViolationEnd(each));
     const hasSent = messages.some((each) => each.lane === lane && each.atNs > atNs);
     const hasResponded = messages.some(({ to, response }) => to === lane && response && response.atNs > atNs);
     if (hasSent || hasResponded) return false;
@@ -429,21 +440,22 @@ class Selector {
 
   /**
    * Nominates the actions that show a fault's effects: a disrupted message, lost or failed local work, calls
-   * that a failover may undo, and interrupted programs. A less likely fault has a higher `penalty`.
+   * that a failover may undo, and interrupted programs.
    */
-  private addConsequences(fault: FaultGroup, penalty: number): void {
+  private addConsequences(fault: FaultGroup, faultPenalty: number): void {
     const disrupted = this.actions.filter((action) => disrupts(fault, action));
-    this.addDisruptedMessage(disrupted, penalty);
+    this.addDisruptedMessage(disrupted, faultPenalty);
     const losses = disrupted.filter(({ kind }) => kind !== 'message').slice(-lossesExaminedMax);
     const distinctLosses = lastOfEach(losses, shapeOf).sort(byOrder);
-    this.nominateEach(distinctLosses.slice(-chainMax), Score.disrupted - penalty);
-    this.nominateEach(this.callsBeforeFailover(fault).slice(-examplesMax), Score.beforeFault - penalty);
+    this.nominateEach(distinctLosses.slice(-chainMax), Score.disrupted - faultPenalty);
+    this.nominateEach(this.callsBeforeFailover(fault).slice(-examplesMax), Score.beforeFault - faultPenalty);
     const programs = fault.targets.filter((lane) => !this.run.internalLanes.has(lane));
-    if (interruptsProcess(fault)) for (const lane of programs) this.addInterruption(fault, lane, penalty);
+    if (interruptsProcess(fault))
+      for (const lane of programs) this.addInterruption(fault, lane, faultPenalty);
   }
 
-  /** Nominates the most relevant `disrupted` message, its retry, and the effects of both. */
-  private addDisruptedMessage(disrupted: readonly Action[], penalty: number): void {
+  /** Nominates the most relevant `disrupted` message, its retry, and how the receiver acted on each. */
+  private addDisruptedMessage(disrupted: readonly Action[], faultPenalty: number): void {
     const involved = this.involvedLanes();
     // Prefer a message that is nominated already, and then one between machines that are shown anyway.
     const [message] = sortByPreference(
@@ -452,15 +464,15 @@ class Selector {
       (action) => lanesOf(action).every((lane) => involved.has(lane)),
     );
     if (message === undefined) return;
-    this.nominate(message, Score.disrupted - penalty);
+    this.nominate(message, Score.disrupted - faultPenalty);
     const retry = this.findRetry(message);
     // Unless the caller saw its call fail, the repetition may be mere polling.
-    if (message.failure !== undefined) this.nominate(retry, Score.retry - penalty);
+    if (message.failure !== undefined) this.nominate(retry, Score.retry - faultPenalty);
     // The retry's effects make sense only next to the retry, whichever rule has nominated that.
     const calls = retry !== undefined && this.scores.has(retry) ? [message, retry] : [message];
     for (const call of calls) {
-      const effects = this.run.childrenOf(call).filter(({ lane }) => lane !== call.lane);
-      this.nominateEach(effects.slice(0, examplesMax), Score.effect - penalty);
+      const effectsOnReceiver = this.run.childrenOf(call).filter(({ lane }) => lane !== call.lane);
+      this.nominateEach(effectsOnReceiver.slice(0, examplesMax), Score.effect - faultPenalty);
     }
   }
 
@@ -483,33 +495,36 @@ class Selector {
   }
 
   /** Nominates a program's last actions before a fault interrupted it, and its first ones afterwards. */
-  private addInterruption({ event, endNs }: FaultGroup, lane: number, penalty: number): void {
-    const before = this.actionsOf(lane).filter(({ order }) => order < event);
-    // If the fault has no recorded end, everything after its `event` counts.
+  private addInterruption(fault: FaultGroup, lane: number, faultPenalty: number): void {
+    const { event: faultOrder, endNs } = fault;
+    const before = this.actionsOf(lane).filter(({ order }) => order < faultOrder);
+    // If the fault has no recorded end, everything after its start counts.
     const isFaultOver = (atNs: number): boolean => endNs === undefined || atNs >= endNs;
-    const after = this.actionsOf(lane).filter(({ atNs, order }) => order > event && isFaultOver(atNs));
+    const after = this.actionsOf(lane).filter(({ atNs, order }) => order > faultOrder && isFaultOver(atNs));
     const last = before.at(-1);
-    this.nominateEach(before.slice(-chainMax).reverse(), Score.beforeFault - penalty, Penalty.perStep);
-    if (last !== undefined)
-      this.nominate(this.run.causeOf(last), Score.beforeFault - penalty - Penalty.perStep);
-    this.nominateEach(after.slice(0, chainMax), Score.afterFault - penalty, Penalty.perStep);
+    const scoreOfLast = Score.beforeFault - faultPenalty;
+    // Each step further from the fault, in time or to a cause, costs `Penalty.perStep`.
+    this.nominateEach(before.slice(-chainMax).reverse(), scoreOfLast, Penalty.perStep);
+    if (last !== undefined) this.nominate(this.run.causeOf(last), scoreOfLast - Penalty.perStep);
+    this.nominateEach(after.slice(0, chainMax), Score.afterFault - faultPenalty, Penalty.perStep);
   }
 
   /** Nominates the services' events, such as elections, that may link these faults to the violation. */
   private addServiceEvents(faults: readonly FaultGroup[]): void {
     const events = this.actions.filter(isServiceEvent);
     const afterFault = events.filter(({ atNs }) => faults.some((fault) => fault.atNs <= atNs));
-    this.nominateEach(this.sharingIdWithNominated(afterFault).slice(0, examplesMax), Score.relatedEvent);
+    // The best link is an event that shares an id, such as a lease's, with a nominated action.
+    this.nominateEach(this.eventsRelatedById(afterFault).slice(0, examplesMax), Score.relatedEvent);
     // Without evidence, a property is likely to be about the state that the last events describe.
     if (this.evidence.size === 0) this.nominateEach(events.slice(-examplesMax), Score.lastAction);
     // The first events after a fault are likely to be its effects. They are only background, unless there
     // is a cited action that they may have led to.
-    const score = this.cited.length > 0 ? Score.eventBeforeEvidence : Score.background;
+    const score = this.cited.length > 0 ? Score.eventLeadingToCited : Score.background;
     this.nominateEach(afterFault.slice(0, examplesMax), score);
   }
 
   /** Returns the events that share an id, such as a lease's, with an important nominated action. */
-  private sharingIdWithNominated(events: readonly Action[]): Action[] {
+  private eventsRelatedById(events: readonly Action[]): Action[] {
     const important = [...this.scores].filter(([, score]) => score >= Score.effect).map(([action]) => action);
     const ids = new Set(important.flatMap(idsOfAction).filter((id) => id.length >= idLengthMin));
     return events.filter((event) => idsOfAction(event).some((id) => ids.has(id)));
@@ -559,8 +574,11 @@ function endOfViolation({ run, violation, accounts }: Failure, cited: readonly A
     .map(({ response }) => response?.arrival)
     .filter((arrival) => arrival !== undefined);
   const atNs = Math.max(...[violation, ...actions, ...arrivals].map((each) => each.atNs));
-  // Many events can share that time. Stop at the last evidence among them, or else include them all.
-  const orders = [...violation.evidence, ...actions.map(({ order }) => order)];
+  // Many events can share that time. Stop at the last cited event or action among them, or else include them
+  // all. An arrival only extends the time: its call has started earlier, and so is included anyway.
+  const citedEvents = violation.evidence;
+  const orders = [...citedEvents, ...actions.map(({ order }) => order)];
+  // An order such as 7.5 lies between two events, and takes the time of the earlier one.
   const inLastInstant = orders.filter((order) => trace.timesNs[lastEventAt(order)] === atNs);
   return { atNs, order: inLastInstant.length > 0 ? Math.max(...inLastInstant) : trace.length };
 }
@@ -580,24 +598,33 @@ function citedBy({ evidence, operations }: Violation, actions: readonly Action[]
 }
 
 /** Guesses which of the actions that a property read made it fail, the likeliest first. */
-function likelyEvidence(read: readonly Action[], { violation, passing, faultGroups }: Failure): Action[] {
+function likelyEvidence(read: readonly Action[], failure: Failure): Action[] {
   if (read.length === 0) return [];
+  const { passing, faultGroups } = failure;
   // The fault to blame is the one without which a replay passes, or else the last one. Without any fault, all
   // actions count as before it.
   const faultNs = (passing?.faultGroup ?? faultGroups.at(-1))?.atNs ?? Infinity;
-  const inPassingRun = new Set(passing?.run.all.map(identityOf));
-  const disrupted = read.filter(isDisrupted).slice(-examplesMax);
-  const doneTwice = findDuplicate(read, faultNs);
-  const withViolationIds = actionsMentioning(idsIn(valuesIn(violation)), read).slice(-examplesMax);
-  const onlyInFailingRun =
-    passing === undefined ? undefined : read.find((action) => !inPassingRun.has(identityOf(action)));
   const lastBeforeFault = read.findLast(({ atNs }) => atNs <= faultNs);
   const firstAfterFault = read.find(({ atNs }) => atNs > faultNs);
   const finalState = read.at(-1);
   const allIfFew = read.length <= evidenceMax ? read : [];
-  const suspicious = [...disrupted, ...doneTwice, ...withViolationIds, onlyInFailingRun];
+  const suspicious = suspiciousAmong(read, failure, faultNs);
   const guesses = [...suspicious, lastBeforeFault, firstAfterFault, finalState, ...allIfFew];
   return [...new Set(guesses)].filter((action) => action !== undefined).slice(0, evidenceMax);
+}
+
+/**
+ * Returns actions that were disrupted, repeat earlier work after the fault, or mention an id that the
+ * violation quotes, and the first one that its machine never took in the passing run.
+ */
+function suspiciousAmong(read: readonly Action[], { violation, passing }: Failure, faultNs: number) {
+  const inPassingRun = new Set(passing?.run.all.map(identityOf));
+  const disrupted = read.filter(isDisrupted).slice(-examplesMax);
+  const doneTwice = findRepeatSince(read, faultNs);
+  const withViolationIds = actionsMentioning(idsIn(valuesIn(violation)), read).slice(-examplesMax);
+  const onlyInFailingRun =
+    passing === undefined ? undefined : read.find((action) => !inPassingRun.has(identityOf(action)));
+  return [...disrupted, ...doneTwice, ...withViolationIds, onlyInFailingRun];
 }
 
 /**
@@ -605,7 +632,7 @@ function likelyEvidence(read: readonly Action[], { violation, passing, faultGrou
  * that repeats an earlier one's content, or `[]`. A repeat is suspicious only if it breaks a pattern, so the
  * distinct actions before it must make up most of the list, as in `a b c c` but not in `a a b b`.
  */
-function findDuplicate(actions: readonly Action[], fromNs: number): Action[] {
+function findRepeatSince(actions: readonly Action[], fromNs: number): Action[] {
   const originals = new Map<string, Action>();
   for (const action of actions) {
     const original = originals.get(contentOf(action));

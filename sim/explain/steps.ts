@@ -6,6 +6,7 @@
  * A step is one row. A leg is a request or a response, drawn as an arrow. A lane is the number of a machine
  * or a client, and an order is a position among the trace's events, by which the rows are sorted. A leg has
  * no `arrival` if it never arrived, and its `obstacle` is the known cause of its loss or delay.
+ * A call's separators are the other rows that give its response its own row if they come between its legs.
  */
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { ServiceAccount } from '../run/scenario/service.ts';
@@ -121,7 +122,11 @@ function describeLoss({ torn, obstacle }: Leg): StructuredMessage {
   return msg('explain/lost', 'never arrives ({obstacle})', { obstacle });
 }
 
-/** Describes a message that arrived only at `atNs`, with the reason if that is known. */
+/**
+ * Describes a message that arrived only at `atNs`. A known obstacle is followed by how TCP split or joined
+ * the bytes (`framing`): "held up until 2 s (a partition), then read in pieces of 3 + 5 bytes". Without an
+ * obstacle, the note states only the time.
+ */
 function describeDelay({ obstacle, framing }: Leg, atNs: number): StructuredMessage {
   if (obstacle === undefined) return msg('explain/slow', 'arrives only at {atNs}', { atNs });
   if (framing === undefined)
@@ -151,7 +156,7 @@ export function layOut(
   const rows = [...steps, ...faults].sort(byOrder);
   // A routine row is a response that simply arrived. Such rows are the first to go if room is short.
   if (rows.length > rowsMax) return rows.filter(({ isRoutine }) => !isRoutine);
-  // Even with room, one that no action or fault follows explains nothing.
+  // Even with room, drop the routine rows after the last action or fault: they lead to nothing shown.
   const lastStartOrder = Math.max(...[...actions, ...faults].map(({ order }) => order));
   return rows.filter(({ isRoutine, order }) => !isRoutine || order < lastStartOrder);
 }
@@ -168,10 +173,12 @@ function faultStep({ columns, faultGroups, firings, capture }: Layout, faultGrou
   const { atNs, label, event, targets } = faultGroup;
   const isShown = (column: number): boolean => column >= 0;
   const affected = new Set(targets.map((lane) => columns.indexOf(lane)).filter(isShown));
-  const base = { kind: 'fault' as const, fault: faultGroups.indexOf(faultGroup), columns: [...affected] };
-  const firing = firings.find(({ fault }) => fault === event);
+  const faultIndex = faultGroups.indexOf(faultGroup);
+  const base = { kind: 'fault' as const, fault: faultIndex, columns: [...affected] };
+  const firing = firings.find(({ fault: armingEvent }) => armingEvent === event);
   if (firing === undefined)
     return { order: event, step: { ...base, atNs, label, events: [event], ...shownEndOf(faultGroup) } };
+  // A firing is an instant, so its row has no `endNs`.
   const fired = momentOf(capture.trace, firing.event);
   const step = { ...base, atNs: fired.atNs, label: firing.label, events: [firing.event, event] };
   return { order: fired.order, step };
@@ -203,7 +210,7 @@ function describeLockWait(name: string, wait: LockWait, names: ReadonlyMap<numbe
   return msg('explain/transaction-waits', '{name} waits for {holders} ({lock})', { name, holders, lock });
 }
 
-/** Returns an action's steps. A separator's order between a request and its response splits their row. */
+/** Returns an action's rows. A call has its first attempt if it was retried, its arrows, and any error. */
 function stepsOf(layout: Layout, action: Action, separatorOrders: readonly number[]): PlacedStep[] {
   if (action.kind !== 'message') return [localStep(layout, action)];
   // An arrow needs two columns.
@@ -231,15 +238,20 @@ function localStep(layout: Layout, action: LocalAction): PlacedStep {
   // A note is a row that the analysis has added, such as a wait. It borrows the style of another kind.
   const kind = action.kind === 'note' ? action.shownAs : action.kind;
   const column = layout.columns.indexOf(lane);
-  // An action has another summary here if its own would read the same as a different action's.
+  const label = localLabel(layout, action, kind, column);
+  const details = { ...(text !== undefined && { text }), ...(fields && { fields }) };
+  return { order, action, step: { kind, ...commonFields(layout, action), column, label, ...details } };
+}
+
+/** Returns the one-line label of a local action's row, which has this kind and column. */
+function localLabel(layout: Layout, action: LocalAction, kind: Step['kind'], column: number) {
+  // If two different actions would read the same, `summaries` has replacements that tell them apart.
   const summary = layout.summaries?.get(action);
   const what = labelOf({ ...action, ...(summary !== undefined && { summary }) });
   // A service's machines can share a column, so a start or an exit there must name its machine.
   const needsName = kind === 'process' && (layout.columns.list[column]?.lanes.length ?? 0) > 1;
-  const machine = layout.capture.world.nameOf(lane);
-  const label = needsName ? msg('explain/on-machine', '{machine} {what}', { machine, what }) : what;
-  const details = { ...(text !== undefined && { text }), ...(fields && { fields }) };
-  return { order, action, step: { kind, ...commonFields(layout, action), column, label, ...details } };
+  const machine = layout.capture.world.nameOf(action.lane);
+  return needsName ? msg('explain/on-machine', '{machine} {what}', { machine, what }) : what;
 }
 
 /** Returns the step of a call without an arrow, because it got no connection or went to its own machine. */
@@ -345,10 +357,11 @@ function failureSteps(layout: Layout, action: MessageAction): PlacedStep[] {
   return [{ order: failure.order, action, step }];
 }
 
-/** Returns the row of an operation's first request, if a later one decided its outcome. */
+/** Returns the row of a retried operation's first request, or none if there was no retry. */
 function firstAttemptSteps(layout: Layout, action: MessageAction): PlacedStep[] {
-  if (action.attempts?.[0] === undefined) return [];
-  const { to, request } = action.attempts[0];
+  const { attempts: earlierAttempts } = action;
+  if (earlierAttempts?.[0] === undefined) return [];
+  const { to, request } = earlierAttempts[0];
   // The row links to the event that sent this request, and to the one that invoked the operation.
   const events = [request.order, ...action.events.slice(0, 1)];
   const step = { ...requestArrow(layout, action, request, to), atNs: request.atNs, events };

@@ -3,11 +3,14 @@
  * the number of a machine or a client. A fault's `lanes` are all that it names. Its `targets` are the same,
  * except that for a fault on links they are only the smaller side. `passing` is a replay that passed without
  * one fault. A fault is identified by its trace `event`, and has no `endNs` if no end was recorded.
+ * An action is one step of a run: a message, or something local to a machine, such as a write to a file.
+ * `actions` are those nominated to explain the violation. `accounts` are the services' own explanations of
+ * it, with the steps that led to it and the failpoints that fired.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { ordinaryOutageMsMax } from '../faults/outage_length.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
-import { type Action, isDisrupted, lanesOf, momentOf, slowNs } from './action.ts';
+import { type Action, isDisrupted, lanesOf, type MessageAction, momentOf, slowNs } from './action.ts';
 import type { Failure } from './failure.ts';
 
 const faultsMax = 4;
@@ -25,13 +28,17 @@ export const interruptsProcess = ({ kind }: FaultGroup): boolean =>
 const isBlamed = ({ diagnosis }: Failure, { event }: FaultGroup): boolean =>
   diagnosis?.findings.some(({ fault }) => fault === event) === true;
 
-/** Returns the few faults up to `endNs` that most likely led to these actions, the likeliest first. */
-export function suspectFaults(failure: Failure, actions: readonly Action[], endNs: number): FaultGroup[] {
-  const faults = failure.faultGroups.filter(({ atNs }) => atNs <= endNs);
+/** Returns the few faults up to the violation that most likely led to these actions, the likeliest first. */
+export function suspectFaults(
+  failure: Failure,
+  actions: readonly Action[],
+  violationNs: number,
+): FaultGroup[] {
+  const faults = failure.faultGroups.filter(({ atNs }) => atNs <= violationNs);
   // If the diagnosis blames no fault, none counts as coming after it.
   const blamedNs = faults.find((fault) => isBlamed(failure, fault))?.atNs ?? Infinity;
   const ranked = faults
-    .map((fault) => ({ fault, score: scoreOf(fault, failure, actions, endNs) }))
+    .map((fault) => ({ fault, score: scoreOf(fault, failure, actions, violationNs) }))
     // A tie goes to the later fault, which is closer to the failure.
     .sort((a, b) => b.score - a.score || b.fault.event - a.fault.event);
   const relevant = ranked.filter(({ fault, score }, position) => {
@@ -50,9 +57,14 @@ export function suspectFaults(failure: Failure, actions: readonly Action[], endN
 }
 
 /** Adds up the weights of the signs that a fault has led to these actions. */
-function scoreOf(fault: FaultGroup, failure: Failure, actions: readonly Action[], endNs: number): number {
+function scoreOf(
+  fault: FaultGroup,
+  failure: Failure,
+  actions: readonly Action[],
+  violationNs: number,
+): number {
   const { run, passing, accounts, faultGroups } = failure;
-  const startNs = Math.min(endNs, ...actions.map(({ atNs }) => atNs));
+  const startNs = Math.min(violationNs, ...actions.map(({ atNs }) => atNs));
   // A fault that arms a failpoint takes effect only when that fires.
   const firings = accounts.firings.filter((firing) => firing.fault === fault.event);
   const isCauseKnown = passing !== undefined || faultGroups.some((each) => isBlamed(failure, each));
@@ -98,15 +110,21 @@ export function disrupts(fault: FaultGroup, action: Action): boolean {
     if (action.disruptedBy !== undefined) return action.disruptedBy === fault.event;
     return fault.targets.includes(action.lane) && action.atNs >= fault.atNs;
   }
-  const lastLeg = action.response ?? action.request;
-  // A message that never arrived counts as on its way for as long as an ordinary one could be.
-  const doneNs = (action.failure ?? lastLeg.arrival)?.atNs ?? lastLeg.atNs + slowNs;
-  return doneNs >= fault.atNs && affectsPath(fault, lanesOf(action));
+  return endOfMessageNs(action) >= fault.atNs && affectsPath(fault, lanesOf(action));
+}
+
+/** Returns when a call failed, or else when its last message arrived. */
+function endOfMessageNs({ request, response, failure }: MessageAction): number {
+  if (failure !== undefined) return failure.atNs;
+  const { atNs: sentNs, arrival } = response ?? request;
+  // A message that never arrived counts as on its way for `slowNs`, the longest that an ordinary one takes.
+  return arrival?.atNs ?? sentNs + slowNs;
 }
 
 /**
- * Whether a fault affects the messages between these endpoints. A fault on machines needs only one of them. A
- * fault on links must name them all, with at least one on its smaller side.
+ * Whether a fault affects the messages between these endpoints. A fault on machines must target an endpoint.
+ * A partition of `a` from `b, c` has the target `a` and all three as `lanes`, so it affects a-b, but neither
+ * b-c nor a-d. A fault on links without any `lanes` affects every path.
  */
 function affectsPath({ lanes, targets, isOnLinks }: FaultGroup, endpoints: readonly number[]): boolean {
   const hasTarget = endpoints.some((lane) => targets.includes(lane));

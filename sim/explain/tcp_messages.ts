@@ -7,6 +7,8 @@
  * is a leg. An order is a position among the trace's events. A lane is the number of a machine or a client.
  * A call's `facts` come from its runtime, and its `event` is its `invoke` if it is a client operation.
  * The protocol `other` is any that cannot be decoded: each write is then a message without a response.
+ * An action is an exchange as an explanation shows it. A message's title is its first line, such as `201
+ * Created`. `capture` is the recorded replay, and `deliveries` finds what lost or delayed a message.
  */
 import { type ByteString, toBytes, toText } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -57,9 +59,11 @@ export function tcpMessages(capture: Capture, deliveries: Deliveries): MessageAc
     // A streaming call has many exchanges. Only the first gets the call's start and its error.
     const startsCall = call !== undefined && request !== undefined && !seenCalls.has(call);
     messages.push(startsCall ? withCall(trace, message, call, timeoutsByInvoke.get(call.event)) : message);
+    // Even a message from the server alone shows that the call got a connection.
     if (call !== undefined) seenCalls.add(call);
   }
   const unsent = recorder.calls.filter((call) => !seenCalls.has(call));
+  // A call yields no action if it has no description, or succeeded in a protocol that was not decoded.
   const unsentActions = unsent.map((call) => unsentAction(trace, call));
   return [...messages, ...unsentActions.filter((action) => action !== undefined)];
 }
@@ -78,7 +82,7 @@ function timeoutsOf(trace: Trace): Map<number, MessageAction['failure']> {
   return new Map(timeouts.map((timeout) => [timeout.cause, timeout]));
 }
 
-/** Decodes every connection, except those of clients whose calls the trace already has as operations. */
+/** Decodes the connections that `pairStreams` selects, and matches their exchanges with the calls. */
 function exchangesOf({ recorder }: Capture): CallExchange[] {
   // A call is sent when it gets its connection (`linked`), which can be long after it started. Calls without
   // a connection match no socket, so their place does not matter.
@@ -95,15 +99,19 @@ function exchangesOf({ recorder }: Capture): CallExchange[] {
  * so the first of a pair is the client's: in every protocol that wire.ts knows, the client writes first.
  */
 function pairStreams(recorder: Capture['recorder']): Streams[] {
-  const clientByServer = new Map<ByteStream, ByteStream>();
+  const pairs: Streams[] = [];
+  const serverStreams = new Set<ByteStream>();
   for (const stream of recorder.streams.values()) {
     const { from, to } = stream;
     // The trace already has the calls of a `traced` client as operations, so its bytes add nothing.
     const isTraced = recorder.traced.has(from.machine) || recorder.traced.has(to.machine);
-    const isServerStream = clientByServer.has(stream);
-    if (!isTraced && !isServerStream) clientByServer.set(recorder.streamOf(to, from), stream);
+    if (isTraced || serverStreams.has(stream)) continue;
+    // The reverse direction, which is empty if the server never wrote.
+    const server = recorder.streamOf(to, from);
+    serverStreams.add(server);
+    pairs.push({ client: stream, server });
   }
-  return [...clientByServer].map(([server, client]) => ({ client, server }));
+  return pairs;
 }
 
 /**
@@ -111,11 +119,13 @@ function pairStreams(recorder: Capture['recorder']): Streams[] {
  * decoding, because its calls already have the byte ranges of their statements.
  */
 function exchangesOn({ client, server }: Streams, calls: readonly RecordedCall[]): CallExchange[] {
+  // The `stream` field of a call or an exchange is an HTTP/2 stream id, not a direction.
   const callsByHttp2Id = new Map(calls.map((call) => [call.facts.stream, call]));
   const isGrpc = (http2StreamId: number): boolean =>
     headerOf(callsByHttp2Id.get(http2StreamId)?.facts.requestHeaders, 'content-type')?.includes('grpc') ===
     true;
   const statements = calls.map(({ facts }) => facts.sql).filter((sql) => sql !== undefined);
+  // A SQL response that the client never read has no range. It is taken to end at the server's last byte.
   const serverBytes = server.writes.at(-1)?.end ?? 0;
   const exchanges =
     statements.length > 0
@@ -142,9 +152,11 @@ function wireInputOf({ chunks, writes }: ByteStream): WireInput {
 function actionOfExchange(capture: Capture, deliveries: Deliveries, exchange: CallExchange): MessageAction {
   const { client, server, isSetup } = exchange;
   const contents = contentsOf(capture, exchange);
+  // In an unknown protocol, a message may have a response that cannot be paired with it.
   const isUnpaired = exchange.protocol === 'other';
   const legOf = (stream: ByteStream, message: WireMessage, content: Content, summaryMax: number): Leg => {
     const text = content.text ?? `${content.title} ${content.body ?? ''}`;
+    // Set if TCP split the message over several reads, or joined it with another.
     const framing = framingOf(stream, message, exchange.protocol);
     const summary = abridge(text, summaryMax);
     return {
@@ -163,6 +175,7 @@ function actionOfExchange(capture: Capture, deliveries: Deliveries, exchange: Ca
   const request = legOf(client, exchange.request, contents.request, requestSummaryMax);
   const response =
     exchange.response && legOf(server, exchange.response, contents.response, responseSummaryMax);
+  // `isSetup` marks a client library's own handshake or ping, so it applies only to a client's request.
   return { ...actionOfLegs(capture.trace, client, request, response), isUnpaired, isSetup };
 }
 
@@ -252,13 +265,15 @@ function contentsOf(capture: Capture, exchange: CallExchange): Contents {
   const response = decodeContent(exchange.response);
   if (exchange.protocol === 'http2')
     return withHttp2Headers({ request, response }, exchange.call?.facts ?? {});
-  // The rows of a SQL result are text already, so undo their decoding. The title alone summarizes them.
+  // A SQL result's body is formatted rows, not bytes, so keep the original. The title alone summarizes it.
   if (exchange.protocol === 'sql')
     return { request, response: { ...response, body: exchange.response?.body ?? '', text: response.title } };
-  if (exchange.protocol !== 'http' || response.body === '') return { request, response };
-  // A body says more than the reason phrase: `201 {"id":1}` instead of `201 Created`.
-  const [statusCode] = response.title.split(' ');
-  return { request, response: { ...response, text: `${statusCode} ${response.body}` } };
+  if (exchange.protocol === 'http' && response.body !== '') {
+    // A body says more than the reason phrase: `201 {"id":1}` instead of `201 Created`.
+    const [statusCode] = response.title.split(' ');
+    return { request, response: { ...response, text: `${statusCode} ${response.body}` } };
+  }
+  return { request, response };
 }
 
 /** Returns a message with the start of its body as text, or with the body's size if it is binary. */
@@ -317,7 +332,7 @@ function describeByService({ services }: Capture, exchange: CallExchange, path: 
 
 type GrpcOutcome = Readonly<{ status: 'ok' | 'error' | 'unknown'; errorMessage?: string | undefined }>;
 
-/** Finds whether a gRPC response is an error. A missing response is none, and so counts as `ok`. */
+/** Classifies a gRPC response. An exchange without one has no error to show, so it counts as `ok`. */
 function grpcOutcomeOf(response: WireMessage | undefined, headers: HeaderList): GrpcOutcome {
   // An error has no body.
   if (response === undefined || response.body !== '') return { status: 'ok' };
@@ -335,10 +350,12 @@ function transitOf(network: Deliveries, stream: ByteStream, message: WireMessage
   const { start, end, isUnfinished } = message;
   const firstWrite = transferOfByte(stream.writes, start) as Transfer;
   // The sender may be slow, so a delay counts from the write that completed the message, if one did.
-  const lastWrite = transferReaching(stream.writes, end) ?? firstWrite;
-  const arrival = transferReaching(stream.reads, end);
+  const lastWrite = transferCompleting(stream.writes, end) ?? firstWrite;
+  const arrival = transferCompleting(stream.reads, end);
+  // TCP delivers in order, so an obstacle to an earlier, unread write holds up this message too.
   const headOfQueue = oldestUnreadWrite(stream, message, firstWrite.order);
   return {
+    // The leg takes its time, order, cause and source line from the write of its first byte.
     ...firstWrite,
     arrival,
     deliveries: deliveryEventsOf(stream, message),
@@ -351,7 +368,7 @@ function transitOf(network: Deliveries, stream: ByteStream, message: WireMessage
 /** Returns the trace events at which the receiver may have acted on a message: the `cause` of each read. */
 function deliveryEventsOf(stream: ByteStream, message: WireMessage): number[] {
   // A mark is a further offset at which the receiver may act, such as the end of a response's trailers.
-  const readsOfMarks = message.marks.map((mark) => transferReaching(stream.reads, mark));
+  const readsOfMarks = message.marks.map((mark) => transferCompleting(stream.reads, mark));
   const reads = [...readsOf(stream, message), ...readsOfMarks].filter((read) => read !== undefined);
   return [...new Set(reads.map(({ cause }) => cause))];
 }
@@ -362,10 +379,7 @@ function partialReadOf({ reads }: ByteStream, { start, end }: WireMessage): Leg[
   return streamBytesRead > start ? { readBytes: streamBytesRead - start, bytes: end - start } : undefined;
 }
 
-/**
- * Returns the write at the head of the queue that a message joined when it was sent, if there was a queue.
- * TCP delivers in order, so whatever holds up that write holds up the message too.
- */
+/** Returns the write at the head of the queue that a message joined when it was sent, if there was one. */
 function oldestUnreadWrite(
   stream: ByteStream,
   message: WireMessage,
@@ -400,7 +414,7 @@ function framingOf(stream: ByteStream, message: WireMessage, protocol: Exchange[
 
 /** Whether a byte offset is the start of the stream or the end of one of the writes or reads. */
 function isBoundary(transfers: readonly Transfer[], offset: number): boolean {
-  return offset === 0 || transferReaching(transfers, offset)?.end === offset;
+  return offset === 0 || transferCompleting(transfers, offset)?.end === offset;
 }
 
 /** Returns the reads that include a part of a message. */
@@ -416,7 +430,7 @@ function transferOfByte(transfers: readonly Transfer[], offset: number): Transfe
 }
 
 /** Returns the write, or the read, that completes the first `length` bytes of a stream. */
-function transferReaching(transfers: readonly Transfer[], length: number): Transfer | undefined {
+function transferCompleting(transfers: readonly Transfer[], length: number): Transfer | undefined {
   return transferOfByte(transfers, length - 1);
 }
 

@@ -77,14 +77,15 @@ export class Transactions {
   private readonly actions: readonly Action[];
   private readonly byNumber: ReadonlyMap<number, Transaction>;
   /** In the order of their starts. */
-  private readonly all: readonly Transaction[];
+  private readonly transactions: readonly Transaction[];
 
+  /** Groups `actions`, those up to the violation, by transaction. The whole `run` only supplies causes. */
   constructor(run: RunActions, actions: readonly Action[]) {
     this.run = run;
     this.actions = actions;
     const groups = groupBy(actions.filter(isStatement), ({ sql }) => sql.transaction);
-    this.all = [...groups].map(([number, statements]) => this.transactionOf(number, statements));
-    this.byNumber = new Map(this.all.map((each) => [each.number, each]));
+    this.transactions = [...groups].map(([number, statements]) => this.transactionOf(number, statements));
+    this.byNumber = new Map(this.transactions.map((each) => [each.number, each]));
   }
 
   /** Returns the statements and the lock waits of the suspects, and those of their rivals. */
@@ -112,7 +113,7 @@ export class Transactions {
    */
   private findSuspects({ evidence, queries, mentions }: Clues): Transaction[] {
     const queried = queries.flatMap((sql) => tablesIn(sql, tablePattern));
-    const writers = this.all.filter((each) => writesAny(each, queried));
+    const writers = this.transactions.filter((each) => writesAny(each, queried));
     const mentioning = writers.filter(({ statements }) => statements.some((each) => mentions.includes(each)));
     // A program that never learns whether its commit succeeded often handles that wrongly.
     const inDoubt = writers.filter(({ statements }) => statements.at(-1)?.sql.result === undefined);
@@ -161,7 +162,9 @@ export class Transactions {
   /** Returns the action that most likely supplied the data of a response, an operation or a log line. */
   private producerOfResult(action: Action): Action | undefined {
     if (action.kind === 'operation') return this.lastStatementDuring(action);
+    // An in-process database, such as SQLite, sends no response that would be among a log line's causes.
     if (action.kind === 'log') return this.embeddedStatementBefore(action);
+    // A server usually responds with the result of the action that last woke it.
     if (action.kind === 'message' && action.response !== undefined) return this.run.causeOf(action.response);
     return undefined;
   }
@@ -194,7 +197,7 @@ export class Transactions {
 
   /** Returns the last other writer of a suspect's tables, and the last one that overlapped that writer. */
   private lastWriters(suspect: Transaction): Transaction[] {
-    const writers = this.all.filter(
+    const writers = this.transactions.filter(
       (each) => each !== suspect && each.start < suspect.end && writesAny(each, suspect.tables),
     );
     const last = writers.at(-1);

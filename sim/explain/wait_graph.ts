@@ -10,6 +10,7 @@
  *
  * A lane is the number of a machine or a client, and an order is a position among the trace's events. A task
  * is a pending `await` or a blocked goroutine, and its `since` is the start of its wait, if that is known.
+ * The snapshot is the state of all processes at the moment under examination, and later events are ignored.
  */
 import { groupBy } from '../base/group_by.ts';
 import type { BlockedTask, Moment, Snapshot } from '../run/world/snapshot.ts';
@@ -190,16 +191,16 @@ export class WaitGraph {
     }
   }
 
-  /**
-   * Returns the state of a node. `previous` is the node that waits for it, and shows what a session holds: a
-   * pool waits for its connection, and a call for its lock.
-   */
-  factOf(node: Waiter, previous: Waiter | undefined): WaitFact {
+  /** Returns the state of a node. `waitedOnBy` is the node before it in a chain of waits, if any. */
+  factOf(node: Waiter, waitedOnBy: Waiter | undefined): WaitFact {
     const { kind, lane } = node;
     if (kind === 'call')
       return { kind: 'pendingCall', lane, call: node.call, wait: this.lockWaitOf(node.call) };
-    if (kind === 'session')
-      return this.holderFact(node.connection, previous?.kind === 'pool' ? 'pooledConnection' : 'lock');
+    if (kind === 'session') {
+      // Only a pool waits for the connection itself. In any other case, report the session as a lock holder.
+      const heldResource = waitedOnBy?.kind === 'pool' ? 'pooledConnection' : 'lock';
+      return this.holderFact(node.connection, heldResource);
+    }
     // Of a pool's queued tasks, one that already holds a connection is the likeliest cause. Otherwise the
     // first stands for them all.
     const task =
@@ -219,7 +220,7 @@ export class WaitGraph {
     // An index is -1 if there is no such statement, so a BEGIN without any end counts too.
     const isInTransaction = beginAt > endAt;
     const beforeLast = isInTransaction ? completed.slice(beginAt, -1) : [];
-    // As context, add the transaction's previous statements, unless they only repeat the last one.
+    // Add the transaction's previous statements, unless they differ from the last only in numbers and ids.
     const earlier = beforeLast.slice(-earlierStatementsMax).filter((each) => shapeOf(each) !== shapeOf(last));
     return { kind: 'holder', lane, holds, isInTransaction, last, earlier };
   }
@@ -230,7 +231,7 @@ export class WaitGraph {
    */
   private holdsConnection({ since }: BlockedTask, pool: Waiter): boolean {
     // Without the start of its wait, a task cannot be traced back to a statement.
-    const statement = since === undefined ? undefined : this.statementBefore(pool.lane, since);
+    const statement = since === undefined ? undefined : this.causingStatement(pool.lane, since);
     if (statement === undefined) return false;
     return this.sessionsOf(pool).some(({ connection }) => connection.sent.at(-1) === statement);
   }
@@ -265,11 +266,15 @@ export class WaitGraph {
     const { call } = node;
     const wait = this.lockWaitOf(call);
     if (wait !== undefined) return sessions.filter(({ connection }) => this.holdsLock(connection, wait));
-    // Otherwise the call depends on the waits that its server began while handling it. The request that a
-    // server is handling is the nearest cause that comes from another machine.
+    return this.waitsOfHandler(call);
+  }
+
+  /** Returns the waits that a call's server began while handling it. */
+  private waitsOfHandler(call: MessageAction): Waiter[] {
+    // The request that a server is handling is the nearest cause that comes from another machine.
     const requestHandledAt = (moment: Moment): Action | undefined =>
       this.ancestorsOf(call.to, moment).find(({ lane }) => lane !== call.to);
-    return this.waitersByStart(call.to, (start) => requestHandledAt(start) === call);
+    return this.filterWaiters(call.to, (waitStart) => requestHandledAt(waitStart) === call);
   }
 
   /** Returns a session's pending statement, or else the waits of the code that got its last result. */
@@ -279,7 +284,9 @@ export class WaitGraph {
     if (!isOpen || isDead(session)) return [];
     const pending = this.nodes.filter((each) => each.kind === 'call' && sent.includes(each.call));
     if (pending.length > 0) return pending;
-    return this.waitersByStart(lane, (start) => this.statementBefore(lane, start) === sent.at(-1));
+    const isCausedByLastStatement = (waitStart: Moment): boolean =>
+      this.causingStatement(lane, waitStart) === sent.at(-1);
+    return this.filterWaiters(lane, isCausedByLastStatement);
   }
 
   /**
@@ -296,13 +303,14 @@ export class WaitGraph {
     // A statement that waited for the lock and then succeeded must have acquired it.
     const acquiring = succeeded.findLast(waitedForSameLock);
     // If the session has not acquired the lock since the report, it can only have held it all along.
-    if (acquiring?.sql === undefined) return keepsReportedLock(session, report, completedSinceReport);
+    if (acquiring === undefined) return keepsReportedLock(session, report, completedSinceReport);
     const completedSinceAcquiring = completedSinceReport.filter((call) => call.order > acquiring.order);
-    return keepsAcquiredLock(session, report.lock, acquiring.sql, completedSinceAcquiring);
+    // Only a SQL statement can wait for a lock. Its text tells whether the lock outlasts its transaction.
+    return keepsAcquiredLock(session, report.lock, acquiring.sql as SqlFacts, completedSinceAcquiring);
   }
 
   /** Returns a lane's calls and pools with a wait whose start meets a condition. */
-  private waitersByStart(lane: number, matches: (start: Moment) => boolean): Waiter[] {
+  private filterWaiters(lane: number, matches: (start: Moment) => boolean): Waiter[] {
     return this.nodes.filter((node) => {
       if (node.lane !== lane || node.kind === 'session') return false;
       return node.kind === 'call'
@@ -312,7 +320,7 @@ export class WaitGraph {
   }
 
   /** Returns the nearest SQL statement among the causes of a moment on a lane. */
-  private statementBefore(lane: number, moment: Moment): Action | undefined {
+  private causingStatement(lane: number, moment: Moment): Action | undefined {
     return this.ancestorsOf(lane, moment).find(({ sql }) => sql !== undefined);
   }
 

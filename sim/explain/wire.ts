@@ -46,7 +46,7 @@ export interface Exchange {
   /** Absent if the server sent a message of its own accord. */
   readonly request?: WireMessage | undefined;
   readonly response?: WireMessage | undefined;
-  /** The HTTP/2 stream. */
+  /** The id of the HTTP/2 stream. */
   readonly stream?: number;
   /** Whether it only sets up or probes the connection. */
   readonly isSetup?: boolean;
@@ -177,8 +177,9 @@ function readHttp(decoder: HttpDecoder, inputEnd: number): WireMessage | undefin
   if (head === 'incomplete' || head === 'malformed' || head.kind !== 'head') return undefined;
   const { start, end, title, headers } = head;
   const message = { start, end, marks: [end], title, headers, body: '' };
+  // Iteration resumes after the head, and stops early at incomplete or malformed input. For that case,
+  // `message.end` tracks how far the message has got.
   for (const part of decoder) {
-    // `message.end` follows the parts, in case the input stops before the message is complete.
     switch (part.kind) {
       case 'end':
         return { ...message, end: part.end };
