@@ -40,17 +40,21 @@ function wereLogsRead({ logs }: World, name: string): boolean {
   return logs.lines.some(({ event, machine }) => machine === name && read.has(event));
 }
 
-/** Says how a program's start failed, and how to fix that. `text` is its last log line, if it has one. */
+/**
+ * Says how a program's start failed, and how to fix that. A start fails in one of three ways: with an error
+ * code, with code 0 before any output or I/O, or with code 0 after logging an error. `text` is its last log
+ * line, if it has one.
+ */
 function describeFailedStart(
   { startedNs, endedNs, code, text }: FailedStart,
-  exits: number,
+  exitCount: number,
 ): StructuredMessage {
   const afterNs = endedNs - startedNs;
   if (code !== 0)
     return msg(
       'programs/keeps-failing',
       'all its exits ({exits}) were failures, such as one with code {code} after {afterNs}: {text}. Fix the program, or its `args`, `env` or `files`. If it is meant to fail, assert on `exits` in `check`',
-      { exits, code, afterNs, text: text ?? msg('programs/no-output', '(no output)') },
+      { exits: exitCount, code, afterNs, text: text ?? msg('programs/no-output', '(no output)') },
     );
   if (text === undefined)
     return msg(

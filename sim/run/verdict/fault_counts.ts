@@ -1,4 +1,9 @@
-/** Counts the faults of a run by family, for the summary of a passing test and for vacuity.ts. */
+/**
+ * Counts the faults of a run by family, for the summary of a passing test and for vacuity.ts. A family groups
+ * related kinds of fault, such as all partitions. Besides faults, a schedule has notes, settings and repairs,
+ * which `isFault` skips. The `registry` knows the kinds that repair. An entry that restores `links`, the
+ * network's parameters without faults, is a repair too.
+ */
 import { familyOf } from '../../faults/classify.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
 import { isAnnotation, isSetting, type ScheduledFault } from '../../faults/schedule.ts';
@@ -7,7 +12,7 @@ import type { LinkParameters } from '../../world/network.ts';
 
 /**
  * Returns the number of faults in each family. Simultaneous entries of one family count once, because a
- * partition has an entry for each direction. `links` has the network's parameters without faults.
+ * partition has an entry for each direction.
  */
 export function countFaultFamilies(
   schedule: readonly ScheduledFault[],

@@ -1,7 +1,11 @@
 /**
  * Turns what a user's invariant or check returns or throws into violations. The user's text is never changed.
  * A finding is a message with the log records that prove it. The assertions `unique` and `none` throw an
- * error that carries one. They also record their calls, which shows later whether they had any data to check.
+ * error that carries one. They also record their calls in `currentAssertions()`, which shows later whether
+ * they had any data to check.
+ *
+ * A subject says how a property was violated, such as `duplicate`. `about(subject).msg(id, ...)` creates a
+ * message that has one.
  */
 import { UsageError } from '../../base/input.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
@@ -44,7 +48,7 @@ export function unique(records: readonly LogRecord[], field: string): void;
 export function unique(values: readonly unknown[]): void;
 /** Throws if two items, or their values in `field`, are equal. The error's finding cites them. */
 export function unique(items: readonly unknown[], field?: string): void {
-  globals[assertionsKey]?.uniqueLengths.push(items.length);
+  currentAssertions()?.uniqueLengths.push(items.length);
   const seen = new Map<string, unknown>();
   for (const item of items) {
     const value: unknown = field === undefined ? item : (item as LogRecord)[field];
@@ -91,7 +95,7 @@ export function none(items: object | string | null): void {
   // `file()` gives null for a missing file, which counts as empty.
   const value = items ?? '';
   if (isEmptyData(value)) {
-    globals[assertionsKey]?.expectedEmpty.push(value);
+    currentAssertions()?.expectedEmpty.push(value);
     return;
   }
   const list = itemsOf(value);
@@ -105,6 +109,7 @@ export function none(items: object | string | null): void {
       first: text ?? dataText(list[0]),
     },
   );
+  // `logEvidenceOf` later drops the items that are not log records.
   throw Object.assign(new Error(finding.message), { finding: { ...finding, logs: list } });
 }
 
@@ -125,6 +130,7 @@ export interface Assertions {
 // Global, because the scenario may have loaded another copy of this module than the runner.
 const assertionsKey = Symbol.for('detcd: assertions');
 const globals = globalThis as { [assertionsKey]?: Assertions };
+const currentAssertions = (): Assertions | undefined => globals[assertionsKey];
 
 /** Returns a new record, which `none` and `unique` add to until this function is called again. */
 export function watchAssertions(): Assertions {
@@ -144,8 +150,9 @@ export function isEmptyData(value: unknown): boolean {
 }
 
 /**
- * Calls a property's function, and converts what it returns or throws into failures. The function may also
- * return the `reports` of checkers that have properties of their own.
+ * Calls a property's function, and converts what it returns or throws into failures. Undefined, null and true
+ * pass. `logs` supplies the lines that a failure cites. The function may also return `reports`: the results
+ * of checkers, such as one for consensus, each with its own property id and violations.
  */
 export function evaluate(
   call: () => unknown,
@@ -194,15 +201,20 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
   if (result === undefined || result === null || result === true) return null;
   if (typeof result === 'string') return verbatim(result);
   if (result instanceof Error) return { ...verbatim(result.message), ...locate(result.stack) };
+  // Nothing awaits a Promise, so its rejection must be silenced, or it would end the whole command.
   const wasPromise = discardPromise(result);
   if (wasPromise) return msg('scenario/returned-promise', 'it returned a Promise: it must be synchronous');
   // `() => expect(a).toBe(b)` passes by returning an instance of the test library's own class. A
   // collection such as a Set is data instead, and fails below.
   const isClassInstance = typeof result === 'object' && !isPlainObject(result);
   if (isClassInstance && !(Symbol.iterator in result)) return null;
-  const finding: ReturnedFinding = result;
-  // A finding needs a text. Any other value, such as `false`, is quoted.
-  if (typeof finding.message !== 'string') return describeReturned(result);
+  return failureOfData(result, logs);
+}
+
+/** Converts returned data into a failure. Data without a `message`, such as `false`, is only quoted. */
+function failureOfData(data: unknown, logs: Logs): Failure {
+  const finding = data as ReturnedFinding;
+  if (typeof finding.message !== 'string') return describeReturned(data);
   const evidence = logEvidenceOf(finding, logs);
   // A plain `{ message }` lacks the id and the fields that `msg` gives a structured message.
   if (!isMessage(finding)) return { ...verbatim(finding.message), ...evidence };

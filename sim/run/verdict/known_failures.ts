@@ -12,14 +12,20 @@
  * more word in an entry, whereas to hide a second bug defeats the test.
  *
  * An entry is a pattern with a reason. A pattern selects violations by their property (`id`), by how
- * it was violated (`subject`, such as `duplicate`), their source lines, and the `fields` of their message.
+ * it was violated (`subject`, such as `duplicate`), their source lines, the `fields` of their message, and
+ * their `cause`: labels that are the same in every seed, such as `{ operation: 'PUT' }`. A pattern quotes a
+ * line's text (`code`), which survives edits that change its number. A line is quotable if it can be read and
+ * has no secret.
+ *
+ * The user lists entries, and services may supply more. A match pairs an entry with a violation of this run
+ * that it selects.
  */
 import { type MessageField, msg, renderField, verbatimText } from '../../base/message.ts';
 import { entriesBesides, type FailurePattern, type KnownFailure } from '../../trace/known_failure.ts';
 import { redactText } from '../../trace/redact.ts';
 import type { Verdict } from '../../trace/run_info.ts';
 import { type CheckResult, sourceLinesOf, type SourceLine, type Violation } from '../../trace/violation.ts';
-import { fullySimulated, noFailure } from '../machines/process.ts';
+import { fullySimulated, noFailure as noCrashProperty } from '../machines/process.ts';
 import { readSourceLines } from '../world/location.ts';
 
 /** Whether the violation agrees with every field that the pattern has. The id `*` matches any property. */
@@ -28,7 +34,7 @@ export function matchesFailure(pattern: FailurePattern, violation: Violation): b
   const lines = sourceLinesOf(location);
   return (
     (pattern.id === id || pattern.id === '*') &&
-    matchesFailureKind(pattern, violation) &&
+    matchesSubjectPattern(pattern, violation) &&
     (pattern.file === undefined || pattern.file === location?.file) &&
     matchesValues(pattern.cause, cause) &&
     matchesValues(pattern.fields, fields) &&
@@ -38,7 +44,10 @@ export function matchesFailure(pattern: FailurePattern, violation: Violation): b
 }
 
 /** Whether the violation has the pattern's `subject`, `message` and `fieldNames`, where those are given. */
-function matchesFailureKind({ subject, message, fieldNames }: FailurePattern, violation: Violation): boolean {
+function matchesSubjectPattern(
+  { subject, message, fieldNames }: FailurePattern,
+  violation: Violation,
+): boolean {
   // In a pattern, `subject: null` selects the violations that have no subject.
   const kind = violation.subject?.kind ?? null;
   if (subject !== undefined && subject !== kind) return false;
@@ -102,12 +111,12 @@ interface Match {
 
 /** The known failures that apply to one run. */
 export class KnownFailures {
-  private readonly listed: readonly KnownFailure[];
+  private readonly userEntries: readonly KnownFailure[];
   private readonly entries: readonly KnownFailure[];
 
   /** The user has `listed` some, and services have `supplied` others. `entriesBesides` drops duplicates. */
   constructor(listed: readonly KnownFailure[], supplied: readonly KnownFailure[]) {
-    this.listed = entriesBesides(listed);
+    this.userEntries = entriesBesides(listed);
     this.entries = entriesBesides([...listed, ...supplied]);
   }
 
@@ -123,17 +132,17 @@ export class KnownFailures {
    */
   applyTo(verdict: Verdict): Verdict {
     if (this.entries.length === 0) return verdict;
-    const matches = verdict.violations.flatMap((known) =>
-      this.matching(known).map((entry) => ({ entry, known })),
+    const matches = verdict.violations.flatMap((violation) =>
+      this.matching(violation).map((entry) => ({ entry, known: violation })),
     );
     const newViolations = verdict.violations.filter(
       (each) => findToleratingEntry(each, matches) === undefined,
     );
-    const checks = this.excuseChecks(verdict, matches);
+    const checks = this.updateCheckStatuses(verdict, matches);
     const knownFailures = this.countEntries(matches);
     const areChecksAcceptable = checks.every(({ status }) => status !== 'violated' && status !== 'unknown');
     // A hint suggests editing an entry, which the user can do only with their own.
-    const userMatches = matches.filter(({ entry }) => this.listed.includes(entry));
+    const userMatches = matches.filter(({ entry }) => this.userEntries.includes(entry));
     return {
       ...verdict,
       passed: newViolations.length === 0 && areChecksAcceptable,
@@ -144,12 +153,13 @@ export class KnownFailures {
   }
 
   /**
-   * Marks the checks whose violations are all known. A failure that the user has listed, such as a crash, may
-   * keep other checks from being decided, so it excuses those too. A service's own entries do not, because
-   * the user has not agreed to lose checks to them.
+   * Gives the status `known failure` to the checks whose violations are all tolerated. A failure that the
+   * user has listed, such as a crash, may leave other checks undecided (`unknown`), which would make the run
+   * inconclusive. Those become `not exercised`, which lets it pass. A service's entries have no such effect,
+   * because the user has not agreed to lose checks to them.
    */
-  private excuseChecks({ checks, violations }: Verdict, matches: readonly Match[]): CheckResult[] {
-    const hasListedFailure = matches.some(({ entry }) => this.listed.includes(entry));
+  private updateCheckStatuses({ checks, violations }: Verdict, matches: readonly Match[]): CheckResult[] {
+    const hasListedFailure = matches.some(({ entry }) => this.userEntries.includes(entry));
     return checks.map((check) =>
       check.status === 'unknown' && hasListedFailure
         ? { ...check, status: 'not exercised' }
@@ -161,7 +171,7 @@ export class KnownFailures {
   private countEntries(matches: readonly Match[]) {
     return this.entries
       .map((entry) => ({ entry, runs: matches.some((match) => match.entry === entry) ? 1 : 0 }))
-      .filter(({ entry, runs }) => runs > 0 || this.listed.includes(entry));
+      .filter(({ entry, runs }) => runs > 0 || this.userEntries.includes(entry));
   }
 }
 
@@ -190,17 +200,20 @@ function withKnownStatus(
   matches: readonly Match[],
 ): CheckResult {
   const entries = all.filter(({ id }) => id === check.id).map((each) => findToleratingEntry(each, matches));
+  if (entries.length === 0) return check;
   const hasNewViolation = entries.includes(undefined);
-  if (entries[0] === undefined || hasNewViolation) return check;
-  const detail = msg('known/reason', 'known: {reason}', { reason: entries[0].reason });
+  if (hasNewViolation) return check;
+  const { reason } = entries[0] as KnownFailure;
+  const detail = msg('known/reason', 'known: {reason}', { reason });
   return { ...check, status: 'known failure', detail };
 }
 
 /** If a known failure of another property came first, adds a hint that it may be the violation's cause. */
 function withConsequenceHint(violation: Violation, matches: readonly Match[]): Violation {
   const earlier = matches.find(({ known }) => known.atNs <= violation.atNs && known.id !== violation.id);
-  // A crash should get an entry of its own. As a consequence, its id would excuse every later crash.
-  const isCrash = violation.id === noFailure.id;
+  // A crash should get an entry of its own. If listed in `consequences`, its id would excuse every later
+  // crash.
+  const isCrash = violation.id === noCrashProperty.id;
   if (earlier === undefined || isNeverTolerated(violation) || isCrash) return violation;
   const hint = msg(
     'known/earlier',
@@ -212,7 +225,8 @@ function withConsequenceHint(violation: Violation, matches: readonly Match[]): V
 
 /**
  * Returns the narrowest pattern that should also match this bug in other seeds, and after edits elsewhere in
- * its file. Returns undefined if the violation cannot be a known failure.
+ * its file, such as `{ id: 'scenario/check', subject: 'duplicate', file: 'a.ts', code: 'unique(ids);' }`.
+ * Returns undefined if the violation cannot be a known failure.
  */
 export function patternOf(violation: Violation): FailurePattern | undefined {
   const { id, location, cause, operations } = violation;
@@ -224,12 +238,12 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   const lines = sourceLinesOf(location);
   const code = quotableCodeOf(lines);
   const functions = lines.map(functionNameAt);
-  // Function names are the fallback for lines whose text is ambiguous or cannot be quoted.
+  // Function names narrow down `code` that is ambiguous, and replace code that is not quotable.
   const needsFunctions = !isIdentifiedByCode(lines) && functions.some((name) => name !== '');
   const fields = stableFieldsOf(violation);
   return {
     id,
-    ...failureKindOf(violation),
+    ...subjectPatternOf(violation),
     ...(location && { file: location.file }),
     ...(needsFunctions && { function: unwrapSingle(functions) }),
     ...(code && { code: unwrapSingle(code) }),
@@ -246,7 +260,7 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
  *     one of the runner's own checks      its subject, which is unique: { subject: 'duplicate' }
  *     any other                           also its fields' names: its subject may be missing or ambiguous
  */
-function failureKindOf(violation: Violation): Pick<FailurePattern, 'subject' | 'message' | 'fieldNames'> {
+function subjectPatternOf(violation: Violation): Pick<FailurePattern, 'subject' | 'message' | 'fieldNames'> {
   const { scope, fields } = violation;
   const subject = violation.subject?.kind ?? null;
   const isPlainString = subject === null && verbatimText(violation) !== undefined;
@@ -287,7 +301,7 @@ function textPatternOf({ subject, location, fields }: Violation): Record<string,
   const field = subject?.kind === 'missedDeadline' ? 'reason' : 'text';
   const text = textOf(fields[field]);
   if (text === undefined || isIdentifiedByCode(sourceLinesOf(location))) return {};
-  return { [field]: withWildcards(text) };
+  return { [field]: maskNumbersAndSecrets(text) };
 }
 
 /** Whether the source line can be read and has exactly one call of `none`, so that it checks one topic. */
@@ -305,9 +319,10 @@ function quotableCodeOf(lines: readonly SourceLine[]): string[] | undefined {
 function isIdentifiedByCode(lines: readonly SourceLine[]): boolean {
   const code = quotableCodeOf(lines);
   if (code === undefined) return false;
-  return lines.every(
-    (line, at) => readSourceLines(line)?.filter((text) => text.trim() === code[at]).length === 1,
-  );
+  return lines.every((line, at) => {
+    const wholeFile = readSourceLines(line);
+    return wholeFile?.filter((text) => text.trim() === code[at]).length === 1;
+  });
 }
 
 /** Returns the only item of a list, or else the list. That keeps a printed entry short. */
@@ -320,14 +335,14 @@ function withoutFieldValues({ message, fields }: Violation): string {
   const values = Object.entries(fields).map(([name, value]) => renderField(name, value));
   // The longest come first, because one value may be a part of another.
   const longestFirst = values.filter((value) => value !== '').sort((a, b) => b.length - a.length);
-  return withWildcards(longestFirst.reduce((text, value) => text.replaceAll(value, '*'), message));
+  return maskNumbersAndSecrets(longestFirst.reduce((text, value) => text.replaceAll(value, '*'), message));
 }
 
 /**
  * Turns a text into a pattern: `job 17 is lost` becomes `job * is lost`. A `*` replaces each word with a
  * digit, and everything from the first credential or line break on.
  */
-function withWildcards(text: string): string {
+function maskNumbersAndSecrets(text: string): string {
   const [line = ''] = text.split('\n');
   const redacted = redactText(line);
   // The first credential starts where redaction first changes the line.

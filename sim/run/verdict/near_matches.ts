@@ -38,21 +38,22 @@ const fieldDepthMax = 2;
 const levelArgument = argument('log', 'level');
 
 /**
- * If no log line has the topic, finds the first line that is suspect, or else the first that mentions the
- * topic. The top of this file has examples of both.
+ * Finds the first line that is suspect, or else the first that mentions the topic. `firstFaultNs` is the time
+ * of the first fault, after which even a correct program logs errors.
  */
 export function findNearMatch(
   world: World,
   topic: string,
   firstFaultNs: number,
 ): Pick<NearMatch, 'hint' | 'isSuspect'> | undefined {
-  const wanted = normalize(topic);
+  const wanted = toLowerWords(topic);
   let firstMention: LogLine | undefined;
+  // Candidates are the unread lines that may resemble the topic. There are none if the topic was logged.
   for (const candidate of findCandidates(world, topic)) {
     const { line } = candidate;
     if (isSuspect(candidate, wanted, firstFaultNs))
       return { isSuspect: true, hint: describeMatch(topic, line) };
-    if (firstMention === undefined && mentions(normalize(line.text), wanted)) firstMention = line;
+    if (firstMention === undefined && mentions(toLowerWords(line.text), wanted)) firstMention = line;
   }
   if (firstMention === undefined) return undefined;
   return { isSuspect: false, hint: describeMatch(topic, firstMention) };
@@ -71,12 +72,13 @@ interface Candidate {
  * That cheap test spares a passing run most of the work. Yields nothing if the topic itself was logged.
  */
 function* findCandidates({ logs, trace }: World, topic: string): Generator<Candidate> {
-  const firstLetters = /^[a-z\d]{0,3}/.exec(normalize(topic))?.[0] ?? '';
+  const firstLetters = /^[a-z\d]{0,3}/.exec(toLowerWords(topic))?.[0] ?? '';
   const stem = new RegExp(firstLetters, 'i');
+  // Fast path: skip the lookups below if no line can match.
   if (!logs.lines.some(({ text }) => stem.test(text))) return;
   const isSpeltCorrectly = logs.find(topic).length > 0;
   if (isSpeltCorrectly) return;
-  // Without a topic, these return one item for each line of the log.
+  // For each raw line, these have its parsed fields and its text without prefixes, at the same index.
   const allRecords = logs.find();
   const allMessages = logs.messages();
   const wholeLog = '';
@@ -96,26 +98,28 @@ function isSuspect(candidate: Candidate, wanted: string, firstFaultNs: number): 
   const isError = hasErrorLevel || errorLabel.test(message);
   // `Duplicate ticket` or `Error: duplicate ticket`. Both forms are tried, as a topic may look like a label.
   const unlabelled = message.replace(errorLabel, '');
-  const startsWithTopic = [message, unlabelled].some((text) => startsLike(normalize(text), wanted));
+  const startsWithTopic = [message, unlabelled].some((text) =>
+    startsWithVariantOf(toLowerWords(text), wanted),
+  );
   // `Duplicate detection enabled` reports no duplicate.
   const namesFeature = !isError && featureWord.test(message);
   if (startsWithTopic && !namesFeature) return true;
   // Otherwise the topic must occur, and not be denied, somewhere in the raw line, which includes all fields.
-  if (!mentions(normalize(line.text), wanted)) return false;
+  if (!mentions(toLowerWords(line.text), wanted)) return false;
   // `Error: found a duplicate`. After a fault, even a correct program logs errors, so those prove nothing.
   if (isError && line.atNs < firstFaultNs) return true;
   // `issued { status: 'duplicate' }`
   return hasTopicInField(record, wanted);
 }
 
-/** Gives `lostUpdate`, `LOST_UPDATE` and `lost-update` the same form. */
-function normalize(text: string): string {
+/** Gives `lostUpdate`, `LOST_UPDATE` and `lost-update` the same form: `lost update`. */
+function toLowerWords(text: string): string {
   const wordBreak = /(?<=[a-z])(?=[A-Z])|[_-]/g;
   return text.replaceAll(wordBreak, ' ').toLowerCase().trim();
 }
 
 /** Whether the text starts with the topic, allowing for another ending or one typo, and does not deny it. */
-function startsLike(text: string, wanted: string): boolean {
+function startsWithVariantOf(text: string, wanted: string): boolean {
   if (text.startsWith(wanted)) return isAffirmed(text.slice(wanted.length));
   // A short word, or one with another initial, is often one edit from an unrelated word: `lost` and `cost`.
   if (wanted.length < misspeltLengthMin || text[0] !== wanted[0]) return false;
@@ -147,9 +151,10 @@ function hasTopicInField(fields: object, wanted: string, depth = 0): boolean {
     if (depth === 0 && ['machine', 'process', 'text'].includes(key)) return false;
     // A setting such as `logLevel: 'error'` reports nothing.
     if (settingName.test(key)) return false;
-    const flagName = normalize(key).replace(/^(?:is|has|was) /, '');
+    const flagName = toLowerWords(key).replace(/^(?:is|has|was) /, '');
     if (flagName === wanted) return value === true;
-    if (typeof value === 'string') return startsLike(normalize(value.replace(errorLabel, '')), wanted);
+    if (typeof value === 'string')
+      return startsWithVariantOf(toLowerWords(value.replace(errorLabel, '')), wanted);
     const isObject = typeof value === 'object' && value !== null;
     return isObject && depth < fieldDepthMax && hasTopicInField(value, wanted, depth + 1);
   });

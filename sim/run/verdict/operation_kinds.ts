@@ -9,6 +9,7 @@
  *     ['SET', 'a', 1] or 'SET a 1'        SET
  *
  * An outcome is `ok` for any response, `fail` for a refusal, and `unknown` after a timeout or an exception.
+ * A path segment is either a key, which is data and becomes `*`, or a fixed name such as `orders`.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -35,7 +36,7 @@ export const significantAttempts = 10;
 const kindFields = ['op', 'operation', 'f', 'kind', 'type', 'command', 'cmd', 'action', 'method', 'verb'];
 /** More kinds or routes than this means that they contain data, such as keys. */
 const kindsMax = 16;
-const finestKindsMax = 4 * kindsMax;
+const classifierKindsMax = 4 * kindsMax;
 const segmentsMax = 8;
 /** More path segments than this under one parent are probably keys. */
 const siblingsMax = 4;
@@ -48,8 +49,9 @@ const warmUpNsMax = 5 * nsPerSecond;
 
 /**
  * Counts the outcomes of each kind of operation, and of each common HTTP route. `attempts` has the clients'
- * details of the operations in `history`, such as HTTP statuses. Throws UsageError if the user's
- * `operationKind` returns neither a string nor null.
+ * details of the operations in `history`, such as HTTP statuses. It also counts the unknown outcomes in
+ * `quietPeriods`, when no fault was active, because too many of those make a test inconclusive. Throws
+ * UsageError if the user's `operationKind` returns neither a string nor null.
  */
 export function countOperations(
   world: World,
@@ -64,7 +66,7 @@ export function countOperations(
   const outcomes: KindOutcomes[] = [];
   for (const [kind, operations] of groupByKind(detailed, operationKind)) {
     const counts = countSuccesses(world, kind, operations, isSuccess);
-    // The operations that no fault disturbed are found per kind, because reads may recover before writes.
+    // Each period's warm-up, until the first response, is skipped per kind: reads may recover before writes.
     const quiet = quietPeriods.flatMap((period) => operationsWithin(period, operations));
     outcomes.push(quiet.length > 0 ? { ...counts, quiet: countUnknown(quiet) } : counts);
     // Kinds that the user has named are not divided further.
@@ -80,7 +82,7 @@ export function countOperations(
 function groupByKind(operations: readonly AnyOperation[], operationKind: Scenario['operationKind']) {
   if (operationKind !== undefined)
     return groupByInput(operations, (input) => checkKind(operationKind(input)));
-  const byName = groupByInput(operations, kindOf);
+  const byName = groupByInput(operations, nameOf);
   return byName.size > kindsMax ? groupByInput(operations, shapeOf) : byName;
 }
 
@@ -109,9 +111,9 @@ function countSuccesses(
 
 /**
  * Returns a function that names the kind of an input. It uses the user's `operationKind`, whose null exempts
- * an input. Otherwise it takes the first of these that gives the inputs few enough kinds: route (`GET
- * /orders/*`), name (`GET`), shape (`{key, value}`). Routes come first, so that a working health check does
- * not hide a failing route.
+ * an input. Otherwise it takes the first of these that gives `inputs` at most `classifierKindsMax` kinds:
+ * route (`GET /orders/*`), name (`GET`), shape (`{key, value}`). Routes come first, so that a working health
+ * check does not hide a failing route. `world` resolves a URL's host to its service.
  */
 export function createKindClassifier(
   inputs: readonly unknown[],
@@ -119,25 +121,26 @@ export function createKindClassifier(
   world: World,
 ): (input: unknown) => string | null {
   if (operationKind !== undefined) return (input) => checkKind(operationKind(input));
-  const hasFewKinds = (classify: typeof kindOf): boolean =>
-    new Set(inputs.map(classify)).size <= finestKindsMax;
+  const hasFewKinds = (classify: typeof nameOf): boolean =>
+    new Set(inputs.map(classify)).size <= classifierKindsMax;
   const byRoute = createRouteClassifier(inputs, world);
   if (hasFewKinds(byRoute)) return byRoute;
-  return hasFewKinds(kindOf) ? kindOf : shapeOf;
+  return hasFewKinds(nameOf) ? nameOf : shapeOf;
 }
 
 /**
  * Returns a function that names a request by its route: `GET /orders/*`, or `GET shop/orders/*` if the inputs
- * go to several services. An input without a route keeps its plain kind.
+ * go to several services. `inputs` is the sample from which it learns which segments are keys. An input
+ * without a route keeps its name.
  */
 function createRouteClassifier(inputs: readonly unknown[], world: World): (input: unknown) => string {
   const hasSeveralServices = new Set(inputs.map((input) => serviceOf(world, input))).size > 1;
   // Joined by slashes, ['GET shop', 'orders'] gives `GET shop/orders`, and ['GET ', 'orders'] `GET /orders`.
   const segmentsOf = (input: unknown): string[] => {
     const route = routeOf(input);
-    if (route === null) return [kindOf(input)];
+    if (route === null) return [nameOf(input)];
     const service = hasSeveralServices ? serviceOf(world, input) : '';
-    const prefix = `${kindOf(input)} ${service}`;
+    const prefix = `${nameOf(input)} ${service}`;
     const afterLeadingSlash = route.split('/').slice(1, segmentsMax);
     return [prefix, ...afterLeadingSlash];
   };
@@ -156,12 +159,15 @@ function serviceOf({ dns, lanes }: World, input: unknown): string {
 /** For each path that has keys below it, the segments there that are not keys: `posts` to `latest`. */
 type FixedNames = Map<string, Set<string | undefined>>;
 
-/** Joins a path with `*` for each key. Below a parent in `fixedNames`, each unlisted segment is a key. */
+/**
+ * Joins a path with `*` for each key. `fixedNames` maps each parent that has keys to its other children. With
+ * `posts` mapped to { latest }, `posts/my-cat` becomes `posts/*`, and `posts/latest` stays.
+ */
 function joinWithoutKeys(path: readonly string[], fixedNames: FixedNames): string {
-  return path.reduce((parent, segment) => {
-    const names = fixedNames.get(parent);
+  return path.reduce((maskedParent, segment) => {
+    const names = fixedNames.get(maskedParent);
     const isKey = names !== undefined && !names.has(segment);
-    return `${parent}/${isKey ? '*' : segment}`;
+    return `${maskedParent}/${isKey ? '*' : segment}`;
   });
 }
 
@@ -181,7 +187,8 @@ function findFixedNames(paths: readonly string[][]): FixedNames {
     const firstToLastUse = (uses.at(-1)?.position ?? 0) - (uses[0]?.position ?? 0);
     return uses.length >= usesMin && firstToLastUse > farApart;
   };
-  // It works from the root down, so that the keys within a parent's own path are already known.
+  // The first segment is always fixed. Each pass uses the entries of the earlier passes to mask its parents,
+  // so that `posts/hello` and `posts/my-cat` are one parent.
   for (let depth = 1; depth < segmentsMax; depth++) {
     const deeper = requests.filter(({ path }) => path.length > depth);
     const byParent = groupBy(deeper, ({ path }) => joinWithoutKeys(path.slice(0, depth), fixedNames));
@@ -217,8 +224,8 @@ function operationsWithin({ fromNs, toNs }: QuietPeriod, history: readonly AnyOp
 }
 
 /**
- * Counts the operations with an unknown outcome. A majority of them can make the test inconclusive, so it
- * then adds a `cause` for the user, which describes the last one.
+ * Counts the unknown outcomes of operations that have all ended. A majority of them can make the test
+ * inconclusive, so it then adds a `cause` for the user, which describes the last one.
  */
 function countUnknown(operations: readonly AnyOperation[]): QuietOutcomes {
   const unknown = operations.filter(({ outcome }) => outcome.status === 'unknown');
@@ -278,7 +285,7 @@ function leadingNameOf(value: unknown): string | undefined {
 }
 
 /** Names an input by its HTTP method, its first word or a field such as `op`, or else by its shape. */
-function kindOf(input: unknown): string {
+function nameOf(input: unknown): string {
   if (isHttp(input)) return input.method.toUpperCase();
   if (typeof input === 'string') return leadingNameOf(input) ?? otherKind;
   if (Array.isArray(input)) return leadingNameOf(input[0]) ?? otherKind;
@@ -340,7 +347,7 @@ function isSuccess({ outcome, attempt }: AnyOperation): boolean {
  * a request that needs an existing key, such as GET or DELETE: the workload may never write that key.
  */
 function isRouteServed(operation: AnyOperation): boolean {
-  const isWrite = /^(?:POST|PUT|PATCH)$/i.test(kindOf(operation.input));
+  const isWrite = /^(?:POST|PUT|PATCH)$/i.test(nameOf(operation.input));
   return isSuccess(operation) || (!isWrite && operation.attempt?.status === 404);
 }
 

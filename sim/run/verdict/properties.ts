@@ -2,7 +2,8 @@
  * Evaluates a scenario's own properties: `always`, `eventually`, `model` and `check`.
  *
  * A goal here is a recovery goal: a condition that must be met by a deadline. `goals.watch` starts the
- * deadline, and `goals.settle` runs the world until the given goals are met or missed.
+ * deadline, and `goals.settle` runs the world until the given goals are met or missed. A goal's `subject`
+ * names the thing that must recover, whereas a violation's `subject` says how its property was violated.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
@@ -84,7 +85,8 @@ function requireTrue(result: unknown): unknown {
 /**
  * Starts the deadlines of the `eventually` properties now. Returns a function that runs the world until they
  * are decided. A deadline that the user has set applies under full load, so those properties are decided
- * first. The others also get a break from the workload.
+ * first. The others also get a break from the workload, because new work can keep a property such as "every
+ * job is done" from holding.
  */
 export function watchLiveness(
   world: World,
@@ -93,6 +95,7 @@ export function watchLiveness(
   state: RunState,
 ): () => void {
   const startNs = world.scheduler.nowNs;
+  // If a property misses its deadline while work keeps arriving, a hint says so.
   const newWorkHints = watchNewWork(world, scenario);
   const properties = Object.entries(scenario.eventually ?? {}).map(([name, given]) => {
     const { holds, withinMs } = typeof given === 'function' ? { holds: given } : given;
@@ -151,7 +154,10 @@ function settleWithWorkloadBreak(
   world.workloadHeldUntilNs = 0;
 }
 
-/** Declares one `eventually` property. Returns its goal, which reports its last failure at the deadline. */
+/**
+ * Declares one `eventually` property. Returns its goal, which reports its last failure at the deadline.
+ * `hints` returns advice to add to that violation.
+ */
 function declareEventually(
   world: World,
   name: string,
@@ -170,7 +176,9 @@ function declareEventually(
       return lastFailure === undefined;
     },
     onMissed(waitedMs) {
-      // The violation keeps the last failure's location and evidence, and wraps its message and subject.
+      // A missed goal's last `isMet` has failed, so `lastFailure` is set. The violation keeps that failure's
+      // location and evidence, and wraps its message and its subject (`inner`), and adds the hints to its
+      // details.
       const { subject: inner, details = [], ...failure } = lastFailure as Failure;
       const message = msg(
         'scenario/deadline',
@@ -223,6 +231,7 @@ export function checkModel(
  * Marks the checks of a model that saw no successful operation. `uncheckedIds` lets the caller add why the
  * workload's operations failed. The status `unknown` makes this run inconclusive.
  *
+ *     case                             status          reason
  *     no workload                      unknown         no other seed would do better
  *     all seeds are judged together    not exercised   one seed may lose all its operations to faults
  *     each run is judged alone         unknown         nothing else would notice
@@ -234,6 +243,7 @@ function reportWithoutSuccess(report: CheckReport, scenario: CompleteScenario) {
     const detail = msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
     return { checks: markChecks('unknown', detail), violations: [] };
   }
+  // With this flag, vacuity.ts rejects the test if no seed exercised the model, so this run may pass.
   const areSeedsJudgedTogether = scenario.rejectsVacuousPass === true;
   const detail = msg(
     'scenario/model-without-response',
@@ -255,9 +265,11 @@ export function checkFinalState(
 ): CheckReport {
   if (check === undefined) return { checks: [], violations: [] };
   const { failures, reports } = evaluateProperty(world, 'scenario/check', () => check(state));
-  // A `check` that only returns the reports of checkers is not listed as a property of its own.
-  if (failures.length > 0 || reports.length === 0) reports.push(reportOfCheck(world, failures));
-  const checks = reports.map((report) => resultOf(report, isGuaranteed ? 'violated' : 'not guaranteed'));
+  // `failures` belong to `check` itself. `reports` come from checkers that it called, one for each property.
+  const onlyReturnsReports = failures.length === 0 && reports.length > 0;
+  if (!onlyReturnsReports) reports.push(reportOfCheck(world, failures));
+  const statusIfViolated = isGuaranteed ? 'violated' : 'not guaranteed';
+  const checks = reports.map((report) => resultOf(report, statusIfViolated));
   const found = reports.flatMap((report) =>
     report.violations.map((each) => createViolation(report, each, each.atNs)),
   );
@@ -298,8 +310,9 @@ function resultOf(
 }
 
 /**
- * Gives evidence to a violation that has none. It always adds a `violation` event, so that the trace shows
- * the failure. The evidence is the invocations of the cited operations, or that event if there are none.
+ * Returns a violation as it is if it has evidence. Otherwise it adds a `violation` event, so that the trace
+ * shows the failure. The evidence is then the invocations of the cited operations, or that event if there are
+ * none.
  */
 export function withEvidence(world: World, violation: Violation): Violation {
   if (violation.evidence.length > 0) return violation;

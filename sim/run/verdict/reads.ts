@@ -5,6 +5,9 @@
  * wrote it: `logs('paid')`.
  *
  * Properties assert with `unique(list)`, which rejects duplicates, and `none(list)`, which rejects any item.
+ * They may also return a checker's report: the id and the violations of a property that the checker defines.
+ * A read `isUnfiltered` if it returns a whole log or service, from which the property must still select its
+ * data.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -67,10 +70,13 @@ export class Reads {
     );
   }
 
-  /** Lists the lines that resemble a topic which a property passed to `none`. */
+  /**
+   * Lists the lines that resemble a topic which a property passed to `none`, because a misspelt topic always
+   * passes. Errors count for less after the first fault, at `firstFaultNs`.
+   */
   listNearMatches(world: World, firstFaultNs: number): NearMatch[] {
-    return this.properties.flatMap(({ id: property, absentTopics }) =>
-      [...absentTopics].flatMap((topic) => {
+    return this.properties.flatMap(({ id: property, topicsGivenToNone }) =>
+      [...topicsGivenToNone].flatMap((topic) => {
         const match = findNearMatch(world, topic, firstFaultNs);
         return match === undefined ? [] : { property, topic, ...match };
       }),
@@ -106,7 +112,7 @@ class PropertyReads {
   readonly id: string;
   readonly sources = new Map<string, Source>();
   /** The empty topics that it passed to `none`. */
-  readonly absentTopics = new Set<string>();
+  readonly topicsGivenToNone = new Set<string>();
   hasData = false;
   private readonly role: Role;
   private readonly appendOnly: ReadonlyMap<string, readonly string[]>;
@@ -114,7 +120,7 @@ class PropertyReads {
    * The reads of the current call. They are counted after the call, when it is known which values it passed
    * to `none`.
    */
-  private readonly pending: Read[] = [];
+  private readonly pendingReads: Read[] = [];
   private view: RunState | undefined;
 
   constructor(id: string, role: Role, appendOnly: ReadonlyMap<string, readonly string[]>) {
@@ -129,13 +135,15 @@ class PropertyReads {
       // Stop recording once the property has seen data. That saves time, because an invariant runs after
       // every event.
       if (this.hasData) return property(state);
-      this.pending.length = 0;
+      this.pendingReads.length = 0;
+      // The view adds each read to `pendingReads`. All calls get the same `state`, so one view is enough.
       this.view ??= this.stateView(state);
+      // This replaces the previous call's record of `none` and `unique`.
       const assertions = watchAssertions();
       const result = property(this.view);
       // A checker's report may rest on data of its own, so a call that returns one needs no reads.
       const hasReports = Array.isArray(result) ? result.some(isReport) : isReport(result);
-      if (this.pending.length > 0) this.classifyPendingReads(assertions, hasReports);
+      if (this.pendingReads.length > 0) this.classifyPendingReads(assertions, hasReports);
       else if (!hasReports) this.noteCallWithoutReads(assertions);
       return result;
     };
@@ -154,9 +162,10 @@ class PropertyReads {
    * set if the call returned the report of a checker, such as one for a consensus protocol.
    */
   private classifyPendingReads(assertions: Assertions, hasReports: boolean): void {
-    // A checker may have used the data even if the property's own filter dropped it all.
-    const filterFoundNothing = !hasReports && didFilterFindNothing(assertions, this.pending);
-    for (const read of this.pending) {
+    // In `unique(logs().filter(isPaid), 'id')`, the filter may drop every line. The read then counts as
+    // empty, unless a checker may have used it too.
+    const filterFoundNothing = !hasReports && didFilterFindNothing(assertions, this.pendingReads);
+    for (const read of this.pendingReads) {
       // Checkers select their violations from the whole log, so for them an empty log is normal.
       const isCheckerLog = hasReports && read.topic === wholeLog;
       if (!isEmptyState(read.value)) this.noteReadWithItems(read, filterFoundNothing);
@@ -177,7 +186,7 @@ class PropertyReads {
     const isExpected = [value, ...partsOf(value)].some((each) => expectedEmpty.includes(each));
     if (!isExpected) this.updateSource(source, { isEmpty: true, topic });
     // Remember the topic, so that the log can be searched for other spellings of it.
-    if (isExpected && topic) this.absentTopics.add(topic);
+    if (isExpected && topic) this.topicsGivenToNone.add(topic);
   }
 
   /** Stores the latest read of a source, unless an earlier read has found data in it. */
@@ -188,32 +197,37 @@ class PropertyReads {
   }
 
   /** Adds a read to those of the current call, and returns its value. */
-  private record<Value>(source: string, value: Value, more?: Pick<Read, 'topic' | 'isUnfiltered'>): Value {
-    this.pending.push({ source, value, ...more });
+  private recordAndReturn<Value>(
+    source: string,
+    value: Value,
+    more?: Pick<Read, 'topic' | 'isUnfiltered'>,
+  ): Value {
+    this.pendingReads.push({ source, value, ...more });
     return value;
   }
 
   /** Adds a read that counts as data whatever it returned. Its value is a placeholder that is not empty. */
   private recordAsNonEmpty(source: string): void {
-    this.record(source, true);
+    this.recordAndReturn(source, true);
   }
 
   /** Returns a view of the run's state that records each read of logs, files, services and collections. */
   private stateView(state: RunState): RunState {
+    // For `eventually`, an empty state such as a drained queue is often the goal, so it counts as data.
     const services = viewOf(state.services, (name, service) =>
       this.role === 'eventually' ? this.livenessServiceView(name, service) : this.serviceView(name, service),
     );
     const replaced: Partial<RunState> = {
       services,
       logs: (topic) =>
-        this.record(callText('logs', [topic]), state.logs(topic), {
+        this.recordAndReturn(callText('logs', [topic]), state.logs(topic), {
           topic: topic ?? wholeLog,
           isUnfiltered: !topic,
         }),
       file: (...args) => {
         const text = state.file(...args);
         // A missing file counts as an empty one.
-        this.record(callText('file', args), text ?? '');
+        this.recordAndReturn(callText('file', args), text ?? '');
         return text;
       },
     };
@@ -221,7 +235,7 @@ class PropertyReads {
       if (key in replaced) return Reflect.get(replaced, key);
       // `input`, `summary`, and numbers such as `nowMs` describe the run, and not what the system did.
       const isSystemData = typeof value === 'object' && key !== 'input' && key !== 'summary';
-      return isSystemData ? this.record(key, value) : value;
+      return isSystemData ? this.recordAndReturn(key, value) : value;
     });
   }
 
@@ -236,7 +250,7 @@ class PropertyReads {
       return service;
     }
     return viewOf(service, (key, value) => {
-      if (appendOnly.includes(key)) this.record(`services.${name}.${key}`, value);
+      if (appendOnly.includes(key)) this.recordAndReturn(`services.${name}.${key}`, value);
       else this.recordAsNonEmpty(`services.${name}.${key}`);
       return value;
     });
@@ -247,12 +261,12 @@ class PropertyReads {
     const source = `services.${name}`;
     // A service may have no state to read. A state such as a Map has no fields to watch, and is one source.
     if (service === undefined) return service;
-    if (!isPlainObject(service)) return this.record(source, service, { isUnfiltered: true });
+    if (!isPlainObject(service)) return this.recordAndReturn(source, service, { isUnfiltered: true });
     return viewOf(service, (key, value) =>
       typeof value === 'function'
         ? (...args: unknown[]): unknown =>
-            this.record(callText(`${source}.${key}`, args), value.apply(service, args))
-        : this.record(`${source}.${key}`, value),
+            this.recordAndReturn(callText(`${source}.${key}`, args), value.apply(service, args))
+        : this.recordAndReturn(`${source}.${key}`, value),
     );
   }
 }
@@ -263,8 +277,9 @@ function describeSource(world: World, property: PropertyReads, name: string, sou
   const read = { property: property.id, source: name, isEmpty };
   // Only a log topic can be investigated further. Any other source keeps the hint that was noted with it.
   if (topic === undefined) return { ...read, ...(hint && { hint }) };
+  // The flag marks a topic that the workload's clients have logged, and not only the system under test.
   const topicRead: PropertyRead = hasClientLines(world, topic) ? { ...read, hasClientLines: true } : read;
-  // An empty topic needs no explanation if the property found data elsewhere.
+  // Only a property without any data needs an explanation. All its sources were empty, including this one.
   return property.hasData ? topicRead : { ...topicRead, ...explainEmptyTopic(world, topic) };
 }
 
@@ -394,8 +409,8 @@ function explainEmptyLog({ exits: [first] }: World): StructuredMessage {
 }
 
 /**
- * Describes the last exit with a non-zero code, if any. `mayFail` hides a crash loop from the verdict, and a
- * crash loop is the likeliest reason for missing logs.
+ * Describes the last exit with a non-zero code, if any. A program's option `mayFail` allows such exits, so a
+ * crash loop may cause no violation. Yet it is the likeliest reason for missing logs.
  */
 function explainFailedExit(world: World): StructuredMessage | undefined {
   const failed = world.exits.filter(({ code }) => code !== 0);

@@ -5,6 +5,10 @@
  * Such a process is called gated. Its field `readiness` is the state of its latest start, if it has started.
  * There, `wasReached` says that the condition has held, and `holds` that it does now. A process `isFinished`
  * if it has exited and is not restarted. A group is the machines of one service.
+ *
+ * A recovery goal is a condition with a deadline after the faults. `bootMs` is the measured duration of the
+ * boot and setup phases. `about(subject).msg(id, ...)` creates a message with a subject, which says how the
+ * property was violated. Known failures match the subject, whereas the id names the wording.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
@@ -88,25 +92,27 @@ export class ReadyCheck {
     // The process may be waiting for a service that boots after it.
     const later = this.groups.slice(this.groups.indexOf(group) + 1).map(({ name }) => name);
     const hints = later.length === 0 ? [] : [describeBootOrder(group.name, later)];
-    if (!cannotStart(gated))
-      hints.push(
-        msg('ready/never-hint', 'Correct `ready`, or raise its `withinMs` if the boot is only slow.'),
+    if (cannotStart(gated)) {
+      const exited = about('ready:exited').msg(
+        'ready/exited',
+        '{process} exited before it was ready: it did not {condition}',
+        fields,
       );
-    const message = cannotStart(gated)
-      ? about('ready:exited').msg(
-          'ready/exited',
-          '{process} exited before it was ready: it did not {condition}',
-          fields,
-        )
-      : about('ready:never').msg(
-          'ready/never',
-          '{process} was not ready after {seconds} s: it did not {condition}',
-          fields,
-        );
-    this.report(gated, message, hints);
+      return this.report(gated, exited, hints);
+    }
+    hints.push(msg('ready/never-hint', 'Correct `ready`, or raise its `withinMs` if the boot is only slow.'));
+    const timedOut = about('ready:never').msg(
+      'ready/never',
+      '{process} was not ready after {seconds} s: it did not {condition}',
+      fields,
+    );
+    this.report(gated, timedOut, hints);
   }
 
-  /** Starts the deadline by which each process must be ready again. By default it allows for another boot. */
+  /**
+   * Starts the deadline by which each process must be ready again. Unless the scenario sets its own deadline,
+   * it is extended by `bootMs` to allow for another boot.
+   */
   watchRecovery(goals: RecoveryGoals, bootMs: number): void {
     // A process that failed to boot would only be reported twice.
     if (this.world.violations.some(({ id }) => id === readyProperty.id)) return;
@@ -134,7 +140,7 @@ export class ReadyCheck {
       get defaultMs() {
         return goals.defaultMs + bootMs;
       },
-      // This is called after every event, and true ends the wait.
+      // This is called after every event. True ends the wait, which a reported violation must also do.
       isMet: () => poll({ isOverdue: false }) !== 'waiting',
       onMissed: () => poll({ isOverdue: true }),
     });

@@ -28,17 +28,20 @@ export const readiness: Property = {
 /** Returns the same violations, in the order that the top of this file lists. */
 export function rootCauseFirst(world: World, violations: readonly Violation[]): Violation[] {
   const withId = ({ id }: Property): Violation[] => violations.filter((each) => each.id === id);
+  // A crash here is a process failure, which violates `noFailure`, or a failed assertion.
   const crashes = violations.filter(({ id }) => id === noFailure.id || id === assertionsHold.id);
-  const rank1 = withId(fullySimulated);
-  const { rootCauses: serverFailures } = world;
-  const rank2 = crashes.filter((each) => serverFailures.has(each));
-  const rank3 = withId(setupCompletes);
-  const rank4 = withId(readiness);
+  const notSimulated = withId(fullySimulated);
+  const serverFailures = crashes.filter((each) => world.rootCauses.has(each));
+  const failedSetups = withId(setupCompletes);
+  const notReady = withId(readiness);
   const protocols = [...world.consensus.values()];
-  const rank5 = violations.filter((each) => protocols.some((protocol) => protocol.violations.has(each)));
-  const ranks4To6 = [...rank4, ...rank5, ...violations].filter((each) => !crashes.includes(each));
-  // A violation that is in several ranks keeps its first place.
-  return [...new Set([...rank1, ...rank2, ...rank3, ...insertCrashes(ranks4To6, crashes)])];
+  const brokenRules = violations.filter((each) =>
+    protocols.some((protocol) => protocol.violations.has(each)),
+  );
+  const nonCrashes = [...notReady, ...brokenRules, ...violations].filter((each) => !crashes.includes(each));
+  const first = [...notSimulated, ...serverFailures, ...failedSetups];
+  // The lists overlap. The Set keeps each violation only in its earliest place.
+  return [...new Set([...first, ...insertCrashes(nonCrashes, crashes)])];
 }
 
 /** Puts each crash before the first other violation that is no earlier, because it may have caused that. */

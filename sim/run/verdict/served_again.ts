@@ -17,12 +17,17 @@
  *     POST     ok  x  x                        |         unchecked
  *
  * An attempt is one operation. It is answered if it gets any response, and served if that is a success or a
- * rejection such as a 404. Otherwise it has failed. An obligation is a kind that must be served again. A goal
- * is a condition with a deadline: its `isMet` is polled after every event, and ends the wait if it is true.
- * A probe is a request that the runner repeats by itself. An attempt has a `route` if the workload generated
- * it from a list of HTTP routes, and `repeat` if it can be sent again.
- * Kinds are names such as `GET /orders/*`. A null kind need not be served again. A watch is the state of
- * waiting for one obligation. `server` is a machine's number, or `anyServer` if it is unknown or any will do.
+ * rejection such as a 404. Otherwise it has failed. An obligation is a kind that must be served again. A kind
+ * that was not served regularly is unreliable, and gets at most a warning. A goal is a condition with a
+ * deadline: its `isMet` is polled after every event, and ends the wait if it is true. A probe is a request
+ * that the runner repeats by itself. An attempt has a `route` if the workload generated it from a list of
+ * HTTP routes, and `repeat` if it can be sent again. Kinds are names such as `GET /orders/*`. A null kind
+ * need not be served again. A watch is the state of waiting for one obligation. `server` is a machine's
+ * number, or `anyServer` if it is unknown or any will do.
+ *
+ * `about(subject).msg(id, ...)` creates a message with a subject, which says how the property was violated. A
+ * violation's `cause` has labels that tell bugs apart. Known failures match these two, whereas the id names
+ * the wording.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -95,15 +100,16 @@ function retryableFailuresOf({ attempts }: Obligation): Attempt[] {
 }
 
 /**
- * Whether a kind worked reliably in its attempts before the first fault (`early`). At least half of those in
- * brackets must have been served:
+ * Whether a kind worked reliably in its attempts before the first fault (`early`). At least half must have
+ * been served in the span from the first served one to the last, or to the end if only one was served.
+ * Brackets show that span:
  *
  *     x x [ok x ok] x x    yes: the first failures are due to the boot, and the last ones may be the bug
  *     x x [ok x x x]       no: a single success may be luck, so the failures after it count
  *     x x x                still booting, so one served attempt at any later time is enough
  */
-function wasServedRegularly(attempts: readonly Attempt[], early: readonly Attempt[]): boolean {
-  if (!early.some(wasServed)) return attempts.some(wasServed);
+function wasServedRegularly(allAttempts: readonly Attempt[], early: readonly Attempt[]): boolean {
+  if (!early.some(wasServed)) return allAttempts.some(wasServed);
   const first = early.findIndex(wasServed);
   const last = early.findLastIndex(wasServed);
   const wasServedOnce = first === last;
@@ -125,7 +131,7 @@ function hasUsedUpQuota(attempts: readonly Attempt[], early: readonly Attempt[])
  * Returns the machines that served these attempts side by side, and so must each serve again. Empty if any
  * machine will do: there is only one, one is a standby that never served, or they took turns.
  */
-function findReplicas(attempts: readonly Attempt[]): number[] {
+function findSideBySideServers(attempts: readonly Attempt[]): number[] {
   const withKnownServer = attempts.filter(({ server }) => server !== anyServer);
   const byServer = groupBy(withKnownServer, ({ server }) => server);
   if (byServer.size < 2) return [];
@@ -194,14 +200,14 @@ export class ServedAgain {
   private readonly kindOfInput: (input: unknown) => string | null;
   private readonly obligations: readonly Obligation[];
   /** The kinds that have no obligation, because they were not served regularly. */
-  private readonly irregular: readonly Obligation[];
+  private readonly unreliableKinds: readonly Obligation[];
   private readonly watched: ReturnType<RecoveryGoals['watch']>[] = [];
   /** The clients that have had no response since their goal was set. */
   private readonly waiting = new Set<string>();
   /** The number of operations that were served since the faults were healed. */
   private servedCount = 0;
   /** When the workload was held so that rate limits could expire, or Infinity. */
-  private pausedNs = Infinity;
+  private pauseStartNs = Infinity;
 
   /** Starts the deadlines of all clients and kinds. `firstFaultNs` is Infinity in a run without faults. */
   constructor(
@@ -217,15 +223,15 @@ export class ServedAgain {
     this.firstFaultNs = firstFaultNs;
     const inputs = clients.ended.map(({ input }) => input);
     this.kindOfInput = createKindClassifier(inputs, operationKind, world);
-    const { obligations, irregular } = this.classifyKinds();
+    const { obligations, unreliableKinds } = this.classifyKinds();
     this.obligations = obligations;
-    this.irregular = irregular;
-    this.trackEndingAttempts();
+    this.unreliableKinds = unreliableKinds;
+    this.recordAttemptsAsTheyEnd();
     // The verdict lists each declared property, so one with nothing to check is left out.
     world.declare(progress);
     if (this.obligations.length > 0) world.declare(servesAgain);
     this.watchClients(clients.running);
-    this.obligations.forEach((each, index) => this.watchKind(each, index));
+    this.obligations.forEach((each, probeOrder) => this.watchKind(each, probeOrder));
   }
 
   /** Names an attempt's kind, by its route or else by its input. Null if it need not be served again. */
@@ -236,13 +242,16 @@ export class ServedAgain {
     return route.isRepeatable() ? route.name : null;
   }
 
-  /** From now on, notes each attempt that ends: for its client's progress, and in the lists of its kind. */
-  private trackEndingAttempts(): void {
-    const byKind = groupBy([...this.obligations, ...this.irregular], ({ kind }) => kind);
+  /**
+   * From now on, notes each attempt that ends: for its client's progress, in the lists of its kind, and in
+   * `servedCount`, which shows when a kind is overdue.
+   */
+  private recordAttemptsAsTheyEnd(): void {
+    const byKind = groupBy([...this.obligations, ...this.unreliableKinds], ({ kind }) => kind);
     this.clients.onEnd = (attempt) => {
       if (wasServed(attempt)) this.servedCount++;
       if (wasAnswered(attempt)) this.waiting.delete(attempt.client);
-      // An exempt attempt, or one of a kind that is new since the faults, has no list.
+      // A null kind, or one that is new since the faults, has no list.
       const ofSameKind = byKind.get(this.kindOf(attempt) ?? '') ?? [];
       for (const { server, attempts } of ofSameKind) if (wentTo(server, attempt)) attempts.push(attempt);
     };
@@ -261,22 +270,25 @@ export class ServedAgain {
     if (this.world.violations.length > 0) return;
     // A kind that missed its first deadline with the status 429 can pass only once that limit has expired.
     if (this.obligations.some(({ wasRateLimited }) => wasRateLimited)) this.waitOutRateLimits();
-    const { ended, running } = this.clients;
-    const lastOf = (name: string) => ended.findLast(({ client }) => client === name);
-    this.watchClients(running.filter((name) => lastOf(name)?.disposition === 'unanswered'));
+    const { ended: endedAttempts, running: runningNames } = this.clients;
+    const lastOf = (name: string) => endedAttempts.findLast(({ client }) => client === name);
+    this.watchClients(runningNames.filter((name) => lastOf(name)?.disposition === 'unanswered'));
     this.obligations
       .filter(({ attempts }) => hasFailed(attempts.at(-1)))
-      .forEach((each, index) => this.watchKind(each, index));
+      .forEach((each, probeOrder) => this.watchKind(each, probeOrder));
     this.settle();
   }
 
-  /** Pauses the workload before a second try. A rate limit expires meanwhile, but leaked permits do not. */
+  /**
+   * Pauses the workload before a second try. A rate limit expires meanwhile, but a server that never frees
+   * the slots of failed requests still responds with 429.
+   */
   private waitOutRateLimits(): void {
     const { world } = this;
     // The limit has left the check undecided. The second try decides it afresh.
     world.undecided.delete(servesAgain.id);
-    this.pausedNs = world.scheduler.nowNs;
-    world.workloadHeldUntilNs = this.pausedNs + rateLimitWindowNs;
+    this.pauseStartNs = world.scheduler.nowNs;
+    world.workloadHeldUntilNs = this.pauseStartNs + rateLimitWindowNs;
     world.run(world.workloadHeldUntilNs);
   }
 
@@ -304,14 +316,17 @@ export class ServedAgain {
   private retryAfterWorkload(failing: readonly Obligation[]): void {
     // Probes need running clients. So start them with nothing to do, in the phase that follows the workload.
     this.clients.start((client) => client.sleep(0), 'finalReads');
-    failing.forEach((each, index) => this.watchKind(each, index, retryableFailuresOf(each)));
+    // Each watch schedules its probes, which are sent while `settle` runs the world.
+    failing.forEach((each, probeOrder) => this.watchKind(each, probeOrder, retryableFailuresOf(each)));
     this.settle();
   }
 
   /** Warns once for each kind whose recovery the run has not shown, however many machines serve it. */
   private warnOfUncheckedKinds(): void {
     // Each kind has exactly one entry for `anyServer`, which holds all its attempts.
-    const onePerKind = [...this.obligations, ...this.irregular].filter(({ server }) => server === anyServer);
+    const onePerKind = [...this.obligations, ...this.unreliableKinds].filter(
+      ({ server }) => server === anyServer,
+    );
     for (const each of onePerKind) {
       const warning = this.explainUnchecked(each);
       if (warning !== undefined) this.world.warn(warning, { kind: 'unchecked' });
@@ -345,7 +360,7 @@ export class ServedAgain {
         { kind },
       );
     }
-    if (this.irregular.some((each) => each.kind === kind))
+    if (this.unreliableKinds.some((each) => each.kind === kind))
       return msg(
         'workload/irregular',
         'The recovery of `{kind}` was not checked, because it was not served regularly before the faults.',
@@ -359,39 +374,46 @@ export class ServedAgain {
   }
 
   /**
-   * Divides the kinds of operation so far into obligations, and the irregular rest, which may fail without a
+   * Divides the kinds of operation so far into obligations, and the unreliable rest, which may fail without a
    * bug. A kind gets one obligation for any machine, and one for each machine that served it side by side.
    */
-  private classifyKinds(): { obligations: Obligation[]; irregular: Obligation[] } {
-    const { ended } = this.clients;
+  private classifyKinds(): { obligations: Obligation[]; unreliableKinds: Obligation[] } {
+    const { ended: endedAttempts } = this.clients;
     const isEarly = ({ endNs }: Attempt): boolean => endNs < this.firstFaultNs;
     // If nothing was answered before the first fault, and nothing was served since, that fault may have
     // broken the service for good. No kind had a chance to be served regularly, so all must recover.
-    const wasBrokenFromStart = !ended.filter(isEarly).some(wasAnswered) && !ended.some(wasServed);
+    const wasBrokenFromStart =
+      !endedAttempts.filter(isEarly).some(wasAnswered) && !endedAttempts.some(wasServed);
     const obligations: Obligation[] = [];
-    const irregular: Obligation[] = [];
-    for (const [kind, attempts] of groupBy(ended, (each) => this.kindOf(each))) {
+    const unreliableKinds: Obligation[] = [];
+    for (const [kind, attempts] of groupBy(endedAttempts, (each) => this.kindOf(each))) {
       const early = attempts.filter(isEarly);
       const isExpectedToWork = wasBrokenFromStart || wasServedRegularly(attempts, early);
+      // A quota that the workload filled before any fault stays full, even on a correct server.
       if (isExpectedToWork && !hasUsedUpQuota(attempts, early))
-        for (const server of [anyServer, ...findReplicas(early)])
+        for (const server of [anyServer, ...findSideBySideServers(early)])
           obligations.push({ kind, server, attempts: attempts.filter((each) => wentTo(server, each)) });
-      else irregular.push({ kind, server: anyServer, attempts });
+      else unreliableKinds.push({ kind, server: anyServer, attempts });
     }
-    return { obligations, irregular };
+    return { obligations, unreliableKinds };
   }
 
   /**
    * Starts the deadline by which a kind must be served again. Meanwhile the runner repeats the requests in
-   * `probes`. Without any, it relies on the workload to try the kind. `position` staggers the kinds' probes.
+   * `probes`. Without any, it relies on the workload to try the kind. `probeOrder` staggers the kinds'
+   * probes.
    */
-  private watchKind(obligation: Obligation, position: number, probes = generatedProbesOf(obligation)): void {
+  private watchKind(
+    obligation: Obligation,
+    probeOrder: number,
+    probes = generatedProbesOf(obligation),
+  ): void {
     if (probes.length === 0) return this.watchWorkload(obligation);
     // A repeated request may rightly be rejected as a duplicate, so a rejection is enough.
     const watch = this.createWatch(obligation, { needsSuccess: false });
-    this.sendProbes(watch, probes, (position + 1) * firstRepeatMs);
+    this.sendProbes(watch, probes, (probeOrder + 1) * firstRepeatMs);
     this.startDeadline(watch, () => {
-      this.examineNewAttempts(watch);
+      this.finishWatchIfServed(watch);
       return watch.isDone;
     });
   }
@@ -402,9 +424,9 @@ export class ServedAgain {
     // A 404 for one key says little about the others, so a kind that has succeeded must succeed again.
     const watch = this.createWatch(obligation, { needsSuccess: attempts.some(hasSucceeded) });
     // Once this many operations are served, a workload that still uses the kind would have tried it.
-    const dueCount = this.servedCount + missedTurnsMax * this.spacingOf(attempts);
+    const dueCount = this.servedCount + missedTurnsMax * this.operationsPerTurn(attempts);
     this.startDeadline(watch, () => {
-      this.examineNewAttempts(watch);
+      this.finishWatchIfServed(watch);
       if (!watch.isDone) watch.isDone = this.isAbandoned(watch, dueCount);
       return watch.isDone;
     });
@@ -425,8 +447,11 @@ export class ServedAgain {
     });
   }
 
-  /** Adds the newly ended attempts to a watch. Only one that began during the watch can show a recovery. */
-  private examineNewAttempts(watch: KindWatch): void {
+  /**
+   * Adds the newly ended attempts to a watch, and sets `isDone` if they show a recovery. Only one that began
+   * during the watch can show that.
+   */
+  private finishWatchIfServed(watch: KindWatch): void {
     const { attempts } = watch.obligation;
     while (watch.examined < attempts.length && !watch.isDone) {
       const attempt = attempts[watch.examined++] as Attempt;
@@ -440,16 +465,17 @@ export class ServedAgain {
 
   /**
    * Notes a served attempt, which ends the watch and gives the kind's recovery time. But if the watch
-   * `needsSuccess`, a rejection such as a 404 is not enough.
+   * `needsSuccess`, because the kind has succeeded before, one rejection is not enough: a 404 for one key
+   * says little about the others.
    */
   private noteServed(watch: KindWatch, attempt: Attempt): void {
     const { obligation, servedInRow, failures, needsSuccess } = watch;
     servedInRow.push(attempt);
-    // Many rejections in a row count as much as a success.
+    // Many rejections in a row do show that the kind no longer fails.
     if (needsSuccess && !hasSucceeded(attempt) && servedInRow.length < significantAttempts) return;
     watch.isDone = true;
     const firstServed = servedInRow[0] as Attempt;
-    // If nothing failed, the time until the workload happened to try the kind was no outage.
+    // If nothing failed, there was no outage, so only the request's own latency is recorded.
     const outageStartNs = failures.length > 0 ? this.world.healedNs : firstServed.startNs;
     this.goals.record(obligation.kind, firstServed.endNs - outageStartNs);
   }
@@ -475,8 +501,9 @@ export class ServedAgain {
   }
 
   /**
-   * After a deadline of `waitedMs` was missed, waits for proof that the kind is still broken: one more failed
-   * attempt, or one that hangs for that long. `pollIsDone` says whether it has recovered or been abandoned.
+   * After a deadline of `waitedMs` was missed, waits for proof that the kind is still broken: one more
+   * failure, with at least two in all, or an attempt that hangs for that long. `pollIsDone` says whether it
+   * has recovered or been abandoned.
    */
   private awaitLateFailure(watch: KindWatch, pollIsDone: () => boolean, waitedMs: number): void {
     // A single failure proves nothing, because it may be due to a dead connection in a pool.
@@ -485,6 +512,7 @@ export class ServedAgain {
       if (pollIsDone()) return true;
       const diagnosis = this.diagnose(watch, failuresNeeded, waitedMs);
       if (diagnosis.state === 'broken') this.concludeFailingKind(watch.obligation, diagnosis.failures);
+      // The third state, `stuckClient`, also ends the watch, because `workload/progress` reports it.
       watch.isDone = diagnosis.state !== 'undecided';
       return watch.isDone;
     };
@@ -515,7 +543,7 @@ export class ServedAgain {
   }
 
   /** Returns how far apart these attempts are on average: 3 if they were every third of all operations. */
-  private spacingOf(attempts: readonly Attempt[]): number {
+  private operationsPerTurn(attempts: readonly Attempt[]): number {
     const { ended } = this.clients;
     const span = ended.lastIndexOf(attempts.at(-1) as Attempt) - ended.indexOf(attempts[0] as Attempt);
     return span / Math.max(1, attempts.length - 1);
@@ -535,9 +563,11 @@ export class ServedAgain {
     const { kind } = obligation;
     const limitStatus = limitStatusOf(failures);
     if (limitStatus === undefined) return this.reportKind(kind, failures);
+    // The pause is shared, so it counts against this kind only if this kind was limited before.
     const isSecondTry = obligation.wasRateLimited === true;
     const isViolation = this.goals.hasUserLimit || (isSecondTry && this.haveLimitsOutlastedPause());
-    // Unlike a quota, a rate limit expires. If the run has no violation, a pause and a second try follow.
+    // Unlike a quota, a rate limit expires. If the run has no violation, a pause and a second try follow. The
+    // flag is set only now, because `isViolation` depends on its earlier value.
     if (limitStatus === tooManyRequests) obligation.wasRateLimited = true;
     if (isViolation) return this.reportKind(kind, failures);
     this.world.leaveUndecided(
@@ -552,11 +582,11 @@ export class ServedAgain {
 
   /** Whether the workload was paused to let rate limits expire, and no limited kind was served afterwards. */
   private haveLimitsOutlastedPause(): boolean {
-    const wasPaused = this.pausedNs < Infinity;
+    const wasPaused = this.pauseStartNs < Infinity;
     const attempts = this.obligations
       .filter(({ wasRateLimited }) => wasRateLimited)
       .flatMap((each) => each.attempts);
-    return wasPaused && !attempts.some((each) => each.startNs > this.pausedNs && wasServed(each));
+    return wasPaused && !attempts.some((each) => each.startNs > this.pauseStartNs && wasServed(each));
   }
 
   /**
@@ -596,7 +626,7 @@ export class ServedAgain {
     const { nowNs: fromNs } = world.scheduler;
     for (const name of names) waiting.add(name);
     const isMet = (): boolean => {
-      // Drop the clients that have finished. `trackEndingAttempts` drops those that get a response.
+      // Drop the clients that have finished. `recordAttemptsAsTheyEnd` drops those that get a response.
       for (const name of waiting) if (!clients.running.includes(name)) waiting.delete(name);
       return waiting.size === 0;
     };
@@ -615,12 +645,13 @@ export class ServedAgain {
   }
 
   /**
-   * Returns the clients that are still `waiting` for a response, although they had an open operation after
-   * `fromNs`. A client without one was only sleeping.
+   * Returns the clients that are still `waiting` for a response, and have had an open operation since their
+   * deadline began at `fromNs`. A client without one was only sleeping.
    */
   private findStuckClients(fromNs: number): StuckClient[] {
     const { ended, pending } = this.clients;
-    // The user can exempt an operation, such as a long poll, from needing a response, unless it has a route.
+    // The user's `operationKind` can exempt an operation, such as a long poll, from needing a response. It
+    // does not apply to an attempt with a route, which takes its kind from that route.
     const isExempt = ({ route, input }: Attempt): boolean =>
       route === undefined && this.kindOfInput(input) === null;
     const all = [...ended, ...pending].filter((each) => this.waiting.has(each.client) && !isExempt(each));
@@ -643,14 +674,18 @@ export class ServedAgain {
     return kind;
   }
 
-  /** Reports a violation of `workload/progress`, with each client's last error and the length of its wait. */
+  /**
+   * Reports a violation of `workload/progress`, with each client's last error and the length of its wait.
+   * `operation` is the kind for which all these clients wait, or `several`.
+   */
   private reportClients(operation: string, stuck: readonly StuckClient[], waitedMs: number): void {
     const { world } = this;
     const hasEnded = ({ endNs }: Attempt): boolean => endNs < Infinity;
-    // Each client's attempts since its last response.
-    const unanswered = stuck.map(({ attempts }) =>
-      attempts.slice(attempts.findLastIndex((each) => hasEnded(each) && wasAnswered(each)) + 1),
-    );
+    const attemptsSinceResponse = ({ attempts }: StuckClient): Attempt[] => {
+      const lastResponseAt = attempts.findLastIndex((each) => hasEnded(each) && wasAnswered(each));
+      return attempts.slice(lastResponseAt + 1);
+    };
+    const unanswered = stuck.map(attemptsSinceResponse);
     const errors = unanswered.flatMap((own) => {
       const last = own.findLast(hasEnded);
       if (last?.outcome === undefined) return [];

@@ -90,7 +90,7 @@ export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): In
     ...(failed.length > 0 ? failed : findUnknownOutcomes(runs)),
     ...findUncheckedModel(runs, scope),
     ...findEmptyReads(runs, scope),
-    ...findMissedSymptoms(runs),
+    ...findNearMatchedTopics(runs),
     ...findMissingFaults(runs, scope),
   ];
 }
@@ -242,7 +242,7 @@ function findMostlyDownPrograms(runs: readonly Activity[]): InconclusiveReason[]
 }
 
 /** Returns a reason for each topic given to `none` that a program seems to log in another form. */
-function findMissedSymptoms(runs: readonly Activity[]): InconclusiveReason[] {
+function findNearMatchedTopics(runs: readonly Activity[]): InconclusiveReason[] {
   return closestMatches(runs)
     .filter(({ isSuspect }) => isSuspect)
     .map(({ property, hint }) => ({
@@ -263,25 +263,27 @@ function findMissedSymptoms(runs: readonly Activity[]): InconclusiveReason[] {
  * - In some run, most outcomes of this kind were unknown. Only such a run records a `cause` to quote.
  */
 function findUnknownOutcomes(runs: readonly Activity[]): InconclusiveReason[] {
-  // `quiet` counts the operations of one kind and run while no fault was active.
   const all = runs
     .flatMap(({ operations }) => operations)
-    .flatMap(({ kind, quiet }) => (quiet ? { kind, ...quiet } : []));
+    .flatMap(({ kind, quiet: faultFreeOutcomes }) =>
+      faultFreeOutcomes ? { kind, ...faultFreeOutcomes } : [],
+    );
   const hasTooManyOverall = exceedsUnknownShare(sumOutcomes(all), unknownShareMax.ofAllKinds);
   return [...groupBy(all, ({ kind }) => kind)].flatMap(([kind, own]) => {
     const counts = sumOutcomes(own);
     const hasTooMany = hasTooManyOverall || exceedsUnknownShare(counts, unknownShareMax.ofOneKind);
-    const cause = own.find((each) => each.cause)?.cause;
-    if (!hasTooMany || cause === undefined) return [];
+    const mostlyUnknownRun = own.find((each) => each.cause);
+    if (!hasTooMany || mostlyUnknownRun?.cause === undefined) return [];
     const reason = msg(
       'earned/unknown-outcomes',
       '{unknown} of {attempts} `{kind}` operations had an unknown outcome although no fault was active. In one run, {cause}. If that is expected, return null for them from `operationKind`',
-      { kind, ...counts, cause },
+      { kind, ...counts, cause: mostlyUnknownRun.cause },
     );
     return { id: outcomesKnown.id, ...reason };
   });
 }
 
+/** Totals the operations that ran while no fault was active, and their unknown outcomes. */
 function sumOutcomes(counts: readonly QuietOutcomes[]): { attempts: number; unknown: number } {
   return {
     attempts: attemptsOf(counts),

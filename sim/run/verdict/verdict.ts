@@ -108,7 +108,14 @@ function describeRuns(outcome: Reason['outcome'], count: number, runs: number) {
     : msg('verdict/aborted', '{count} of {runs} runs could not be completed', { count, runs });
 }
 
-/** Returns the reasons why passing runs have tested too little. Each scenario is judged on its own runs. */
+/**
+ * Returns the reasons why passing runs have tested too little. Each scenario is checked on its own runs:
+ *
+ * - A program was not built from its current source.
+ * - A run left out the scenario's subject: the settings, faults or requests that it is about.
+ * - The runs' activities (their operations, faults and reads) meet a rule of vacuity.ts.
+ * - No property ever held, and the runs passed only because their failures were tolerated.
+ */
 function findVacuity(runs: readonly RunResult[], scope: Scope): Reason[] {
   const outcome = 'inconclusive';
   if (runs.length === 0) return [{ outcome, ...msg('earned/no-run', 'no seed ran') }];
