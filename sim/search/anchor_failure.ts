@@ -2,6 +2,8 @@
  * Turns a failing run into a stored failure: a seed, and steps that wait for events and inject faults. A test
  * later replays the steps with other seeds too, where a workload of three operations would rarely meet the
  * bug. So only the faults, the knobs and the duration are shrunk, and never the workload or the machines.
+ *
+ * A run's case is the part of its input that shrinking edits: its sizes, faults, knobs and operations.
  */
 import { isAnnotation, withoutRecovery } from '../faults/schedule.ts';
 import { openRun, type RunRequest } from '../run/run.ts';
@@ -35,7 +37,8 @@ export function hasViolation(violation: Violation): (info: RunInfo) => boolean {
 /**
  * Converts a failing run to the shortest steps that are seen to reproduce its first violation, or returns
  * null if none do. `original` is the run of `request`. `reported` is the run that the user was shown: the
- * same one, or a shrunk one with the same workload.
+ * same one, or a shrunk one with the same workload. `redact` removes credentials from the steps, and `onRun`
+ * is called after each shrink attempt.
  */
 export function shrinkToSteps(
   request: RunRequest,
@@ -43,9 +46,10 @@ export function shrinkToSteps(
   reported: RunFile,
   { redact, onRun }: { readonly redact: Redact; readonly onRun?: ShrinkOptions['onRun'] },
 ): StoredFailure | null {
+  // The report's budget may have run out with many faults left.
   const shrunk = shrinkForReview(request, reported, onRun);
   const isFailure = hasViolation(reported.info.verdict.violations[0] as Violation);
-  // The first run of a replay has the stored seed and waits. Later runs, which vary them, are skipped.
+  // Only a replay's first run uses the stored seed and wait times, so the later ones are skipped.
   const failsInFirstRun = (stored: StoredFailure): boolean =>
     replayFailure(request, stored, { isFailure, last: 1 }).failing !== undefined;
   // Steps are replayed at the scenario's full duration, where the faults of a shortened run may no longer
@@ -64,18 +68,23 @@ export function shrinkToSteps(
 function shrinkForReview(request: RunRequest, file: RunFile, onRun: ShrinkOptions['onRun']): RunFile {
   const faults = withoutRecovery(file.info.faultSchedule).filter((each) => !isAnnotation(each));
   if (faults.length <= reviewableLength) return file;
+  // Passing `original` saves the shrinker from repeating that run. `onRun` reports its progress.
   const options = { ...stepsBudget, onlyFaults: true, original: file, ...(onRun && { onRun }) };
-  return shrink(requestOfCase(request, caseOf(file.info)), options).file;
+  const replayRequest = requestOfCase(request, caseOf(file.info));
+  return shrink(replayRequest, options).file;
 }
 
 /**
- * Repeats a failing run to find the event before each fault, and returns it as a stored failure. `request`
- * has the run's scenario, seed and injected bugs. `redact` removes credentials from the steps.
+ * Repeats a failing run to find the event before each fault, and returns it as a stored failure. `info`
+ * describes that run, which may be a shrunk version of `request`. `redact` removes credentials from the
+ * steps.
  */
 export function anchoredFailure(request: RunRequest, info: RunInfo, redact: Redact): StoredFailure {
   const { seed, input, options, verdict } = info;
   const run = openRun(requestOfCase(request, caseOf(info)));
-  const steps = anchorFaults(run, { isScripted: typeof request.scenario.nemesis === 'function', redact });
+  // The steps must not make a fault last longer than a scenario's own nemesis script does.
+  const isScripted = typeof request.scenario.nemesis === 'function';
+  const steps = anchorFaults(run, { isScripted, redact });
   run.dispose();
   return {
     violation: verdict.violations[0]?.id ?? '',

@@ -10,6 +10,9 @@
  *
  * The steps inject each fault at the same instant as the schedule. Time only selects among many occurrences
  * of an anchor, sets how long a fault lasts, and places the faults that degrade a machine for a while.
+ *
+ * A schedule entry is harmful if it breaks something, unlike a note or a repair, which ends a fault. A
+ * `leader` step names the current leader, so that a replay which elects another can redirect the faults.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { AnyAction } from '../faults/fault.ts';
@@ -84,7 +87,7 @@ export function anchorFaults(run: Run, options: AnchorOptions): FaultStep[] {
   for (const [position, fault] of injectedFaults.entries())
     // Notes and goals have no effect, so only an exact copy of the run needs them.
     if (options.isExact === true || !isAnnotation(fault))
-      writer.addFault(fault, boundaryIndexOfFault(boundaries, position));
+      writer.addEntry(fault, boundaryIndexOfFault(boundaries, position));
   writer.addRepairs(run.injector.pendingRepairs());
   return writer.steps;
 }
@@ -142,10 +145,10 @@ class StepWriter {
   private readonly boundaries: readonly TimedBoundary[];
   /** The time at which the steps so far end, and the index of the first boundary after that. */
   private nowNs = 0;
-  private firstUnpassed = 0;
+  private firstUnpassedIndex = 0;
   private leader = noLeader;
   /** Whether the last injection was a fault, which is then still active, rather than a repair or a note. */
-  private wasLastHarmful = false;
+  private isFaultActive = false;
 
   constructor(run: Run, boundaries: readonly TimedBoundary[], options: AnchorOptions) {
     this.run = run;
@@ -154,19 +157,19 @@ class StepWriter {
   }
 
   /**
-   * Adds the steps that wait for a fault's time or trigger, and inject it. For a triggered fault,
-   * `boundaryIndex` is the boundary that triggered it. For a timed one, it is the first boundary after it.
+   * Adds the steps that wait for a schedule entry's time or trigger, and inject it. `boundaryIndex` is the
+   * first boundary at or after the entry, which is its trigger if it has one.
    */
-  addFault(fault: ScheduledFault, boundaryIndex: number): void {
-    const { atNs: _, trigger, ...action } = fault;
-    const isHarmful = isFault(fault, this.run.injector.faults, this.run.world.links);
+  addEntry(entry: ScheduledFault, boundaryIndex: number): void {
+    const { atNs: _, trigger, ...action } = entry;
+    const isHarmful = isFault(entry, this.run.injector.faults, this.run.world.links);
     const isTimed = trigger === undefined;
-    if (isTimed) this.addWaitForTime(fault, boundaryIndex, isHarmful);
+    if (isTimed) this.addWaitForTime(entry, boundaryIndex, isHarmful);
     else this.addWaitForTrigger(boundaryIndex);
     // A replay may elect another leader, and then redirects the fault. A repair just follows its fault.
-    if (isHarmful) this.noteLeader(boundaryIndex);
+    if (isHarmful) this.addLeaderStepIfChanged(boundaryIndex);
     // `timeoutMsFor` reads this, so that the next wait does not prolong an active fault.
-    this.wasLastHarmful = isHarmful;
+    this.isFaultActive = isHarmful;
     this.addInjection(action);
   }
 
@@ -174,24 +177,25 @@ class StepWriter {
    * Adds a sleep until the time of a fault without a trigger. If the instant matters, as for a crash, the
    * steps first wait for the victim's last I/O, so that the fault follows that I/O in a shifted run too.
    */
-  private addWaitForTime(fault: ScheduledFault, nextBoundary: number, isHarmful: boolean): void {
+  private addWaitForTime(fault: ScheduledFault, nextBoundaryIndex: number, isHarmful: boolean): void {
+    // The entry may also be a repair or a note, whose exact instant does not matter.
     const dependsOnInstant = isHarmful && interruptions.has(familyOf(fault));
     const mustSurviveEdits = this.options.isExact !== true;
     if (dependsOnInstant && mustSurviveEdits) {
       const victims = victimsOf<number>(fault, this.run.injector.faults);
-      const lastIo = this.findLastRecent(nextBoundary, fault.atNs, ({ machine }) =>
+      const lastIo = this.findLastRecent(nextBoundaryIndex, fault.atNs, ({ machine }) =>
         victims.includes(machine),
       );
       if (lastIo !== null) this.addWait(lastIo);
     }
     this.addSleepUntil(fault.atNs);
-    // The sleep has passed all boundaries before the fault.
-    this.firstUnpassed = Math.max(this.firstUnpassed, nextBoundary);
+    // The sleep has passed all boundaries before the fault, so no later step can wait for them.
+    this.firstUnpassedIndex = Math.max(this.firstUnpassedIndex, nextBoundaryIndex);
   }
 
   /** Adds a wait for the boundary that triggered a fault, unless an earlier fault has waited for it too. */
   private addWaitForTrigger(index: number): void {
-    if (index >= this.firstUnpassed) this.addWait(index);
+    if (index >= this.firstUnpassedIndex) this.addWait(index);
   }
 
   /** If the steps leave faults active, adds a sleep until the end of the fault phase, and their repairs. */
@@ -216,11 +220,8 @@ class StepWriter {
     this.nowNs = atNs;
   }
 
-  /**
-   * Adds a step that names the leader just before a boundary, if it has changed. A replay that elects another
-   * leader can then aim the faults at that one.
-   */
-  private noteLeader(index: number): void {
+  /** Adds a step that names the leader just before the boundary with this index. */
+  private addLeaderStepIfChanged(index: number): void {
     const leader = this.boundaries[index - 1]?.leader ?? noLeader;
     if (leader === noLeader || leader === this.leader) return;
     this.leader = leader;
@@ -236,7 +237,7 @@ class StepWriter {
     atNs: number,
     accepts: (boundary: TimedBoundary) => boolean,
   ): number | null {
-    for (let index = end - 1; index >= this.firstUnpassed; index--) {
+    for (let index = end - 1; index >= this.firstUnpassedIndex; index--) {
       const boundary = this.boundaries[index] as TimedBoundary;
       if (atNs - boundary.atNs > recentNs) break;
       if (accepts(boundary)) return index;
@@ -269,7 +270,8 @@ class StepWriter {
     const boundary = this.boundaries[index] as TimedBoundary;
     const { wakeNs, nth } = this.planWait(index);
     this.addSleepUntil(wakeNs);
-    this.noteLeader(index);
+    // A replay must identify its leader before the wait, which may be for I/O of that leader.
+    this.addLeaderStepIfChanged(index);
     const timeoutMs = this.timeoutMsFor((boundary.atNs - this.nowNs) / nsPerMs);
     const until = {
       ...this.anchorAt(boundary),
@@ -278,7 +280,7 @@ class StepWriter {
     };
     this.steps.push({ until });
     this.nowNs = boundary.atNs;
-    this.firstUnpassed = index + 1;
+    this.firstUnpassedIndex = index + 1;
   }
 
   /**
@@ -292,7 +294,7 @@ class StepWriter {
    */
   private planWait(index: number): { wakeNs: number; nth: number } {
     const { atNs } = this.boundaries[index] as TimedBoundary;
-    const occurrences = this.similarBoundaries(this.firstUnpassed, index);
+    const occurrences = this.similarBoundaries(this.firstUnpassedIndex, index);
     // No sleep can separate the occurrences of one instant, so only earlier ones can be skipped.
     const simultaneous = occurrences.filter((each) => each.atNs === atNs);
     const lastSkippable = occurrences.findLast((each) => each.atNs < atNs);
@@ -306,8 +308,8 @@ class StepWriter {
 
   /** Returns the timeout of a wait that took `waitMs` in this run, or undefined if the default is enough. */
   private timeoutMsFor(waitMs: number): number | undefined {
-    // A longer wait would prolong the active fault beyond what the scenario's script allows.
-    if (this.options.isScripted && this.wasLastHarmful) return Math.floor(waitMs) + 1;
+    // Time out just after `waitMs`. More would prolong the fault beyond what the scenario's script allows.
+    if (this.options.isScripted && this.isFaultActive) return Math.floor(waitMs) + 1;
     // Otherwise allow twice the time, in whole seconds.
     const timeoutMs = Math.ceil((2 * waitMs) / 1000) * 1000;
     return timeoutMs > anchorTimeoutMs ? timeoutMs : undefined;

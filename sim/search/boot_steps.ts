@@ -84,7 +84,10 @@ class RemainingBoot {
   }
 }
 
-/** Runs the boot without faults, and records the I/O boundaries that it passes. */
+/**
+ * Runs the boot without faults, and records the I/O boundaries that it passes. If the boot never ends, it
+ * stops at the time limit of the fault phase.
+ */
 function observeBoot(base: RunRequest): RemainingBoot {
   const run = openRun({ ...base, faultSchedule: [] });
   const boundaries: TimedBoundary[] = [];
@@ -96,9 +99,9 @@ function observeBoot(base: RunRequest): RemainingBoot {
   while (run.isBooting && run.nextNs < run.world.faultsEndNs)
     run.runUntil(Math.max(run.nextNs, run.nowNs + 1));
   // A script starts 1 ns after a boot that takes any time (`startNemesis` in sim/run/run.ts).
-  const startNs = run.nowNs === 0 ? 0 : run.nowNs + 1;
+  const scriptStartNs = run.nowNs === 0 ? 0 : run.nowNs + 1;
   run.dispose();
-  return new RemainingBoot(boundaries, startNs);
+  return new RemainingBoot(boundaries, scriptStartNs);
 }
 
 /** Whether a wait for the anchor would count this boundary. */

@@ -6,6 +6,9 @@
  * run has no violation that the original's control run lacks.
  *
  * A candidate runs on after its violation, because an accepted run is saved at once and must be complete.
+ *
+ * Candidates are considered one by one, while worker threads prefetch: they run the upcoming ones in case
+ * those are needed. `replays` simulates cases and caches their outcomes.
  */
 import { assert } from '../../core/base/assert.ts';
 import { isAnnotation, withoutRecovery } from '../faults/schedule.ts';
@@ -188,8 +191,9 @@ export class Search {
     this.current = caseOf(file.info);
     this.original = { case: this.current, violation };
     this.options = options;
+    // Simulated events have a budget too, so that very long runs end the search sooner.
     this.eventsLeft = Math.min(options.attempts * eventsPerAttempt(file.info), options.eventsMax ?? Infinity);
-    this.cacheIfFaultless(this.current);
+    this.cacheAsOwnControlIfFaultless(this.current);
   }
 
   /** The smallest run so far. The target comes first, because reports lead with the first violation. */
@@ -217,8 +221,9 @@ export class Search {
     for (const { next, upcoming } of this.withLookahead(this.untried(candidates))) {
       const failingRun = this.reproduce(next.candidate, upcoming);
       this.tried++;
+      // The violation alone is not enough: `showsOriginalBug` also checks the control run.
       const isAccepted =
-        failingRun !== null && allows(failingRun) && this.isSameFailure(next.candidate, failingRun);
+        failingRun !== null && allows(failingRun) && this.showsOriginalBug(next.candidate, failingRun);
       if (isAccepted) this.accept(next.candidate, failingRun);
       else this.rejected.add(next.key);
       this.options.onRun?.(this);
@@ -243,17 +248,17 @@ export class Search {
     return this.run(candidate, casesToPrefetch).file;
   }
 
-  /** Yields each candidate while the budget lasts, with one upcoming candidate for each other thread. */
+  /** Yields each candidate while the budget lasts, with an upcoming one for each worker to prefetch. */
   private *withLookahead(
     candidates: Iterator<Candidate, void>,
   ): Generator<{ next: Candidate; upcoming: readonly Candidate[] }> {
     const queue: Candidate[] = [];
     while (!this.isOutOfBudget) {
-      // The other threads may become available only in the middle of a search.
+      // Keep requesting the workers, which may become available only in the middle of a search.
       this.parallel ??= this.options.parallel?.(this);
-      const threads = 1 + (this.parallel?.width ?? 0);
+      const workerCount = this.parallel?.width ?? 0;
       const attemptsLeft = this.options.attempts - this.tried;
-      const wantedLength = Math.min(threads, attemptsLeft);
+      const wantedLength = Math.min(1 + workerCount, attemptsLeft);
       queue.push(...take(candidates, wantedLength - queue.length));
       const next = queue.shift();
       if (next === undefined) return;
@@ -274,12 +279,16 @@ export class Search {
     }
   }
 
-  /** Returns a candidate's result, from another thread if one started it, and charges it to the budget. */
+  /**
+   * Returns a candidate's result, from another thread if one started it, and charges it to the budget. If
+   * this thread must run it, the workers start on `casesToPrefetch` meanwhile.
+   */
   private run(candidate: RunCase, casesToPrefetch: readonly RunCase[] = []): CandidateResult {
     const result = this.parallel?.take(candidate) ?? this.runInThisThread(candidate, casesToPrefetch);
     this.replays.remember(candidate, result.outcome);
     const { verdict, events } = result.outcome;
     const wasTooLongToFinish = verdict === null && events > this.replays.eventsMaxOf(candidate);
+    // The shrinker reports this count, because an abandoned run may hide a smaller failure.
     if (wasTooLongToFinish) this.abandoned++;
     this.eventsLeft -= events;
     return result;
@@ -299,11 +308,12 @@ export class Search {
    * can have it for a new reason: "all 3 nodes finish" fails with 2 nodes. So without its faults, the
    * candidate may have only the violations that the original has without its faults.
    */
-  private isSameFailure(candidate: RunCase, { info }: RunFile): boolean {
+  private showsOriginalBug(candidate: RunCase, { info }: RunFile): boolean {
     const { original } = this;
+    // `findViolation` compares only keys. `isSameViolation` also compares the words of free-text messages.
     const found = findViolation(info, this.target);
     if (found === undefined || !isSameViolation(found, original.violation)) return false;
-    this.cacheIfFaultless(candidate);
+    this.cacheAsOwnControlIfFaultless(candidate);
     const inControl = this.violationsWithoutFaults(candidate);
     // A control run that did not finish proves nothing.
     if (inControl === null) return false;
@@ -315,7 +325,7 @@ export class Search {
   }
 
   /** If a case has already run and no fault landed, caches it as its own control run, which saves a run. */
-  private cacheIfFaultless(runCase: RunCase): void {
+  private cacheAsOwnControlIfFaultless(runCase: RunCase): void {
     const outcome = this.replays.known(runCase);
     if (outcome === undefined) return;
     const injectedFaults = outcome.faultSchedule.filter((each) => !isAnnotation(each));

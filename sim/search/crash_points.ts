@@ -294,13 +294,13 @@ function machinesToCrash(run: Run, request: RunRequest, names: readonly string[]
  */
 function resolveTargets(run: Run, { scenario }: RunRequest, names: readonly string[] | undefined): number[] {
   const resolver = createNameResolver(run);
-  // Reject an unknown name now, because the error of `targetsOf` would blame the scenario's options.
+  // Called only to throw if a given name is unknown. The error of `targetsOf` would blame the scenario.
   resolver.machines(names);
   // A scenario with a nemesis script has no nemesis options, so the defaults apply.
   const scenarioOptions = typeof scenario.nemesis === 'object' ? scenario.nemesis : {};
   const selection = names === undefined ? scenarioOptions : { machines: names };
-  const { generic: crashTargets } = targetsOf(resolver, selection);
-  return crashTargets;
+  // A crash is a generic fault, as opposed to one that a service defines.
+  return targetsOf(resolver, selection).generic;
 }
 
 /** Creates a nemesis only to look up machines. It injects nothing, so any group and random stream will do. */

@@ -15,6 +15,10 @@
  * A neighbour must stay within the faults that the scenario's nemesis allows. The default nemesis has options
  * that say so. A scenario's own nemesis script has none, so its steps are neither repeated nor stretched, and
  * only replicas with a leader are exchanged.
+ *
+ * The player (`StepPlayer`) executes the steps in one run. A group is the machines of one service, and the
+ * primary service is the one that the workload uses. An anchor's peer is the other end of its network I/O. An
+ * action is harmful if it breaks something, unlike a repair or a note.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { UsageError } from '../base/input.ts';
@@ -138,8 +142,10 @@ export function replayFailure(
     runs++;
     let hasFailed: boolean;
     try {
+      // `close` simulates the run to its end.
       const { info } = run.close();
       hasFailed = isFailure(info);
+      // `whyUnexercised` compares this with the stored input.
       coverage.input = info.input;
     } catch (error) {
       // A step that the run rejects shows no bug in the program.
@@ -253,7 +259,8 @@ function findObstacleToFault(
   if (kind === 'upgrade') return undefined;
   // The run itself reports an unknown kind of fault.
   if (registry.find(action) === undefined) return undefined;
-  const fault = asClassifiable(action);
+  const fault = castToScheduledFault(action);
+  // An action that sets the links back to the scenario's usual parameters counts as a repair.
   const isHarmful = isFault(fault, registry, { ...defaultLinks, ...scenario.links });
   // A harmless action, such as a repair, is always allowed.
   if (!isHarmful || nemesisAllows(scenario, fault, named, lanes)) return undefined;
@@ -261,7 +268,7 @@ function findObstacleToFault(
 }
 
 /** A step's action lacks a scheduled fault's time and machine numbers, but classifying it needs neither. */
-function asClassifiable(action: NamedAction): ScheduledFault {
+function castToScheduledFault(action: NamedAction): ScheduledFault {
   return action as unknown as ScheduledFault;
 }
 
@@ -345,7 +352,7 @@ const startDelayMsMax = 1000;
 class StepPlayer {
   private readonly run: Run;
   private readonly nemesis: Nemesis;
-  private readonly primary: string;
+  private readonly primaryGroup: string;
   /** The options of the scenario's default nemesis, unless it has its own script. */
   private readonly scenarioNemesis: NemesisOptions | 'script';
   /** Null for the stored run. */
@@ -354,20 +361,23 @@ class StepPlayer {
   private standIns: number[] = [];
   /** The stored machines whose stand-in is settled, because a step has singled them out. */
   private readonly settled = new Set<number>();
-  /** Whether the steps name a leader, so that the replicas differ only in their roles. */
-  private hasRoles = false;
+  /** If so, the replicas differ only in which of them leads. */
+  private stepsNameLeader = false;
   /** Shared by all runs of this failure. */
   private readonly coverage: ReplayCoverage;
 
-  /** `label` names the random stream from which the player draws. */
+  /**
+   * The player injects through a nemesis of its own, whose random stream `label` names. `scenarioNemesis`
+   * never runs, and only limits how the steps may vary.
+   */
   constructor(
     run: Run,
     scenarioNemesis: RunRequest['scenario']['nemesis'],
     { variation, label, coverage }: { variation: Variation | null; label: string; coverage: ReplayCoverage },
   ) {
-    this.primary = run.services.find(({ isPrimary }) => isPrimary)?.name ?? '';
+    this.primaryGroup = run.services.find(({ isPrimary }) => isPrimary)?.name ?? '';
     this.run = run;
-    this.nemesis = run.injector.createNemesis(this.primary, label);
+    this.nemesis = run.injector.createNemesis(this.primaryGroup, label);
     this.scenarioNemesis = typeof scenarioNemesis === 'function' ? 'script' : (scenarioNemesis ?? {});
     this.coverage = coverage;
     this.variation = variation;
@@ -380,8 +390,8 @@ class StepPlayer {
   start(steps: readonly FaultStep[]): void {
     const { world } = this.run;
     const { unseen } = this.coverage;
-    // Steps that name a leader aim at roles, so any replica may stand in for another.
-    this.hasRoles = steps.some((step) => 'leader' in step);
+    // `areInterchangeable` needs this to decide whether one replica may stand in for another.
+    this.stepsNameLeader = steps.some((step) => 'leader' in step);
     if (unseen.size > 0)
       world.boundaries.listen((boundary) => {
         for (const anchor of unseen) if (this.matchesWithinGroups(anchor, boundary)) unseen.delete(anchor);
@@ -454,13 +464,14 @@ class StepPlayer {
   private *play(steps: readonly FaultStep[], { variesWaits }: { variesWaits: boolean }): Script {
     const { random } = this.nemesis;
     this.resetStandIns();
-    // Cap the sleeps of a repeating run, so that a long fault leaves time for the next repetition.
+    // Varied waits also get a cap in a repeating run, so that a long fault leaves time to repeat it.
     const isRepeating = this.variation?.repeats === true;
     const limitMs = variesWaits && isRepeating ? random.pick(sleepLimitsMs) : Infinity;
     const lastFault = steps.findLast((step) => 'inject' in step && this.isHarmful(step.inject));
     // The run covers the failure once its last harmful fault lands. If none is harmful, any injection does.
     const completesCoverage = (step: FaultStep): boolean => step === lastFault || lastFault === undefined;
     for (const step of steps) {
+      // Drawn for every step, although only `sleepMs` and `until` steps use it.
       const changesThisWait = variesWaits && random.chance(1, 2);
       if ('sleepMs' in step) yield* this.playSleep(step.sleepMs, limitMs, changesThisWait);
       else if ('until' in step) yield* this.playUntil(step.until, changesThisWait);
@@ -505,13 +516,14 @@ class StepPlayer {
     if (this.variation === storedRun || !this.coverage.unseen.has(anchor)) return anchor;
     const { machine, kind, timeoutMs = anchorTimeoutMs } = anchor;
     const durationMs = this.run.world.faultsEndNs / nsPerMs;
+    // Drop `target` and `text`. Borrow a repeated step's short timeout, so that the faults still land.
     return { machine, kind, timeoutMs: Math.min(timeoutMs, repeatedTimeoutMs(durationMs)) };
   }
 
   /** Whether a step's action harms the system, unlike a repair or a note. */
   private isHarmful(action: NamedAction): boolean {
     const { injector, world } = this.run;
-    return isFault(asClassifiable(action), injector.faults, world.links);
+    return isFault(castToScheduledFault(action), injector.faults, world.links);
   }
 
   /**
@@ -530,11 +542,12 @@ class StepPlayer {
     const hasTimedOut = boundary === null;
     // The later steps still run, with the stand-ins as they are.
     if (hasTimedOut) return;
-    this.assignStandIn(boundary.machine, this.numberOf(anchor.machine));
+    this.assignStandIn({ stored: this.numberOf(anchor.machine), standIn: boundary.machine });
     const storedPeer = this.peerOf(anchor);
     // A client gets no stand-in, so that a later step still accepts I/O with any client.
     if (storedPeer === noMachine || this.run.world.lanes[storedPeer]?.kind === 'client') return;
-    this.assignStandIn(this.numberOf(boundary.target), storedPeer);
+    const actualPeer = this.numberOf(boundary.target);
+    this.assignStandIn({ stored: storedPeer, standIn: actualPeer });
   }
 
   /** Returns the machine at the other end of an anchor's network I/O, or `noMachine` if it names none. */
@@ -578,7 +591,7 @@ class StepPlayer {
     const hasEligibleLeader = (): boolean =>
       nemesis.leader() !== noMachine && this.mayStandIn(nemesis.leader(), stored);
     const isElected = hasEligibleLeader() || (yield* nemesis.until(hasEligibleLeader, anchorTimeoutMs));
-    if (isElected) this.assignStandIn(nemesis.leader(), stored);
+    if (isElected) this.assignStandIn({ stored, standIn: nemesis.leader() });
   }
 
   /**
@@ -644,7 +657,7 @@ class StepPlayer {
     // Clients get faults without being targets of the nemesis, so they are all alike.
     if (one.kind === 'client') return true;
     // A script may single out any machine, so only replicas that elect a leader count as equal.
-    if (scenarioNemesis === 'script') return this.hasRoles && one.group === this.primary;
+    if (scenarioNemesis === 'script') return this.stepsNameLeader && one.group === this.primaryGroup;
     return isTarget(scenarioNemesis, one) === isTarget(scenarioNemesis, other);
   }
 
@@ -652,12 +665,12 @@ class StepPlayer {
    * Makes a machine the settled stand-in for a stored one, if it may be. It swaps places with the previous
    * stand-in: if n3 stands in for n1, then n1 stands in for n3.
    */
-  private assignStandIn(machine: number, stored: number): void {
+  private assignStandIn({ stored, standIn }: { stored: number; standIn: number }): void {
     const { standIns } = this;
-    if (stored === noMachine || !this.mayStandIn(machine, stored)) return;
-    const displaced = standIns.indexOf(machine);
+    if (stored === noMachine || !this.mayStandIn(standIn, stored)) return;
+    const displaced = standIns.indexOf(standIn);
     standIns[displaced] = standIns[stored] as number;
-    standIns[stored] = machine;
+    standIns[stored] = standIn;
     this.settled.add(stored);
   }
 }

@@ -55,13 +55,14 @@ export function scriptsFor(
   const { scenario } = base;
   const registry = faultsOf(scenario);
   const { primary, lanes } = layoutOf(scenario, base);
-  // A request such as a membership change names its members by number, so null turns roles off.
-  const hasRequests = steps.some(
+  // An action such as a membership change has fixed member numbers, which roles cannot replace.
+  const mustNameMachines = steps.some(
     (step) => 'inject' in step && registry.find(step.inject)?.isRequest === true,
   );
-  const replicas = hasRequests ? null : lanes.filter(({ id }) => primary.members.includes(id));
+  const replicas = mustNameMachines ? null : lanes.filter(({ id }) => primary.members.includes(id));
   // A repetition could exceed the faults that a scenario's own script allows.
   const repeats = typeof scenario.nemesis !== 'function' && steps.length > 0;
+  // The script must not restart a job that has finished.
   const programs = machinesThatMayFinish(base);
   const options = { registry, programs, durationMs: base.durationMs ?? scenario.durationMs };
   // The steps count from time 0, but a script starts only after the boot.
@@ -73,16 +74,17 @@ export function scriptsFor(
 }
 
 /**
- * Names the machines whose programs may exit by themselves, as a batch job does. A service with its own
- * `heal` method runs only servers, so its machines are left out.
+ * Names the machines whose programs may exit by themselves, as a batch job does. A service with a `heal`
+ * method brings its own machines back after the faults, which is taken as the sign of a permanent server.
  */
 function machinesThatMayFinish(base: RunRequest): string[] {
   const run = openRun({ ...base, faultSchedule: [] });
   const machines = run.services
     .filter(({ instance }) => instance.heal === undefined)
     .flatMap((each) => each.machines);
+  const names = machines.map((machine) => run.world.nameOf(machine));
   run.dispose();
-  return machines.map((machine) => run.world.nameOf(machine));
+  return names;
 }
 
 /** Wraps the lines of a script in a scenario's `nemesis` method. */
@@ -157,7 +159,7 @@ class ScriptWriter {
   private addWait(anchor: Anchor): void {
     const { nth = 1, timeoutMs: storedMs = anchorTimeoutMs } = anchor;
     const { repeats, durationMs } = this.options;
-    // A loop waits only briefly, so that its faults land even if the boundary never occurs.
+    // A repeating script waits only briefly, so that its faults land even if the boundary never occurs.
     const timeoutMs = repeats ? Math.min(storedMs, repeatedTimeoutMs(durationMs)) : storedMs;
     const filter = {
       machine: this.referTo(anchor.machine),
@@ -192,7 +194,9 @@ class ScriptWriter {
    * gets one line for each field.
    */
   private addFault(action: NamedAction): void {
-    this.addExitGuard(action);
+    // Killing and restarting a job that has already finished would run it twice.
+    this.addReturnIfJobFinished(action);
+    // `action` has machine names and can be validated. `printable` has expressions, such as `leader`.
     const printable = this.withMachineExpressions(action);
     const dedicatedCall = this.dedicatedCallOf(action, printable);
     const injectCall = `inject(${literal(printable)})`;
@@ -238,7 +242,7 @@ class ScriptWriter {
    * itself. Otherwise the restart that follows would run a finished job again. A program that the script has
    * already ended needs no guard, so this also keeps `down` up to date.
    */
-  private addExitGuard({ kind, member }: NamedAction): void {
+  private addReturnIfJobFinished({ kind, member }: NamedAction): void {
     const mayExitByItself = typeof member === 'string' && this.options.programs.includes(member);
     if (!mayExitByItself) return;
     if (kind === 'restart') this.down.delete(member);
@@ -254,7 +258,7 @@ class ScriptWriter {
   }
 
   /** Whether the script refers to a machine by its role. Replicas have roles once a leader is known. */
-  private hasRole(name: string): boolean {
+  private isReplicaWithRole(name: string): boolean {
     return this.leader !== undefined && this.options.replicas?.some((each) => each.name === name) === true;
   }
 
@@ -263,9 +267,10 @@ class ScriptWriter {
    * use, it writes the declaration of that variable, which picks a random follower.
    */
   private referTo(name: string): Expression {
-    if (!this.hasRole(name)) return new Expression(literal(name));
+    if (!this.isReplicaWithRole(name)) return new Expression(literal(name));
     const variable = this.variables.get(name);
     if (variable !== undefined) return new Expression(variable);
+    // Roles exist only once `addLeader` has declared the leader. `peers` returns all replicas but `taken`.
     const taken = [...this.variables.values()].join(', ');
     const pickAnother = `nemesis.random.pick(nemesis.peers(${taken}))`;
     return new Expression(this.declareVariable(name, 'follower', pickAnother));
@@ -281,13 +286,13 @@ class ScriptWriter {
     const { replicas } = this.options;
     const usesRoles = replicas !== null;
     // A single replica reads better as its own variable.
-    if (!usesRoles || names.filter((name) => this.hasRole(name)).length <= 1) return listEach();
-    // `peers(a, b)` means all replicas but a and b, so each excluded one needs a variable.
+    if (!usesRoles || names.filter((name) => this.isReplicaWithRole(name)).length <= 1) return listEach();
+    // `peers(a, b)` means all replicas but a and b, so their variables must be declared already.
     const excluded = replicas.filter(({ name }) => !names.includes(name));
     if (excluded.some(({ name }) => !this.variables.has(name))) return listEach();
     const peers = `nemesis.peers(${excluded.map(({ name }) => this.variables.get(name)).join(', ')})`;
-    const others = names.filter((name) => !this.hasRole(name)).map(literal);
-    return new Expression(others.length === 0 ? peers : `[...${[peers, ...others].join(', ')}]`);
+    const others = names.filter((name) => !this.isReplicaWithRole(name)).map(literal);
+    return new Expression(others.length === 0 ? peers : `[...${peers}, ${others.join(', ')}]`);
   }
 
   /** Writes the declaration of a machine's variable, and returns its name: `follower`, `follower2`, ... */

@@ -24,18 +24,18 @@ import { checkId } from '../run/verdict/reads.ts';
  *     the scenario's final `check` function    yes, unless it found a duplicate, which no progress undoes
  *     the workload                             yes, because it demands that operations are served
  *     a liveness property of the scenario      yes, unlike a service's, whose deadline allows for recovery
- *     any other                                only if it may really be `check`, under an id of its choice
+ *     any other                                no, unless it may be `check`, which can report custom ids
  */
 export function mayBeLackOfProgress(
   { id, kind, scope: reporter, subject, atNs, operations: citedOperations }: Violation,
   { check }: CompleteScenario,
-  durationMs: number,
+  faultPhaseEndMs: number,
 ): boolean {
   if (id === checkId) return subject?.kind !== 'duplicate';
   if (reporter === 'workload') return true;
   if (reporter === 'scenario' && kind === 'liveness') return true;
   // `check` runs after the fault phase. So do the history checkers, but they cite operations.
-  const isAfterFaultPhase = atNs >= durationMs * nsPerMs;
+  const isAfterFaultPhase = atNs >= faultPhaseEndMs * nsPerMs;
   const isFromHistoryChecker = citedOperations.length > 0;
   return check !== undefined && isAfterFaultPhase && !isFromHistoryChecker;
 }

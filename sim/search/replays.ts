@@ -123,7 +123,9 @@ export class Replays {
   /** Only the last recording of each kind is kept, because it holds a whole world. */
   private readonly recordings = new Map<RunRequest['capture'], { key: string; replay: Replay }>();
 
-  /** `original` is the run of `request`. */
+  /**
+   * Starts from the failing run of `request`. Its fingerprint lets later replays detect edits to the code.
+   */
   constructor(request: RunRequest, { info }: RunFile) {
     this.request = request;
     this.originalEvents = eventsOf(info);
@@ -158,18 +160,18 @@ export class Replays {
   }
 
   /**
-   * Simulates a case and caches its outcome. `options.capture` names a kind of recording to make for an
-   * explanation. The last recording of each kind is reused for the same case. Throws DeterminismError.
+   * Simulates a case and caches its outcome for `known`. `options.capture` names a kind of recording to make
+   * for an explanation, and only a repeated request for the last such recording skips the simulation.
+   * `options.isDecided` can end the run early. Of the run's errors, only DeterminismError is rethrown.
    */
   run(runCase: RunCase, options: ReplayOptions = {}): Replay {
     const { capture: recordingKind, isDecided } = options;
     const key = caseKey(runCase);
-    // A run without `capture` never finds one, and so is always simulated.
-    const lastRecording = this.recordings.get(recordingKind);
+    const lastRecording = recordingKind === undefined ? undefined : this.recordings.get(recordingKind);
     if (lastRecording?.key === key) return lastRecording.replay;
     const replay = simulate(this.request, runCase, this.eventsMaxOf(runCase), options);
     this.tested.add(replay.file?.info.fingerprint);
-    // A run of code that was edited meanwhile says nothing about the failure, so it gets no verdict.
+    // Fingerprints conflict if the code was edited meanwhile. Such a run says nothing about the failure.
     const wasCodeEdited = this.tested.conflicts.length > 0;
     if (wasCodeEdited) return { outcome: { ...replay.outcome, verdict: null } };
     const didFinish = replay.file !== undefined;
@@ -197,6 +199,7 @@ class RunStopped extends Error {}
 /**
  * Simulates a case for at most `eventsMax` events. An error is part of the result, because a scenario may
  * reject an edited case, and a script may break in a smaller cluster. Only DeterminismError is thrown.
+ * `capture` selects a recording for the explanation.
  */
 export function simulate(
   base: RunRequest,
@@ -212,6 +215,7 @@ export function simulate(
     const pollFailure = watchViolations(run);
     // After each event, stop the run if it has grown too long or has answered the caller's question.
     world.observe(() => {
+      // A runaway loop may show in only one of the two counts.
       events = world.scheduler.processed + trace.length;
       if (events > eventsMax) throw new RunStopped();
       if (isDecided === undefined) return;
@@ -220,6 +224,7 @@ export function simulate(
       earlyOutcome = newFailure;
       throw new RunStopped();
     });
+    // `close` simulates the run to its end.
     const file = run.close();
     return { outcome: outcomeOf(file.info), file: { ...file, services, world } };
   } catch (error) {

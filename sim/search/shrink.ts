@@ -1,6 +1,6 @@
 /**
  * Shrinks a failing run. Each pass removes or simplifies one kind of thing. The passes repeat until a whole
- * round makes no progress.
+ * round makes no progress. They have then converged, unless the budget ran out first.
  *
  *     time            end the fault phase earlier
  *     annotations     remove notes and goals, which have no effect
@@ -25,6 +25,10 @@
  * lack of progress keeps the run's times (recovery.ts). One that the scenario's own code reports loses
  * operations only from the end (outcomes.ts). The budget counts candidates and their events, so the result is
  * a function of the run and the budget.
+ *
+ * `kept` lists those parts, and a pass is skipped if it `reduces` one of them. `search.best` is the run of
+ * `search.current`. `removeChunks` and `removePairs` propose subsets of a list to keep. Their callback tries
+ * these in order, and returns the accepted one's position and the items from which to continue, or null.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { type ScheduledFault, type FaultAction, faultsEndNsOf, isAnnotation } from '../faults/schedule.ts';
@@ -113,20 +117,21 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const search = new Search(replays, original, selectViolation(original, options.check), options);
   options.onStart?.(search.best);
   const before = search.current;
-  const { isFinished, kept } = shrinkUnkeptParts(search, request, options);
+  const { didConverge, kept } = shrinkByStrategy(search, request, options);
   checkDeterminism(search, options);
   const { best: file, current: after, violation, tried, accepted } = search;
   const hasFaults = !after.faultSchedule.every(isAnnotation);
-  const withoutFaults = hasFaults ? search.violationsWithoutFaults(after) : [];
+  const violationsWithoutFaults = hasFaults ? search.violationsWithoutFaults(after) : [];
   return {
     file,
     violation,
-    withoutFaults,
+    withoutFaults: violationsWithoutFaults,
     before,
     after,
     tried,
     accepted,
-    exhausted: isFinished,
+    // The candidates are exhausted, not the budget.
+    exhausted: didConverge,
     abandoned: search.abandoned,
     kept: partsToReport(search, kept),
     replays,
@@ -135,7 +140,7 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
 
 /** Whether the passes finished within the budget, and the parts that they left alone. */
 interface PassesResult {
-  readonly isFinished: boolean;
+  readonly didConverge: boolean;
   readonly kept: readonly KeptPart[];
 }
 
@@ -156,17 +161,22 @@ function partsToKeep({ violation, file, current }: Search, { scenario }: RunRequ
  *     the times may change      run all passes
  *     the times must be kept    shrink the faults, and then the workload, without moving anything
  */
-function shrinkUnkeptParts(search: Search, request: RunRequest, { onlyFaults }: ShrinkOptions): PassesResult {
+function shrinkByStrategy(search: Search, request: RunRequest, { onlyFaults }: ShrinkOptions): PassesResult {
   const kept = partsToKeep(search, request);
-  if (onlyFaults === true) return { isFinished: shrinkOnlyFaults(search, request, kept), kept };
+  if (onlyFaults === true) return { didConverge: shrinkOnlyFaults(search, request, kept), kept };
   const mayChangeTimes = !kept.includes('time');
-  if (mayChangeTimes) return { isFinished: runPassesAndRoundTimes(search, passesFor(request), kept), kept };
+  if (mayChangeTimes) return { didConverge: runPassesAndRoundTimes(search, passesFor(request), kept), kept };
   const hasBudgetLeft = shrinkFaultsKeepingTime(search, request);
-  if (!hasBudgetLeft) return { isFinished: false, kept };
+  if (!hasBudgetLeft) return { didConverge: false, kept };
+  // Only this step can add to `kept`: it may find that the operations or the input must stay too.
   return shrinkWorkloadKeepingTime(search, request, kept);
 }
 
-/** Ends the run at its violation, then shrinks its faults and knobs. Returns false if the budget ran out. */
+/**
+ * Ends the run at its violation, then runs the passes that leave the members and the workload alone. It cuts
+ * the run even if time is kept, because `onlyFaults` obliges the caller to check a longer run. Returns false
+ * if the budget ran out.
+ */
 function shrinkOnlyFaults(search: Search, request: RunRequest, kept: readonly KeptPart[]): boolean {
   endAtViolation(search);
   if (kept.includes('time')) return shrinkFaultsKeepingTime(search, request);
@@ -193,12 +203,12 @@ function partsToReport(search: Search, kept: readonly KeptPart[]): KeptPart[] {
  * edit to the tested code if there was one, and else nondeterminism.
  */
 function checkDeterminism({ best, current, replays }: Search, { isExplained = false }: ShrinkOptions): void {
-  // A cached replay may be the very run that is being checked, so the trace must be another object.
+  // `record` may return `best` itself from its cache. Only another trace object proves a second run.
   const repeatsBest = ({ file }: Replay): boolean =>
     file?.info.digest === best.info.digest && file.trace !== best.trace;
   // The explanation needs a recording anyway, so that can serve as the second run.
   if (isExplained && repeatsBest(replays.record(best))) return;
-  // A run without a recording never comes from the cache, so it settles the question.
+  // This call always simulates the case again.
   if (repeatsBest(replays.run(current))) return;
   const wasCodeEdited = replays.tested.conflicts.length > 0;
   throw new ShrinkError(
@@ -240,6 +250,7 @@ const workloadPassNames = new Set(['members', 'input', 'clients', 'operations'])
 function passesFor(request: RunRequest): readonly Pass[] {
   const registry = faultsOf(request.scenario);
   const { groups, primary, sizes } = layoutOf(request.scenario, request);
+  // Removing a client, or a member of the primary service, renumbers the machines that the faults name.
   const numbering = { registry, otherMachines: sizes.machines - primary.members.length };
   const passes: Pass[] = [
     { name: 'time', run: shortenRun },
@@ -248,6 +259,7 @@ function passesFor(request: RunRequest): readonly Pass[] {
     // Remove members early, while the run has enough activity for the violation to recur at another time.
     { name: 'members', run: (search) => removeMembers(search, numbering) },
     { name: 'faultSchedule', run: (search) => keepOneTriggered(search, request, registry) },
+    // Any entry may go, and the fault phase may grow if that delays a trigger.
     { name: 'faultSchedule', run: (search) => removeEntries(search, () => true, { mayExtend: true }) },
     { name: 'lines', run: removeStalledLines },
     { name: 'input', run: (search) => shrinkInput(search, request, { movesFaults: true }) },
@@ -261,7 +273,7 @@ function passesFor(request: RunRequest): readonly Pass[] {
     { name: 'parameters', run: (search) => simplifyFaults(search, registry) },
     { name: 'clients', run: (search) => removeIdleClients(search, numbering) },
   ];
-  // Other services may refer to members by name, and imported directories belong to particular members.
+  // Members must stay if other services may name them, or if they start from imported disk images.
   const supportsOtherSizes = primary.service.membersMin !== undefined;
   const isResizable = groups.length === 1 && supportsOtherSizes && request.imported === undefined;
   return isResizable ? passes : passes.filter(({ name }) => name !== 'members');
@@ -277,8 +289,8 @@ function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: r
   const hadLateOperations = hasLateOperations(search);
   search.pass = 'times';
   roundTimes(search);
-  // After the fault phase, a client stops at its first response, which may be before an operation that the
-  // bug needs. A longer phase lets it continue, so a removal that lost the bug may now keep it.
+  // A late operation starts after the fault phase, when a client stops at its first response. Of a late put
+  // and get, only the put runs. In a longer phase both may run, so a rejected removal may now succeed.
   const isLonger = search.current.durationMs > unroundedMs;
   if (hadLateOperations && isLonger) {
     const removals = passes.filter(({ run }) => run === removeOperations);
@@ -336,20 +348,21 @@ function shrinkWorkloadKeepingTime(
     inputPassKeepingTime(request),
     { name: 'clients', run: makeClientsIdle },
     { name: 'operations', run: endClientsEarly },
+    // Unlike the previous pass, this also removes operations before a client's last one.
     { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
   ];
-  return { isFinished: runPasses(search, passes, kept), kept };
+  return { didConverge: runPasses(search, passes, kept), kept };
 }
 
 /**
- * Shrinks the scenario's input, if there is a simpler one. It is kept if the simplest input violates the
- * property even without faults, because a smaller input could then fail without the bug.
+ * Shrinks the input of a run whose times must be kept. The input is left unshrunk, and added to `kept`, if
+ * the simplest one violates the property even without faults: a smaller input could fail without the bug.
  */
 function shrinkOnlyInput(search: Search, request: RunRequest, kept: readonly KeptPart[]): PassesResult {
   const simplest = withSimplestInput(search.current, request);
-  if (simplest === null) return { isFinished: true, kept };
-  if (!holdsWithoutFaults(search, simplest)) return { isFinished: true, kept: [...kept, 'input'] };
-  return { isFinished: runPasses(search, [inputPassKeepingTime(request)], kept), kept };
+  if (simplest === null) return { didConverge: true, kept };
+  if (!holdsWithoutFaults(search, simplest)) return { didConverge: true, kept: [...kept, 'input'] };
+  return { didConverge: runPasses(search, [inputPassKeepingTime(request)], kept), kept };
 }
 
 /** Returns the pass that simplifies the scenario's input without moving any fault. */
@@ -423,12 +436,13 @@ function removeEntries(
     const candidate = { ...search.current, faultSchedule };
     return mayExtend ? withTimeForLastTrigger(candidate) : candidate;
   };
-  removeChunks(removableEntries(), (subsets) => {
+  const tryKeeping: TrySubsets<ScheduledFault> = (subsets) => {
     const position = search.attemptFirst(mapLazily(subsets, caseKeeping), acceptsRun);
     const isAccepted = position !== null;
     // Continue from the accepted run's schedule, which also lacks the faults that no longer have an effect.
     return isAccepted ? { position, remaining: removableEntries() } : null;
-  });
+  };
+  removeChunks(removableEntries(), tryKeeping);
 }
 
 /**
@@ -438,10 +452,12 @@ function removeEntries(
 function withTimeForLastTrigger(runCase: RunCase): RunCase {
   const { faultSchedule, durationMs, bootMs = 0 } = runCase;
   const last = faultSchedule.findLast(({ trigger }) => trigger !== undefined);
-  // A fault beyond the regular end lies in a period that an `extendFaults` entry has already added.
-  if (last === undefined || last.atNs > (bootMs + durationMs) * nsPerMs) return runCase;
-  const neededMs = Math.ceil(last.atNs / nsPerMs) + triggerSlackMs - bootMs;
-  return { ...runCase, durationMs: Math.max(durationMs, neededMs) };
+  // A fault's time counts from the start of the run, but `durationMs` from the end of the boot.
+  const plannedEndNs = (bootMs + durationMs) * nsPerMs;
+  // A fault can lie beyond that end only if the schedule itself already prolongs the phase.
+  if (last === undefined || last.atNs > plannedEndNs) return runCase;
+  const neededEndMs = Math.ceil(last.atNs / nsPerMs) + triggerSlackMs;
+  return { ...runCase, durationMs: Math.max(durationMs, neededEndMs - bootMs) };
 }
 
 /** The number of faults that `keepOneTriggered` tries. With fewer, removing chunks is just as fast. */
@@ -449,7 +465,7 @@ const triggeredTriedMin = 3;
 const triggeredTriedMax = 8;
 
 /**
- * Tries each of the last triggered faults alone, with the repairs that follow it. If a violation depends on
+ * Tries each of the last triggered faults alone, with the next repairs after it. If a violation depends on
  * random timing after its fault, the removal of any earlier fault may lose it. Removing them all at once
  * takes that risk only once.
  */
@@ -459,9 +475,10 @@ function keepOneTriggered(search: Search, { scenario }: RunRequest, registry: Fa
   const triggered = all.filter((each) => each.trigger !== undefined && !isRepair(each, registry, scenario));
   // Entries with the same time belong together, as the two directions of a partition do.
   const times = [...new Set(triggered.map(({ atNs }) => atNs))];
-  const isChunkRemovalAsFast = times.length < triggeredTriedMin;
-  if (isChunkRemovalAsFast) return;
+  // With so few faults, the next pass (`removeEntries`) isolates one just as fast.
+  if (times.length < triggeredTriedMin) return;
   const withOnlyFaultAt = (faultNs: number): RunCase => {
+    // The next repair may belong to another fault. The recovery phase then ends this one.
     const repairNs = all.find((each) => each.atNs > faultNs && isRepair(each, registry, scenario))?.atNs;
     return { ...current, faultSchedule: all.filter(({ atNs }) => atNs === faultNs || atNs === repairNs) };
   };
@@ -473,11 +490,10 @@ function keepOneTriggered(search: Search, { scenario }: RunRequest, registry: Fa
 function removeFaultPairs(search: Search): void {
   // The number of pairs grows quadratically.
   if (search.current.faultSchedule.length > pairsMax) return;
-  removePairs(search.current.faultSchedule, (subsets) => {
+  removePairs(search.current.faultSchedule, (schedulesWithoutPair) => {
     const { current } = search;
-    const position = search.attemptFirst(
-      mapLazily(subsets, (faultSchedule) => ({ ...current, faultSchedule })),
-    );
+    const candidates = mapLazily(schedulesWithoutPair, (faultSchedule) => ({ ...current, faultSchedule }));
+    const position = search.attemptFirst(candidates);
     // The new schedule also lacks the faults that no longer have an effect.
     return position === null ? null : { position, remaining: search.current.faultSchedule };
   });
@@ -723,13 +739,12 @@ function roundNs(ns: number, unitNs: number): number {
 
 /** Removes all operations of as many clients as possible. */
 function makeClientsIdle(search: Search): void {
-  removeChunks(activeClients(search.current), (subsets) => {
-    const { current } = search;
-    return attemptSubsets(search, subsets, (subset) => {
-      const gone = activeClients(current).filter((client) => !subset.includes(client));
-      return withIdleClients(current, gone);
-    });
-  });
+  const caseKeeping = (keptClients: readonly number[]): RunCase => {
+    const others = activeClients(search.current).filter((client) => !keptClients.includes(client));
+    return withIdleClients(search.current, others);
+  };
+  // The result is not needed, because each accepted subset updates `search.current`.
+  removeChunks(activeClients(search.current), (subsets) => attemptSubsets(search, subsets, caseKeeping));
 }
 
 function withIdleClients(runCase: RunCase, clients: readonly number[]): RunCase {
@@ -766,10 +781,11 @@ function endClientsEarly(search: Search): void {
 function removeOperations(search: Search): void {
   for (let client = 1; client <= search.current.clients; client++) {
     if (search.isOutOfBudget) return;
-    removeChunks(startedOperations(search, client), (subsets) => {
-      const { current } = search;
-      return attemptSubsets(search, subsets, (subset) => withOperations(current, client, rangesOf(subset)));
-    });
+    const caseKeeping = (keptOperations: readonly TimedOperation[]): RunCase =>
+      withOperations(search.current, client, rangesOf(keptOperations));
+    removeChunks(startedOperations(search, client), (subsets) =>
+      attemptSubsets(search, subsets, caseKeeping),
+    );
   }
 }
 

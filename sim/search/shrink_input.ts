@@ -32,6 +32,7 @@ export function shrinkInput(
   while (hasShrunk) {
     const input = DrawnInput.draw(arbitrary, seedStream, search.current.inputPath);
     const shiftsNs = movesFaults ? faultShiftsNs(search) : [];
+    // The first simpler run that still fails becomes `search.current`, from which the next round starts.
     const acceptedPosition = search.attemptFirst(casesWithSimplerInput(search.current, input, shiftsNs));
     hasShrunk = acceptedPosition !== null;
   }

@@ -136,17 +136,17 @@ interface Invocation {
 }
 
 /** The fields in which a workload's own request may name its kind. `f` is Jepsen's. */
-const kindFields = ['f', 'op', 'type', 'kind'];
+const fieldsThatNameRequest = ['f', 'op', 'type', 'kind'];
 
 /** Returns the name under which a call is counted, such as `put`, or `request` if it has no name. */
 function kindOf({ kind, description = '' }: Invocation): string {
-  // A call without a kind has no arguments, so its description is its name.
+  // Some calls are recorded with only a description, which then serves as the name.
   if (kind === undefined) return description;
   if (kind !== 'other') return kind;
   // The kind `other` is a workload's own request, described as JSON, such as `{"op":"enqueue"}`.
   try {
     const request = JSON.parse(description) as Readonly<Record<string, unknown>> | null;
-    const names = kindFields.map((field) => request?.[field]);
+    const names = fieldsThatNameRequest.map((field) => request?.[field]);
     return names.find((name) => typeof name === 'string') ?? 'request';
   } catch {
     // It has a value that JSON lacks, such as a Set.
@@ -176,8 +176,9 @@ export function workloadCalls(file: RunFile): readonly WorkloadCall[] {
 }
 
 /**
- * Returns a call for each watch that a client opened within the run's planned duration, which excludes any
- * extension for a long outage. The cutoff keeps the recovery phase's watches out of the description.
+ * Returns a call for each watch that a client opened within the run's planned duration. The cutoff keeps the
+ * recovery phase's watches out. It is approximate: if a long outage has extended the fault phase, the watches
+ * of that extension are omitted too.
  */
 function watchesOpened(file: RunFile): readonly WorkloadCall[] {
   const plannedEndNs = ((file.info.bootMs ?? 0) + file.info.options.durationMs) * nsPerMs;

@@ -201,8 +201,9 @@ export function withoutFingerprint(result: SwarmResult): SwarmResult {
 }
 
 /**
- * Summarizes a run that threw or timed out. `origin` is the function that threw, which keeps unrelated
- * exceptions in separate groups.
+ * Summarizes a run that threw or timed out. The caller describes that problem as `violation`. `origin` is the
+ * function that threw, which keeps unrelated exceptions in separate groups. `outcome` classifies an exception
+ * as a usage error or an internal one.
  */
 export function brokenResult(
   run: SwarmRun,

@@ -250,20 +250,20 @@ export class Timeline {
         `expected a time after 0 and no later than the end of the fault phase at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
       );
     const justBeforeNs = fork.atNs - 1;
-    const run = this.canReuseKeyframes(fork)
+    const run = this.keyframesHaveFaultSourceOf(fork)
       ? this.takeNearestRun(justBeforeNs).run
       : openRun(requestBeforeFork(this.request, recorded, fork.rest));
     run.runUntil(justBeforeNs);
-    // The copies share one trace in memory, from which the fork is about to diverge.
+    // The copies share the arrays (columns) of one trace. The fork will diverge, so it needs its own.
     run.trace.unshareColumns();
-    // The nemesis has drawn its faults again. If the recorded ones were edited, this is now another run.
+    // The nemesis has drawn its faults again. This throws if the recorded ones differ, as after shrinking.
     if (fork.rest === 'nemesis') checkSameBeginning(run, recorded, fork.atNs);
     applyFork(run, fork);
     return run;
   }
 
   /** Whether the keyframes use the fault source that the fork needs: the nemesis, or a recorded schedule. */
-  private canReuseKeyframes({ rest }: Fork): boolean {
+  private keyframesHaveFaultSourceOf({ rest }: Fork): boolean {
     // Both sources give the same run up to the fork, so either will do if no fault follows.
     if (rest === 'nothing') return true;
     const source = this.request.faultSchedule === undefined ? 'nemesis' : 'recorded';
@@ -370,6 +370,8 @@ function applyFork(run: Run, { atNs, rest, faultSchedule }: Fork): void {
   const { nowNs } = run;
   if (nowNs >= atNs)
     throw new ForkError(`the run is already at ${nowNs / 1e9} s, but the fork is at ${atNs / 1e9} s`);
+  // The run was opened with the recorded faults or the nemesis, as `rest` requires. Either goes on by itself
+  // unless it is stopped here.
   if (rest === 'nothing') run.stopNemesis();
   run.scheduleFaults([...faultSchedule].sort((a, b) => a.atNs - b.atNs));
 }
@@ -387,7 +389,10 @@ export function requestBeforeFork(
   return rest === 'nemesis' ? (live as RunRequest) : { ...request, faultSchedule: recorded };
 }
 
-/** Throws ForkError unless the faults injected before `atNs` equal the recorded ones. */
+/**
+ * Throws ForkError unless the nemesis has drawn the recorded faults again, which it must in order to continue
+ * after a fork. `run` is a rerun with the nemesis, paused just before `atNs`, so it has no later faults.
+ */
 export function checkSameBeginning(run: Run, recorded: readonly ScheduledFault[], atNs: number): void {
   const before = JSON.stringify(recorded.filter((each) => each.atNs < atNs));
   if (JSON.stringify(run.faultSchedule) === before) return;

@@ -2,6 +2,8 @@
  * Replays a failure that was stored as its whole fault schedule, because it had not been shrunk yet. An edit
  * to a program shifts its run, so the faults are also tried in neighbours: runs with other seeds and waits. A
  * result is `unexercised` if the runs could not test the failure.
+ *
+ * `base` is the request that supplies the scenario and its settings.
  */
 import { UsageError } from '../base/input.ts';
 import { msg } from '../base/message.ts';
@@ -30,16 +32,17 @@ export interface UnshrunkFailure {
   readonly input?: string;
 }
 
-/** Returns the request that applies a recorded schedule to the machines that now have the recorded names. */
-export function requestOfUnshrunk(
-  seeded: RunRequest,
-  { seed, machines, faults }: UnshrunkFailure,
-): RunRequest {
+/**
+ * Returns the request that applies a recorded schedule to the machines that now have the recorded names. A
+ * fault whose machines no longer exist is dropped.
+ */
+export function requestOfUnshrunk(base: RunRequest, { seed, machines, faults }: UnshrunkFailure): RunRequest {
   // Maps each recorded number, which counts from 1, to the machine's current one.
   const numbers = new Map<number, number>();
-  for (const { id, name } of layoutOf(seeded.scenario, seeded).lanes)
+  for (const { id, name } of layoutOf(base.scenario, base).lanes)
     if (machines.includes(name)) numbers.set(machines.indexOf(name) + 1, id);
-  return { ...seeded, seed, faultSchedule: faultsOf(seeded.scenario).renumbered(faults, numbers) };
+  const registry = faultsOf(base.scenario);
+  return { ...base, seed, faultSchedule: registry.renumbered(faults, numbers) };
 }
 
 /**
@@ -48,11 +51,11 @@ export function requestOfUnshrunk(
  * the first run also converts the schedule.
  */
 export function replayUnshrunk(
-  seeded: RunRequest,
+  base: RunRequest,
   unshrunk: UnshrunkFailure,
   isFailure: (info: RunInfo) => boolean,
 ): FailureReplay {
-  const request = requestOfUnshrunk(seeded, unshrunk);
+  const request = requestOfUnshrunk(base, unshrunk);
   let run: Run;
   try {
     run = openRun(request);
@@ -64,32 +67,33 @@ export function replayUnshrunk(
   let steps: FaultStep[];
   let info: RunInfo;
   try {
-    steps = anchorFaults(run, { isScripted: typeof seeded.scenario.nemesis === 'function' });
+    // `anchorFaults` simulates the fault phase while it converts the schedule, and `close` runs the rest.
+    steps = anchorFaults(run, { isScripted: typeof base.scenario.nemesis === 'function' });
     ({ info } = run.close());
   } catch {
     // The run threw. The test repeats it, and reports the error.
     return { failing: request, runs: 1 };
   }
   // This comes first, because a failure under faults that the scenario now rules out shows no bug.
-  const obstacle = findObstacle(seeded, { steps });
-  if (obstacle !== undefined) return { runs: 1, unexercised: obstacle };
+  const whyDisallowed = findObstacle(base, { steps });
+  if (whyDisallowed !== undefined) return { runs: 1, unexercised: whyDisallowed };
   if (isFailure(info)) return { failing: request, runs: 1 };
   const hasLostAllFaults = steps.length === 0 && unshrunk.faults.length > 0;
   if (hasLostAllFaults)
     return { runs: 1, unexercised: msg('stored/no-fault', 'none of its faults could be injected') };
   // A replay ignores the `violation` id, because `isFailure` decides what counts.
   const stored = { ...unshrunk, violation: '', steps, knobs: info.options.knobs ?? {} };
-  const neighbours = replayNeighbours(seeded, stored, isFailure);
+  const neighbours = replayNeighbours(base, stored, isFailure);
   return { ...neighbours, runs: 1 + neighbours.runs };
 }
 
 /** Runs only the neighbours, until one fails. The recorded schedule has already served as the first run. */
 function replayNeighbours(
-  seeded: RunRequest,
+  base: RunRequest,
   stored: StoredFailure,
   isFailure: (info: RunInfo) => boolean,
 ): FailureReplay {
-  const { failing, runs, unexercised, isOtherInput } = replayFailure(seeded, stored, { isFailure, first: 2 });
+  const { failing, runs, unexercised, isOtherInput } = replayFailure(base, stored, { isFailure, first: 2 });
   if (failing !== undefined) return { runs, failing };
   // Most unshrunk faults are unnecessary, so missing one is no problem. Only a changed input is reported.
   return isOtherInput === true && unexercised !== undefined ? { runs, unexercised } : { runs };
