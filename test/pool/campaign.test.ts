@@ -10,12 +10,12 @@ import { createViolation } from '../../sim/trace/violation.ts';
 import { loader } from '../../cli/shared/run_selection.ts';
 
 const scenario = loader.load('calm-days');
-const campaign: Campaign = {
+const campaign = {
   plan: { scenarios: ['a', 'b'], firstSeed: 1, runs: 20, shard: { number: 1, count: 1 }, canaryEvery: 0 },
   settings: { bugs: [] },
   scenarioOf: () => scenario,
   runLimitMs: Infinity,
-};
+} satisfies Campaign;
 
 /** A runner that records each run and returns a canned outcome asynchronously. */
 class FakeRunner implements Runner {
