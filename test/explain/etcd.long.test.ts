@@ -40,7 +40,7 @@ it.each(scripted)('the explanation of $id has the step that causes it', ({ id, s
 });
 
 // This is the README's first failure. If its seed no longer loses a write, choose another one for both.
-it('follows a lost write from its commit to its loss, and shows both attempts of the read', () => {
+it('follows a lost write from its commit to its loss', () => {
   const scenario = findScenario('power-failure') as CompleteScenario;
   const bugs: BugId[] = ['respond-before-fsync'];
   const { explanation } = explain({ scenario, seed: '6', bugs }, { replays: 0 });
@@ -53,8 +53,15 @@ it('follows a lost write from its commit to its loss, and shows both attempts of
   expect(ofEntry.map(({ label }) => label.messageId.replace('etcd-step/', '')).join(' ')).toMatch(
     /^appends (?:acknowledges-early )+commits (?:starts-without )+elected-without$/,
   );
-  const attempts = steps.filter(({ label }) => label.messageId === 'explain/attempt');
-  expect(attempts.map((step) => step.kind === 'message' && columns[step.to]?.name)).toEqual(['n4', 'n5']);
-  expect(columns.map(({ name }) => name)).toEqual(['c2', 'c5', 'n2', 'n3', 'n4', 'n5']);
+  expect(columns.map(({ name }) => name)).toEqual(['c1', 'c2', 'c5', 'n2', 'n3', 'n4', 'n5']);
   expect(figures.map(({ kind }) => kind)).toEqual(['bars', 'table']);
+});
+
+it('shows both attempts of a retried read', () => {
+  const { id, scenario, seed } = scripted.find((bug) => bug.id === 'singleton-reads-early') ?? expect.fail();
+  const { explanation } = explain({ scenario, seed, bugs: [id] }, { replays: 0 });
+  expect(outline(explanation).filter((line) => line.includes('attempt'))).toEqual([
+    'c2 > n1 delivered: get x (attempt 1)',
+    'c2 > n1 delivered: get x (attempt 2)',
+  ]);
 });
