@@ -162,15 +162,15 @@ function alignmentKey({ step, action, legs }: PlacedStep): string {
 }
 
 /**
- * Returns a key for the details in which two runs' side-by-side steps can still differ: how a message was
- * delivered and answered, a log line's exact text, or whether a write was synced.
+ * The two runs' steps are first paired by what they do. A pair differs if these keys do: they show how a
+ * message was delivered and answered, a log line's exact text, or whether a write was synced.
  */
 function outcomeKey({ step, action, legs = [] }: PlacedStep): string {
   const [request, response] = legs;
   if (step.kind === 'message' && request !== undefined) {
     // `deliveryKey` adds finer points to the fate, such as whether the request was read in pieces or in part.
     const requestKey = [step.fate.status, deliveryKey(request)].join();
-    // `step.reply` is the response's arrow. Both are absent unless the response is drawn in this row.
+    // `response` and its arrow, `step.reply`, are present only if the response is drawn in this row.
     const responseKey = [response?.summary, step.reply?.fate.status].join();
     return `${requestKey},${responseKey}`;
   }

@@ -264,7 +264,10 @@ function withDistinctSummaries(draft: Layout, failing: Selection, passingActions
   return { ...draft, summaries: distinctSummaries(labelled) };
 }
 
-/** Returns a column for each participant of the shown actions and faults, and for the machine that failed. */
+/**
+ * Returns the columns for the shown actions, the shown faults that hit few machines, and the machine that
+ * failed. Each machine has its own, but those of a service usually share one.
+ */
 function columnsOf(
   { run, violation, accounts }: Failure,
   selection: Selection,
@@ -279,13 +282,13 @@ function columnsOf(
   );
   // A service's machines share one column, unless it has given an account (`owners`), or a fault sets them
   // apart, as when one of several called members crashes.
-  const explainingNames = accounts.owners;
+  const servicesWithAccount = accounts.owners;
   const setApart = run.capture.services.filter(({ machines }) => needsSeparateColumns(machines, selection));
-  const expandedNames = new Set([...explainingNames, ...setApart.map(({ name }) => name)]);
+  const expandedServices = new Set([...servicesWithAccount, ...setApart.map(({ name }) => name)]);
   // Columns normally follow first appearance. With an account, sort them all so that its members are in
   // order.
-  if (explainingNames.length > 0) lanes.sort((a, b) => a - b);
-  return new Columns(run.capture, lanes, expandedNames);
+  if (servicesWithAccount.length > 0) lanes.sort((a, b) => a - b);
+  return new Columns(run.capture, lanes, expandedServices);
 }
 
 /** Whether it matters which of a service's machines is called: several are, and a fault affects only some. */

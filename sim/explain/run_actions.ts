@@ -98,10 +98,11 @@ export class RunActions {
     const keysOf = (lane: number, inputs: readonly number[]) => inputs.map((event) => `${lane}:${event}`);
     const events = returnEvent === undefined ? action.events : [...action.events, returnEvent];
     const ownInputs = events.filter((event) => inputKinds.has(this.capture.trace.kinds[event] as number));
-    const keys = keysOf(action.lane, ownInputs);
-    if (action.kind !== 'message') return keys;
-    const ofResponse = action.response ? keysOf(action.lane, action.response.deliveries) : [];
-    return [...keys, ...keysOf(action.to, action.request.deliveries), ...ofResponse];
+    const wakesSelf = keysOf(action.lane, ownInputs);
+    if (action.kind !== 'message') return wakesSelf;
+    const wakesReceiver = keysOf(action.to, action.request.deliveries);
+    const wakesCaller = action.response ? keysOf(action.lane, action.response.deliveries) : [];
+    return [...wakesSelf, ...wakesReceiver, ...wakesCaller];
   }
 
   nameOf(lane: number): string {

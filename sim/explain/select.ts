@@ -268,7 +268,10 @@ class Selector {
       this.nominate(next, score - (isDisrupted(next) ? Penalty.consequence : Penalty.ordinaryInSameTurn));
   }
 
-  /** Nominates the file changes just before an action. Memory is not traced, so they best show its state. */
+  /**
+   * Nominates the file changes on an action's machine just before it, with lower scores for older ones. The
+   * trace does not record memory, so they are the best clue to the process's state.
+   */
   private addRecentChanges({ lane, order, atNs }: Action, score: number): void {
     const earlier = this.actionsOf(lane).filter((action) => action.order < order);
     const newestFirst = earlier.slice(-recent.actions).reverse();

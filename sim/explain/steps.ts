@@ -315,9 +315,10 @@ function requestArrow(layout: Layout, action: MessageAction, request: Leg, recei
 /** Returns the label of a message's arrow, and whether the message arrived. */
 function labelAndFate({ summaries, endNs }: Layout, leg: Leg): Pick<MessageStep, 'label' | 'fate'> {
   const { attempt } = leg;
+  // `summaries` replaces the texts of different messages that would otherwise read the same.
   const call = summaries?.get(leg) ?? leg.summary;
   const fate = fateOf(leg, endNs);
-  // Only a retried operation numbers its attempts, and only a service's own message brings a `label`.
+  // Only a retried operation numbers its attempts, and only a service, such as etcd, supplies a `label`.
   if (attempt === undefined) return { label: leg.label ?? verbatim(call), fate };
   return { label: msg('explain/attempt', '{call} (attempt {attempt})', { call, attempt }), fate };
 }

@@ -46,10 +46,10 @@ export function shrinkToSteps(
   reported: RunFile,
   { redact, onRun }: { readonly redact: Redact; readonly onRun?: ShrinkOptions['onRun'] },
 ): StoredFailure | null {
-  // The report's budget may have run out with many faults left.
+  // The shrinking of `reported` may have stopped with many faults left.
   const shrunk = shrinkForReview(request, reported, onRun);
   const isFailure = hasViolation(reported.info.verdict.violations[0] as Violation);
-  // Only a replay's first run uses the stored seed and wait times, so the later ones are skipped.
+  // `replayFailure` tries the stored run, then variations. The steps must fail as they are stored.
   const failsInFirstRun = (stored: StoredFailure): boolean =>
     replayFailure(request, stored, { isFailure, last: 1 }).failing !== undefined;
   // Steps are replayed at the scenario's full duration, where the faults of a shortened run may no longer

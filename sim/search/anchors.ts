@@ -146,9 +146,9 @@ class StepWriter {
   /** The time at which the steps so far end, and the index of the first boundary after that. */
   private nowNs = 0;
   private firstUnpassedIndex = 0;
-  private leader = noLeader;
+  private lastNamedLeader = noLeader;
   /** Whether the last injection was a fault, which is then still active, rather than a repair or a note. */
-  private isFaultActive = false;
+  private wasLastEntryHarmful = false;
 
   constructor(run: Run, boundaries: readonly TimedBoundary[], options: AnchorOptions) {
     this.run = run;
@@ -157,8 +157,8 @@ class StepWriter {
   }
 
   /**
-   * Adds the steps that wait for a schedule entry's time or trigger, and inject it. `boundaryIndex` is the
-   * first boundary at or after the entry, which is its trigger if it has one.
+   * Adds the steps that wait for a schedule entry's time or trigger, and inject it. `boundaryIndex` is that
+   * of the entry's trigger or, for a timed entry, of the next boundary.
    */
   addEntry(entry: ScheduledFault, boundaryIndex: number): void {
     const { atNs: _, trigger, ...action } = entry;
@@ -169,13 +169,14 @@ class StepWriter {
     // A replay may elect another leader, and then redirects the fault. A repair just follows its fault.
     if (isHarmful) this.addLeaderStepIfChanged(boundaryIndex);
     // `timeoutMsFor` reads this, so that the next wait does not prolong an active fault.
-    this.isFaultActive = isHarmful;
+    this.wasLastEntryHarmful = isHarmful;
     this.addInjection(action);
   }
 
   /**
-   * Adds a sleep until the time of a fault without a trigger. If the instant matters, as for a crash, the
-   * steps first wait for the victim's last I/O, so that the fault follows that I/O in a shifted run too.
+   * Adds a sleep until the time of a fault without a trigger. If the instant matters, as for a crash, and the
+   * steps are not exact, they first wait for the victim's last I/O, so that the fault follows that I/O in a
+   * shifted run too. `nextBoundaryIndex` is that of the first recorded boundary after the fault.
    */
   private addWaitForTime(fault: ScheduledFault, nextBoundaryIndex: number, isHarmful: boolean): void {
     // The entry may also be a repair or a note, whose exact instant does not matter.
@@ -183,7 +184,7 @@ class StepWriter {
     const mustSurviveEdits = this.options.isExact !== true;
     if (dependsOnInstant && mustSurviveEdits) {
       const victims = victimsOf<number>(fault, this.run.injector.faults);
-      const lastIo = this.findLastRecent(nextBoundaryIndex, fault.atNs, ({ machine }) =>
+      const lastIo = this.lastRecentBoundaryBefore(nextBoundaryIndex, fault.atNs, ({ machine }) =>
         victims.includes(machine),
       );
       if (lastIo !== null) this.addWait(lastIo);
@@ -220,11 +221,11 @@ class StepWriter {
     this.nowNs = atNs;
   }
 
-  /** Adds a step that names the leader just before the boundary with this index. */
+  /** Appends a `leader` step if the leader at the boundary before `index` is not the last one named. */
   private addLeaderStepIfChanged(index: number): void {
     const leader = this.boundaries[index - 1]?.leader ?? noLeader;
-    if (leader === noLeader || leader === this.leader) return;
-    this.leader = leader;
+    if (leader === noLeader || leader === this.lastNamedLeader) return;
+    this.lastNamedLeader = leader;
     this.steps.push({ leader: this.run.world.nameOf(leader) });
   }
 
@@ -232,7 +233,7 @@ class StepWriter {
    * Searches backwards from the index `end` for a boundary that `accepts`, and returns its index or null. It
    * ignores boundaries that the steps have already passed, and those more than `recentNs` before `atNs`.
    */
-  private findLastRecent(
+  private lastRecentBoundaryBefore(
     end: number,
     atNs: number,
     accepts: (boundary: TimedBoundary) => boolean,
@@ -254,7 +255,7 @@ class StepWriter {
     if (isUntypedTraffic(boundary)) {
       const isRecognizable = (each: TimedBoundary): boolean =>
         each.machine === boundary.machine && !isUntypedTraffic(each);
-      const earlier = this.findLastRecent(index, boundary.atNs, isRecognizable);
+      const earlier = this.lastRecentBoundaryBefore(index, boundary.atNs, isRecognizable);
       // That event helps only if the boundary is among the first few of its kind after it.
       const isClose = earlier !== null && this.similarBoundaries(earlier + 1, index).length <= nthMax;
       if (isClose) this.addUntil(earlier);
@@ -309,7 +310,7 @@ class StepWriter {
   /** Returns the timeout of a wait that took `waitMs` in this run, or undefined if the default is enough. */
   private timeoutMsFor(waitMs: number): number | undefined {
     // Time out just after `waitMs`. More would prolong the fault beyond what the scenario's script allows.
-    if (this.options.isScripted && this.isFaultActive) return Math.floor(waitMs) + 1;
+    if (this.options.isScripted && this.wasLastEntryHarmful) return Math.floor(waitMs) + 1;
     // Otherwise allow twice the time, in whole seconds.
     const timeoutMs = Math.ceil((2 * waitMs) / 1000) * 1000;
     return timeoutMs > anchorTimeoutMs ? timeoutMs : undefined;

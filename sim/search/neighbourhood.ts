@@ -644,8 +644,8 @@ class StepPlayer {
     if (standIns[stored] === machine) return true;
     if (this.variation === storedRun) return false;
     // A swap also affects the stored machine that `machine` stands in for so far.
-    const displaced = standIns.indexOf(machine);
-    if (settled.has(stored) || settled.has(displaced)) return false;
+    const otherStored = standIns.indexOf(machine);
+    if (settled.has(stored) || settled.has(otherStored)) return false;
     const { lanes } = this.run.world;
     return this.areInterchangeable(lanes[machine] as Lane, lanes[stored] as Lane);
   }
@@ -662,14 +662,14 @@ class StepPlayer {
   }
 
   /**
-   * Makes a machine the settled stand-in for a stored one, if it may be. It swaps places with the previous
-   * stand-in: if n3 stands in for n1, then n1 stands in for n3.
+   * Makes a machine the settled stand-in for a stored one, if it may be. `standIns[stored]` takes the stored
+   * machine's faults. Two entries are swapped, so that no machine stands in for two.
    */
   private assignStandIn({ stored, standIn }: { stored: number; standIn: number }): void {
     const { standIns } = this;
     if (stored === noMachine || !this.mayStandIn(standIn, stored)) return;
-    const displaced = standIns.indexOf(standIn);
-    standIns[displaced] = standIns[stored] as number;
+    const otherStored = standIns.indexOf(standIn);
+    standIns[otherStored] = standIns[stored] as number;
     standIns[stored] = standIn;
     this.settled.add(stored);
   }

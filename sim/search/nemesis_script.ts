@@ -277,8 +277,9 @@ class ScriptWriter {
   }
 
   /**
-   * Returns the expression for a list of machine names. "All replicas but the leader, and c1" becomes
-   * `[...nemesis.peers(leader), 'c1']`. Other lists name each machine.
+   * Returns the expression for a list of machine names. It uses `peers` if the list has several replicas, and
+   * each omitted one already has a variable: `[...nemesis.peers(leader), 'c1']`. Otherwise it lists each
+   * machine.
    */
   private referToAll(given: unknown): Expression {
     const names = given as readonly string[];

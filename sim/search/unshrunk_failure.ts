@@ -95,6 +95,7 @@ function replayNeighbours(
 ): FailureReplay {
   const { failing, runs, unexercised, isOtherInput } = replayFailure(base, stored, { isFailure, first: 2 });
   if (failing !== undefined) return { runs, failing };
-  // Most unshrunk faults are unnecessary, so missing one is no problem. Only a changed input is reported.
+  // A replay is unexercised if a stored fault never fired, or if the scenario's input has changed. Only the
+  // latter is reported, because most unshrunk faults are unnecessary.
   return isOtherInput === true && unexercised !== undefined ? { runs, unexercised } : { runs };
 }

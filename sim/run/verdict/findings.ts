@@ -247,9 +247,9 @@ function logEvidenceOf({ logs: cited, comparedValues }: ReturnedFinding, logs: L
 }
 
 /**
- * Finds the two records behind the first duplicate of `unique(records.map(({ id }) => id))`. They are in the
- * topic that has exactly these values in one field. If several match, it returns no records, because wrong
- * evidence would mislead.
+ * Finds the two records behind the first duplicate of `unique(logs(topic).map(({ id }) => id))`. `unique` saw
+ * only the values, so this looks for topics that have them in one field. If those lead to different pairs, it
+ * returns no records, because wrong evidence would mislead.
  */
 function findDuplicateRecords(values: readonly unknown[], logs: Logs): LogRecord[] {
   const keys = values.map((value) => toExactJson(value));

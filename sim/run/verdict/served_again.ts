@@ -244,7 +244,8 @@ export class ServedAgain {
 
   /**
    * From now on, notes each attempt that ends: for its client's progress, in the lists of its kind, and in
-   * `servedCount`, which shows when a kind is overdue.
+   * `servedCount`. If many attempts are served but none is of some kind, the workload has abandoned that
+   * kind.
    */
   private recordAttemptsAsTheyEnd(): void {
     const byKind = groupBy([...this.obligations, ...this.unreliableKinds], ({ kind }) => kind);
