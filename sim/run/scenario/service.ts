@@ -80,9 +80,9 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
   /**
    * Does the slow work that all runs share, such as compiling a program. A swarm or a test calls it before
    * its first run, so that a UsageError is reported once, not as a failed seed. `create` must not rely on it.
-   * `parameters` are those of the runs.
+   * `etcd` is the version of upstream etcd that the runs use instead of the scenario's, if any.
    */
-  prepare?(parameters: Pick<RunParameters, 'etcd'>): void;
+  prepare?(parameters: { readonly etcd?: string }): void;
   /** Creates the machines of one run, usually with `context.spawn`. */
   create(context: ServiceContext): ServiceInstance<State, Client, Methods>;
 }

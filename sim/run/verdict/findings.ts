@@ -171,14 +171,12 @@ export function evaluate(
     results = [finding ?? message ?? dataText(error)];
     context = locate(stack);
   }
-  const failures = results
-    .filter((result) => !isReport(result))
-    .map((result) => failureOf(result, logs))
-    .filter((failure) => failure !== null);
-  return {
-    failures: failures.map((failure) => ({ ...failure, ...context })),
-    reports: results.filter(isReport),
-  };
+  const failures: Failure[] = [];
+  for (const result of results) {
+    const failure = isReport(result) ? null : failureOf(result, logs);
+    if (failure !== null) failures.push({ ...failure, ...context });
+  }
+  return { failures, reports: results.filter(isReport) };
 }
 
 /** Whether a property's function returned the report of a checker. */
