@@ -200,6 +200,24 @@ const mapsWithoutSources = {
 };
 
 /**
+ * Deletes the maps of chunks that hold almost only libraries. Their code is not minified, so a stack trace
+ * already has its names, and the maps would add 1.5 MB to the package.
+ * @type {Plugin}
+ */
+const noLibraryMaps = {
+  name: 'no-library-maps',
+  generateBundle(_, bundle) {
+    for (const chunk of Object.values(bundle)) {
+      if (chunk.type !== 'chunk') continue;
+      const libraryModules = chunk.moduleIds.filter((id) => id.includes('node_modules'));
+      if (libraryModules.length <= 0.95 * chunk.moduleIds.length) continue;
+      Reflect.deleteProperty(bundle, `${chunk.fileName}.map`);
+      chunk.code = chunk.code.replace(/^\/\/# sourceMappingURL=.*$/m, '');
+    }
+  },
+};
+
+/**
  * Returns the configuration for one bundle. `input` maps the names of its files to their entry points, and
  * `chunks` is the directory for the code that they share.
  * @param {object} options
@@ -221,6 +239,7 @@ function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, pl
       zodWithoutLocales,
       requireOnlyInNode,
       mapsWithoutSources,
+      noLibraryMaps,
       licenseTexts,
       ...plugins,
     ],
