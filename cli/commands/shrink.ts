@@ -35,7 +35,7 @@ import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { countFaultGroups } from '../../sim/explain/faults.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
-import { injectedBugLines, shrunkValueLines } from '../../sim/report/violation_text.ts';
+import { injectionLines, shrunkValueLines } from '../../sim/report/violation_text.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
@@ -183,7 +183,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
   for (const part of kept) print(wrapped(keptReasons[part], '  '));
   print('');
   const shown = file.info.verdict.violations[0] ?? violation;
-  const notes = [...injectedBugLines(file.info.options.bugs), ...shrunkValueLines(original, shown)];
+  const notes = [...injectionLines(file.info), ...shrunkValueLines(original, shown)];
   for (const line of [
     ...formatStatement(shown, file.info, style),
     ...formatCauses(shown, file.info.explanation, style, notes),

@@ -21,7 +21,7 @@ import type { CheckResult, Violation } from '../../sim/trace/violation.ts';
 import { printable } from '../../core/base/bytes.ts';
 import { detailsBesides, formatExplanation } from '../../sim/report/explanation_text.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
-import { furtherViolationLines, headlineLines, injectedBugLines } from '../../sim/report/violation_text.ts';
+import { furtherViolationLines, headlineLines, injectionLines } from '../../sim/report/violation_text.ts';
 import { print } from './command.ts';
 import { hasOnlyKnownFailures } from '../../sim/trace/known_failure.ts';
 
@@ -48,7 +48,7 @@ export function formatRunReport(info: RunInfo, options: ReportOptions, style: St
     formatOpening(info, options, style),
     ...(violation === undefined
       ? []
-      : formatCauses(violation, info.explanation, style, injectedBugLines(info.options.bugs))),
+      : formatCauses(violation, info.explanation, style, injectionLines(info))),
     ...furtherViolations(info, verbose, style),
     '',
     verdict,

@@ -27,6 +27,7 @@ export {
   type FieldTypes,
   type InputsOf,
 } from '../faults/fields.ts';
+export type { Strategy } from '../faults/strategy.ts';
 export type { GroupView, RandomFault } from '../faults/nemesis.ts';
 export type { FaultAction } from '../faults/schedule.ts';
 export type { FaultTrigger } from '../faults/trigger.ts';

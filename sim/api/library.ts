@@ -134,6 +134,8 @@ export interface Run {
   readonly listeners: readonly Listener[];
   /** The injected faults, in order. */
   readonly faultSchedule: readonly ScheduledFault[];
+  /** The names of the strategies that injected them, in the order of their first fault. */
+  readonly strategies: readonly string[];
   /** The run's virtual duration, its longest recovery, and its counts of operations, messages and faults. */
   readonly summary: RunSummary;
   /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
@@ -376,6 +378,7 @@ function resultOf<More extends object>(
   const {
     verdict,
     faultSchedule,
+    strategies = [],
     summary,
     digest,
     warnings = [],
@@ -404,6 +407,7 @@ function resultOf<More extends object>(
     listeners,
     obstacles,
     faultSchedule,
+    strategies,
     summary,
     digest,
     explain,

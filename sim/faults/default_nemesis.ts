@@ -1,13 +1,14 @@
 /**
- * The nemesis of a scenario that has no script. This module lists its faults. nemesis_rounds.ts decides when
- * they start and end, and trigger_picker.ts picks the I/O boundaries at which they land. role_faults.ts
- * adds attacks on the leaders and voters of replicated services.
+ * The nemesis of a scenario that has no script. This module lists its faults, and fills the table of
+ * strategies (strategy.ts) from disruptor.ts and role_faults.ts. seed_plan.ts decides which of them a seed
+ * plays.
  *
  * It injects only faults that a correct system survives: no disk loses or corrupts what was synced.
  */
 import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
 import { checkInput, UsageError } from '../base/input.ts';
+import { hintFor } from '../base/near_name.ts';
 import type { DiskFaultSettings } from '../world/disk/faults.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { Script } from '../world/script.ts';
@@ -20,9 +21,12 @@ import {
   atMessages,
   atMessagesOrBoot,
 } from './trigger_picker.ts';
-import { type DisruptionRules, NemesisRounds, isApplication } from './nemesis_rounds.ts';
+import { type DisruptionRules, Disruptor, isApplication, untriedSite } from './disruptor.ts';
+import { duringLongOutage, longOutage, LongOutages } from './long_outage.ts';
 import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
-import { RoleFaults } from './role_faults.ts';
+import { attackNames, roleStrategies } from './role_faults.ts';
+import { planOf, Turns } from './seed_plan.ts';
+import { type BackgroundStrategy, withDeadline } from './strategy.ts';
 
 const faultFamilies = [
   'crash',
@@ -81,6 +85,11 @@ export interface NemesisOptions {
    * another machine can still partition or slow the links between the two.
    */
   readonly exempt?: readonly string[];
+  /**
+   * The only strategies to play, by the names that a report gives, such as `['pause-leader']`. A name that
+   * starts with `!` leaves that strategy out. The default is all of them. docs/reference/faults.md lists them.
+   */
+  readonly strategies?: readonly string[];
 }
 
 /** Validates `NemesisOptions`. Names are checked when the nemesis starts. */
@@ -89,13 +98,14 @@ export const nemesisOptionsSchema = z
     faults: z.array(z.enum(faultFamilies)),
     machines: z.array(z.string()).min(1),
     exempt: z.array(z.string()),
+    strategies: z.array(z.string()).min(1),
   })
   .partial();
 
 /** The families that reach the workload's clients too, because a client library has to survive them. */
 const clientFamilies: ReadonlySet<FaultFamily> = new Set(['network', 'connection', 'segmentation', 'dns']);
 
-interface Disruption extends DisruptionRules {
+interface Disruption extends Omit<DisruptionRules, 'targets'> {
   readonly family: FaultFamily;
   /** Whether the fault can target this machine now (default true). */
   readonly appliesTo?: (nemesis: Nemesis, machine: number, options: NemesisOptions) => boolean;
@@ -117,34 +127,82 @@ interface Disruption extends DisruptionRules {
  */
 export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis) => Script {
   checkInput(nemesisOptionsSchema, options, 'nemesis');
-  return function* (nemesis) {
-    const { faults = faultFamilies } = options;
-    const { all, generic, clients } = targetsOf(nemesis, options);
-    const allowed = [...disruptions, ...nemesis.randomFaults.map(serviceDisruption)].filter(({ family }) =>
-      faults.includes(family),
+  return (nemesis) => playStrategies(nemesis, options);
+}
+
+/** The length of the fault phase if a scenario has no `durationMs`. */
+export const defaultDurationMs = 20_000;
+/** Its length in a dense seed. */
+const denseDurationMs = 8000;
+
+/** The script of the default nemesis. `durationMs` is the run's, unless a user's script calls this one. */
+export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durationMs?: number): Script {
+  const { strategies, pairs } = nemesis.internals;
+  strategies.selection = options;
+  const plan = planOf(pairs.seedNumber);
+  const faults = allowedFaults(nemesis, options);
+  const disruptor = new Disruptor(nemesis, faults, plan);
+  strategies.add(disruptor.strategies((untilNs) => turns.play(untilNs)));
+  strategies.add(roleStrategies(nemesis, targetsOf(nemesis, options).generic));
+  checkStrategyNames(nemesis, options);
+  if (options.faults?.length === 0) return;
+  // A scenario that sets its duration or narrows its faults may count on the time to finish its work.
+  if (
+    plan.isDense &&
+    durationMs === defaultDurationMs &&
+    Object.keys(options).every((key) => key === 'strategies')
+  )
+    nemesis.shortenFaults(denseDurationMs);
+  const outages = new LongOutages(nemesis, disruptor, mayDelayClients(options));
+  const hasLongOutage = plan.hasLongOutage && strategies.isSelected(longOutage);
+  const deadlineNs = (): number => (hasLongOutage && outages.wouldMatter ? outages.dueNs : Infinity);
+  const turns: Turns = new Turns(nemesis, plan, (ms) => disruptor.triggers.sleep(ms), deadlineNs);
+  yield* withDeadline(disruptor.awaitClients(), () => deadlineNs() - nemesis.nowNs);
+  yield* turns.awaitFirstChoice();
+  for (;;) {
+    yield* turns.play();
+    yield* strategies.play(longOutage, outages.run());
+  }
+}
+
+/** Throws UsageError if the options name a strategy that is neither built in nor one of the services'. */
+function checkStrategyNames({ internals }: Nemesis, { strategies = [] }: NemesisOptions): void {
+  const rows = [...internals.strategies.table, untriedSite, longOutage, duringLongOutage];
+  const known = [...new Set([...rows.map(({ name }) => name), ...attackNames])];
+  const unknown = strategies.map((name) => name.replace(/^!/, '')).find((name) => !known.includes(name));
+  if (unknown === undefined) return;
+  const hint = hintFor(unknown, known, `Use ${known.join(', ')}.`);
+  throw new UsageError(`\`nemesis.strategies\`: there is no strategy "${unknown}". ${hint}`, [
+    'nemesis',
+    'strategies',
+  ]);
+}
+
+/** Whether the options allow faults that delay every client's requests. */
+function mayDelayClients({ faults = faultFamilies, machines, exempt }: NemesisOptions): boolean {
+  const hasDelays = faults.includes('network') || faults.includes('partition');
+  return hasDelays && machines === undefined && exempt === undefined;
+}
+
+/** Returns the faults that the options allow, each with its targets. */
+function allowedFaults(nemesis: Nemesis, options: NemesisOptions): DisruptionRules[] {
+  const { faults = faultFamilies } = options;
+  const { all, generic, clients } = targetsOf(nemesis, options);
+  const allowed = [...disruptions, ...nemesis.randomFaults.map(serviceDisruption)].filter(({ family }) =>
+    faults.includes(family),
+  );
+  const targetsFor = ({ family, appliesTo }: Disruption): number[] =>
+    (family === 'service'
+      ? all
+      : nemesis.usesTcp && clientFamilies.has(family)
+        ? [...generic, ...clients]
+        : generic
+    ).filter((each) => appliesTo?.(nemesis, each, options) ?? true);
+  if (options.faults?.includes('service') === true && allowed.every((each) => targetsFor(each).length === 0))
+    throw new UsageError(
+      "`nemesis.faults` has 'service', but no targeted service has faults of its own. A stub's faults are opt-in, as in httpStub({ faults: ['lostResponse'] }).",
     );
-    const targetsFor = ({ family, appliesTo }: Disruption): number[] =>
-      (family === 'service'
-        ? all
-        : nemesis.usesTcp && clientFamilies.has(family)
-          ? [...generic, ...clients]
-          : generic
-      ).filter((each) => appliesTo?.(nemesis, each, options) ?? true);
-    if (
-      options.faults?.includes('service') === true &&
-      allowed.every((each) => targetsFor(each).length === 0)
-    )
-      throw new UsageError(
-        "`nemesis.faults` has 'service', but no targeted service has faults of its own. A stub's faults are opt-in, as in httpStub({ faults: ['lostResponse'] }).",
-      );
-    const mayDelayClients =
-      (faults.includes('network') || faults.includes('partition')) &&
-      options.machines === undefined &&
-      options.exempt === undefined;
-    const roles = new RoleFaults(nemesis, faults, generic);
-    if (allowed.length > 0)
-      yield* new NemesisRounds(nemesis, allowed, targetsFor, mayDelayClients, roles).run();
-  };
+  return allowed.map((each) => ({ ...each, targets: () => targetsFor(each) }));
 }
 
 /**
@@ -163,13 +221,22 @@ export function targetsOf(
 }
 
 /**
- * In some seeds, interrupts a program while it creates its files. That happens only once, and before the
- * default nemesis starts, so this script starts with the run.
+ * Returns the strategy that interrupts a program while it creates its files. That happens only once, so it
+ * starts with the run, and not at all if faults must wait for a setup.
  */
-export function* firstBootNemesis(nemesis: Nemesis, options: NemesisOptions): Script {
+export function firstBootStrategy(
+  nemesis: Nemesis,
+  options: NemesisOptions,
+  isSettingUp: boolean,
+): BackgroundStrategy {
+  const isDrawn = !isSettingUp && nemesis.random.chance(1, 5);
+  return { name: 'first-boot', isDrawn, run: () => interruptFirstBoot(nemesis, options) };
+}
+
+function* interruptFirstBoot(nemesis: Nemesis, options: NemesisOptions): Script {
   const { random } = nemesis;
   const kinds = (['crash', 'kill'] as const).filter((each) => options.faults?.includes(each) ?? true);
-  if (kinds.length === 0 || !random.chance(1, 5)) return;
+  if (kinds.length === 0) return;
   let skip = random.below(random.pick([2, 4, 8]));
   const boundary = yield* nemesis.untilBoundary(
     {

@@ -6,10 +6,12 @@
  *     extension                   [------------------- forNs -------------------]
  *     fault phase  [---------- durationMs ----------] . . . . . . . . . . . . . ] recovery
  *
- * It is an entry of the fault schedule, so that a replay has the same length.
+ * It is an entry of the fault schedule, so that a replay has the same length. So is its opposite,
+ * `shortenFaults`.
  */
 import * as z from 'zod';
 import { durationMsMax, nsPerMs } from '../../core/limits.ts';
+import { wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { fault, faultLabel, formatShortDuration, type VerbHost } from './fault.ts';
 import { checkArguments, millisecondsBetween, nanoseconds } from './fields.ts';
@@ -50,6 +52,27 @@ export const extendFaults = fault('extendFaults', { forNs: nanoseconds, pace: aP
         { forMs: millisecondsBetween(0, durationMsMax), pace: aPace },
       );
       this.inject({ kind: 'extendFaults', forNs: Math.round(forMs * nsPerMs), pace });
+    },
+  },
+});
+
+/** The shortest rest of a shortened phase. The runner looks at the phase's end only a few times a second. */
+const restMsMin = 1000;
+
+function describeShortening({ forNs }: { readonly forNs: number }): StructuredMessage {
+  return msg('fault/shorten', 'end the fault phase after {time}', { time: formatShortDuration(forNs) });
+}
+
+export const shortenFaults = fault('shortenFaults', { forNs: wholeNumber(restMsMin * nsPerMs) })({
+  does: 'makes the fault phase last for at most `forNs` more, even if `durationMs` has not passed by then',
+  apply: (world, { forNs }) => world.shortenFaults(forNs),
+  describe: describeShortening,
+  flag: ([action]) => faultLabel(describeShortening(action), msg('fault/shorten-short', 'shorter run')),
+  line: ({ forNs }) => `shortenFaults(${forNs / nsPerMs})`,
+  nemesisMethods: {
+    shortenFaults(this: VerbHost, forMs: number): void {
+      checkArguments('shortenFaults', { forMs }, { forMs: millisecondsBetween(restMsMin, durationMsMax) });
+      this.inject({ kind: 'shortenFaults', forNs: Math.round(forMs * nsPerMs) });
     },
   },
 });

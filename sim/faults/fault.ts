@@ -232,6 +232,8 @@ export interface FaultWorld {
    */
   changeDisk(member: number, cause: number, change: (disk: VirtualDisk) => void): void;
   extendFaults(forNs: number, isSlow: boolean): void;
+  /** Makes the fault phase last for at most `forNs` more. */
+  shortenFaults(forNs: number): void;
   annotate(kind: 'note', text: string): void;
   reached(goal: string): void;
 }

@@ -170,4 +170,6 @@ export interface FaultMethods {
    * the previous call, and after `durationMs` it can only shorten the phase.
    */
   extendFaults(forMs: number, pace?: 'normal' | 'slow'): void;
+  /** Makes the fault phase last for at most `forMs` more, which must be at least 1,000. */
+  shortenFaults(forMs: number): void;
 }

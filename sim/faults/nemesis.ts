@@ -41,6 +41,7 @@ import { genericFaults, type ScheduledFault } from './schedule.ts';
 import type { PairCoverage } from './pair_coverage.ts';
 import { aCrashMode, findUnknownProcess, graceMsMax } from './process.ts';
 import type { FaultRegistry } from './registry.ts';
+import type { StrategyScheduler } from './strategy.ts';
 
 /** A service's replicas, as the nemesis sees them. */
 export interface GroupView {
@@ -103,6 +104,7 @@ export interface NemesisHost extends Pick<
   readonly groups: ReadonlyMap<string, GroupView>;
   readonly randomFaults: readonly RandomFault[];
   readonly pairs: PairCoverage;
+  readonly strategies: StrategyScheduler;
   readonly timeouts: Timeouts;
   /** Whether each of the workload's clients has started an operation. */
   readonly areClientsActive: boolean;
@@ -367,6 +369,7 @@ export class Nemesis implements VerbHost {
     | 'tcp'
     | 'timeouts'
     | 'pairs'
+    | 'strategies'
     | 'record'
     | 'areClientsActive'
     | 'eventCount'

@@ -8,15 +8,13 @@
  *
  * Each attack here is a short script that waits for the boundaries `term`, `vote` and `lead`. It knows no
  * message types and no timeouts, so it applies to any service whose processes publish their roles.
- *
- * The draws come from streams of their own. A seed without attacks is the same as if there were no roles.
  */
 import type { Boundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
 import { pauseLeader, powerLosses } from './member_faults.ts';
-import type { GroupView, Nemesis } from './nemesis.ts';
-import { pickWeighted } from './trigger_picker.ts';
+import type { Nemesis } from './nemesis.ts';
+import type { TurnStrategy } from './strategy.ts';
 
 /** Longer than an election takes with the usual timeouts of one or two seconds. */
 const electionMsMax = 6000;
@@ -31,6 +29,8 @@ class AttackSteps {
   readonly random: RandomStream;
   /** Whether an attack has led to an election. */
   hasElected = false;
+  /** Whether the members have elected no leader at their first try, as Postgres never does. */
+  lacksFailover = false;
   /** The links whose messages are held across the steps, or null. */
   private held: { readonly from: readonly number[]; readonly to: number } | null = null;
   /** The members that only other members can reach. */
@@ -337,6 +337,7 @@ function* crashIsolated(steps: AttackSteps, leader: number): Script {
 }
 
 interface Attack {
+  readonly name: string;
   /** The fault families that it needs besides `partition`. */
   readonly families: readonly string[];
   readonly weight: number;
@@ -345,91 +346,57 @@ interface Attack {
 }
 
 const attacks: readonly Attack[] = [
-  { families: [], weight: 4, run: huntLeaders },
-  { families: [], weight: 1, run: deposeLeader },
-  { families: ['network'], weight: 4, run: delayCatchUp },
-  { families: ['network'], weight: 4, run: holdResponses },
-  { families: ['network'], weight: 1, run: holdVotes },
-  { families: ['network'], weight: 1, run: reverseAppends },
-  { families: ['crash'], weight: 2, run: crashVoter },
-  { families: ['crash'], weight: 2, run: crashReplica },
-  { families: ['crash'], weight: 2, run: crashDeposed },
-  { families: ['crash'], weight: 2, run: crashIsolated },
-  { families: ['pause'], weight: 1, run: ({ nemesis }, leader) => pauseLeader(nemesis, leader) },
+  { name: 'hunt-leaders', families: [], weight: 4, run: huntLeaders },
+  { name: 'depose-leader', families: [], weight: 1, run: deposeLeader },
+  { name: 'delay-catch-up', families: ['network'], weight: 4, run: delayCatchUp },
+  { name: 'hold-responses', families: ['network'], weight: 4, run: holdResponses },
+  { name: 'hold-votes', families: ['network'], weight: 1, run: holdVotes },
+  { name: 'reverse-appends', families: ['network'], weight: 1, run: reverseAppends },
+  { name: 'crash-voter', families: ['crash'], weight: 2, run: crashVoter },
+  { name: 'crash-replica', families: ['crash'], weight: 2, run: crashReplica },
+  { name: 'crash-deposed', families: ['crash'], weight: 2, run: crashDeposed },
+  { name: 'crash-isolated', families: ['crash'], weight: 2, run: crashIsolated },
+  {
+    name: 'pause-leader',
+    families: ['pause'],
+    weight: 1,
+    run: ({ nemesis }, leader) => pauseLeader(nemesis, leader),
+  },
 ];
 
-/** The attacks on roles in one run. */
-export class RoleFaults {
-  private readonly nemesis: Nemesis;
-  private readonly random: RandomStream;
-  private readonly targets: readonly number[];
-  private readonly allowed: readonly Attack[];
-  /** From 0 to 5. A group is attacked in the seeds with a low number. */
-  private readonly seedBucket: number;
-  private readonly steps = new Map<string, AttackSteps>();
-  /** The groups that have failed to elect a leader at their first try. */
-  private readonly withoutFailover = new Set<string>();
+/** The names of the attacks, whether or not a scenario has a group for them. */
+export const attackNames = attacks.map(({ name }) => name);
 
-  /** `families` are the allowed fault families, and `targets` the machines that they may hit. */
-  constructor(nemesis: Nemesis, families: readonly string[], targets: readonly number[]) {
-    this.nemesis = nemesis;
-    this.random = nemesis.random.fork('roles');
-    this.targets = targets;
-    this.seedBucket = this.random.below(6);
-    this.allowed = attacks.filter((each) =>
-      ['partition', ...each.families].every((family) => families.includes(family)),
-    );
-  }
+/** Returns a row for each attack on each group of three or more machines that are all `targets`. */
+export function roleStrategies({ internals }: Nemesis, targets: readonly number[]): TurnStrategy[] {
+  return [...internals.groups].flatMap(([group, { members }]) => {
+    if (members.length < 3 || !members.every((member) => targets.includes(member))) return [];
+    const steps = new AttackSteps(internals.createNemesis(group, `roles/${group}`));
+    // A service that runs alongside other programs is seldom the code under test.
+    const isUnderTest = members.length === targets.length;
+    return attacks.map((attack) => ({
+      name: attack.name,
+      families: ['partition', ...attack.families],
+      weight: isUnderTest ? 8 * attack.weight : 1,
+      ...(isUnderTest && { needsRepetition: true as const }),
+      applies: () => !steps.lacksFailover && steps.nemesis.members.length > 2 && steps.nemesis.leader() !== 0,
+      run: () => runAttack(attack, steps),
+    }));
+  });
+}
 
-  /** Whether this seed has nothing but attacks now, so that many fit in and no other fault upsets one. */
-  get isExclusive(): boolean {
-    return (
-      this.seedBucket < 2 && this.groups().some(([, { members }]) => members.length === this.targets.length)
-    );
+/** Runs an attack and heals it. The members then get a moment to converge, and to elect a leader. */
+function* runAttack(attack: Attack, steps: AttackSteps): Script {
+  const { nemesis } = steps;
+  try {
+    yield* attack.run(steps, nemesis.leader());
+  } catch (error) {
+    if (!(error instanceof NoLeader)) throw error;
+    steps.lacksFailover = !steps.hasElected;
   }
-
-  /** Returns the groups to attack now. */
-  private groups(): [string, GroupView][] {
-    const { nemesis, targets, allowed } = this;
-    return [...nemesis.internals.groups].filter(
-      ([name, group]) =>
-        allowed.length > 0 &&
-        group.members.length > 2 &&
-        // A service that runs alongside other programs is seldom the code under test.
-        this.seedBucket < (group.members.length === targets.length ? 4 : 1) &&
-        group.members.every((member) => targets.includes(member)) &&
-        !this.withoutFailover.has(name) &&
-        group.leader() !== 0,
-    );
-  }
-
-  /** Gives the members a moment to converge after an attack, and to elect a leader if they have none. */
-  *settle(): Script {
-    yield* this.nemesis.sleep(this.random.between(50, 400));
-    yield* this.nemesis.until(() => this.isExclusive, 2000);
-  }
-
-  /** Runs one attack, if this seed has any and a group has a leader. Returns whether it did. */
-  *attack(): Script<boolean> {
-    const { nemesis, random } = this;
-    const groups = this.groups();
-    if (groups.length === 0 || (!this.isExclusive && random.chance(1, 4))) return false;
-    const attack = pickWeighted(random, this.allowed, ({ weight }) => weight);
-    if (attack === undefined) return false;
-    const [name, group] = random.pick(groups);
-    const steps =
-      this.steps.get(name) ?? new AttackSteps(nemesis.internals.createNemesis(name, `roles/${name}`));
-    this.steps.set(name, steps);
-    try {
-      yield* attack.run(steps, group.leader());
-    } catch (error) {
-      if (!(error instanceof NoLeader)) throw error;
-      // Without automatic failover, as in Postgres, more attacks would only wait.
-      if (!steps.hasElected) this.withoutFailover.add(name);
-    }
-    // Leave the last boundary, so that it does not become the trigger of the repair.
-    yield* nemesis.sleep(1);
-    steps.heal();
-    return true;
-  }
+  // Leave the last boundary, so that it does not become the trigger of the repair.
+  yield* nemesis.sleep(1);
+  steps.heal();
+  yield* nemesis.sleepBetween(50, 400);
+  yield* nemesis.until(() => nemesis.leader() !== 0, 2000);
 }

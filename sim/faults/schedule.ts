@@ -14,7 +14,7 @@ import { preempt } from './preemption.ts';
 import { endFaults, lifeFaults } from './process.ts';
 import type { FaultTrigger } from './trigger.ts';
 import { tcpFaults } from './tcp.ts';
-import { endAfterExtension, extendFaults } from './extension.ts';
+import { endAfterExtension, extendFaults, shortenFaults } from './extension.ts';
 
 // A script's notes and goals are part of the fault schedule, so that a replay reproduces them too.
 const note = fault('note', { text: z.string() })({
@@ -45,6 +45,7 @@ export const genericFaults = [
   ...diskFaultRecords,
   preempt,
   extendFaults,
+  shortenFaults,
   note,
   goal,
 ] as const;
@@ -100,14 +101,17 @@ export function isAnnotation({ kind }: AnyAction): boolean {
  * entry configures which disk faults are allowed.
  */
 export function isSetting({ kind }: AnyAction): boolean {
-  return kind === 'atlas' || kind === 'extendFaults';
+  return kind === 'atlas' || kind === 'extendFaults' || kind === 'shortenFaults';
 }
 
 /** Returns when the fault phase of a run ends, unless a violation ends it early. */
 export function faultsEndNsOf(durationMs: number, schedule: readonly ScheduledFault[]): number {
-  const plannedNs = durationMs * nsPerMs;
-  return schedule.reduce(
-    (endNs, each) => (each.kind === 'extendFaults' ? endAfterExtension(plannedNs, endNs, each) : endNs),
-    plannedNs,
-  );
+  let plannedNs = durationMs * nsPerMs;
+  let endNs = plannedNs;
+  for (const each of schedule) {
+    if (each.kind === 'extendFaults') endNs = endAfterExtension(plannedNs, endNs, each);
+    if (each.kind === 'shortenFaults') endNs = Math.min(endNs, each.atNs + each.forNs);
+    plannedNs = Math.min(plannedNs, endNs);
+  }
+  return endNs;
 }

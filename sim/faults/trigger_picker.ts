@@ -99,7 +99,7 @@ interface Step {
 export type FaultsAt = (machine: number, kind: string) => readonly string[];
 
 /** A site that has not been passed for this long is not worth waiting for. */
-const staleMs = 2500;
+export const staleMs = 2500;
 /** A site counts as rare during its first occurrences. */
 const rareCountMax = 2;
 /** A protocol step that stays this rare probably belongs to a handshake or to the handling of a fault. */
@@ -177,6 +177,18 @@ export class TriggerPicker {
             random.chance(1, 8),
       staleMs,
     );
+  }
+
+  /** Waits until the machine sends or receives, after `skip` such boundaries. */
+  untilMessage(machine: number, skip: number): Script<PassedBoundary | null> {
+    const isMessage = ({ kind }: Site): boolean => kind === 'send' || kind === 'receive';
+    let left = skip;
+    return this.until((site) => site.machine === machine && isMessage(site) && left-- === 0, staleMs);
+  }
+
+  /** Whether one of the machines has lately sent or logged after an unsynced write. */
+  hasPrematureOutput(machines: readonly number[]): boolean {
+    return this.recentSites(machines).some(({ isPremature }) => isPremature);
   }
 
   /**

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
 import { plainFunction, syncFunction, wholeNumber } from '../base/input.ts';
-import { nemesisOptionsSchema } from '../faults/default_nemesis.ts';
+import { defaultDurationMs, nemesisOptionsSchema } from '../faults/default_nemesis.ts';
 import type { CompleteScenario, HistoryModel, Machines, Scenario } from '../run/scenario/scenario.ts';
 import type { Service } from '../run/scenario/service.ts';
 import { etcd, type EtcdService } from '../services/etcd/service.ts';
@@ -139,7 +139,7 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
   const {
     name,
     workload,
-    durationMs = 20_000,
+    durationMs = defaultDurationMs,
     clients = workload === undefined ? Number((given.setup ?? given.finalReads) !== undefined) : 3,
   } = given;
   const machines: Machines = given.machines ?? { etcd: etcd() };

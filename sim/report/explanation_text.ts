@@ -10,7 +10,7 @@ import { formatFigure } from './figure_text.ts';
 import { formatViolation, plural } from './format.ts';
 import type { Violation, ViolationDetail } from '../trace/violation.ts';
 import type { RunInfo } from '../trace/run_info.ts';
-import { furtherViolationLines, headlineLines, injectedBugLines } from './violation_text.ts';
+import { furtherViolationLines, headlineLines, injectionLines } from './violation_text.ts';
 import { runNoteLines } from './verdict.ts';
 
 const nameOf = ({ columns }: Explanation, column: number): string => columns[column]?.name ?? '';
@@ -183,16 +183,16 @@ export function formatMermaid({ columns, steps, violation }: Explanation): strin
 }
 
 /** The parts of a run that a document states besides its explanation. */
-type ExplainedRun = Pick<RunInfo, 'verdict' | 'options'>;
+type ExplainedRun = Pick<RunInfo, 'verdict' | 'options' | 'strategies'>;
 
-/** Returns the lines that state the violation, and the injected bugs. */
-function statementLines(violation: Violation, { verdict, options }: ExplainedRun): string[] {
+/** Returns the lines that state the violation, and what was injected. */
+function statementLines(violation: Violation, run: ExplainedRun): string[] {
   const [message = '', ...more] = violation.message.trimEnd().split('\n');
   return [
-    ...headlineLines(violation, verdict.violations),
+    ...headlineLines(violation, run.verdict.violations),
     formatViolation({ ...violation, message }),
     ...more,
-    ...injectedBugLines(options.bugs),
+    ...injectionLines(run),
   ];
 }
 

@@ -10,12 +10,7 @@ import { detailsBesides, formatExplanation } from './explanation_text.ts';
 import { reportAtOnce } from './failure_notice.ts';
 import { plural } from './format.ts';
 import { redactorOf } from './redaction.ts';
-import {
-  furtherViolationLines,
-  headlineLines,
-  injectedBugLines,
-  shrunkValueLines,
-} from './violation_text.ts';
+import { furtherViolationLines, headlineLines, injectionLines, shrunkValueLines } from './violation_text.ts';
 import { failureObstacleLines } from './warnings.ts';
 import { writeRunFiles } from '../files/run_files.ts';
 
@@ -62,7 +57,7 @@ export function explainFailure(request: RunRequest, file: RunFile, options: Fail
     ...detailsBesides(shown, explanation),
     // The shrunk run may end before it meets them all.
     ...failureObstacleLines(redacted(request, file).info),
-    ...injectedBugLines(file.info.options.bugs),
+    ...injectionLines(file.info),
     ...shrunkValueLines(redactorOf(request.scenario, file)(violation), shown),
     '',
     ...(explanation === undefined ? [] : formatExplanation(explanation)),

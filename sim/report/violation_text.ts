@@ -6,6 +6,7 @@
  *     Injected bug: respond-before-fsync
  *     2 more violations: raft/durable-state                          the others, folded
  */
+import type { RunInfo } from '../trace/run_info.ts';
 import { headlineOf, type HeadlineSource } from '../trace/headline.ts';
 import type { Violation } from '../trace/violation.ts';
 import { plural } from './format.ts';
@@ -16,11 +17,17 @@ export function headlineLines(violation: HeadlineSource, all: readonly Violation
   return headline === undefined ? [] : [headline.message];
 }
 
-/** Returns a line that names the injected bugs, if there are any. */
-export function injectedBugLines(enabled: readonly string[]): string[] {
+/** Returns the lines that name a failing run's injected bugs and fault strategies, if it has any. */
+export function injectionLines({
+  options,
+  strategies = [],
+}: Pick<RunInfo, 'options' | 'strategies'>): string[] {
   // A known issue of upstream etcd is not injected. A violation that matches it names it.
-  const bugs = enabled.filter((bug) => !bug.startsWith('etcd-'));
-  return bugs.length === 0 ? [] : [`Injected ${bugs.length === 1 ? 'bug' : 'bugs'}: ${bugs.join(', ')}`];
+  const bugs = options.bugs.filter((bug) => !bug.startsWith('etcd-'));
+  return [
+    ...(bugs.length === 0 ? [] : [`Injected ${bugs.length === 1 ? 'bug' : 'bugs'}: ${bugs.join(', ')}`]),
+    ...(strategies.length === 0 ? [] : [`Fault strategies: ${strategies.join(', ')}`]),
+  ];
 }
 
 /** Returns a line that sums up the violations after the first, if there are any. */

@@ -17,7 +17,8 @@ import { nsPerMs } from '../../core/limits.ts';
 import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
-import { defaultNemesis, firstBootNemesis } from '../faults/default_nemesis.ts';
+import { firstBootStrategy, playStrategies } from '../faults/default_nemesis.ts';
+import type { Nemesis } from '../faults/nemesis.ts';
 import { graceMsMax } from '../faults/process.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { Activity } from '../trace/activity.ts';
@@ -272,8 +273,10 @@ export class Run {
     };
     resumeBoot();
     const { nemesis = {} } = scenario;
-    if (request.faultSchedule === undefined && typeof nemesis === 'object' && !this.isSettingUp)
-      world.startNemesis(firstBootNemesis(injector.createNemesis(primary.name, 'first boot'), nemesis));
+    if (request.faultSchedule !== undefined || typeof nemesis === 'function') return;
+    const atFirstBoot = injector.createNemesis(primary.name, 'first boot');
+    injector.strategies.selection = nemesis;
+    injector.strategies.add([firstBootStrategy(atFirstBoot, nemesis, this.isSettingUp)]);
   }
 
   get trace(): Trace {
@@ -393,14 +396,18 @@ export class Run {
 
   private startNemesis(): void {
     const { nemesis = {} } = this.request.scenario;
-    const script = typeof nemesis === 'function' ? nemesis : defaultNemesis(nemesis);
+    const script =
+      typeof nemesis === 'function'
+        ? nemesis
+        : (own: Nemesis) => playStrategies(own, nemesis, this.options.durationMs);
     // A replay applies a fault before all events of its time. After a boot phase, some of those have already
     // run.
     const delayNs = this.world.scheduler.processed > 0 ? 1 : 0;
-    for (const { name, isPrimary, instance } of this.services) {
-      if (isPrimary) this.world.startNemesis(script(this.injector.createNemesis(name, 'nemesis')), delayNs);
-      instance.startFaults?.((stream) => this.injector.createNemesis(name, stream));
-    }
+    const { injector, services, world } = this;
+    for (const { name, isPrimary } of services)
+      if (isPrimary) world.startNemesis(script(injector.createNemesis(name, 'nemesis')), delayNs);
+    for (const { name, instance } of services)
+      injector.strategies.add(instance.strategies?.((stream) => injector.createNemesis(name, stream)) ?? []);
   }
 
   /** Returns the clients' script for the setup or the final reads, if the scenario has one. */
@@ -706,6 +713,7 @@ export class Run {
       options,
       ...(this.input && { input: this.input.text }),
       faultSchedule: [...this.faultSchedule, ...this.injector.recoveryFaults],
+      ...(this.injector.strategies.used.size > 0 && { strategies: [...this.injector.strategies.used] }),
       ...(this.injector.descriptions.size > 0 && {
         faultDescriptions: Object.fromEntries(this.injector.descriptions),
       }),

@@ -119,11 +119,12 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const before = search.current;
   const { didConverge, kept } = shrinkByStrategy(search, request, options);
   checkDeterminism(search, options);
-  const { best: file, current: after, violation, tried, accepted } = search;
+  const { best, current: after, violation, tried, accepted } = search;
+  const { strategies } = original.info;
   const hasFaults = !after.faultSchedule.every(isAnnotation);
   const violationsWithoutFaults = hasFaults ? search.violationsWithoutFaults(after) : [];
   return {
-    file,
+    file: strategies === undefined ? best : { ...best, info: { ...best.info, strategies } },
     violation,
     withoutFaults: violationsWithoutFaults,
     before,

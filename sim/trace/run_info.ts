@@ -68,6 +68,11 @@ export interface RunInfo {
   /** Every fault of the run, in order. A replay applies this schedule instead of running the nemesis. */
   readonly faultSchedule: readonly ScheduledFault[];
   /**
+   * The strategies that injected faults, in the order of their first. A shrunk run has those of its original.
+   * Absent for a replay, and if there are none.
+   */
+  readonly strategies?: readonly string[];
+  /**
    * Descriptions of the faults that a service defines itself, so that tools without that service's code can
    * display them. Each key is a fault's JSON without `atNs`.
    */

@@ -301,6 +301,7 @@ const runInfo = z.object({
   links: z.optional(z.record(name, count)),
   bootMs: z.optional(integer),
   listeners: z.optional(arrayOf(z.object({ machine: text, port: integer, isLocal: z.boolean() }))),
+  strategies: z.optional(arrayOf(text)),
   stalledLines: z.optional(arrayOf(text)),
   warnings: z.optional(arrayOf(warningSchema)),
   errors: errorsSchema.optional(),

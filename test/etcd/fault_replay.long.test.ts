@@ -127,6 +127,7 @@ const programFaults: Readonly<Record<string, (nemesis: Nemesis) => unknown>> = {
   tcpSegmentation: (nemesis) => nemesis.segmentation('app', 'split'),
   dns: (nemesis) => nemesis.dns('app', 'slow'),
   upgrade: (nemesis) => nemesis.upgrade('server', 'v2'),
+  shortenFaults: (nemesis) => nemesis.shortenFaults(1000),
   extendFaults: (nemesis) => nemesis.extendFaults(1500, 'slow'),
   preempt: (nemesis) => nemesis.preempt('app-1', { oneIn: 2, stallMs: 50 }),
 };

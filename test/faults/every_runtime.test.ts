@@ -294,6 +294,10 @@ const rows: Readonly<Record<Kind, Row>> = {
     nemesis.extendFaults(1000);
     expect(probe.advance().ticks).toBeGreaterThan(0);
   },
+  shortenFaults({ run }, nemesis) {
+    nemesis.shortenFaults(1000);
+    expect(run.world.faultsEndNs - run.nowNs).toBe(1e9);
+  },
   diskStall(probe, nemesis, name) {
     nemesis.stallDisk(name);
     expect(probe.advance().count('syncDone')).toBe(0);

@@ -160,7 +160,9 @@ describe('the default nemesis', () => {
   it("injects generic faults and the services' own", { tags: 'slow' }, () => {
     expect(kindsWith({})).toEqual(
       new Set(
-        'crash kill stop restart pause resume partition heal links disk clockDrift clockStep heat'.split(' '),
+        'shortenFaults crash kill stop restart pause resume partition heal links disk clockDrift clockStep heat'.split(
+          ' ',
+        ),
       ),
     );
   });

@@ -19,6 +19,7 @@ import { genericFaults, type ScheduledFault, type FaultAction } from '../../faul
 import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../../faults/nemesis.ts';
 import { PairCoverage } from '../../faults/pair_coverage.ts';
 import { FaultRegistry } from '../../faults/registry.ts';
+import { StrategyScheduler } from '../../faults/strategy.ts';
 import { boundaryOf, type FaultTrigger, triggerAt } from '../../faults/trigger.ts';
 import { siteOf } from '../../world/boundaries.ts';
 import { FaultReach } from './fault_reach.ts';
@@ -96,6 +97,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   readonly resolver: Resolver;
   readonly usualLinks: LinkParameters;
   readonly pairs: PairCoverage;
+  readonly strategies: StrategyScheduler;
   readonly timeouts: Timeouts;
   /**
    * While true, scheduled faults are dropped. It is true until the workload's setup, if there is one, has
@@ -109,6 +111,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     this.world = world;
     this.reach = new FaultReach(world, this.faults);
     this.pairs = new PairCoverage(seed);
+    this.strategies = new StrategyScheduler({
+      record: this.record,
+      startScript: (script, delayNs) => world.startNemesis(script, delayNs),
+    });
     this.timeouts = world.timeouts;
     this.lanes = world.lanes;
     this.endpoints = world.lanes.slice(1).map(({ id }) => id);
@@ -449,6 +455,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
 
   extendFaults(forNs: number, isSlow: boolean): void {
     this.world.extendFaults(forNs, isSlow);
+  }
+
+  shortenFaults(forNs: number): void {
+    this.world.faultsEndNs = Math.min(this.world.faultsEndNs, this.nowNs + forNs);
   }
 
   annotate(kind: 'note', text: string): void {

@@ -98,11 +98,13 @@ export function versions<Of extends Parts>(parts: Of, options: VersionsOptions =
       const process = spawned[0]?.name;
       return {
         ...instance,
-        startFaults(createNemesis) {
+        strategies(createNemesis) {
           const nemesis = createNemesis(`rollout/${context.name}/${process}`);
-          const withinMs = (world.faultsEndNs - world.scheduler.nowNs) / nsPerMs;
           const steps = planRollout(nemesis, context.members, Object.keys(parts), rollout === 'rollback');
-          world.startNemesis(rollOut(nemesis, steps, withinMs, process));
+          function* run(): Script {
+            yield* rollOut(nemesis, steps, (world.faultsEndNs - nemesis.nowNs) / nsPerMs, process);
+          }
+          return [{ name: 'rollout', isDrawn: true, run }];
         },
       };
     },
@@ -158,7 +160,7 @@ const combinable = new Set([
   'invariants',
   'isReady',
   'setup',
-  'startFaults',
+  'strategies',
   'recoveryGoals',
   'finalReads',
   'dispose',
@@ -196,7 +198,7 @@ function createParts<Of extends Parts>(context: ServiceContext, parts: Of, as: '
     *setup() {
       for (const each of booting) if (each.setup !== undefined) yield* each.setup();
     },
-    startFaults: (createNemesis) => instances.forEach((each) => each.startFaults?.(createNemesis)),
+    strategies: (createNemesis) => instances.flatMap((each) => each.strategies?.(createNemesis) ?? []),
     *recoveryGoals(...step) {
       for (const each of instances) yield* each.recoveryGoals?.(...step) ?? [];
     },

@@ -7,6 +7,7 @@ import * as z from 'zod';
 import { syncFunction } from '../../base/input.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import type { NemesisOptions } from '../../faults/default_nemesis.ts';
+import type { Strategy } from '../../faults/strategy.ts';
 import type { AnyFaultType } from '../../faults/fault.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { ClientLoad, DiskDamage, Knobs, RunInfo, RunOptions, RunSummary } from '../../trace/run_info.ts';
@@ -258,10 +259,10 @@ export interface ServiceInstance<
   /** Setup phase: runs once it is ready, before the next service boots. The script can sleep and wait. */
   setup?(): Script;
   /**
-   * Fault phase: starts faults besides the scenario's, each drawn from a labelled stream. Not called in a
-   * replay.
+   * Fault phase: returns the service's rows for the table of strategies. `createNemesis` returns a nemesis
+   * that draws from the random stream with that label. Not called in a replay.
    */
-  startFaults?(createNemesis: (stream: string) => Nemesis & Methods): void;
+  strategies?(createNemesis: (stream: string) => Nemesis & Methods): readonly Strategy[];
   /**
    * Recovery phase: states what must happen in each step. `workloadContinues` is whether the scenario needs
    * its workload after the faults.
@@ -333,7 +334,7 @@ export const instanceSchema: z.ZodType = z
     nemesisMethods: syncFunction,
     isReady: syncFunction,
     setup: syncFunction,
-    startFaults: syncFunction,
+    strategies: syncFunction,
     recoveryGoals: syncFunction,
     heal: syncFunction,
     finalReads: syncFunction,

@@ -19,7 +19,7 @@ import { forwardPorts, forwardSchema } from '../forwarded_ports.ts';
 import { findProgram, writeFiles } from '../node/node.ts';
 import { buildGo, isReleased } from './build.ts';
 import type { Substitution } from './linux_files.ts';
-import { startPreemptions } from './preemption.ts';
+import { preemptionStrategies } from './preemption.ts';
 import { describeCrash, GoRuntime, releaseGoProcesses } from './runtime.ts';
 
 /** One machine of a `go()` service. */
@@ -203,12 +203,11 @@ function createInstance(
     writeFiles('go', host, settings.get(world.nameOf(number))?.files ?? {});
   }
   return {
-    startFaults(createNemesis) {
-      if (nemesisOptions === null || nemesisOptions.faults?.includes('preemption') === false) return;
+    strategies(createNemesis) {
+      if (nemesisOptions === null) return [];
       const nemesis = createNemesis(`preempt/${context.name}`);
       const { generic } = targetsOf(nemesis, nemesisOptions);
-      startPreemptions(
-        world,
+      return preemptionStrategies(
         nemesis,
         machines.filter((machine) => generic.includes(machine)),
       );

@@ -1,6 +1,6 @@
-/** The script that injects `preempt` faults by default. It runs alongside the scenario's nemesis. */
+/** The strategy that injects `preempt` faults by default. It runs alongside the scenario's nemesis. */
 import type { Nemesis } from '../../faults/nemesis.ts';
-import type { World } from '../../run/world/world.ts';
+import type { Strategy } from '../../faults/strategy.ts';
 import type { Script } from '../../world/script.ts';
 
 /**
@@ -17,10 +17,9 @@ const intensities = [
 ] as const;
 
 /** Preempts the goroutines of these machines for most of the fault phase, in three seeds out of four. */
-export function startPreemptions(world: World, nemesis: Nemesis, machines: readonly number[]): void {
-  if (!nemesis.random.chance(3, 4)) return;
-  // A replay applies a fault before all events of its time, and some of those may have run already.
-  for (const machine of machines) world.startNemesis(preemptRepeatedly(nemesis, machine), 1);
+export function preemptionStrategies(nemesis: Nemesis, machines: readonly number[]): Strategy[] {
+  const row = { name: 'preemption', families: ['preemption'], isDrawn: nemesis.random.chance(3, 4) };
+  return machines.map((machine) => ({ ...row, run: () => preemptRepeatedly(nemesis, machine) }));
 }
 
 function* preemptRepeatedly(nemesis: Nemesis, machine: number): Script {

@@ -15,7 +15,7 @@ import { type EtcdNemesisMethods, faultHooksOf } from './nemesis.ts';
 import { heal, Recovery, type RecoveryChecks, waitForPendingCalls } from './recovery.ts';
 import { reportProperties } from './report.ts';
 import type { RunFacts, WorkloadClient } from '../workload/scenario.ts';
-import { startTriggeredFaults } from './triggered_faults.ts';
+import { triggeredStrategies } from './triggered_faults.ts';
 import { clientPrefix, recordOf } from '../state/world.ts';
 
 /** The cluster's state, which a scenario's properties read as `services.etcd`. */
@@ -66,13 +66,8 @@ export function createInstance(
       ...(Object.keys(knobs).length > 0 && { knobs }),
       ...(records && { imported: records }),
     },
-    startFaults(createNemesis) {
-      if (!triggeredFaults) return;
-      // This label seeds a random stream, so it must not change.
-      startTriggeredFaults(createNemesis('strikes'), (script, delayNs) =>
-        world.shared.startNemesis(script, delayNs),
-      );
-    },
+    // This label seeds a random stream, so it must not change.
+    strategies: (createNemesis) => (triggeredFaults ? triggeredStrategies(createNemesis('strikes')) : []),
     recoveryGoals: (step, workloadContinues) => recovery.goals(step, workloadContinues),
     heal: () => heal(cluster),
     checkHistory: () => checkClusterHistory(cluster, copies.safetyLostNs),

@@ -21,6 +21,7 @@ import {
   restartSoon,
 } from '../../../faults/member_faults.ts';
 import { usualDisk } from '../../../faults/nemesis.ts';
+import type { Strategy } from '../../../faults/strategy.ts';
 import { defaultDiskLatency } from '../../../world/disk/faults.ts';
 import type { Script } from '../../../world/script.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
@@ -32,9 +33,30 @@ type EtcdNemesis = Nemesis & EtcdNemesisMethods;
 /** A script that injects a fault on a member and then heals it. */
 type FaultScript = (nemesis: EtcdNemesis, member: number) => Script;
 
+/** The scripts, by the name of their strategy. */
+const scripts = {
+  'power-loss': powerLosses,
+  'stall-before-conf-change': stallBeforeConfChange,
+  'lag-then-crash-all': lagThenCrashAll,
+  'brief-partition': briefPartition,
+  'pause-new-leader': pauseLeader,
+  'replay-old-messages': replayOldMessages,
+  'long-tail': longTail,
+  'failed-transfers': failedTransfers,
+  'force-snapshot': forceSnapshot,
+  'broken-streams': brokenStreams,
+  'replace-unwritten-entries': replaceUnwrittenEntries,
+  'slow-backend': slowBackend,
+  'new-term': newTerm,
+  'clean-stop': cleanStop,
+  'drop-responses': dropResponses,
+  'partition-idle-follower': partitionIdleFollower,
+  failpoints: restartSoon,
+} satisfies Record<string, FaultScript>;
+
 interface TriggeredFault {
   readonly trigger: Trigger;
-  readonly script: FaultScript;
+  readonly script: keyof typeof scripts;
   /** The percentage of runs in which this fault is armed. */
   readonly percent: number;
   /**
@@ -55,32 +77,32 @@ interface TriggeredFault {
 }
 
 const triggeredFaults: readonly TriggeredFault[] = [
-  { trigger: 'lateVote', script: powerLosses, percent: 80, skipMax: 0, withinMs: 1 },
-  { trigger: 'vote', script: powerLosses, percent: 15, skipMax: 6, withinMs: 1 },
-  { trigger: 'start', script: powerLosses, percent: 15, skipMax: 5, withinMs: 5 },
-  { trigger: 'sync', script: powerLosses, percent: 10, skipMax: 500, withinMs: 4 },
-  { trigger: 'change', script: powerLosses, percent: 40, skipMax: 9, withinMs: 20 },
-  { trigger: 'change', script: stallBeforeConfChange, percent: 60, skipMax: 9, withinMs: 0.2 },
-  { trigger: 'snapshotSaved', script: powerLosses, percent: 10, skipMax: 5, withinMs: 10 },
-  { trigger: 'snapshotSaved', script: lagThenCrashAll, percent: 15, skipMax: 3, withinMs: 1000 },
-  { trigger: 'snapshotSent', script: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
-  { trigger: 'snapshotSent', script: briefPartition, percent: 30, skipMax: 1, withinMs: 0 },
-  { trigger: 'snapshotInstalled', script: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
-  { trigger: 'alarm', script: powerLosses, percent: 30, skipMax: 3, withinMs: 10 },
-  { trigger: 'lead', script: pauseLeader, percent: 10, skipMax: 3, withinMs: 3000 },
-  { trigger: 'lead', script: replayOldMessages, percent: 20, skipMax: 3, withinMs: 3000 },
-  { trigger: 'lead', script: longTail, percent: 25, skipMax: 1, withinMs: 3000 },
-  { trigger: 'lease', script: failedTransfers, percent: 25, skipMax: 5, withinMs: 2000 },
-  { trigger: 'alarm', script: forceSnapshot, percent: 70, skipMax: 2, withinMs: 10 },
-  { trigger: 'change', script: forceSnapshot, percent: 25, skipMax: 9, withinMs: 100 },
-  { trigger: 'snapshotSaved', script: forceSnapshot, percent: 20, skipMax: 5, withinMs: 1000 },
-  { trigger: 'fragment', script: brokenStreams, percent: 60, skipMax: 20, withinMs: 0.2 },
-  { trigger: 'watchFromPast', script: brokenStreams, percent: 30, skipMax: 20, withinMs: 5 },
+  { trigger: 'lateVote', script: 'power-loss', percent: 80, skipMax: 0, withinMs: 1 },
+  { trigger: 'vote', script: 'power-loss', percent: 15, skipMax: 6, withinMs: 1 },
+  { trigger: 'start', script: 'power-loss', percent: 15, skipMax: 5, withinMs: 5 },
+  { trigger: 'sync', script: 'power-loss', percent: 10, skipMax: 500, withinMs: 4 },
+  { trigger: 'change', script: 'power-loss', percent: 40, skipMax: 9, withinMs: 20 },
+  { trigger: 'change', script: 'stall-before-conf-change', percent: 60, skipMax: 9, withinMs: 0.2 },
+  { trigger: 'snapshotSaved', script: 'power-loss', percent: 10, skipMax: 5, withinMs: 10 },
+  { trigger: 'snapshotSaved', script: 'lag-then-crash-all', percent: 15, skipMax: 3, withinMs: 1000 },
+  { trigger: 'snapshotSent', script: 'power-loss', percent: 20, skipMax: 2, withinMs: 10 },
+  { trigger: 'snapshotSent', script: 'brief-partition', percent: 30, skipMax: 1, withinMs: 0 },
+  { trigger: 'snapshotInstalled', script: 'power-loss', percent: 20, skipMax: 2, withinMs: 10 },
+  { trigger: 'alarm', script: 'power-loss', percent: 30, skipMax: 3, withinMs: 10 },
+  { trigger: 'lead', script: 'pause-new-leader', percent: 10, skipMax: 3, withinMs: 3000 },
+  { trigger: 'lead', script: 'replay-old-messages', percent: 20, skipMax: 3, withinMs: 3000 },
+  { trigger: 'lead', script: 'long-tail', percent: 25, skipMax: 1, withinMs: 3000 },
+  { trigger: 'lease', script: 'failed-transfers', percent: 25, skipMax: 5, withinMs: 2000 },
+  { trigger: 'alarm', script: 'force-snapshot', percent: 70, skipMax: 2, withinMs: 10 },
+  { trigger: 'change', script: 'force-snapshot', percent: 25, skipMax: 9, withinMs: 100 },
+  { trigger: 'snapshotSaved', script: 'force-snapshot', percent: 20, skipMax: 5, withinMs: 1000 },
+  { trigger: 'fragment', script: 'broken-streams', percent: 60, skipMax: 20, withinMs: 0.2 },
+  { trigger: 'watchFromPast', script: 'broken-streams', percent: 30, skipMax: 20, withinMs: 5 },
   // The same fault again, at a later membership change. Few scenarios change the membership, and the fault
   // often hits the member that is leaving, so one attempt is not enough.
   {
     trigger: 'change',
-    script: stallBeforeConfChange,
+    script: 'stall-before-conf-change',
     percent: 80,
     skipMax: 25,
     withinMs: 0.2,
@@ -88,7 +110,7 @@ const triggeredFaults: readonly TriggeredFault[] = [
   },
   {
     trigger: 'lead',
-    script: replaceUnwrittenEntries,
+    script: 'replace-unwritten-entries',
     percent: 40,
     membersMin: 5,
     skipMax: 1,
@@ -97,16 +119,23 @@ const triggeredFaults: readonly TriggeredFault[] = [
   },
   {
     trigger: 'snapshotSaved',
-    script: slowBackend,
+    script: 'slow-backend',
     percent: 40,
     skipMax: 8,
     withinMs: 500,
     stream: 'slow backend',
   },
-  { trigger: 'snapshotReceived', script: newTerm, percent: 50, skipMax: 2, withinMs: 10, stream: 'new term' },
+  {
+    trigger: 'snapshotReceived',
+    script: 'new-term',
+    percent: 50,
+    skipMax: 2,
+    withinMs: 10,
+    stream: 'new term',
+  },
   {
     trigger: 'commit',
-    script: cleanStop,
+    script: 'clean-stop',
     percent: 25,
     skipMax: 60,
     withinMs: 0.2,
@@ -114,7 +143,7 @@ const triggeredFaults: readonly TriggeredFault[] = [
   },
   {
     trigger: 'snapshotReceived',
-    script: cleanStop,
+    script: 'clean-stop',
     percent: 15,
     skipMax: 2,
     withinMs: 10,
@@ -122,7 +151,7 @@ const triggeredFaults: readonly TriggeredFault[] = [
   },
   {
     trigger: 'lease',
-    script: dropResponses,
+    script: 'drop-responses',
     percent: 30,
     skipMax: 8,
     withinMs: 0.1,
@@ -130,7 +159,7 @@ const triggeredFaults: readonly TriggeredFault[] = [
   },
   {
     trigger: 'sync',
-    script: dropResponses,
+    script: 'drop-responses',
     percent: 15,
     skipMax: 500,
     withinMs: 0.1,
@@ -138,7 +167,7 @@ const triggeredFaults: readonly TriggeredFault[] = [
   },
   {
     trigger: 'lead',
-    script: partitionIdleFollower,
+    script: 'partition-idle-follower',
     percent: 10,
     membersMin: 3,
     skipMax: 1,
@@ -154,56 +183,39 @@ const triggeredFaults: readonly TriggeredFault[] = [
 const failpointsPercent = 20;
 const failpointsMax = 3;
 
-/** Starts a script concurrently with the scenario's nemesis. */
-type StartScript = (script: Script, delayNs: number) => void;
-
-/** A fault that waits for its trigger. */
-interface ArmedFault {
-  readonly fault: TriggeredFault;
-  skip: number;
-}
-
-/** Draws the triggered faults of one run, and starts the script that waits for their triggers. */
-export function startTriggeredFaults(nemesis: EtcdNemesis, start: StartScript): void {
-  const armed = triggeredFaults
-    .map((fault) => ({
-      fault,
-      random: fault.stream === undefined ? nemesis.random : nemesis.random.fork(fault.stream),
-    }))
-    .filter(
-      ({ fault: { percent, membersMin = 1 }, random }) =>
-        nemesis.members.length >= membersMin && random.chance(percent, 100),
-    )
-    .map(({ fault, random }) => ({ fault, skip: random.between(0, fault.skipMax) }));
-  if (nemesis.random.chance(failpointsPercent, 100)) {
-    const fault = {
-      trigger: 'failpoint',
-      script: restartSoon,
-      percent: 100,
-      skipMax: 0,
-      withinMs: 0,
-    } as const;
-    for (let i = 0; i < failpointsMax; i++) armed.push({ fault, skip: 0 });
-    start(armFailpoints(nemesis), 1);
-  }
-  start(awaitTriggers(nemesis, armed, start), 0);
-}
-
-function* awaitTriggers(nemesis: EtcdNemesis, armed: ArmedFault[], start: StartScript): Script {
+/** Draws the triggered faults of one run, and returns them as rows for the table of strategies. */
+export function triggeredStrategies(nemesis: EtcdNemesis): Strategy[] {
   const machines = [...nemesis.members, ...nemesis.spares];
-  while (armed.length > 0) {
-    let due = -1;
-    const boundary = yield* nemesis.untilBoundary({
-      machine: machines,
-      where({ kind }) {
-        due = armed.findIndex((one) => one.fault.trigger === kind && one.skip-- === 0);
-        return due >= 0;
-      },
-    });
-    if (boundary === null) return;
-    for (const { fault } of armed.splice(due, 1))
-      start(fault.script(nemesis, boundary.machine), 1 + nemesis.random.below(fault.withinMs * nsPerMs + 1));
-  }
+  const rowOf = (
+    fault: Pick<TriggeredFault, 'trigger' | 'script' | 'withinMs'>,
+    isDrawn: boolean,
+    skip: number,
+  ): Strategy => ({
+    name: fault.script,
+    isDrawn,
+    trigger: {
+      machines,
+      kind: fault.trigger,
+      skip,
+      drawDelayNs: () => nemesis.random.below(fault.withinMs * nsPerMs + 1),
+    },
+    run: (member) => scripts[fault.script](nemesis, member),
+  });
+  const draws = triggeredFaults.map((fault) => {
+    const { stream, percent, membersMin = 1 } = fault;
+    const random = stream === undefined ? nemesis.random : nemesis.random.fork(stream);
+    return { fault, random, isDrawn: nemesis.members.length >= membersMin && random.chance(percent, 100) };
+  });
+  const rows = draws.map(({ fault, random, isDrawn }) =>
+    rowOf(fault, isDrawn, isDrawn ? random.between(0, fault.skipMax) : 0),
+  );
+  const hasFailpoints = nemesis.random.chance(failpointsPercent, 100);
+  const restart = rowOf({ trigger: 'failpoint', script: 'failpoints', withinMs: 0 }, hasFailpoints, 0);
+  return [
+    ...rows,
+    { name: 'failpoints', isDrawn: hasFailpoints, run: () => armFailpoints(nemesis) },
+    ...Array.from({ length: failpointsMax }, () => restart),
+  ];
 }
 
 function* armFailpoints(nemesis: EtcdNemesis): Script {

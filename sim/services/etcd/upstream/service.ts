@@ -9,10 +9,11 @@ import { failpointSites } from '../../../../core/server/config.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import { targetsOf } from '../../../faults/default_nemesis.ts';
+import type { Strategy } from '../../../faults/strategy.ts';
 import type { AnyAction } from '../../../faults/fault.ts';
 import type { AnyService, CheckReport, ServiceContext } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
-import { startPreemptions } from '../../../runtimes/go/preemption.ts';
+import { preemptionStrategies } from '../../../runtimes/go/preemption.ts';
 import { releaseGoProcesses } from '../../../runtimes/go/runtime.ts';
 import { type CheckResult, createViolation } from '../../../trace/violation.ts';
 import { type Script, until } from '../../../world/script.ts';
@@ -230,14 +231,19 @@ function createUpstreamInstance(
       return true;
     },
     dispose: () => releaseGoProcesses(world),
-    startFaults(create) {
+    strategies(create) {
       const createNemesis = (stream: string): EtcdNemesis => unscripted(create(stream));
-      instance.startFaults?.(createNemesis);
-      if (triggeredFaults !== false && context.nemesisOptions?.faults?.includes('preemption') !== false)
-        startPreemptions(world, createNemesis(`preempt/${context.name}`), machines);
-      startFailpoints(context, cluster, createNemesis(`failpoints/${context.name}`), triggeredFaults);
-      if (triggeredFaults === true)
-        world.startNemesis(resetDuringPartitions(world, createNemesis(`resets/${context.name}`)), 1);
+      const preempted = triggeredFaults === false ? [] : machines;
+      return [
+        ...(instance.strategies?.(createNemesis) ?? []),
+        ...preemptionStrategies(createNemesis(`preempt/${context.name}`), preempted),
+        failpointStrategy(context, cluster, createNemesis(`failpoints/${context.name}`), triggeredFaults),
+        {
+          name: 'reset-in-partition',
+          isDrawn: triggeredFaults === true,
+          run: () => resetDuringPartitions(world, createNemesis(`resets/${context.name}`)),
+        },
+      ];
     },
     *recoveryGoals(step, workloadContinues) {
       for (const { from, to } of issues.evidence.lostSnapshots())
@@ -266,13 +272,12 @@ function createUpstreamInstance(
 }
 
 /** Arms failpoints as part of the default nemesis, or alongside a script that asks for triggered faults. */
-function startFailpoints(
+function failpointStrategy(
   { world, machines, nemesisOptions }: ServiceContext,
   { passedSites }: UpstreamCluster,
   nemesis: EtcdNemesis,
   triggeredFaults: boolean | undefined,
-): void {
-  if (!(triggeredFaults ?? nemesisOptions !== null)) return;
+): Strategy {
   const { generic } = targetsOf(nemesis, nemesisOptions ?? {});
   const targets = machines.filter((machine) => generic.includes(machine));
   const effects = (['crash', 'sleep', 'error'] as const).filter(
@@ -280,7 +285,11 @@ function startFailpoints(
   );
   // A replay applies a fault before all events of its time, and some of those may have run already.
   const start = (script: Script): void => world.startNemesis(script, 1);
-  if (targets.length > 0) start(armRepeatedly(nemesis, { machines: targets, effects, passedSites, start }));
+  return {
+    name: 'failpoints',
+    isDrawn: (triggeredFaults ?? nemesisOptions !== null) && targets.length > 0,
+    run: () => armRepeatedly(nemesis, { machines: targets, effects, passedSites, start }),
+  };
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * The timing of the default nemesis. Each seed enables a random subset of the faults (swarm testing) and
- * draws a style. It then repeats one round:
+ * The strategies that suit any program. They start and heal the faults that default_nemesis.ts lists. Each
+ * seed enables a random subset of those faults (swarm testing), and draws a style for their timing:
  *
  *     conditions      |---------- slow disk, lossy links, ... ----------|
  *     interruptions      kill --- restart   reset   crash --- restart
@@ -10,21 +10,18 @@
  * A condition degrades the environment for as long as it lasts. An interruption does its harm at the moment
  * at which it lands, so it is often triggered by an I/O boundary (trigger_picker.ts).
  *
- * Two things take precedence over the random choice. A pair of site and fault that is dealt to this seed is
- * tried as soon as its site comes up between two interruptions (pair_coverage.ts). And every third seed has
- * one outage that is as long as the programs' timeouts (long_outage.ts).
- *
- * If a service has roles, some seeds replace most interruptions with attacks on those (role_faults.ts).
+ * While a strategy waits to begin, a pair of site and fault that is dealt to this seed is tried as soon as
+ * its site comes up (pair_coverage.ts).
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Boundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
-import { type Affinity, attractionOf, TriggerPicker, pickWeighted } from './trigger_picker.ts';
+import { type Affinity, attractionOf, staleMs, TriggerPicker, pickWeighted } from './trigger_picker.ts';
 import type { Nemesis } from './nemesis.ts';
-import { LongOutages } from './long_outage.ts';
-import { drawLongOutageMs, drawOrdinaryOutageMs, ordinaryOutageMsMax } from './outage_length.ts';
-import type { RoleFaults } from './role_faults.ts';
+import { drawOrdinaryOutageMs, ordinaryOutageMsMax } from './outage_length.ts';
+import type { SeedPlan } from './seed_plan.ts';
+import { shuffleWeighted, type TurnStrategy } from './strategy.ts';
 import type { Pair } from './pair_coverage.ts';
 
 /** A fault that the default nemesis can start and later heal. */
@@ -49,6 +46,8 @@ export interface DisruptionRules {
   readonly losesUnsynced?: true;
   /** How often it is picked, relative to the other interruptions or conditions (default 1). */
   readonly weight?: number;
+  /** Returns the machines that it can target now. */
+  readonly targets: () => readonly number[];
   /**
    * Starts the fault and returns a function that heals it. Besides `victim`, the fault may affect the other
    * `targets`. `peer` is the other end of the I/O that triggered it, if there is one.
@@ -86,6 +85,7 @@ const briefStyle: Style = {
   downMs: [10, 10, 50, 300],
   stallMs: [100, 1000, 2500],
 };
+const denseStyle: Style = { ...briefStyle, gapMs: 200, stallMs: [100, 300, 1500] };
 const styles: readonly Style[] = [
   briefStyle,
   {
@@ -112,14 +112,16 @@ type Focus = 'mixed' | 'no restarts' | 'one interruption';
 
 const quietStartMs = 500;
 const recoveryMs = 2000;
-/** An attack on roles may take this long, and must not delay a long outage. */
-const attackMs = 5000;
 /** The shortest wait for a due pair after a fault, because the recovery has sites of its own. */
 const recoveryGapMs = 300;
 /** The most dealt pairs that a run goes for, so that a program with many sites gets random faults too. */
 const dealtPairsMax = 16;
 
 const nameOf = ({ family, variant = family }: DisruptionRules): string => variant;
+
+/** Whether the fault's repair heals all links and connections. */
+const healsNetwork = ({ family, isInstant }: DisruptionRules): boolean =>
+  family === 'partition' || (family === 'connection' && !isInstant);
 
 /** The arguments of `DisruptionRules.start`. */
 interface Target {
@@ -130,94 +132,117 @@ interface Target {
   readonly pair?: Pair | undefined;
 }
 
-/** The default nemesis' rounds in one run. */
-export class NemesisRounds<Rules extends DisruptionRules> {
+/** The strategy that tries this seed's pairs of site and fault. */
+export const untriedSite = { name: 'untried-site' };
+
+/** Starts and heals the default nemesis' faults in one run. */
+export class Disruptor {
+  readonly triggers: TriggerPicker;
   private readonly nemesis: Nemesis;
   private readonly random: RandomStream;
-  private readonly triggers: TriggerPicker;
-  private readonly targetsFor: (rules: Rules) => readonly number[];
-  private readonly shuffled: readonly Rules[];
+  /** A heavier fault tends to come earlier, and so is enabled in more seeds. */
+  private readonly shuffled: readonly DisruptionRules[];
   private readonly enabledPercent: number;
   private readonly style: Style;
   private readonly focus: Focus;
-  private dealtPairsLeft = dealtPairsMax;
-  private readonly longOutages: LongOutages;
-  private readonly roles: RoleFaults;
+  private dealtPairsLeft: number;
 
-  /**
-   * `targetsFor` returns the machines that a fault can target at the time of the call.
-   * `mayDelayClients` is that of `LongOutages`.
-   */
-  constructor(
-    nemesis: Nemesis,
-    faults: readonly Rules[],
-    targetsFor: (rules: Rules) => readonly number[],
-    mayDelayClients: boolean,
-    roles: RoleFaults,
-  ) {
-    this.roles = roles;
+  constructor(nemesis: Nemesis, faults: readonly DisruptionRules[], { isDense }: SeedPlan) {
     this.nemesis = nemesis;
     this.random = nemesis.random;
     this.triggers = new TriggerPicker(nemesis, (machine, kind) => [
       ...new Set(faults.filter((each) => this.canLand(each, machine, kind)).map(nameOf)),
     ]);
-    this.targetsFor = targetsFor;
-    // A heavier fault tends to come earlier, and so is enabled in more seeds.
-    const rankOf = ({ weight = 1 }: Rules): number =>
-      Math.min(...Array.from({ length: weight }, () => this.random.below(1_000_000)));
-    this.shuffled = faults
-      .map((rules) => ({ rules, rank: rankOf(rules) }))
-      .sort((a, b) => a.rank - b.rank)
-      .map(({ rules }) => rules);
+    this.shuffled = shuffleWeighted(this.random, faults);
     this.enabledPercent = this.random.between(10, 100);
-    this.style = this.random.pick(styles);
+    this.style = isDense ? denseStyle : this.random.pick(styles);
     this.focus = this.random.pick(['mixed', 'mixed', 'no restarts', 'one interruption']);
-    this.longOutages = new LongOutages(nemesis, this.triggers, mayDelayClients);
+    this.dealtPairsLeft = nemesis.internals.strategies.isSelected(untriedSite) ? dealtPairsMax : 0;
   }
 
-  /** Runs until the fault phase ends. */
-  *run(): Script {
-    const { triggers, random, nemesis } = this;
-    // A workload often connects before its first operation, and does not expect that to fail.
-    yield* this.gap(quietStartMs, () => nemesis.internals.areClientsActive);
-    for (;;) {
-      while (this.hasTimeToAttack && this.roles.isExclusive) {
-        yield* this.roles.attack();
-        yield* this.roles.settle();
-      }
-      yield* this.gap(random.between(50, this.style.gapMs));
-      if (this.longOutages.isDue) yield* this.longOutage();
-      const { interruptions, conditions } = this.enabled();
-      const count = interruptions.length === 0 ? 2 : random.below(3);
-      const picked = new Set(Array.from({ length: count }, () => this.pick(conditions)));
-      const heals = [...picked].flatMap((rules) =>
-        rules === undefined ? [] : this.start(rules, this.targetAt(rules, null)),
-      );
-      // A condition needs time to have an effect, with and without an interruption.
-      const lastsMs = heals.length === 0 ? 0 : random.between(100, random.pick([1000, 4000, 8000]));
-      const endNs = Math.min(nemesis.nowNs + lastsMs * nsPerMs, this.longOutages.dueNs);
-      do {
-        if (heals.length > 0) yield* triggers.sleep(random.between(50, this.style.gapMs));
-        yield* this.interrupt(interruptions);
-      } while (nemesis.nowNs < endNs);
-      // Leave the boundary of the last interruption, so that it does not become the trigger of the repairs.
-      yield* triggers.sleep(1);
-      for (const heal of heals) heal();
+  /** Returns its rows of the table. `playTurns` gives turns to the other strategies. */
+  strategies(playTurns: (untilNs: number) => Script): TurnStrategy[] {
+    const hasPrematureOutput = (rules: DisruptionRules): boolean =>
+      this.triggers.hasPrematureOutput(rules.targets());
+    const brief = (): DisruptionRules[] => this.enabled().interruptions.filter((each) => !each.needsTime);
+    const powerLosses = (): DisruptionRules[] =>
+      this.possible().filter((each) => each.losesUnsynced && hasPrematureOutput(each));
+    const breaks = (): DisruptionRules[] =>
+      this.possible().filter((each) => each.isInstant && !each.isPermanent);
+    return [
+      this.row(
+        'outage',
+        24,
+        () => this.enabled().interruptions,
+        (rules) => this.outage(rules),
+      ),
+      this.row(
+        'degrade',
+        30,
+        () => this.enabled().conditions,
+        (rules) => this.degrade(rules, playTurns),
+      ),
+      this.row('flap', 5, brief, (rules) => this.flap(rules)),
+      this.row('missing-sync', 8, powerLosses, (rules) => this.exposeMissingSync(rules)),
+      { ...this.row('connection-storm', 3, breaks, () => this.storm(breaks())), needsRepetition: true },
+    ];
+  }
+
+  /** Returns a strategy that waits for a moment, and then runs `script` with one of the `faults`. */
+  private row(
+    name: string,
+    weight: number,
+    faults: () => DisruptionRules[],
+    script: (rules: DisruptionRules) => Script,
+  ): TurnStrategy {
+    return { name, weight, applies: () => faults().length > 0, run: () => this.afterGap(faults, script) };
+  }
+
+  private *afterGap(faults: () => DisruptionRules[], script: (rules: DisruptionRules) => Script): Script {
+    yield* this.gap(this.random.between(50, this.style.gapMs));
+    const rules = this.pick(faults());
+    if (rules !== undefined) yield* script(rules);
+  }
+
+  /** Waits for the workload, which often connects before its first operation and expects that to succeed. */
+  awaitClients(): Script {
+    return this.gap(quietStartMs, () => this.nemesis.internals.areClientsActive);
+  }
+
+  /** Starts a condition, and perhaps a second one. Other strategies take turns while they last. */
+  private *degrade(first: DisruptionRules, playTurns: (untilNs: number) => Script): Script {
+    const { random, nemesis } = this;
+    const conditions = new Set([first, this.pickNext(this.enabled().conditions, first)]);
+    const heals = [...conditions].map((rules) => this.start(rules, this.targetAt(rules, null)));
+    const endNs = nemesis.nowNs + random.between(100, random.pick([1000, 4000, 8000])) * nsPerMs;
+    yield* playTurns(endNs);
+    for (const heal of heals) heal();
+  }
+
+  /**
+   * Breaks one connection after another, each after a few messages. No process restarts, so whatever an error
+   * path leaks adds up.
+   */
+  private *storm(faults: readonly DisruptionRules[]): Script {
+    const { random, triggers } = this;
+    for (let left = random.between(5, 20); left > 0; left--) {
+      const rules = random.pick(faults);
+      const victim = drawVictim(this.nemesis, rules.targets());
+      const boundary = yield* triggers.untilMessage(victim, random.below(10));
+      if (boundary === null) return;
+      const pair = triggers.pairWith(nameOf(rules));
+      this.start(rules, { victim, targets: rules.targets(), peer: this.peerAt(boundary), pair });
+      yield* triggers.sleep(random.between(20, 250));
     }
-  }
-
-  private get hasTimeToAttack(): boolean {
-    const { nemesis, longOutages } = this;
-    return nemesis.nowNs + attackMs * nsPerMs < longOutages.dueNs || !longOutages.wouldMatter;
   }
 
   /** Waits until `ms` have passed without a due pair, and tries the pairs that come up meanwhile. */
   private *gap(ms: number, mayInject = (): boolean => true): Script {
-    const isAllowed = (): boolean => this.dealtPairsLeft > 0 && !this.longOutages.isDue && mayInject();
+    const isAllowed = (): boolean => this.dealtPairsLeft > 0 && mayInject();
     for (let timeoutMs = ms; ; timeoutMs = Math.max(ms, recoveryGapMs)) {
       const boundary = yield* this.triggers.untilDuePair(isAllowed, timeoutMs);
       if (boundary === null) return;
-      yield* this.tryDuePair(boundary);
+      yield* this.nemesis.internals.strategies.play(untriedSite, this.tryDuePair(boundary));
     }
   }
 
@@ -234,7 +259,7 @@ export class NemesisRounds<Rules extends DisruptionRules> {
       this.shuffled.filter((each) => nameOf(each) === fault && this.canLand(each, victim, kind)),
     );
     if (rules === undefined) return;
-    const target = { victim, targets: this.targetsFor(rules), peer: this.peerAt(boundary), pair };
+    const target = { victim, targets: rules.targets(), peer: this.peerAt(boundary), pair };
     if (rules.affinity !== undefined)
       return yield* this.interruptAt(rules, target, [rules, ...this.enabled().interruptions], briefStyle);
     const heal = this.start(rules, target);
@@ -242,45 +267,47 @@ export class NemesisRounds<Rules extends DisruptionRules> {
     heal();
   }
 
-  private canLand(rules: Rules, machine: number, kind: string): boolean {
+  private canLand(rules: DisruptionRules, machine: number, kind: string): boolean {
     const affinity = rules.affinity ?? rules.startsAt;
     return (
-      affinity !== undefined &&
-      attractionOf({ kind }, affinity) > 0 &&
-      this.targetsFor(rules).includes(machine)
+      affinity !== undefined && attractionOf({ kind }, affinity) > 0 && rules.targets().includes(machine)
     );
   }
 
-  /** Injects one outage that is sized by the programs' timeouts, and perhaps a fault as they recover. */
-  private *longOutage(): Script {
-    const { nemesis, random, triggers, longOutages } = this;
-    const lasting = this.shuffled.filter(
-      (each) => each.isInstant !== true && this.targetsFor(each).length > 0,
-    );
-    const rules = this.pick(longOutages.takeTurn(lasting));
-    if (rules?.affinity === undefined || !longOutages.wouldMatter) return;
-    const targets = this.targetsFor(rules);
-    const victim = longOutages.drawVictim(targets, rules.endsProcess === true);
-    const isTriggered = random.chance(1, 2) && longOutages.hasTimeForTrigger;
-    const boundary = isTriggered ? yield* triggers.untilSite(victim, [victim], rules.affinity) : null;
-    const downMs = drawLongOutageMs(random, nemesis.internals.timeouts.allMs);
-    const heal = this.start(rules, {
-      victim,
-      targets,
-      peer: boundary === null ? undefined : this.peerAt(boundary),
-    });
-    const afterMs = yield* longOutages.wait(downMs);
-    heal();
-    // Further faults test the recovery, but they can also end a hang that the outage has caused.
-    yield* random.chance(1, 3) ? this.gap(recoveryGapMs) : triggers.sleep(afterMs);
+  /** Starts a fault on `victim`, now or at one of its sites. Returns a function that heals it. */
+  *startSoon(rules: DisruptionRules, victim: number): Script<() => unknown> {
+    const { nemesis, triggers } = this;
+    const hasTime = nemesis.internals.faultsEndNs - nemesis.nowNs > (staleMs + 1) * nsPerMs;
+    const affinity = hasTime && this.random.chance(1, 2) ? rules.affinity : undefined;
+    const boundary = affinity ? yield* triggers.untilSite(victim, [victim], affinity) : null;
+    const peer = boundary === null ? undefined : this.peerAt(boundary);
+    const heal = this.start(rules, { victim, targets: rules.targets(), peer });
+    // Leave the boundary, so that it does not become the trigger of the next fault.
+    yield* triggers.sleep(1);
+    return heal;
+  }
+
+  /** Interrupts a machine other than `victim`, with a fault whose repair does not end the `active` one. */
+  *interruptOthers(active: DisruptionRules, victim: number): Script {
+    const faults = this.enabled()
+      .interruptions.filter((each) => !(healsNetwork(each) && healsNetwork(active)))
+      .map((each) => ({ ...each, targets: () => each.targets().filter((machine) => machine !== victim) }));
+    yield* this.triggers.sleep(this.random.between(50, 3000));
+    yield* this.outage(this.pick(faults), faults);
+    yield* this.triggers.sleep(1);
+  }
+
+  /** Returns the faults that have a target now, whether or not this seed enables them. */
+  possible(): DisruptionRules[] {
+    return this.shuffled.filter((each) => each.targets().length > 0);
   }
 
   /** Returns this seed's faults. They change as machines begin to use their disks and TCP. */
-  private enabled(): { interruptions: Rules[]; conditions: Rules[] } {
+  private enabled(): { interruptions: DisruptionRules[]; conditions: DisruptionRules[] } {
     const { focus, enabledPercent } = this;
-    const subsetOf = (faults: Rules[]): Rules[] =>
+    const subsetOf = (faults: DisruptionRules[]): DisruptionRules[] =>
       faults.slice(0, Math.ceil((faults.length * enabledPercent) / 100));
-    const possible = this.shuffled.filter((each) => this.targetsFor(each).length > 0);
+    const possible = this.possible();
     const conditions = subsetOf(possible.filter((each) => each.affinity === undefined));
     const all = possible.filter((each) => each.affinity !== undefined);
     const survivable = all.filter((each) => each.endsProcess !== true);
@@ -292,34 +319,28 @@ export class NemesisRounds<Rules extends DisruptionRules> {
   }
 
   /** Injects one interruption, and perhaps more while the system reacts to it and recovers from it. */
-  private *interrupt(interruptions: readonly Rules[]): Script {
-    const { random } = this;
-    if (this.hasTimeToAttack && (yield* this.roles.attack())) return;
-    const powerLoss = interruptions.find((each) => each.losesUnsynced);
-    if (powerLoss !== undefined && random.chance(1, 3) && (yield* this.exposeMissingSync(powerLoss))) return;
-    const rules = this.pick(interruptions);
-    const target = rules === undefined ? null : this.targetAt(rules, yield* this.untilSite(rules));
-    if (rules === undefined || target === null) return;
-    if (rules.needsTime !== true && random.chance(1, 5)) yield* this.flap(rules, target);
-    else yield* this.interruptAt(rules, target, interruptions, this.style);
+  *outage(rules = this.pick(this.enabled().interruptions), others = this.enabled().interruptions): Script {
+    if (rules === undefined) return;
+    const target = this.targetAt(rules, yield* this.untilSite(rules));
+    if (target !== null) yield* this.interruptAt(rules, target, others, this.style);
   }
 
   /** Injects an interruption now, and perhaps more of `interruptions` during the recovery from it. */
   private *interruptAt(
-    first: Rules,
+    first: DisruptionRules,
     firstTarget: Target,
-    interruptions: readonly Rules[],
+    interruptions: readonly DisruptionRules[],
     style: Style,
   ): Script {
     const { triggers, random } = this;
     let rules = first;
     let target: Target | null = firstTarget;
     while (target !== null) {
-      const downMs: number = yield* this.outage(rules, target, interruptions, style);
-      if (this.longOutages.isDue || !random.chance(style.repeatPercent, 100)) return;
+      const downMs: number = yield* this.startAndHeal(rules, target, interruptions, style);
+      if (!random.chance(style.repeatPercent, 100)) return;
       rules = this.pickNext(interruptions, rules);
       const boundary: Boundary | null = yield* triggers.untilRecovery(
-        this.targetsFor(rules),
+        rules.targets(),
         Math.min(recoveryMs, 300 + 2 * downMs),
       );
       target = boundary && this.targetAt(rules, boundary);
@@ -327,10 +348,10 @@ export class NemesisRounds<Rules extends DisruptionRules> {
   }
 
   /** Starts a fault, waits and heals it. Returns how long it lasted, in ms. */
-  private *outage(
-    rules: Rules,
+  private *startAndHeal(
+    rules: DisruptionRules,
     target: Target,
-    interruptions: readonly Rules[],
+    interruptions: readonly DisruptionRules[],
     style: Style,
   ): Script<number> {
     const { triggers, random, nemesis } = this;
@@ -341,12 +362,12 @@ export class NemesisRounds<Rules extends DisruptionRules> {
       ? drawOrdinaryOutageMs(random, nemesis.internals.timeouts.allMs, 2 * limitMs)
       : null;
     const downMs = sizedMs ?? random.between(Math.ceil(limitMs / 5), limitMs);
-    const endNs = Math.min(nemesis.nowNs + downMs * nsPerMs, this.longOutages.dueNs + recoveryMs * nsPerMs);
+    const endNs = nemesis.nowNs + downMs * nsPerMs;
     if (random.chance(1, 3)) {
       // Overlap two faults. The second one lands at once, or as a client fails over.
       const second = this.pickNext(interruptions, rules);
       const isAtOnce = random.chance(1, 2);
-      const failover = isAtOnce ? null : yield* triggers.untilRecovery(this.targetsFor(second), downMs);
+      const failover = isAtOnce ? null : yield* triggers.untilRecovery(second.targets(), downMs);
       if (isAtOnce || failover !== null) heals.push(this.start(second, this.targetAt(second, failover)));
     }
     yield* triggers.sleep(Math.max(1, (endNs - nemesis.nowNs) / nsPerMs));
@@ -357,8 +378,10 @@ export class NemesisRounds<Rules extends DisruptionRules> {
   /**
    * Hits one machine again and again, each time at another step of its recovery, so that its backlog grows.
    */
-  private *flap(rules: Rules, first: Target): Script {
+  private *flap(rules: DisruptionRules): Script {
     const { triggers, random } = this;
+    const first = this.targetAt(rules, yield* this.untilSite(rules));
+    if (first === null) return;
     let target = first;
     for (let left = random.between(2, 6); ; left--) {
       const heal = this.start(rules, target);
@@ -370,12 +393,12 @@ export class NemesisRounds<Rules extends DisruptionRules> {
     }
   }
 
-  /** Cuts the power right after an output that follows an unsynced write. Returns false if there is none. */
-  private *exposeMissingSync(powerLoss: Rules): Script<boolean> {
+  /** Cuts the power right after an output that follows an unsynced write. */
+  private *exposeMissingSync(powerLoss: DisruptionRules): Script {
     const { triggers, random } = this;
-    const targets = this.targetsFor(powerLoss);
+    const targets = powerLoss.targets();
     const output = yield* triggers.untilPrematureOutput(targets);
-    if (output === null) return false;
+    if (output === null) return;
     const restart = this.start(powerLoss, {
       victim: output.machine,
       targets,
@@ -384,22 +407,22 @@ export class NemesisRounds<Rules extends DisruptionRules> {
     // Restart soon, before later writes hide the loss.
     yield* triggers.sleep(random.between(1, random.pick([10, 10, 300])));
     restart();
-    return true;
   }
 
-  private *untilSite(rules: Rules): Script<Boundary | null> {
-    const targets = this.targetsFor(rules);
+  private *untilSite(rules: DisruptionRules): Script<Boundary | null> {
+    const targets = rules.targets();
     if (rules.affinity === undefined || targets.length === 0) return null;
     if (!this.random.chance(this.style.triggeredPercent, 100)) return null;
     return yield* this.triggers.untilSite(drawVictim(this.nemesis, targets), targets, rules.affinity);
   }
 
-  private pick(faults: readonly Rules[]): Rules | undefined {
+  /** Picks one of the faults by weight. */
+  pick(faults: readonly DisruptionRules[]): DisruptionRules | undefined {
     return pickWeighted(this.random, faults, ({ weight = 1 }) => weight);
   }
 
   /** Recovery code often fails on the very fault that it recovers from, so that fault is favoured. */
-  private pickNext(faults: readonly Rules[], previous: Rules): Rules {
+  private pickNext(faults: readonly DisruptionRules[], previous: DisruptionRules): DisruptionRules {
     return this.random.chance(1, 2) ? previous : (this.pick(faults) ?? previous);
   }
 
@@ -407,9 +430,9 @@ export class NemesisRounds<Rules extends DisruptionRules> {
    * Picks a fault's victim, or returns null if it has no target now. At a boundary, that is usually the
    * machine that passes it, and otherwise the peer or any target.
    */
-  private targetAt(rules: Rules, boundary: Boundary | null): Target | null {
+  private targetAt(rules: DisruptionRules, boundary: Boundary | null): Target | null {
     const { nemesis, random } = this;
-    const targets = this.targetsFor(rules);
+    const targets = rules.targets();
     if (targets.length === 0) return null;
     if (boundary === null) return { victim: drawVictim(nemesis, targets), targets };
     const { machine } = boundary;
@@ -428,7 +451,7 @@ export class NemesisRounds<Rules extends DisruptionRules> {
     );
   }
 
-  private start(rules: Rules, target: Target | null): () => unknown {
+  private start(rules: DisruptionRules, target: Target | null): () => unknown {
     if (target === null) return () => undefined;
     const { record, pairs } = this.nemesis.internals;
     const { victim, targets, peer, pair } = target;
