@@ -23,6 +23,15 @@ export const longOutage = { name: 'long-outage' };
 /** The strategy that interrupts the other machines meanwhile. */
 export const duringLongOutage = { name: 'fault-in-long-outage' };
 
+interface Share {
+  /** The budget, in percent of the events of an ordinary fault phase. */
+  readonly eventsPercent: number;
+  /** The length that the outage has even beyond its budget, in order to outlast a timeout of 30 s. */
+  readonly guaranteedMs: number;
+  /** The numbers of other machines' interruptions meanwhile, one of which is picked. */
+  readonly overlaps: readonly number[];
+}
+
 /**
  * Successive outages cycle through the fault families, by what a client sees: refused connections, silence
  * that ends, or silence and then a server that has forgotten it.
@@ -34,18 +43,24 @@ const familyCycle: readonly (readonly string[])[] = [
   ['pause', 'partition', 'connection'],
   ['crash'],
 ];
-/** They cycle through these budgets too, in percent of the events of an ordinary fault phase. */
-const budgetCycle = [40, 40, 350, 40];
+/** They cycle through these shares of the work too. */
+const smallShare: Share = { eventsPercent: 40, guaranteedMs: 0, overlaps: [0, 2, 6] };
+// Another fault could restart the process whose timer is about to fire.
+const largeShare: Share = { eventsPercent: 350, guaranteedMs: 36_000, overlaps: [0] };
+const shareCycle = [smallShare, smallShare, largeShare, smallShare];
+/** Even a guaranteed length ends after this many events, as when a program retries without any delay. */
+const guaranteedEventsMax = 100_000;
 /** The events that an ordinary fault phase counts as at least. Starting the processes costs that much. */
 const phaseEventsMin = 5000;
-/** The length that it counts as at least. */
-const phaseNsMin = 12_000 * nsPerMs;
 /** The longest time before the first outage, and the time between two, which only a long run reaches. */
 const gapNs = 60_000 * nsPerMs;
-/** The longest backoff that programs commonly have. */
-const backoffMsMax = 30_000;
+/** The time that the programs get after an outage, even if the budget is spent. */
+const backoffMsMin = 2000;
 /** The time between two looks at the budget. */
 const budgetPollMs = 250;
+
+/** Programs back off for about as long as an outage has lasted, and commonly for at most 30 s. */
+const backoffAfter = (downMs: number): number => Math.min(downMs, 30_000);
 
 /** The long outages of one run. */
 export class LongOutages {
@@ -76,54 +91,63 @@ export class LongOutages {
 
   /** Injects the outage that is due, and gives the programs time to get back to work. */
   *run(): Script {
-    const { nemesis, disruptor } = this;
-    const { random, internals } = nemesis;
+    const { nemesis } = this;
     const rules = this.drawFault();
-    const budget = this.eventBudget();
-    this.ordinal++;
-    this.dueNs = Infinity;
-    if (rules === undefined) return;
-    const victim = this.drawVictim(rules);
-    const heal = yield* disruptor.startSoon(rules, victim);
-    const [startNs, firstEvent] = [nemesis.nowNs, internals.eventCount];
-    const plannedMs = drawLongOutageMs(random, internals.timeouts.allMs);
-    nemesis.extendFaults(plannedMs + Math.min(plannedMs, backoffMsMax), this.pace);
-    const endNs = startNs + plannedMs * nsPerMs;
-    // A fifth of the budget is kept for the time after the outage.
-    const lastEvent = firstEvent + Math.floor((4 * budget) / 5);
-    const leftNs = (): number => (internals.eventCount < lastEvent ? endNs - nemesis.nowNs : 0);
-    for (let left = random.pick([0, 0, 2, 6]); left > 0 && leftNs() > 0; left--)
-      yield* internals.strategies.play(
-        duringLongOutage,
-        withDeadline(disruptor.interruptOthers(rules, victim), leftNs),
-      );
-    yield* this.sleepUntil(endNs, lastEvent);
-    heal();
-    // The programs back off for about as long as the outage has lasted. They must then get work again,
-    // because a liveness property may hold trivially without it.
-    const afterMs = Math.min(Math.ceil((nemesis.nowNs - startNs) / nsPerMs), backoffMsMax);
-    if (nemesis.nowNs < endNs) nemesis.extendFaults(afterMs, this.pace);
-    const afterNs = nemesis.nowNs + afterMs * nsPerMs;
-    // A further fault tests the recovery, but it can also end a hang that the outage has caused.
-    if (random.chance(1, 3)) yield* disruptor.outage();
-    yield* disruptor.triggers.sleep(1);
-    yield* this.sleepUntil(afterNs, firstEvent + budget);
-    if (nemesis.nowNs + 1000 * nsPerMs < afterNs) nemesis.extendFaults(1000, 'normal');
-    yield* disruptor.triggers.sleep(1000);
+    const share = shareCycle[this.ordinal++ % shareCycle.length] as Share;
+    if (rules !== undefined) {
+      const budget = this.eventBudget(share);
+      const lastEvent = nemesis.internals.eventCount + budget;
+      // A fifth of the budget is kept for the time after the outage.
+      const downMs = yield* this.outage(rules, share, lastEvent - Math.floor(budget / 5));
+      yield* this.awaitBackoff(downMs, lastEvent);
+    }
     this.dueNs = nemesis.nowNs + gapNs;
   }
 
-  /** Returns the events that the next outage may take, including those that the run would have anyway. */
-  private eventBudget(): number {
-    const {
-      nowNs,
-      internals: { eventCount, faultsEndNs },
-    } = this.nemesis;
-    const phaseEvents = Math.floor(eventCount * (faultsEndNs / nowNs));
-    const percent = budgetCycle[this.ordinal % budgetCycle.length] as number;
-    // A test of a few seconds must still afford to outlast a common timeout.
-    const unitEvents = Math.max(phaseEventsMin, phaseEvents, Math.floor(eventCount * (phaseNsMin / nowNs)));
-    return phaseEvents - eventCount + Math.floor((unitEvents * percent) / 100);
+  /** Starts the fault, and heals it in time or at the run's event `lastEvent`. Returns its length in ms. */
+  private *outage(rules: DisruptionRules, share: Share, lastEvent: number): Script<number> {
+    const { nemesis, disruptor } = this;
+    const { random, internals } = nemesis;
+    const victim = this.drawVictim(rules);
+    const heal = yield* disruptor.startSoon(rules, victim);
+    const plannedMs = Math.max(share.guaranteedMs, drawLongOutageMs(random, internals.timeouts.allMs));
+    const [startNs, endNs] = [nemesis.nowNs, nemesis.nowNs + plannedMs * nsPerMs];
+    nemesis.extendFaults(plannedMs + backoffAfter(plannedMs), this.pace);
+    const leftNs = (): number => (internals.eventCount < lastEvent ? endNs - nemesis.nowNs : 0);
+    for (let left = random.pick(share.overlaps); left > 0 && leftNs() > 0; left--) {
+      const interruption = withDeadline(disruptor.interruptOthers(rules, victim), leftNs);
+      yield* internals.strategies.play(duringLongOutage, interruption);
+    }
+    yield* this.sleepUntil(startNs + share.guaranteedMs * nsPerMs, lastEvent + guaranteedEventsMax);
+    yield* this.sleepUntil(endNs, lastEvent);
+    heal();
+    const downMs = Math.ceil((nemesis.nowNs - startNs) / nsPerMs);
+    if (nemesis.nowNs < endNs) nemesis.extendFaults(backoffAfter(downMs), this.pace);
+    return downMs;
+  }
+
+  /**
+   * Waits while the programs back off, or ends the extension soon after the run's event `lastEvent`. They
+   * must get work again, because a liveness property may hold trivially without it.
+   */
+  private *awaitBackoff(downMs: number, lastEvent: number): Script {
+    const { nemesis, disruptor } = this;
+    const endNs = nemesis.nowNs + backoffAfter(downMs) * nsPerMs;
+    // A further fault tests the recovery, but it can also end a hang that the outage has caused.
+    if (nemesis.random.chance(1, 3)) yield* disruptor.outage();
+    yield* disruptor.triggers.sleep(1);
+    yield* this.sleepUntil(endNs, lastEvent);
+    if (nemesis.nowNs + backoffMsMin * nsPerMs < endNs) nemesis.extendFaults(backoffMsMin, 'normal');
+    yield* disruptor.triggers.sleep(backoffMsMin);
+  }
+
+  /** Returns the events that an outage may take, including those that the fault phase has left anyway. */
+  private eventBudget({ eventsPercent }: Share): number {
+    const { eventCount, faultsEndNs } = this.nemesis.internals;
+    const phaseEvents = Math.floor(eventCount * (faultsEndNs / this.nemesis.nowNs));
+    return (
+      phaseEvents - eventCount + Math.floor((Math.max(phaseEventsMin, phaseEvents) * eventsPercent) / 100)
+    );
   }
 
   /** Sleeps until `endNs`, or until the run has had `lastEvent` events. */

@@ -1,7 +1,14 @@
 /** Outages and liveness deadlines follow the programs' own timeouts. */
 import { describe, expect, it } from 'vitest';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
-import { callback, type Client, type Nemesis, run, type Scenario } from '../../sim/api/library.ts';
+import {
+  callback,
+  type Client,
+  type Nemesis,
+  type NemesisOptions,
+  run,
+  type Scenario,
+} from '../../sim/api/library.ts';
 import { faultsEndNsOf } from '../../sim/faults/schedule.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
@@ -66,9 +73,35 @@ describe('the default nemesis', () => {
     expect(extensionsOf(scenario, 2)).toMatchObject([{ pace }]);
   });
 
-  it('ends a long outage early if the programs stay busy', { tags: 'slow' }, () => {
-    const { length } = extensionsOf({ ...watching(200_000, 2), always: {}, durationMs: 2000 }, 2);
-    expect(length).toBe(2);
+  it("gives long outages about a quarter of a busy program's events", { tags: 'slow' }, () => {
+    const busy = { ...watching(200_000, 10), always: {}, recoveryMs: 5000 };
+    const eventsWith = (nemesis: NemesisOptions): number =>
+      seeds
+        .slice(0, 12)
+        .reduce((sum, seed) => sum + run({ ...busy, nemesis }, { seed }).summary.schedulerEvents, 0);
+    const share = 1 - eventsWith({ strategies: ['!long-outage'] }) / eventsWith({});
+    expect(share).toBeGreaterThan(0.15);
+    expect(share).toBeLessThan(0.35);
+  });
+
+  it.each([0, 1200, 2400])('outlasts 30 s in a busy program, after seed %i', { tags: 'slow' }, (first) => {
+    const busy = { ...watching(30_000, 4), durationMs: 8000 };
+    const withOutage = seeds.map((seed) => first + seed).filter((seed) => seed % 3 === 2);
+    expect(withOutage.some((seed) => run(busy, { seed }).violations.length > 0)).toBe(true);
+  });
+
+  it('interrupts the other machines during a long outage, without ending it', { tags: 'slow' }, () => {
+    const nemesis: NemesisOptions = { faults: ['kill'], strategies: ['long-outage', 'fault-in-long-outage'] };
+    const overlapping = seeds
+      .map((seed) => run({ ...watching(45_000), always: {}, nemesis }, { seed }))
+      .filter(({ strategies }) => strategies.includes('fault-in-long-outage'));
+    expect(overlapping.length).toBeGreaterThan(0);
+    for (const { faultSchedule } of overlapping) {
+      const [outage, second] = faultSchedule.filter((each) => each.kind === 'kill');
+      const end = faultSchedule.find((each) => each.kind === 'restart' && each.member === outage?.member);
+      expect(second?.atNs).toBeLessThan(end?.atNs ?? 0);
+      expect((end?.atNs ?? 0) - (outage?.atNs ?? 0)).toBeGreaterThanOrEqual(8 * nsPerSecond);
+    }
   });
 });
 

@@ -1,0 +1,154 @@
+/** The table of strategies, its scheduler, and the plans of the default nemesis' seeds. */
+import { describe, expect, it } from 'vitest';
+import { nsPerSecond } from '../../core/limits.ts';
+import { callback, type Nemesis, run, type Scenario } from '../../sim/api/library.ts';
+import { faultsEndNsOf } from '../../sim/faults/schedule.ts';
+import { type Strategy, withDeadline } from '../../sim/faults/strategy.ts';
+import { withDefaults } from '../../sim/load/scenario_schema.ts';
+import { injectionLines } from '../../sim/report/violation_text.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { ServiceContext } from '../../sim/run/scenario/service.ts';
+import { shrink } from '../../sim/search/shrink.ts';
+import { scenarioOf } from '../runtimes/node/project.ts';
+
+const peer = callback(
+  ({ number, after, send, log }) => {
+    const ping = (): unknown => (send(3 - number, 'ping'), after(300, ping));
+    log('boot');
+    ping();
+    return { onMessage: () => undefined };
+  },
+  { count: 2 },
+);
+const pinging: Scenario = { machines: { peer }, recoveryMs: 0 };
+const seeds = Array.from({ length: 12 }, (_, i) => i + 1);
+const namesIn = (scenario: Scenario): string[] =>
+  [...new Set(seeds.flatMap((seed) => run(scenario, { seed }).strategies))].sort();
+
+describe('`nemesis.strategies`', () => {
+  it('selects strategies, or leaves them out', () => {
+    expect(namesIn({ ...pinging, nemesis: { strategies: ['flap'] } })).toEqual(['flap']);
+    const all = namesIn(pinging);
+    expect(all).toEqual(expect.arrayContaining(['degrade', 'outage', 'untried-site']));
+    const rest = namesIn({ ...pinging, nemesis: { strategies: ['!outage', '!untried-site'] } });
+    expect(all.filter((name) => !rest.includes(name))).toEqual(['outage', 'untried-site']);
+  });
+
+  it('rejects a misspelt name', () => {
+    expect(() => run({ ...pinging, nemesis: { strategies: ['!flapp'] } })).toThrow(
+      /`nemesis.strategies`: there is no strategy "flapp". Did you mean .?flap/,
+    );
+  });
+});
+
+describe("a service's row", () => {
+  function withRow(rowOf: (nemesis: Nemesis) => Strategy): Scenario {
+    const create = (context: ServiceContext) => ({
+      ...peer.create(context),
+      strategies: (createNemesis: (stream: string) => Nemesis) => [rowOf(createNemesis('own'))],
+    });
+    return { ...pinging, machines: { peer: { ...peer, create } } };
+  }
+  function* nap(nemesis: Nemesis, machine: number) {
+    nemesis.pause(machine);
+    yield* nemesis.sleep(100);
+    nemesis.resume(machine);
+  }
+  const napping = withRow((nemesis) => ({
+    name: 'nap',
+    families: ['pause'],
+    weight: 5,
+    needsRepetition: true,
+    run: () => nap(nemesis, 1),
+  }));
+
+  it('takes all turns of one seed in six if it needs repetition', () => {
+    for (const seed of [4, 10, 1006]) {
+      const { strategies, faultSchedule } = run(napping, { seed });
+      expect([strategies, faultSchedule.length > 300]).toEqual([['nap'], true]);
+    }
+  });
+
+  it('is left out if its family is', () => {
+    expect(namesIn({ ...napping, nemesis: { faults: ['kill'] } })).not.toContain('nap');
+  });
+
+  it('starts at its trigger, alongside a script', () => {
+    const trigger = { machines: [2], kind: 'send', skip: 10, drawDelayNs: () => 0 };
+    const scenario = withRow((own) => ({ name: 'nap', isDrawn: true, trigger, run: (at) => nap(own, at) }));
+    const { strategies, faultSchedule } = run({ ...scenario, nemesis: (own) => own.sleep(1) });
+    expect(strategies).toEqual(['nap']);
+    expect(faultSchedule).toMatchObject([{ kind: 'pause', member: 2 }, { kind: 'resume' }]);
+    expect((faultSchedule[0]?.atNs ?? 0) / nsPerSecond).toBeCloseTo(3, 0);
+  });
+});
+
+it('lets a strategy heal its faults at the deadline', () => {
+  function* outage(nemesis: Nemesis) {
+    nemesis.pause(1);
+    yield* nemesis.untilLog(/never/);
+    yield* nemesis.sleep(60_000);
+    yield* nemesis.until(() => false, 60_000);
+    nemesis.resume(1);
+  }
+  function* nemesis(own: Nemesis) {
+    yield* own.sleep(500);
+    yield* withDeadline(outage(own), () => 2 * nsPerSecond - own.nowNs);
+  }
+  const [, resume] = run({ ...pinging, nemesis }).faultSchedule;
+  expect((resume?.atNs ?? 0) / nsPerSecond).toBeCloseTo(2, 1);
+});
+
+describe('a dense seed', () => {
+  it('is short, also in a replay', () => {
+    const request = { scenario: withDefaults(pinging, 'pinging'), seed: '3' };
+    const { faultSchedule, digest, summary } = runScenario(request).info;
+    expect(faultsEndNsOf(20_000, faultSchedule) / nsPerSecond).toBeCloseTo(8, 0);
+    expect(summary.virtualNs).toBeLessThan(15 * nsPerSecond);
+    expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);
+  });
+
+  it.each<Scenario>([{ durationMs: 19_000 }, { nemesis: { faults: ['clock'] } }])(
+    'keeps its length with %j',
+    (fields) => {
+      expect(run({ ...pinging, ...fields }, { seed: 3 }).summary.virtualNs).toBeGreaterThan(18 * nsPerSecond);
+    },
+  );
+});
+
+it('names the strategy in the report of a shrunk run', () => {
+  const fields: Scenario = {
+    nemesis: { faults: ['kill'], strategies: ['flap'] },
+    always: { 'boots once': ({ logs }) => logs('boot').length <= 2 },
+  };
+  const scenario = withDefaults({ ...pinging, ...fields }, 'pinging');
+  const { file, accepted } = shrink({ scenario, seed: '1' }, { attempts: 10 });
+  expect([accepted > 0, injectionLines(file.info)]).toEqual([true, ['Fault strategies: flap']]);
+});
+
+it('breaks the connections of one process until its pool is empty', { tags: 'slow' }, () => {
+  const files = {
+    'server.js':
+      "require('net').createServer((s) => s.on('error', () => {}).on('data', () => s.write('ok'))).listen(1);",
+    'client.js': `let slots = 25;
+(function open() {
+  const s = require('net').connect(1, 'server', () => {
+    if (--slots === 0) console.log('empty');
+    s.write('get');
+  });
+  s.on('data', () => setTimeout(() => s.write('get'), 50));
+  s.on('error', () => {}).on('close', () => setTimeout(open, 20));
+})();`,
+  };
+  const scenario = scenarioOf(files, {
+    nemesis: {},
+    durationMs: 15_000,
+    recoveryMs: 0,
+    always: { 'has slots': ({ logs }) => logs('empty').length === 0 },
+  });
+  for (const seed of ['4', '1006'])
+    expect(runScenario({ scenario, seed }).info).toMatchObject({
+      strategies: ['connection-storm'],
+      verdict: { violations: [{ id: 'always/has slots' }] },
+    });
+});
