@@ -23,9 +23,12 @@ function watching(timeoutMs: number, pingMs = 500): Scenario {
     ({ number, after, send, log }) => {
       let heard = 0;
       const ping = (): unknown => (send(3 - number, 'ping'), after(pingMs, ping));
-      const watch = (count: number): unknown => after(timeoutMs, () => heard === count && log('gave up'));
+      // A busy machine sets a timer for only some of its messages.
+      const period = Math.ceil(500 / pingMs);
+      const watch = (count: number): unknown =>
+        after(timeoutMs, () => heard < count + period && log('gave up'));
       ping();
-      return { onMessage: () => void (++heard % Math.ceil(500 / pingMs) <= 1 && watch(heard)) };
+      return { onMessage: () => void (heard++ % period === 0 && watch(heard)) };
     },
     { count: 2 },
   );
