@@ -1,6 +1,6 @@
 /** The line that says what a passing test did. */
 import { alwaysEmptySources, closestMatches } from '../run/verdict/vacuity.ts';
-import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
+import { activitiesOf, type SwarmResult, tallyGoals } from '../search/swarm.ts';
 import { grouped } from '../base/format_values.ts';
 import type { Activity } from '../trace/activity.ts';
 import { plural } from './format.ts';
@@ -28,9 +28,20 @@ export function summarizePass(results: readonly SwarmResult[]): string {
   ];
   return [
     parts.join(', '),
+    ...describeOptionalGoals(results),
     ...(empty.length === 0 ? [] : [`always empty: ${empty.join(', ')}`]),
     ...closestMatches(activities).map(({ hint }) => hint.message),
   ].join('; ');
+}
+
+const optionalGoalsShown = 5;
+
+/** Names the optional goals that no run reached, because no failure will. */
+function describeOptionalGoals(results: readonly SwarmResult[]): string[] {
+  const missed = tallyGoals(results).filter(({ reached, isOptional }) => reached === 0 && isOptional);
+  const names = missed.slice(0, optionalGoalsShown).map(({ goal }) => `"${goal}"`);
+  const more = missed.length > names.length ? ` and ${missed.length - names.length} more` : '';
+  return missed.length === 0 ? [] : [`optional goals not reached: ${names.join(', ')}${more}`];
 }
 
 /** Returns `140 of 212 pairs of I/O site and fault tried`, or nothing if the default nemesis saw no pair. */

@@ -6,6 +6,7 @@ import { failpointSites } from '../../core/server/config.ts';
 import {
   type FailureGroup,
   type GoalTally,
+  isGoalFailed,
   failureReasons,
   type ScenarioTally,
   type SwarmResult,
@@ -363,12 +364,13 @@ function goalLines({ counted, goalRuns }: CampaignResults, style: Style): string
   );
   if (goals.length === 0) return [];
   const never = goals.filter(({ reached }) => reached === 0);
-  const unreached = never.filter(({ of }) => goalRuns > 0 && of >= goalRuns);
+  const unreached = never.filter((goal) => isGoalFailed(goal, goalRuns));
   const open = never.filter((goal) => !unreached.includes(goal));
   const listed = open.length > openGoalsShown ? [] : open;
-  const line = ({ scenario, goal, of }: (typeof never)[number]): string =>
-    `              not in ${plural(of, 'run')} of ${scenario}: ${goal}`;
-  const why = goalRuns === 0 ? 'not checked here' : `checked once a scenario has ${goalRuns} runs`;
+  const line = ({ scenario, goal, of, isOptional }: (typeof never)[number]): string =>
+    `              not in ${plural(of, 'run')} of ${scenario}: ${goal}${isOptional ? ' (optional)' : ''}`;
+  const when = goalRuns === 0 ? 'not checked here' : `checked once a scenario has ${goalRuns} runs`;
+  const why = [...new Set(open.map(({ isOptional }) => (isOptional ? 'optional' : when)))].join(' or ');
   return [
     `  goals       ${goals.length - never.length} of ${goals.length} reached at least once${open.length > 0 ? `; the others are ${why}` : ''}`,
     ...unreached.map((goal) => style(line(goal), 'red')),
@@ -522,9 +524,9 @@ function goalTable({ counted, goalRuns }: CampaignResults): string {
   return `<table class="text"><tr><th>scenario</th><th>goal</th><th>reached in</th></tr>\n${rows.join('\n')}\n</table>`;
 }
 
-function goalRow(scenario: string, { goal, reached, of }: GoalTally, goalRuns: number): string {
-  const isChecked = goalRuns > 0 && of >= goalRuns;
-  const mark = reached > 0 ? 'good' : isChecked ? 'bad' : 'warn';
+function goalRow(scenario: string, counted: GoalTally, goalRuns: number): string {
+  const { goal, reached, of } = counted;
+  const mark = reached > 0 ? 'good' : isGoalFailed(counted, goalRuns) ? 'bad' : 'warn';
   return `<tr><td>${escapeHtml(scenario)}</td><td>${escapeHtml(goal)}</td><td class="${mark}">${reached} of ${plural(of, 'run')}</td></tr>`;
 }
 

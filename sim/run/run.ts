@@ -260,6 +260,7 @@ export class Run {
       },
     );
     this.state = this.createState();
+    for (const goal of Object.keys(scenario.sometimes ?? {})) world.declareGoal(goal);
     this.goals = Object.entries(scenario.sometimes ?? {}).flatMap(([goal, holds]) =>
       holds === 'reported' ? [] : { goal, holds },
     );
@@ -727,9 +728,10 @@ export class Run {
         ...this.summarize(),
         ...summarizeAvailability(measureAvailability(world.trace, world.lanes, world.faultsEndNs)),
       },
-      sometimes: Object.keys(scenario.sometimes ?? {}).map((goal) => ({
+      sometimes: [...world.goals].map(([goal, { isOptional }]) => ({
         goal,
         reached: world.reachedGoals.has(goal),
+        ...(isOptional && { isOptional }),
       })),
       linearizations,
       ...(unscriptedOperations.length > 0 && { unscriptedOperations }),

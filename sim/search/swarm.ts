@@ -146,6 +146,8 @@ export interface SwarmResult extends RunResult {
   /** The coverage goals that this run reached. `missed` has the others. */
   readonly reached: readonly string[];
   readonly missed: readonly string[];
+  /** The goals that no run has to reach, if there are any. */
+  readonly optionalGoals?: readonly string[];
   /** See `Activity.faults`. */
   readonly faults: Readonly<Record<string, number>>;
   /** How often each armed failpoint fired, which may be 0. Absent if none was armed. */
@@ -176,6 +178,7 @@ export function resultOf(file: RunFile, timing: Timing): SwarmResult {
   const { info } = file;
   const { options, verdict, summary, sometimes } = info;
   const { ok, fail, unknown } = summary.operations;
+  const optionalGoals = sometimes.filter(({ isOptional }) => isOptional).map(({ goal }) => goal);
   return {
     ...settingsOf(options),
     ...runResultOf(info),
@@ -187,6 +190,7 @@ export function resultOf(file: RunFile, timing: Timing): SwarmResult {
     ...timing,
     reached: sometimes.filter(({ reached }) => reached).map(({ goal }) => goal),
     missed: sometimes.filter(({ reached }) => !reached).map(({ goal }) => goal),
+    ...(optionalGoals.length > 0 && { optionalGoals }),
     faults: info.activity?.faults ?? {},
     ...countFailpoints(info),
     ...(info.fingerprint && { fingerprint: info.fingerprint }),
@@ -317,6 +321,8 @@ export interface GoalTally {
   /** The number of runs that reached the goal, out of the `of` runs that finished. */
   readonly reached: number;
   readonly of: number;
+  /** Set if no run has to reach it. */
+  readonly isOptional?: true;
 }
 
 export interface FailureGroup {
@@ -414,14 +420,18 @@ export function activitiesOf(results: readonly SwarmResult[]): Activity[] {
  */
 export const goalRunsDefault = 30;
 
-/** Returns the goals that were never reached in at least `goalRuns` runs. 0 disables this check. */
+/** Whether a required goal was never reached in at least `goalRuns` runs. 0 disables this check. */
+export function isGoalFailed({ reached, of, isOptional }: GoalTally, goalRuns: number): boolean {
+  return isOptional !== true && goalRuns > 0 && reached === 0 && of >= goalRuns;
+}
+
+/** Returns the goals that fail a swarm. */
 export function unreachedGoals(
   { scenarios }: SwarmTally,
   goalRuns: number,
 ): (GoalTally & { readonly scenario: string })[] {
-  if (goalRuns === 0) return [];
   return scenarios.flatMap(({ scenario, goals }) =>
-    goals.filter(({ reached, of }) => reached === 0 && of >= goalRuns).map((goal) => ({ scenario, ...goal })),
+    goals.filter((goal) => isGoalFailed(goal, goalRuns)).map((goal) => ({ scenario, ...goal })),
   );
 }
 
@@ -482,12 +492,13 @@ function tallyScenarios(runs: readonly SwarmResult[]): ScenarioTally[] {
 }
 
 /** Counts, for each coverage goal, the runs that reached it and the runs that had it. Sorts them by name. */
-function tallyGoals(runs: readonly SwarmResult[]): GoalTally[] {
+export function tallyGoals(runs: readonly SwarmResult[]): GoalTally[] {
   const goals = new Set(runs.flatMap(({ reached, missed }) => [...reached, ...missed]));
   return [...goals].sort(compareStrings).map((goal) => {
     const reached = runs.filter((run) => run.reached.includes(goal)).length;
     const missed = runs.filter((run) => run.missed.includes(goal)).length;
-    return { goal, reached, of: reached + missed };
+    const isOptional = runs.some((run) => run.optionalGoals?.includes(goal));
+    return { goal, reached, of: reached + missed, ...(isOptional && { isOptional }) };
   });
 }
 

@@ -166,6 +166,7 @@ const runSchema = z.object({
   endedMs: z.number(),
   reached: strings,
   missed: strings,
+  optionalGoals: strings.optional(),
   faults: counts,
   failpoints: counts.optional(),
   activity: activitySchema.optional(),

@@ -437,7 +437,13 @@ class RunningTest {
     const resumedCount = this.results?.resumed.size ?? 0;
     const isOutOfTime = passes.length < this.seedCount;
     const reached = new Set(passes.flatMap((result) => result.reached));
-    const missed = Object.keys(this.scenario.sometimes ?? {}).filter((goal) => !reached.has(goal));
+    const optional = new Set(passes.flatMap((result) => result.optionalGoals ?? []));
+    // Only the runs know the goals inside a program.
+    const goals = new Set([
+      ...Object.keys(this.scenario.sometimes ?? {}),
+      ...passes.flatMap((result) => result.missed),
+    ]);
+    const missed = [...goals].filter((goal) => !reached.has(goal) && !optional.has(goal));
     if (isWhole && (options.goals ?? (this.hasGoals && !isOutOfTime)) && missed.length > 0)
       throw new SimTestError(`none of ${passes.length} seeds reached this goal: ${missed.join('; ')}`);
     const summary = [

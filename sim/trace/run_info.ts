@@ -88,8 +88,15 @@ export interface RunInfo {
   readonly summary: RunSummary;
   /** The faults, operations and reads that the run exercised. Absent until the run has been checked. */
   readonly activity?: Activity;
-  /** The scenario's coverage goals, and whether this run reached each. */
-  readonly sometimes: readonly { readonly goal: string; readonly reached: boolean }[];
+  /**
+   * The coverage goals of the scenario and of its programs, and whether this run reached each. An optional
+   * goal, such as one in a dependency, is reported but never fails a test.
+   */
+  readonly sometimes: readonly {
+    readonly goal: string;
+    readonly reached: boolean;
+    readonly isOptional?: boolean;
+  }[];
   /**
    * For each key, the ids of its client operations in an order that is a valid linearization. Empty if no
    * such order exists.

@@ -294,7 +294,7 @@ const runInfo = z.object({
     firedFailpoints: z.optional(arrayOf(name)),
   }),
   activity: activitySchema.optional(),
-  sometimes: arrayOf(z.object({ goal: text, reached: flag })),
+  sometimes: arrayOf(z.object({ goal: text, reached: flag, isOptional: flag.optional() })),
   linearizations: arrayOf(z.object({ key: text, operations: arrayOf(integer) })),
   messageTypes: z.optional(arrayOf(name)),
   fingerprint: z.optional(z.record(text, text)),

@@ -166,6 +166,11 @@ export class World implements Topology {
   readonly exits: ProcessExit[] = [];
   /** @internal */
   readonly shutdowns: Shutdown[] = [];
+  /**
+   * The coverage goals of the scenario and of its programs. See `RunInfo.sometimes`.
+   * @internal
+   */
+  readonly goals = new Map<string, { readonly isOptional: boolean }>();
   /** @internal */
   readonly reachedGoals = new Set<string>();
   /**
@@ -501,6 +506,14 @@ export class World implements Topology {
       { number: machine, cause: this.trace.length - 1 },
       typeof description === 'string' ? verbatim(description) : description,
     );
+  }
+
+  /**
+   * Lists a coverage goal in the run's result. It is optional only if every declaration says so.
+   * @internal
+   */
+  declareGoal(goal: string, { isOptional = false } = {}): void {
+    if (!isOptional || !this.goals.has(goal)) this.goals.set(goal, { isOptional });
   }
 
   /** Marks a coverage goal as reached. */

@@ -35,6 +35,14 @@ import {
   recording,
 } from '../node/host/inputs.ts';
 import {
+  createSdkPatch,
+  findAssertions,
+  type GoAssertion,
+  isInSdk,
+  sdkModule,
+  SdkTag,
+} from './antithesis_sdk.ts';
+import {
   type GoPackage,
   hasCgoFile,
   LinuxFiles,
@@ -70,6 +78,8 @@ export interface GoBuild {
   readonly substitutions: readonly Substitution[];
   /** The hooks that its patch has added or found. */
   readonly hooks: readonly Hook[];
+  /** The assertions in its sources. Absent unless it is built with Antithesis's SDK. */
+  readonly assertions?: readonly GoAssertion[];
   /** The names of Linux's system calls, by number. */
   readonly systemCallNames: ReadonlyMap<number, string>;
 }
@@ -86,11 +96,15 @@ interface Target {
 }
 
 /** The file that is cached alongside a module. */
-type BuildNotes = Pick<GoBuild, 'substitutions' | 'hooks'>;
+type BuildNotes = Pick<GoBuild, 'substitutions' | 'hooks' | 'assertions'>;
 
 type CompiledModule = { readonly bytes: Buffer; readonly notes: BuildNotes };
 
-type ListedTarget = Target & { readonly files: LinuxFiles };
+type ListedTarget = Target & {
+  readonly files: LinuxFiles;
+  /** Whether it is built with Antithesis's SDK turned on. */
+  readonly hasSdk: boolean;
+};
 
 /** Increase it when a change in this file or in linux_files.ts changes the module. */
 const recipeVersion = 3;
@@ -188,7 +202,7 @@ function findOrCompile(
     folder,
     `${contentHash(JSON.stringify([recipe, settings, sources, ...workspace]))}.wasm`,
   );
-  const found = readModule(cached);
+  const found = findModule(cached);
   if (found !== undefined) return found;
   const step = (text: string): void => void writeSync(2, `detcd: ${text}\n`);
   const file = makeWritableFolder(folder) ? cached : join(scratch, 'module.wasm');
@@ -205,21 +219,44 @@ function findOrCompile(
     const part = `${file}.${basename(scratch)}`;
     let hooks: readonly Hook[] = [];
     compileVariants(program, target, part, () => {
-      const patched = applyPatch(target.files.changes(), patch);
+      const { changes } = applyPatch(target.files.changes(), target.hasSdk ? createSdkPatch() : undefined);
+      const patched = applyPatch(changes, patch);
       hooks = patched.hooks;
       return writeOverlay(target, patched.changes, overlay, toolchain, scratch);
     });
-    const notes: BuildNotes = { substitutions: target.files.substitutions(), hooks };
+    const notes: BuildNotes = {
+      substitutions: target.files.substitutions().filter((each) => !isInSdk(each.package)),
+      hooks,
+      ...(target.hasSdk && { assertions: findAssertions(target.files.selected()) }),
+    };
     const bytes = readFileSync(part);
     writeFileSync(`${part}.json`, JSON.stringify(notes));
-    renameSync(`${part}.json`, `${file}.json`);
-    renameSync(part, file);
+    const destination = bytes.includes(sdkModule) ? fileWithSdk(file) : file;
+    renameSync(`${part}.json`, `${destination}.json`);
+    renameSync(part, destination);
     step(`compiled ${program} in ${(process.hrtime.bigint() - startNs) / 1_000_000_000n} s`);
     pruneCache(dirname(folder));
     return { bytes, notes };
   };
   const onWait = (pid: number): void => step(`waiting for process ${pid}, which compiles ${program}`);
-  return withLock(`${file}.lock`, () => readModule(file) ?? compile(), onWait);
+  return withLock(`${file}.lock`, () => findModule(file) ?? compile(), onWait);
+}
+
+/**
+ * Returns the place of a module that lists Antithesis's SDK among its dependencies. The SDK's patch cannot be
+ * part of the key, because a released program's dependencies are unknown until it is downloaded.
+ */
+function fileWithSdk(file: string): string {
+  return join(
+    dirname(file),
+    `${contentHash(JSON.stringify([basename(file), createSdkPatch().recipe]))}.wasm`,
+  );
+}
+
+/** Reads the cached module of a key, unless it has the SDK without the current patch. */
+function findModule(file: string): CompiledModule | undefined {
+  const found = readModule(file);
+  return found === undefined || found.bytes.includes(sdkModule) ? readModule(fileWithSdk(file)) : found;
 }
 
 /** Reads a cached module and its notes. Returns undefined if either file is missing. */
@@ -234,7 +271,16 @@ function compileVariants(program: string, target: ListedTarget, output: string, 
   /** By package: Go's output for its first variant, which is the closest to a build on Linux. */
   const firstErrors = new Map<string, string>();
   for (;;) {
-    const args = ['build', ...buildFlags, '-overlay', prepare(), '-o', output, target.package];
+    const args = [
+      'build',
+      ...buildFlags,
+      ...tagFlags(target.directory, target.hasSdk),
+      '-overlay',
+      prepare(),
+      '-o',
+      output,
+      target.package,
+    ];
     try {
       runGo(args, target.directory, target.env);
       return;
@@ -273,6 +319,8 @@ function hintsFor(files: LinuxFiles, failed: readonly string[]): string[] {
   return files.selected().flatMap((each) => {
     const path = each.ImportPath;
     if (!failed.includes(path)) return [];
+    if (isInSdk(path))
+      return `This version of ${sdkModule} is not supported. Use one up to v0.9, or set GOFLAGS=-tags=${SdkTag.off} to run without its assertions.`;
     if (hasCgoFile(each))
       return `The package ${path} uses cgo, and only pure Go compiles to WebAssembly. Replace it with a package in pure Go.`;
     if (files.hasAssembly(path))
@@ -321,9 +369,17 @@ function createRequiringModule(program: string, scratch: string): Target {
 }
 
 function withPackages(program: string, target: Target): ListedTarget {
+  const files = listFiles(program, target, false);
+  // A module records its build tags, so only a program that imports the SDK gets the SDK's.
+  const importsSdk = files.packages.some((each) => isInSdk(each.ImportPath));
+  const hasSdk = importsSdk && !userTags(target.directory).includes(SdkTag.off);
+  return { ...target, hasSdk, files: hasSdk ? listFiles(program, target, true) : files };
+}
+
+function listFiles(program: string, target: Target, hasSdk: boolean): LinuxFiles {
   const env = { ...target.env, ...(target.workspaceCopy !== null && { GOWORK: target.workspaceCopy }) };
   const files = new LinuxFiles(target.package, ({ env: platform, tags }, args) => {
-    const flags = tags === undefined ? [] : [`-tags=${[...userTags(target.directory), ...tags].join()}`];
+    const flags = tagFlags(target.directory, hasSdk, tags);
     const command = ['list', '-e', `-json=${packageFields}`, ...flags, ...args];
     const json = runGo(command, target.directory, { ...env, ...platform });
     return JSON.parse(`[${json.replaceAll(/^\}\s*\{/gm, '},{')}]`) as GoPackage[];
@@ -331,7 +387,13 @@ function withPackages(program: string, target: Target): ListedTarget {
   const name = files.packages.at(-1)?.Name;
   if (name !== undefined && name !== 'main')
     throw new UsageError(`${program} is the library \`${name}\`: name the directory of a \`main\` package.`);
-  return { ...target, files };
+  return files;
+}
+
+/** Returns the flag that adds build tags to the user's, if there are any to add. */
+function tagFlags(directory: string, hasSdk: boolean, tags: readonly string[] = []): string[] {
+  const added = hasSdk ? [...tags, SdkTag.on] : tags;
+  return added.length === 0 ? [] : [`-tags=${[...userTags(directory), ...added].join()}`];
 }
 
 /** Returns the build tags in GOFLAGS, which a flag on the command line would replace. */

@@ -8,6 +8,7 @@ import { fullySimulated, noFailure, type Process, type ProcessHost } from '../..
 import type { Handling } from '../exits.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import { withLoopLimit } from '../../world/open_call.ts';
+import { handleSdkOutput } from './assertions.ts';
 import type { GoBuild } from './build.ts';
 import { catchingFileErrors, fileCalls, Files } from './files.ts';
 import { Instance } from './instances.ts';
@@ -317,6 +318,7 @@ export class GoProcess implements Process, Kernel {
       },
       handled_panic: (at: number, length: number, stackAt: number, stackLength: number, isExiting: number) =>
         this.onHandledPanic(memory.text(at, length), memory.text(stackAt, stackLength), isExiting !== 0),
+      sdk_output: (at: number, length: number) => handleSdkOutput(host, start.build, memory.text(at, length)),
       proc_exit: (code: number) =>
         this.exit(code & 255, this.crashReport && parseCrash(start.build, this.crashReport)),
       set_signal: (signal: number, disposition: number) => void this.dispositions.set(signal, disposition),

@@ -12,6 +12,7 @@ import {
 import type { ConnectionAttempt } from '../supervision.ts';
 import type { World } from '../../run/world/world.ts';
 import type { Handling, ProgramFailure } from '../exits.ts';
+import { declareAssertion } from './assertions.ts';
 import type { GoBuild } from './build.ts';
 import type { GoCrash } from './output.ts';
 import { GoProcess } from './process.ts';
@@ -63,6 +64,7 @@ export class GoRuntime implements Runtime {
   constructor(world: World, options: GoRuntimeOptions) {
     this.options = options;
     world.declare(fullySimulated);
+    for (const assertion of options.build.assertions ?? []) declareAssertion(world, assertion);
     addInputs(options.build.inputs, inputsOf(world));
   }
 

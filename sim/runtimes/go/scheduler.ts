@@ -18,6 +18,7 @@ import type { RandomStream } from '../../world/random.ts';
 import { drawLatenessNs } from '../../world/time.ts';
 import { formatShortDuration } from '../../faults/fault.ts';
 import type { Moment, RuntimeWaits } from '../../run/world/snapshot.ts';
+import { isInSdk } from './antithesis_sdk.ts';
 import { Goroutines } from './goroutines.ts';
 import { SharedState, uptimeNs } from './shared_state.ts';
 import type { Site, Symbols } from './symbols.ts';
@@ -201,11 +202,14 @@ export class GoScheduler {
   }
 
   private preempt(sp: number): boolean {
-    this.onNextPoint?.(this.symbols.siteOnStack(sp));
+    const site = this.symbols.siteOnStack(sp);
+    // Production builds lack the SDK's locks, and a crash during a stall would lose the assertion.
+    if (site !== null && isInSdk(site.file)) return false;
+    this.onNextPoint?.(site);
     this.onNextPoint = null;
     this.attributeEvents(sp);
     if (this.goroutines !== null) this.recordPoint(this.goroutines, sp);
-    const stallNs = this.shared.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(sp);
+    const stallNs = this.shared.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(site);
     if (stallNs <= 0) return false;
     this.onStall(stallNs);
     this.block((finish) => this.host.post(() => finish(0), stallNs));
@@ -249,12 +253,11 @@ export class GoScheduler {
       recorder.sources.set(event, { file: site.file, line: site.line });
   }
 
-  private drawStallNs(sp: number): number {
+  private drawStallNs(site: Site | null): number {
     const { world, machine } = this.host;
     const { preemption } = this;
     const { nowNs } = world.scheduler;
     if (preemption === null) return 0;
-    const site = this.symbols.siteOnStack(sp);
     const stallNs = site === null ? 0 : preemption.drawStallNs(site, nowNs);
     if (site === null || stallNs === 0) return 0;
     const line = site.name;
