@@ -70,11 +70,17 @@ export async function exportTest(name: string | undefined, flags: ExportTestFlag
     verdict.violations.some(
       (each) => each.id === stored.violation && (wanted ??= placeOf(each)) === placeOf(each),
     );
-  const recurs = replayFailure(base, stored, { isFailure }).failing !== undefined;
+  // Only a run knows the goals inside a program.
+  let hasGoals = Object.keys(base.scenario.sometimes ?? {}).length > 0;
+  const inspect = (info: RunInfo): boolean => {
+    hasGoals ||= info.sometimes.length > 0;
+    return isFailure(info);
+  };
+  const recurs = replayFailure(base, stored, { isFailure: inspect }).failing !== undefined;
   const [general, ...others] = draftsFor(failure);
   const first = Number(stored.seed);
   const write = async ({ script }: Draft, from: number): Promise<void> =>
-    writeFileSync(path, await formatted(path, sourceOf(failure, path, script, from)));
+    writeFileSync(path, await formatted(path, sourceOf(failure, path, script, from, hasGoals)));
   if (!createExclusively(path, ''))
     throw new UsageError(`${path} exists already. Delete it, or name another file with --out.`);
   let failingSeed: number | undefined;
@@ -157,7 +163,13 @@ function checkPath(path: string, { address }: FailureSource): void {
     );
 }
 
-function sourceOf(failure: FailureSource, path: string, script: readonly string[], from: number): string {
+function sourceOf(
+  failure: FailureSource,
+  path: string,
+  script: readonly string[],
+  from: number,
+  hasGoals: boolean,
+): string {
   const { address, base, stored } = failure;
   const { scenario } = base;
   const test =
@@ -174,7 +186,6 @@ function sourceOf(failure: FailureSource, path: string, script: readonly string[
   const added = Object.entries(settings).filter(
     ([key, value]) => literal(value) !== literal(test?.options[key]),
   );
-  const hasGoals = Object.keys(scenario.sometimes ?? {}).length > 0;
   const parts: TestParts = {
     name: `${test?.name ?? scenario.name}, with the faults of seed ${stored.seed}`,
     comment: [`These faults violated ${stored.violation}${stored.message === undefined ? '.' : ':'}`].concat(

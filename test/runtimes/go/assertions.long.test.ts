@@ -1,12 +1,16 @@
 /** Assertions inside a Go program. These tests download Antithesis's SDK from the Go module proxy. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { loader } from '../../../cli/shared/run_selection.ts';
 import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { patternOf } from '../../../sim/run/verdict/known_failures.ts';
 import { sdkModule } from '../../../sim/runtimes/go/antithesis_sdk.ts';
 import { go } from '../../../sim/runtimes/go/go.ts';
 import { runGo } from '../../../sim/runtimes/go/toolchain.ts';
+import { runSimTest } from '../../../sim/testing/running_test.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
+import { detcdIn } from '../../cli/run_here.ts';
+import { project } from '../node/project.ts';
 import { folderWith, hasGo, scenarioOf, simulated } from './support.ts';
 
 const source = readFileSync(new URL('testdata/assertions/main.go', import.meta.url), 'utf8');
@@ -76,7 +80,7 @@ describe.runIf(hasGo)('assertions', () => {
     expect(other).not.toBe(first);
   });
 
-  it('are no preemption points, and do no I/O', () => {
+  it('are no preemption points', () => {
     const machinesOf = createProgram();
     const nemesis: Scenario['nemesis'] = function* (faults) {
       faults.preempt('app', { oneIn: 1, stallMs: 1 });
@@ -119,5 +123,52 @@ describe.runIf(hasGo)('assertions', () => {
     onTestFinished(() => void vi.unstubAllEnvs());
     const { info, violations } = simulated({ machines: createProgram()('wrong') });
     expect([violations, info.sometimes]).toEqual([[], []]);
+  });
+});
+
+describe.runIf(hasGo)('a goal that no seed reaches', () => {
+  const quiet = { nemesis: { faults: [] }, durationMs: 1000, recoveryMs: 0 };
+
+  it("fails a test only if it is the program's own, or the scenario names it", async () => {
+    const machinesOf = createProgram();
+    const test = (fields: Scenario) =>
+      runSimTest(
+        loader,
+        'goals',
+        { seeds: 2, goals: true },
+        { ...quiet, ...fields },
+        `${folderWith({})}/app.test.ts`,
+      );
+    expect((await test({ machines: machinesOf('correct') })).summary).toContain(
+      '7 of 9 goals reached; optional goals not reached: "library branch", "library condition"',
+    );
+    await expect(test({ machines: machinesOf('idle') })).rejects.toThrow(/this goal: always; .*; reachable$/);
+    await expect(
+      test({ machines: machinesOf('correct'), sometimes: { 'library branch': 'reported' } }),
+    ).rejects.toThrow(/this goal: library branch$/);
+  });
+
+  it.each([
+    ['correct', 0],
+    ['idle', 1],
+  ])('gives a swarm of the %s program the exit code %i', (experiment, exitCode) => {
+    const { program } = createProgram()(experiment).app.options;
+    const folder = project({
+      'app.mjs': `import { go } from 'detcd';
+        const app = go(${JSON.stringify(program)}, { args: ['${experiment}'] });
+        export default { ...${JSON.stringify(quiet)}, machines: { app } };`,
+    });
+    const { code, out } = detcdIn(
+      folder,
+      'swarm',
+      './app.mjs',
+      '--seeds',
+      '2',
+      '--goal-runs',
+      '2',
+      '--jobs',
+      '1',
+    );
+    expect([code, out]).toEqual([exitCode, expect.stringContaining('library branch (optional)')]);
   });
 });
