@@ -87,7 +87,7 @@ export interface NemesisOptions {
   readonly exempt?: readonly string[];
   /**
    * The only strategies to play, by the names that a report gives, such as `['pause-leader']`. A name that
-   * starts with `!` leaves that strategy out. The default is all of them. docs/reference/faults.md lists them.
+   * starts with `!` leaves that strategy out. The default is all. docs/reference/faults.md lists them.
    */
   readonly strategies?: readonly string[];
 }
