@@ -35,6 +35,7 @@ import { redactedInfo } from '../../sim/report/redaction.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import { withExplainProgress } from '../shared/step_progress.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
+import { withLeakWarnings } from '../../sim/search/leaks.ts';
 
 /** The flags of a command that runs a scenario once. */
 export interface SingleRunFlags extends RunFlags, OutputFlags, VerboseFlags {
@@ -100,7 +101,7 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
     ...(buildMs < buildMsShown ? [] : [formatRow('built in', `${grouped(Math.round(buildMs))} ms`)]),
     formatRow('took', `${grouped(Math.round(wallMs))} ms, ${times} times real time`),
   ];
-  const earned = withVacuityCheck(executed);
+  const earned = withVacuityCheck(withLeakWarnings(request, executed));
   const printRest = json
     ? undefined
     : printOpening(

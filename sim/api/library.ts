@@ -48,6 +48,7 @@ import { explained, explainedShrunk } from '../report/explained_run.ts';
 import { formatMarkdown, formatText } from '../report/explanation_text.ts';
 import type { Explanation } from '../trace/explanation.ts';
 import { warnOfUntestedNode } from '../runtimes/node/versions.ts';
+import { withLeakWarnings } from '../search/leaks.ts';
 
 export { go, type GoOptions } from '../runtimes/go/go.ts';
 export { hasGo } from '../runtimes/go/toolchain.ts';
@@ -196,7 +197,8 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
 ): Run {
   const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
   const request = { scenario: load(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
-  return resultOf(withVacuityCheck(explainModuleState(request, runScenario(request))), request, {});
+  const file = withLeakWarnings(request, runScenario(request));
+  return resultOf(withVacuityCheck(explainModuleState(request, file)), request, {});
 }
 
 /**

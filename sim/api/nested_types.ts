@@ -120,7 +120,14 @@ export type {
 } from '../trace/explanation.ts';
 export type { KnownFailureCount } from '../trace/known_failure.ts';
 export type { Obstacle } from '../trace/obstacle.ts';
-export type { Knobs, Listener, LoggedError, RecoveryTime, ServiceSummary } from '../trace/run_info.ts';
+export type {
+  Knobs,
+  Listener,
+  LoggedError,
+  RecoveryTime,
+  ResourceKind,
+  ServiceSummary,
+} from '../trace/run_info.ts';
 export type { ViolationMessage, ViolationSubject } from '../trace/subject.ts';
 export type { ViolationDetail } from '../trace/violation.ts';
 export type { CrashMode } from '../world/disk/faults.ts';

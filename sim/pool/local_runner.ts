@@ -19,6 +19,7 @@ import type { Runner, RunSettings } from './worker_pool.ts';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { FingerprintUnion } from '../trace/fingerprint.ts';
 import { runCampaign } from './campaign.ts';
+import { withLeakWarnings } from '../search/leaks.ts';
 
 export interface LocalRunnerOptions {
   readonly scenario: LoadedScenario;
@@ -172,7 +173,8 @@ function checkedRunner(
   };
   return (request, coverage) => {
     try {
-      const file = timed(() => withCoverage(coverage, () => runScenario(request)));
+      const finished = timed(() => withCoverage(coverage, () => runScenario(request)));
+      const file = withLeakWarnings(request, finished);
       if (isDebugging() || (first !== undefined && file.info.verdict.passed)) return { file, problem: null };
       const repeat = (): string[] | null => findDivergence(request, file);
       // A failure is repeated in a new thread, so its time says nothing about later runs.

@@ -29,6 +29,7 @@ import {
   type SeedJob,
 } from './worker_pool.ts';
 import { checkFaultLanded } from '../search/crash_points.ts';
+import { withLeakWarnings } from '../search/leaks.ts';
 
 /** Called with a failure that has recurred, unless its run threw. */
 type OnConfirmed = (result: SwarmResult, file: RunFile) => void;
@@ -103,10 +104,8 @@ export function runOne(
   const startMs = performance.now();
   const timing = (): Timing => ({ wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
   try {
-    const file = explainModuleState(
-      request,
-      withCoverage(coverage, () => runScenario(request)),
-    );
+    const finished = withCoverage(coverage, () => runScenario(request));
+    const file = explainModuleState(request, withLeakWarnings(request, finished));
     onFile?.(file);
     return summarizeRun(run, scenario, file, timing());
   } catch (error) {

@@ -595,6 +595,7 @@ export class Run {
     const servers = services.filter(({ service }) =>
       withoutCombinations({ service }).some(({ collapsed }) => collapsed === true),
     );
+    const growth = [...world.gauges].flatMap((gauge) => gauge.findGrowth());
     const resume = world.end(servers.flatMap(({ machines }) => machines));
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
@@ -644,6 +645,7 @@ export class Run {
         linearizations,
       ),
       activity,
+      ...(growth.length > 0 && { growth }),
     };
   }
 

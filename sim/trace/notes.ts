@@ -22,7 +22,7 @@ export interface RunFacts
 export type RunName = Pick<RunInfo, 'scenario' | 'seed'>;
 
 /** A warning, an error or the status of a check, with the first run that had it. */
-export interface Note extends StructuredMessage, RunName, Pick<RunWarning, 'location'> {
+export interface Note extends StructuredMessage, RunName, Pick<RunWarning, 'location' | 'leaked'> {
   readonly kind: NonNullable<RunWarning['kind']> | 'notApplicable' | 'warning' | 'error';
   /** The value that equal notes share. */
   readonly key: string;

@@ -30,8 +30,32 @@ export interface RunWarning extends StructuredMessage {
   readonly kind?: 'excused' | 'leftOut' | 'unchecked' | 'stale' | 'lostSubject';
   /** Set if a tool acts on it. `idleDatabases`: the server sent nothing to its databases. */
   readonly topic?: 'idleDatabases';
+  /** Set if a program leaks these. `location` is then the line that created them. */
+  readonly leaked?: ResourceKind;
   /** The trace events that show the cause of an excused failure. */
   readonly evidence?: readonly number[];
+}
+
+/** A kind of resource that a process can leak. A `socket` is one that it has opened itself. */
+export type ResourceKind = 'socket' | 'acceptedSocket' | 'file' | 'goroutine';
+
+/** A number of resources that has risen from fault to fault, which may be a leak. */
+export interface ResourceGrowth {
+  /** The process that holds them. `program` names its service, and the process if a machine has several. */
+  readonly owner: {
+    readonly program: string;
+    readonly machine: number;
+    readonly pid: number;
+    readonly startedAtNs: number;
+  };
+  readonly kind: ResourceKind;
+  /** The line that created them, if the run knows it. */
+  readonly source?: SourceLine;
+  /** The lowest count before a fault, and the count at the end of the run. */
+  readonly from: number;
+  readonly to: number;
+  /** The number of faults after which the count never came back down. */
+  readonly steps: number;
 }
 
 /** An error that a program logged or threw, with all its repetitions. */
@@ -108,6 +132,11 @@ export interface RunInfo {
   readonly messageTypes?: readonly string[];
   /** Differences from a real machine that the run met and survived. Absent if there are none. */
   readonly warnings?: readonly RunWarning[];
+  /**
+   * The suspected leaks, which search/leaks.ts examines. Absent if there are none.
+   * @internal
+   */
+  readonly growth?: readonly ResourceGrowth[];
   /** The programs' distinct errors. Absent if there are none. */
   readonly errors?: readonly LoggedError[];
   /** The add-ons, addresses and APIs that programs missed in the simulation. Absent if there are none. */

@@ -27,6 +27,7 @@ export const warningSchema = message.extend({
   location: z.optional(sourceLine),
   kind: z.enum(['excused', 'leftOut', 'unchecked', 'stale', 'lostSubject']).optional(),
   topic: z.literal('idleDatabases').optional(),
+  leaked: z.enum(['socket', 'acceptedSocket', 'file', 'goroutine']).optional(),
   evidence: z.optional(arrayOf(integer)),
 });
 

@@ -25,15 +25,24 @@ interface MachineDescriptors {
   hasOpenedSockets: boolean;
 }
 
+type DescriptorKind = 'file' | 'socket' | 'acceptedSocket';
+
 /** The number of descriptors that one process has open. */
 export class DescriptorCount {
-  open = standardDescriptors;
+  /** The descriptors besides the standard ones, by the object that stands for each in its runtime. */
+  readonly held = new Map<object, DescriptorKind>();
+  /** Called for each new descriptor, with the arguments of `add`. */
+  onOpen: ((holder: object, listener?: object) => void) | undefined;
   /** The standing limit. A fault may set a lower one. */
   limit = Infinity;
   private readonly disk: MachineDescriptors;
 
   constructor(disk: MachineDescriptors) {
     this.disk = disk;
+  }
+
+  get open(): number {
+    return standardDescriptors + this.held.size;
   }
 
   /** Whether the process may open another descriptor. If not, the call must fail with EMFILE. */
@@ -44,16 +53,19 @@ export class DescriptorCount {
     return false;
   }
 
-  /** Counts a descriptor that `admits` has allowed. */
-  add(kind: 'file' | 'socket'): void {
+  /** Counts a descriptor that `admits` has allowed. `listener` is the holder of the one that accepted it. */
+  add(holder: object, kind: DescriptorKind, listener?: object): void {
     const { disk } = this;
+    this.held.set(holder, kind);
+    this.onOpen?.(holder, listener);
     disk.descriptorCounts.add(this);
-    disk.openFilesPeak = Math.max(disk.openFilesPeak, ++this.open);
-    disk.hasOpenedSockets ||= kind === 'socket';
+    disk.openFilesPeak = Math.max(disk.openFilesPeak, this.open);
+    disk.hasOpenedSockets ||= kind !== 'file';
   }
 
-  remove(): void {
-    this.open--;
+  /** Stops counting a descriptor, if it is open. */
+  remove(holder: object | undefined): void {
+    if (holder !== undefined) this.held.delete(holder);
   }
 
   /** Called when the process ends. */

@@ -46,8 +46,12 @@ export class FaultReach {
 
   /** Starts to watch an entry of the schedule that has just been applied. */
   watch(fault: ScheduledFault, event: number, countHits?: () => number): void {
-    if (!isAnnotation(fault) && !isSetting(fault) && !isRepair(fault, this.registry, this.world))
+    if (!isAnnotation(fault) && !isSetting(fault) && !isRepair(fault, this.registry, this.world)) {
+      // Simultaneous entries, such as the directions of a partition, are one fault.
+      if (this.applied.at(-1)?.fault.atNs !== fault.atNs)
+        for (const gauge of this.world.gauges) gauge.sample();
       this.applied.push({ fault, event, countHits });
+    }
     if (countHits === undefined) return;
     const before = countHits();
     this.watched.set(fault, () => countHits() > before);

@@ -17,7 +17,7 @@ import { dataText } from '../../checkers/linearizability/model.ts';
 import { Kind, logLevelNames, processChangeNames, roleNames } from '../../trace/kinds.ts';
 import { verbatim } from '../../base/message.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
-import type { Property, Violation, ViolationContext } from '../../trace/violation.ts';
+import type { SourceLine, Property, Violation, ViolationContext } from '../../trace/violation.ts';
 import type { BoundaryKind } from '../../world/boundaries.ts';
 import { DescriptorCount } from '../../world/descriptors.ts';
 import { FileSystem } from '../../world/disk/filesystem.ts';
@@ -37,6 +37,7 @@ import { checkStatus, type NodeStatus, onStatus, statusInLog } from './status.ts
 import { tcpOf } from '../world/tcp_bridge.ts';
 import { type World, WorldEvent } from '../world/world.ts';
 import { about } from '../../trace/subject.ts';
+import { type Resource, ResourceGauge } from '../world/resources.ts';
 
 /**
  * Executes one kind of code as a process.
@@ -310,6 +311,30 @@ export class ProcessHost {
     this.onSocket = (inspect) => recorder.onSocket(this.machine, inspect);
     recorder.processes.add(describe);
     this.onEnd(() => recorder.processes.delete(describe));
+  }
+
+  /**
+   * Watches the process for leaks of descriptors, and of the resources that `listOthers` returns. In a replay
+   * that captures source lines, `locateCall` must report the line that is making the current system call.
+   * @internal
+   */
+  watchResources(
+    locateCall: (report: (source: SourceLine | undefined) => void) => void,
+    listOthers: () => Resource[] = () => [],
+  ): void {
+    const { world, machine, pid, startedAtNs, processName, descriptors } = this;
+    const sources = new WeakMap<object, SourceLine | undefined>();
+    if (world.recorder?.hasSources === true)
+      descriptors.onOpen = (holder, listener) =>
+        locateCall((source) => sources.set(holder, source ?? (listener && sources.get(listener))));
+    const service = world.lanes[machine.number]?.group ?? this.name;
+    const program = processName === undefined ? service : `${service}/${processName}`;
+    const gauge = new ResourceGauge({ program, machine: machine.number, pid, startedAtNs }, () => [
+      ...Array.from(descriptors.held, ([holder, kind]) => ({ kind, source: sources.get(holder) })),
+      ...listOthers(),
+    ]);
+    world.gauges.add(gauge);
+    this.onEnd(() => world.gauges.delete(gauge));
   }
 
   /** The machine's random stream. It continues across restarts. */

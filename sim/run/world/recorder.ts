@@ -147,9 +147,10 @@ export class Recorder {
   reads: StateRead[] = [];
   /** Whether runtimes should report source lines, which is the expensive part. */
   readonly hasSources: boolean;
+  /** The line that is making the current system call, if `at` was given one. */
+  source: SourceLine | undefined;
   private readonly trace: Trace;
   private readonly linesByFrame = new Map<string, SourceLine | undefined>();
-  private source: SourceLine | undefined;
   private stack = '';
   private bytes = 0;
   private lastOrder = -1;

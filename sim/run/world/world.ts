@@ -42,6 +42,7 @@ import { Logs } from './logs.ts';
 import type { Recorder } from './recorder.ts';
 import { toExactJson } from '../../trace/literals.ts';
 import type { ViolationMessage } from '../../trace/subject.ts';
+import type { ResourceGauge } from './resources.ts';
 
 /** The scheduler's event kinds. A service with its own fast path numbers its kinds from `ownEvents`. */
 export const WorldEvent = {
@@ -210,6 +211,11 @@ export class World implements Topology {
    * @internal
    */
   readonly messageTypes: string[] = [];
+  /**
+   * The resources of the running processes of Node and Go programs.
+   * @internal
+   */
+  readonly gauges = new Set<ResourceGauge>();
   /** See `RunInfo.warnings`. */
   readonly warnings = new Map<string, RunWarning>();
   /**

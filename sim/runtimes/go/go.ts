@@ -178,6 +178,7 @@ function createInstance(
     env: ({ name }) => settings.get(name)?.env ?? {},
     // `onExit` checks the panics too.
     mayFail: true,
+    watchesLeaks: true,
     onAttempt: (attempt) => supervision.noteAttempt(attempt),
     onExit(host, code, crash) {
       if (code !== 0 && !host.isTerminating)

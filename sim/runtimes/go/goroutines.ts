@@ -1,16 +1,21 @@
 /**
- * Finds the blocked goroutines of a process by reading its memory. That never changes a run.
+ * Finds the goroutines of a process by reading its memory. That never changes a run.
  *
- * Go's list of goroutines has no symbol that the simulator knows. But a goroutine's descriptor (`g` in
- * `runtime/runtime2.go`) holds its own address, so a scan of the memory finds them all.
+ * Go's list of goroutines, `allgs`, has no symbol that the simulator knows. But a goroutine's descriptor (`g`
+ * in `runtime/runtime2.go`) holds its own address, so one scan for each build finds the slice of them.
  */
 import type { BlockedTask, Moment } from '../../run/world/snapshot.ts';
+import type { Resource } from '../../run/world/resources.ts';
+import type { SourceLine } from '../../trace/violation.ts';
+import type { GoBuild } from './build.ts';
 import type { Site, Symbols } from './symbols.ts';
 import type { Memory } from './wasm.ts';
 
-/** The offsets of `stack.lo`, `stack.hi`, `sched.sp`, `sched.g`, `atomicstatus` and `waitreason` in a `g`. */
-const G = { stackStart: 0, stackEnd: 8, sp: 56, self: 72, status: 144, waitReason: 176 } as const;
-const waitingStatus = 4;
+/** The offsets of `sched.sp`, `sched.g`, `atomicstatus`, `goid`, `waitreason`, `parentGoid` and `gopc`. */
+const G = { sp: 56, self: 72, status: 144, id: 152, waitReason: 176, parentId: 280, createdAt: 288 } as const;
+const Slice = { length: 8, capacity: 16 } as const;
+const Status = { running: 2, waiting: 4, dead: 6 } as const;
+const mainId = 1;
 /** By `waitReason`. The others are the runtime's own waits. */
 const reasons: Readonly<Record<number, BlockedTask['reason']>> = {
   2: 'network',
@@ -27,11 +32,10 @@ const reasons: Readonly<Record<number, BlockedTask['reason']>> = {
   24: 'lock',
   25: 'group',
 };
-/** The memory is grown far ahead of its use. This many zero bytes in a row count as its end. */
-const unusedBytesMin = 64 * 1024 * 1024;
+const listAddresses = new WeakMap<GoBuild, number>();
 const passesMax = 256;
 
-/** The times at which goroutines passed each line, from which follows how long they have been blocked. */
+/** The goroutines of one process. The times at which they passed each line show how long they are blocked. */
 export class Goroutines {
   private readonly memory: Memory;
   private readonly symbols: Symbols;
@@ -58,8 +62,8 @@ export class Goroutines {
     const counts = new Map<string, number>();
     return this.descriptors().flatMap((g) => {
       const reason = reasons[memory.view.getUint8(g + G.waitReason)];
-      if (reason === undefined || memory.uint32(g + G.status) !== waitingStatus) return [];
-      const sites = this.symbols.sitesOnStack(memory.uint64(g + G.sp));
+      if (reason === undefined) return [];
+      const sites = this.stackOf(g);
       const [top] = sites;
       if (top === undefined) return [];
       const own = sites.find(({ isDependency }) => !isDependency) ?? top;
@@ -76,18 +80,70 @@ export class Goroutines {
     });
   }
 
+  /** Lists the goroutines that the program or a dependency has started, with the line that did. */
+  started(): Resource[] {
+    const { memory, symbols } = this;
+    return this.descriptors().flatMap((g) => {
+      const statement = symbols.siteOfCall(memory.uint64(g + G.createdAt));
+      // If a library has the `go` statement, as for an HTTP handler, the outermost own line says more.
+      const source = ownLineOf([statement ?? [], this.stackOf(g).reverse()].flat());
+      return source === undefined ? [] : { kind: 'goroutine' as const, source };
+    });
+  }
+
+  /**
+   * Returns the line on whose behalf the running goroutine works. A library such as net/http dials in a
+   * goroutine of its own, while the caller waits. So the parent's stack counts too.
+   */
+  callerOf(sp: number): SourceLine | undefined {
+    const { memory } = this;
+    const all = this.descriptors();
+    const running = all.find((g) => memory.uint32(g + G.status) === Status.running);
+    const parentId = running === undefined ? undefined : memory.uint64(running + G.parentId);
+    const parent = all.find((g) => memory.uint64(g + G.id) === parentId);
+    return ownLineOf([
+      ...this.symbols.sitesOnStack(sp),
+      ...(parent === undefined ? [] : this.stackOf(parent)),
+    ]);
+  }
+
+  /** Only a waiting goroutine is sure to have saved its stack pointer. */
+  private stackOf(g: number): Site[] {
+    const { memory } = this;
+    if (memory.uint32(g + G.status) !== Status.waiting) return [];
+    return this.symbols.sitesOnStack(memory.uint64(g + G.sp));
+  }
+
+  /** Returns the descriptors of the goroutines that have not ended, in ascending order. */
   private descriptors(): number[] {
     const { memory } = this;
-    const words = new Uint32Array(memory.view.buffer);
-    const found: number[] = [];
-    for (let at = G.self, usedAt = 0; at < 4 * words.length && at - usedAt < unusedBytesMin; at += 8) {
-      const g = words[at / 4] as number;
-      if (g === 0) continue;
-      usedAt = at;
-      if (g !== at - G.self) continue;
-      const sp = memory.uint64(g + G.sp);
-      if (sp > memory.uint64(g + G.stackStart) && sp < memory.uint64(g + G.stackEnd)) found.push(g);
-    }
-    return found;
+    const list = listAddresses.get(this.symbols.build) ?? findList(memory);
+    if (list === undefined) return [];
+    listAddresses.set(this.symbols.build, list);
+    const [items, length] = [memory.uint64(list), memory.uint64(list + Slice.length)];
+    return Array.from({ length }, (_, index) => memory.uint64(items + 8 * index))
+      .filter((g) => memory.uint32(g + G.status) !== Status.dead)
+      .sort((a, b) => a - b);
   }
+}
+
+/** Returns the first line of the program's own code, or else the first line. */
+function ownLineOf(sites: readonly Site[]): SourceLine | undefined {
+  const site = sites.find(({ isDependency }) => !isDependency) ?? sites[0];
+  return site && { file: site.file, line: site.line };
+}
+
+/** Returns the address of `allgs`. Global variables lie below the heap, so it is the first match. */
+function findList(memory: Memory): number | undefined {
+  const words = new Uint32Array(memory.view.buffer);
+  const read = (address: number): number => (address % 8 === 0 ? (words[address / 4] ?? 0) : 0);
+  const isDescriptor = (g: number): boolean => g !== 0 && read(g + G.self) === g;
+  for (let at = 0; at < words.byteLength; at += 8) {
+    const length = read(at + Slice.length);
+    if (length < 2 || length > read(at + Slice.capacity)) continue;
+    const first = read(read(at));
+    const last = read(read(at) + 8 * (length - 1));
+    if (isDescriptor(first) && read(first + G.id) === mainId && isDescriptor(last)) return at;
+  }
+  return undefined;
 }

@@ -11,6 +11,7 @@ import { withLoopLimit } from '../../world/open_call.ts';
 import { handleSdkOutput } from './assertions.ts';
 import type { GoBuild } from './build.ts';
 import { catchingFileErrors, fileCalls, Files } from './files.ts';
+import { Goroutines } from './goroutines.ts';
 import { Instance } from './instances.ts';
 import { Descriptors, type Kernel, type SystemCalls } from './kernel.ts';
 import { Mappings } from './mappings.ts';
@@ -34,6 +35,8 @@ export interface GoStart {
   readonly optionalFeatures: readonly string[];
   /** See `GoRuntimeOptions.blockedIps`. */
   readonly blockedIps: readonly string[];
+  /** See `GoRuntimeOptions.watchesLeaks`. */
+  readonly watchesLeaks: boolean;
   readonly onAttempt: (attempt: ConnectionAttempt) => void;
   /** See `GoRuntimeOptions.imports`. */
   readonly imports: (memory: Memory) => Imports;
@@ -138,7 +141,16 @@ export class GoProcess implements Process, Kernel {
     this.instance = instance;
     memory.source = instance.memory;
     host.onEnd(() => this.release());
+    if (start.watchesLeaks) this.watchResources();
     this.runTurn(instance);
+  }
+
+  private watchResources(): void {
+    const goroutines = new Goroutines(this.memory, this.symbols);
+    this.host.watchResources(
+      (report) => this.scheduler.locateCall((_site, sp) => report(goroutines.callerOf(sp))),
+      () => goroutines.started(),
+    );
   }
 
   /** Gives up the memory of a process that never runs again. Timers and sockets must not keep it alive. */

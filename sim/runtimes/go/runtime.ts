@@ -30,6 +30,8 @@ export interface GoRuntimeOptions {
   readonly env?: PerStart<Readonly<Record<string, string>>>;
   /** Whether a panic is only logged (default false). */
   readonly mayFail?: boolean;
+  /** Whether to watch its descriptors and goroutines for leaks (default false). */
+  readonly watchesLeaks?: boolean;
   /** The unsupported features that the program is known to work without. They fail without a warning. */
   readonly optionalFeatures?: readonly string[];
   /** The IP addresses to which connections get no response, as if a firewall dropped them (default: none). */
@@ -84,6 +86,7 @@ export class GoRuntime implements Runtime {
       },
       optionalFeatures: options.optionalFeatures ?? [],
       blockedIps: options.blockedIps ?? [],
+      watchesLeaks: options.watchesLeaks ?? false,
       onAttempt: (attempt) => options.onAttempt?.(attempt),
       imports: (memory) => options.imports?.(host, memory) ?? {},
       survivedCalls: this.survivedCalls,

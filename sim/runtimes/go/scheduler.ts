@@ -65,7 +65,7 @@ export class GoScheduler {
   private armedNs = Infinity;
   /** The first trace event that `attributeEvents` has not seen. */
   private nextEvent = 0;
-  private onNextPoint: ((site: Site | null) => void) | null = null;
+  private onNextPoint: ((site: Site | null, sp: number) => void) | null = null;
   private slice = { ns: 0, endNs: -Infinity };
   /** Null unless a recorder captures source lines. */
   private readonly goroutines: Goroutines | null = null;
@@ -130,8 +130,8 @@ export class GoScheduler {
     this.deliver(2 * descriptor + 1);
   }
 
-  /** Calls back with the line that has made the current system call, as the call returns. */
-  locateCall(callback: (site: Site | null) => void): void {
+  /** Calls back with the line that has made the current system call and its stack, as the call returns. */
+  locateCall(callback: (site: Site | null, sp: number) => void): void {
     this.onNextPoint = callback;
     this.shared.setQuietPoints(0);
   }
@@ -205,7 +205,7 @@ export class GoScheduler {
     const site = this.symbols.siteOnStack(sp);
     // Production builds lack the SDK's locks, and a crash during a stall would lose the assertion.
     if (site !== null && isInSdk(site.file)) return false;
-    this.onNextPoint?.(site);
+    this.onNextPoint?.(site, sp);
     this.onNextPoint = null;
     this.attributeEvents(sp);
     if (this.goroutines !== null) this.recordPoint(this.goroutines, sp);

@@ -47,7 +47,7 @@ class Socket implements Descriptor {
     this.network = network;
     this.options = new Map(inherited);
     this.number = kernel.descriptors.add(this);
-    kernel.host.descriptors.add('socket');
+    kernel.host.descriptors.add(this, inherited === undefined ? 'socket' : 'acceptedSocket');
   }
 
   get local(): SocketAddress | undefined {
@@ -108,7 +108,7 @@ class Socket implements Descriptor {
   }
 
   close(): void {
-    this.kernel.host.descriptors.remove();
+    this.kernel.host.descriptors.remove(this);
     this.listener?.close();
     for (const each of this.backlog) each.close('reset');
     this.connection?.close(this.options.get(Option.linger) === 0 ? 'reset' : 'close');

@@ -57,7 +57,7 @@ export const withoutVersion = (path: string): string => path.replace(/@[^/]*/, '
 
 /** The symbol table of one process. */
 export class Symbols {
-  private readonly build: GoBuild;
+  readonly build: GoBuild;
   private readonly memory: Memory;
   private readonly frames: Frames;
   private header = 0;
@@ -94,6 +94,11 @@ export class Symbols {
       if (size < 0) return sites;
       sp += size + 8;
     }
+  }
+
+  /** Returns the line of the call with this return address, unless it is in the standard library. */
+  siteOfCall(returnAddress: number): Site | null {
+    return this.frameAt(returnAddress - 1).site;
   }
 
   /** Returns the first line of a function, by its index among those that the module defines. */

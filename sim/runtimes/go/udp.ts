@@ -47,7 +47,7 @@ export class DatagramSocket implements Descriptor {
     this.kernel = kernel;
     this.network = network;
     this.number = kernel.descriptors.add(this);
-    kernel.host.descriptors.add('socket');
+    kernel.host.descriptors.add(this, 'socket');
   }
 
   get remote(): SocketAddress | undefined {
@@ -134,7 +134,7 @@ export class DatagramSocket implements Descriptor {
   }
 
   close(): void {
-    this.kernel.host.descriptors.remove();
+    this.kernel.host.descriptors.remove(this);
     this.bound?.close();
   }
 

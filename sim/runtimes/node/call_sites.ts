@@ -78,10 +78,10 @@ export function keepOrigin<Args extends unknown[]>(
 }
 
 /**
- * The system calls whose effects an explanation can show. Formatting a stack for the others would be wasted.
+ * The system calls whose effects a report can show. Formatting a stack for the others would be wasted.
  */
 const shownCalls =
-  /^(?:log|print|note|write|file|fsync|beginOperation|beginStatement|beginCall|operation|connect)$/;
+  /^(?:log|print|note|write|file|fsync|beginOperation|beginStatement|beginCall|operation|connect|listen|bindUdp)$/;
 
 /** Adds its site to a system call. `stackOf` returns an error's stack with real paths. */
 export function withCallSite(call: NamedCall, stackOf: (error: Error) => string): NamedCall {

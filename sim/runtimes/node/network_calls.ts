@@ -52,7 +52,7 @@ function tcpCalls(process: RemoteProcess) {
   /** By the id of their callback. */
   const listeners = new Map<number, TcpListener>();
   let lastId = 0;
-  const register = (socket: TcpSocket): SocketInfo => {
+  const register = (socket: TcpSocket, listener?: TcpListener): SocketInfo => {
     const id = ++lastId;
     const emit = (...event: SocketEvent): void => {
       const subscriber = subscribers.get(id);
@@ -67,7 +67,7 @@ function tcpCalls(process: RemoteProcess) {
     });
     stream.setReading(false);
     streams.set(id, stream);
-    descriptors.add('socket');
+    descriptors.add(stream, listener === undefined ? 'socket' : 'acceptedSocket', listener);
     return { id, local: socket.local, remote: socket.remote };
   };
   return {
@@ -79,17 +79,20 @@ function tcpCalls(process: RemoteProcess) {
       if (!descriptors.admits()) return 'EMFILE';
       // Without a descriptor, libuv accepts a connection with a spare one and closes it (`uv__emfile_trick`).
       const accept = (socket: TcpSocket): void =>
-        descriptors.admits() ? process.invoke(onAccept, register(socket)) : socket.close();
+        descriptors.admits()
+          ? process.invoke(onAccept, register(socket, listeners.get(onAccept)))
+          : socket.close();
       const listener = tcp.listen(port, accept, options);
       if (listener === null) return 'EADDRINUSE';
       listeners.set(onAccept, listener);
-      descriptors.add('socket');
+      descriptors.add(listener, 'socket');
       return { port: listener.port };
     },
     allocatePort: (): number => tcp.allocatePort(),
     stopListening(onAccept: number): void {
       listeners.get(onAccept)?.close();
-      if (listeners.delete(onAccept)) descriptors.remove();
+      descriptors.remove(listeners.get(onAccept));
+      listeners.delete(onAccept);
     },
     connect(remote: SocketAddress, local: Partial<Pick<SocketAddress, 'ip' | 'port'>>): SocketInfo | Refusal {
       if (!descriptors.admits()) return 'EMFILE';
@@ -113,7 +116,8 @@ function tcpCalls(process: RemoteProcess) {
     shutDown: (id: number): void => streams.get(id)?.shutDown(),
     close(id: number, how: 'close' | 'reset'): void {
       const stream = streams.get(id);
-      if (streams.delete(id)) descriptors.remove();
+      descriptors.remove(stream);
+      streams.delete(id);
       subscribers.delete(id);
       stream?.close(how);
     },
@@ -134,7 +138,7 @@ function udpCalls(process: RemoteProcess) {
       });
       if (socket === null) return 'EADDRINUSE';
       sockets.set(id, socket);
-      descriptors.add('socket');
+      descriptors.add(socket, 'socket');
       return socket.port;
     },
     configureUdp(id: number, settings: Partial<Pick<UdpSocket, 'peer' | 'loopsMulticast' | 'groups'>>): void {
@@ -143,7 +147,8 @@ function udpCalls(process: RemoteProcess) {
     sendUdp: (id: number, bytes: Uint8Array, to: SocketAddress): void => sockets.get(id)?.send(bytes, to),
     closeUdp(id: number): void {
       sockets.get(id)?.close();
-      if (sockets.delete(id)) descriptors.remove();
+      descriptors.remove(sockets.get(id));
+      sockets.delete(id);
     },
   };
 }

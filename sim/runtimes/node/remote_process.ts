@@ -47,6 +47,7 @@ export class RemoteProcess implements WorldCalls {
     const { recorder } = this.host.world;
     this.calls = calls;
     if (recorder?.hasSources === true) this.host.describeWaits = () => this.describeWaits();
+    if (!('builtIn' in executable)) this.host.watchResources((report) => report(recorder?.source));
     this.turn('start', {
       session: this.session.id,
       name,

@@ -211,7 +211,7 @@ export class FileSystem {
         this.requireFree(location, 'open', path);
         this.disk.link(diskPathIn(location.directory, location.name), file);
         this.openFiles[descriptor] = { node: file, options, offset: 0 };
-        descriptors.add('file');
+        descriptors.add(this.openFiles[descriptor], 'file');
         this.created(location, file, options.mode);
         return descriptor;
       }
@@ -228,16 +228,17 @@ export class FileSystem {
       path,
     );
     this.openFiles[descriptor] = { node, options, offset: 0 };
-    descriptors.add('file');
+    descriptors.add(this.openFiles[descriptor], 'file');
     if (truncate && node.kind === 'file' && type === 'file') this.resize(node, 0);
     return descriptor;
   }
 
   /** Closes a descriptor. That makes nothing durable. */
   close(descriptor: number): void {
-    inodeOf(this.openFile(descriptor, 'close').node).recordLocks?.release(this);
+    const open = this.openFile(descriptor, 'close');
+    inodeOf(open.node).recordLocks?.release(this);
     this.openFiles[descriptor] = null;
-    this.owner.descriptors.remove();
+    this.owner.descriptors.remove(open);
   }
 
   /** Reads up to `length` bytes at `offset`. By default it uses and advances the descriptor's own offset. */

@@ -1,0 +1,212 @@
+/**
+ * Warns of sockets, files and goroutines that grow with each fault and never return. A run only notices that
+ * a count has risen in steps (run/world/resources.ts), and correct programs do that too. So a replay goes on
+ * beyond the run's faults, and each of its parts rules out one harmless cause:
+ *
+ *     a round without faults        the count grows with time or with the data
+ *     the same faults, repeatedly   a pool or a set of workers fills up to its limit
+ *     a long wait without faults    a timeout releases the resources later
+ *
+ * A run without such a count needs no replay.
+ */
+import { nsPerMs } from '../../core/limits.ts';
+import { groupBy } from '../base/group_by.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
+import { openRun, type Run, type RunRequest } from '../run/run.ts';
+import { resourceKey } from '../run/world/resources.ts';
+import type { RunFile } from '../trace/codec.ts';
+import type { ResourceGrowth, ResourceKind, RunInfo, RunWarning } from '../trace/run_info.ts';
+import type { SourceLine } from '../trace/violation.ts';
+import { caseOf, eventsOf, Replays, requestOfCase } from './replays.ts';
+
+/** A leak grows by at least this much in the repetitions, which is more than most pools hold. */
+const growthMin = 32;
+const roundsMin = 3;
+const roundsMax = 24;
+/** A repeated fault may miss the operation that leaks, so one round without growth proves nothing. */
+const flatRoundsMax = 2;
+/** The time after each round in which the programs reconnect. */
+const settleNs = 2000 * nsPerMs;
+/** The wait exceeds the longest timer by this much, because a periodic sweep may release by age. */
+const sweepMs = 60_000;
+/** The replay may have this many times the events of the run, within the limits below. */
+const eventsFactor = 50;
+const eventsFloor = 250_000;
+const eventsCeiling = 2_000_000;
+
+/** The result of examining a count that rose in `steps` steps. */
+interface Examination {
+  readonly steps: number;
+  readonly isLeak: boolean;
+  readonly source: SourceLine | undefined;
+}
+
+/** By scenario and `suspicionKey`. Many seeds raise the same suspicion, and a replay costs many runs. */
+const examinations = new WeakMap<RunRequest['scenario'], Map<string, Examination>>();
+
+const suspicionKey = (growth: ResourceGrowth): string => `${growth.owner.program} ${resourceKey(growth)}`;
+const processKey = ({ owner }: Pick<ResourceGrowth, 'owner'>): string => `${owner.machine} ${owner.pid}`;
+
+/** Adds a warning for each leak to a passing run of `request`. */
+export function withLeakWarnings(request: RunRequest, file: RunFile): RunFile {
+  const { growth, verdict, warnings = [] } = file.info;
+  if (growth === undefined || !verdict.passed) return file;
+  const known = examinations.get(request.scenario) ?? new Map<string, Examination>();
+  examinations.set(request.scenario, known);
+  const replays = new Replays(request, file);
+  for (const ofProcess of groupBy(growth, processKey).values()) {
+    const suspects = ofProcess.filter((each) => needsReplay(each, known.get(suspicionKey(each))));
+    const leaks = findLeaks(request, file.info, suspects);
+    for (const suspect of suspects) {
+      const isLeak = leaks.includes(suspect);
+      const source = isLeak ? (suspect.source ?? findSource(replays, file.info, suspect)) : undefined;
+      known.set(suspicionKey(suspect), { steps: suspect.steps, isLeak, source });
+    }
+  }
+  const added = [...groupBy(growth, suspicionKey)].flatMap(([key, [first]]) => {
+    const examination = known.get(key);
+    return examination?.isLeak === true ? describeLeak(first, examination.source) : [];
+  });
+  return added.length === 0 ? file : { ...file, info: { ...file.info, warnings: [...warnings, ...added] } };
+}
+
+/** A suspicion that was dismissed gets another replay only from a run with stronger evidence. */
+function needsReplay({ steps }: ResourceGrowth, earlier: Examination | undefined): boolean {
+  return earlier === undefined || (!earlier.isLeak && steps > earlier.steps);
+}
+
+/** Returns the leaks among the suspects, which belong to one process. */
+function findLeaks(request: RunRequest, info: RunInfo, suspects: ResourceGrowth[]): ResourceGrowth[] {
+  const [first] = suspects;
+  if (first === undefined) return [];
+  let replay: ProlongedReplay | undefined;
+  try {
+    replay = new ProlongedReplay(request, info, first.owner.startedAtNs);
+    return outlastTimeouts(replay, repeatFaults(replay, suspects)).map(({ suspect }) => suspect);
+  } catch {
+    // The replay has used up its events, or the scenario cannot go on for so long. The run itself stands.
+    return [];
+  } finally {
+    replay?.run.dispose();
+  }
+}
+
+/** The count of a suspect over the rounds of a replay. */
+interface Trend {
+  readonly suspect: ResourceGrowth;
+  /** The count before the first repetition. */
+  readonly baseline: number;
+  /** The growth in a round without faults. */
+  readonly drift: number;
+  peak: number;
+  /** The number of rounds since the faults last made it grow. */
+  flatRounds: number;
+}
+
+/** Returns the trends of the suspects that keep growing for as long as the faults are repeated. */
+function repeatFaults(replay: ProlongedReplay, suspects: readonly ResourceGrowth[]): Trend[] {
+  const before = suspects.map((suspect) => ({ suspect, count: replay.count(suspect) }));
+  replay.runRound([]);
+  let trends = before.map(({ suspect, count }): Trend => {
+    const baseline = replay.count(suspect);
+    return { suspect, baseline, drift: Math.max(0, baseline - count), peak: baseline, flatRounds: 0 };
+  });
+  const isUnbounded = (trend: Trend): boolean =>
+    trend.flatRounds === 0 && trend.peak - trend.baseline >= growthMin;
+  for (let round = 1; round <= roundsMax && trends.length > 0; round++) {
+    replay.runRound(replay.faults);
+    for (const trend of trends) {
+      const count = replay.count(trend.suspect);
+      trend.flatRounds = count - trend.peak > 2 * trend.drift ? 0 : trend.flatRounds + 1;
+      trend.peak = Math.max(trend.peak, count);
+    }
+    trends = trends.filter(({ flatRounds }) => flatRounds < flatRoundsMax);
+    if (round >= roundsMin && trends.every(isUnbounded)) break;
+  }
+  return trends.filter(isUnbounded);
+}
+
+/** Waits until every timeout has expired, and returns the trends that have kept most of their growth. */
+function outlastTimeouts(replay: ProlongedReplay, trends: readonly Trend[]): Trend[] {
+  if (trends.length === 0) return [];
+  const { world } = replay.run;
+  const waitNs = (world.timeouts.longestMs + sweepMs) * nsPerMs;
+  // Slowing the workload down saves most of the events.
+  world.extendFaults(waitNs, true);
+  replay.advance(waitNs);
+  return trends.filter(({ suspect, baseline, peak }) => replay.count(suspect) > (baseline + peak) / 2);
+}
+
+/** A replay whose fault phase never ends. Its methods throw once it cannot go on. */
+class ProlongedReplay {
+  readonly run: Run;
+  /** The faults to repeat, with their times in a round. */
+  readonly faults: readonly ScheduledFault[];
+  private readonly roundNs: number;
+
+  /** Replays the run's faults. Only those after `startNs` are repeated: the process has survived them. */
+  constructor(request: RunRequest, info: RunInfo, startNs: number) {
+    const runCase = caseOf(info);
+    this.run = openRun(requestOfCase(request, runCase));
+    this.roundNs = this.run.runUntil(Infinity) - startNs;
+    this.faults = runCase.faultSchedule
+      .filter(({ atNs }) => atNs > startNs)
+      .map((fault) => ({ ...fault, atNs: fault.atNs - startNs }));
+    const { world, trace } = this.run;
+    const eventsMax = Math.min(eventsCeiling, Math.max(eventsFloor, eventsFactor * eventsOf(info)));
+    world.observe(() => {
+      if (world.scheduler.processed + trace.length > eventsMax) throw new Error('the replay is too long');
+    });
+    world.planFaultsEnd(Infinity);
+    this.heal();
+  }
+
+  /** Returns how many of these resources their process holds now, which is 0 if it has ended. */
+  count(suspect: ResourceGrowth): number {
+    const gauges = [...this.run.world.gauges].filter((each) => processKey(each) === processKey(suspect));
+    const held = gauges.flatMap((gauge) => [...gauge.list()]);
+    return held.filter((each) => resourceKey(each) === resourceKey(suspect)).length;
+  }
+
+  runRound(faults: readonly ScheduledFault[]): void {
+    const { nowNs } = this.run;
+    this.run.scheduleFaults(faults.map((fault) => ({ ...fault, atNs: nowNs + fault.atNs })));
+    this.advance(this.roundNs);
+    this.heal();
+  }
+
+  advance(durationNs: number): void {
+    const endNs = this.run.nowNs + durationNs;
+    if (this.run.runUntil(endNs) < endNs) throw new Error('a violation has ended the replay');
+  }
+
+  private heal(): void {
+    const { injector, world } = this.run;
+    world.after(0, () => injector.pendingRepairs().forEach((repair) => injector.apply(repair)));
+    this.advance(settleNs);
+  }
+}
+
+/** Finds the line that opened leaked descriptors. A replay with source lines counts each line apart. */
+function findSource(replays: Replays, info: RunInfo, leak: ResourceGrowth): SourceLine | undefined {
+  const { growth = [] } = replays.run(caseOf(info), { capture: 'sources' }).file?.info ?? {};
+  const byLine = growth.filter((each) => processKey(each) === processKey(leak) && each.kind === leak.kind);
+  return byLine.sort((a, b) => b.steps - a.steps)[0]?.source;
+}
+
+const resourceNames: Readonly<Record<ResourceKind, StructuredMessage>> = {
+  socket: msg('leak/sockets', 'sockets'),
+  acceptedSocket: msg('leak/accepted-sockets', 'accepted connections'),
+  file: msg('leak/files', 'file descriptors'),
+  goroutine: msg('leak/goroutines', 'goroutines'),
+};
+
+function describeLeak({ owner, kind, from, to }: ResourceGrowth, location?: SourceLine): RunWarning {
+  const message = msg(
+    'leak/found',
+    '{program} leaks {resources}: their number rose from {from} to {to}. It keeps rising when the faults are repeated, and does not return afterwards.',
+    { program: owner.program, resources: resourceNames[kind], from, to },
+  );
+  return { ...message, leaked: kind, ...(location && { location }) };
+}
