@@ -24,7 +24,7 @@ import { caseOf, eventsOf, Replays, requestOfCase } from './replays.ts';
 const growthMin = 32;
 const roundsMin = 3;
 const roundsMax = 24;
-/** A repeated fault may miss the operation that leaks, so one round without growth proves nothing. */
+/** A repeated fault may miss the operation that leaks, so a single round without growth is allowed. */
 const flatRoundsMax = 2;
 /** The time after each round in which the programs reconnect. */
 const settleNs = 2000 * nsPerMs;
@@ -71,9 +71,9 @@ export function withLeakWarnings(request: RunRequest, file: RunFile): RunFile {
   return added.length === 0 ? file : { ...file, info: { ...file.info, warnings: [...warnings, ...added] } };
 }
 
-/** A suspicion that was dismissed gets another replay only from a run with stronger evidence. */
+/** A suspicion that was dismissed gets another replay only from a run with much stronger evidence. */
 function needsReplay({ steps }: ResourceGrowth, earlier: Examination | undefined): boolean {
-  return earlier === undefined || (!earlier.isLeak && steps > earlier.steps);
+  return earlier === undefined || (!earlier.isLeak && steps >= 1.5 * earlier.steps);
 }
 
 /** Returns the leaks among the suspects, which belong to one process. */
@@ -110,7 +110,8 @@ function repeatFaults(replay: ProlongedReplay, suspects: readonly ResourceGrowth
   replay.runRound([]);
   let trends = before.map(({ suspect, count }): Trend => {
     const baseline = replay.count(suspect);
-    return { suspect, baseline, drift: Math.max(0, baseline - count), peak: baseline, flatRounds: 0 };
+    // The round without faults counts as flat, so a full pool costs only one repetition.
+    return { suspect, baseline, drift: Math.max(0, baseline - count), peak: baseline, flatRounds: 1 };
   });
   const isUnbounded = (trend: Trend): boolean =>
     trend.flatRounds === 0 && trend.peak - trend.baseline >= growthMin;

@@ -1,10 +1,14 @@
-import { describe, expect, it } from 'vitest';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { loader } from '../../cli/shared/run_selection.ts';
+import { run } from '../../sim/api/library.ts';
 import { runOne } from '../../sim/pool/swarm_runs.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../sim/run/scenario/scenario.ts';
 import { ResourceGauge } from '../../sim/run/world/resources.ts';
 import { go } from '../../sim/runtimes/go/go.ts';
 import { withLeakWarnings } from '../../sim/search/leaks.ts';
+import { runSimTest } from '../../sim/testing/running_test.ts';
 import { folderWith, hasGo, scenarioOf as goScenarioOf } from '../runtimes/go/support.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 
@@ -31,6 +35,8 @@ function leaksOf(scenario: CompleteScenario) {
 it.each([
   { counts: [2, 9, 3, 3, 4, 8, 5], growth: [{ from: 2, to: 5, steps: 3 }] },
   { counts: [0, 1, 2, 3], growth: [{ from: 0, to: 3, steps: 3 }] },
+  { counts: [0, 1, 1, 2, 2, 2, 3, 3, 3], growth: [] },
+  { counts: [0, 1, 1, 1, 2, 2, 2, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6], growth: [{ steps: 6 }] },
   { counts: [1, 5, 9, 14, 1], growth: [] },
   { counts: [1, 4, 10, 10, 10], growth: [] },
 ])('counts only the rises that last in $counts', ({ counts, growth }) => {
@@ -79,6 +85,17 @@ describe('a Node program', { tags: 'slow' }, () => {
         digest: runScenario({ scenario, seed }).info.digest,
         warnings: [{ leaked: 'file', location: { line: 3 }, fields: { program: 'app', from: 0, to: 5 } }],
       });
+  });
+
+  it('is warned by `run` and by `simTest`', async () => {
+    const { machines } = reconnecting(`fs.openSync('/tmp/a', 'a')`);
+    const scenario = { ...resets, machines, check: () => true };
+    expect(run(scenario).warnings).toMatchObject([{ leaked: 'file', location: { line: 3 } }]);
+    const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+    onTestFinished(() => write.mockRestore());
+    const path = join(folderWith({}), 'leaks.test.ts');
+    const { summary } = await runSimTest(loader, 'leaks', { jobs: 1, seeds: 2 }, scenario, path);
+    expect([summary, ...write.mock.calls.flat()].join('')).toContain('app.cjs:3: app leaks file descriptors');
   });
 
   it.each([

@@ -23,7 +23,9 @@ interface Series extends Resource {
   readonly counts: number[];
 }
 
+/** Connecting to each peer on demand takes a few steps too. So few steps count only among few faults. */
 const stepsMin = 3;
+const stepsAmongManyFaults = 6;
 
 /** Returns a string that is equal for resources of the same kind and source. */
 export function resourceKey({ kind, source }: Resource): string {
@@ -56,18 +58,20 @@ export class ResourceGauge {
 
   /** Takes the last sample, and returns the counts that have risen in steps. */
   findGrowth(): ResourceGrowth[] {
-    if (this.samples < stepsMin) return [];
+    const faults = this.samples;
+    if (faults < stepsMin) return [];
+    const stepsNeeded = Math.max(stepsMin, Math.min(faults / 2, stepsAmongManyFaults));
     this.sample();
     return [...this.series.values()].flatMap(({ kind, source, counts }) => {
-      const to = counts[this.samples - 1] ?? 0;
+      const to = counts[faults] ?? 0;
       let floor = to;
       let steps = 0;
-      for (let sample = this.samples - 2; sample >= 0; sample--) {
+      for (let sample = faults - 1; sample >= 0; sample--) {
         const count = counts[sample] ?? 0;
         if (count < floor) steps++;
         floor = Math.min(floor, count);
       }
-      if (steps < stepsMin) return [];
+      if (steps < stepsNeeded) return [];
       return { owner: this.owner, kind, ...(source && { source }), from: floor, to, steps };
     });
   }

@@ -86,7 +86,8 @@ export class Goroutines {
     return this.descriptors().flatMap((g) => {
       const statement = symbols.siteOfCall(memory.uint64(g + G.createdAt));
       // If a library has the `go` statement, as for an HTTP handler, the outermost own line says more.
-      const source = ownLineOf([statement ?? [], this.stackOf(g).reverse()].flat());
+      const stack = statement?.isDependency === false ? [] : this.stackOf(g).reverse();
+      const source = ownLineOf(statement === null ? stack : [statement, ...stack]);
       return source === undefined ? [] : { kind: 'goroutine' as const, source };
     });
   }
@@ -117,7 +118,7 @@ export class Goroutines {
   /** Returns the descriptors of the goroutines that have not ended, in ascending order. */
   private descriptors(): number[] {
     const { memory } = this;
-    const list = listAddresses.get(this.symbols.build) ?? findList(memory);
+    const list = listAddresses.get(this.symbols.build) ?? findList(memory, this.symbols.sharedAt);
     if (list === undefined) return [];
     listAddresses.set(this.symbols.build, list);
     const [items, length] = [memory.uint64(list), memory.uint64(list + Slice.length)];
@@ -133,12 +134,12 @@ function ownLineOf(sites: readonly Site[]): SourceLine | undefined {
   return site && { file: site.file, line: site.line };
 }
 
-/** Returns the address of `allgs`. Global variables lie below the heap, so it is the first match. */
-function findList(memory: Memory): number | undefined {
+/** Returns the address of the global variable `allgs`, searching downward from `start`. */
+function findList(memory: Memory, start: number): number | undefined {
   const words = new Uint32Array(memory.view.buffer);
   const read = (address: number): number => (address % 8 === 0 ? (words[address / 4] ?? 0) : 0);
   const isDescriptor = (g: number): boolean => g !== 0 && read(g + G.self) === g;
-  for (let at = 0; at < words.byteLength; at += 8) {
+  for (let at = start; at > 0; at -= 8) {
     const length = read(at + Slice.length);
     if (length < 2 || length > read(at + Slice.capacity)) continue;
     const first = read(read(at));

@@ -308,6 +308,7 @@ export class GoProcess implements Process, Kernel {
       symbols: (header: number, data: number, text: number) => this.symbols.locate(header, data, text),
       share: (sharedAt: number, memoryEndAt: number) => {
         if (this.instance !== null) this.instance.memoryEndAt = memoryEndAt;
+        this.symbols.sharedAt = sharedAt;
         scheduler.locate(sharedAt);
       },
       clock_time_get: (_clock: number, _precision: bigint, at: number) =>
