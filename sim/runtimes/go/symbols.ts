@@ -58,7 +58,7 @@ export const withoutVersion = (path: string): string => path.replace(/@[^/]*/, '
 /** The symbol table of one process. */
 export class Symbols {
   readonly build: GoBuild;
-  /** The address of `simShared`. The linker puts the global variables that hold pointers shortly before it. */
+  /** The address of `simShared`. The linker puts the globals that hold pointers shortly before it. */
   sharedAt = 0;
   private readonly memory: Memory;
   private readonly frames: Frames;
