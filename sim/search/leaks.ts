@@ -152,7 +152,8 @@ class ProlongedReplay {
     this.run = openRun(requestOfCase(request, runCase));
     this.roundNs = this.run.runUntil(Infinity) - startNs;
     this.faults = runCase.faultSchedule
-      .filter(({ atNs }) => atNs > startNs)
+      // `shortenFaults` would end the replay.
+      .filter(({ atNs, kind }) => atNs > startNs && kind !== 'shortenFaults')
       .map((fault) => ({ ...fault, atNs: fault.atNs - startNs }));
     const { world, trace } = this.run;
     const eventsMax = Math.min(eventsCeiling, Math.max(eventsFloor, eventsFactor * eventsOf(info)));
