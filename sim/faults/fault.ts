@@ -350,7 +350,7 @@ export interface DiskView {
   readonly latency: DiskLatency;
   /** Whether the disk is stalled, so that no sync completes. */
   readonly stalled: boolean;
-  /** The space that the files occupy. */
+  /** The space that the files occupy, in whole blocks of 4 KiB. */
   readonly usedSpaceBytes: number;
   /** Whether a sync has failed and the page cache still serves the data that it did not persist. */
   readonly hidesLoss: boolean;

@@ -142,7 +142,7 @@ export interface FaultMethods {
   diskFaults(member: MachineRef, faults: DiskFaultSettings): boolean;
   /**
    * Limits a disk to its current usage plus `spareBytes`. The disk's other faults stay active. `spareBytes`
-   * defaults to 0.
+   * defaults to 0. Each file can still grow to the end of its last block of 4 KiB.
    */
   fillDisk(member: MachineRef, spareBytes?: number): boolean;
   /** Stalls the machine's disk: no sync completes until `releaseDisk`. */

@@ -36,10 +36,13 @@ export class FailingDisk extends VirtualDisk {
   override write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
     const { faults } = this;
     if (this.fails('write', path)) faults.writeErrorPer10k = 10_000;
-    if (this.fails('full', path)) faults.fullAtBytes = 0;
     super.write(path, offsetBytes, written);
     faults.writeErrorPer10k = 0;
-    faults.fullAtBytes = Infinity;
+  }
+
+  /** Even an overwrite can find the disk full, as on a copy-on-write filesystem. */
+  override writeFile(...write: Parameters<VirtualDisk['writeFile']>): DiskErrorCode | null {
+    return this.fails('full', write[1]) ? 'ENOSPC' : super.writeFile(...write);
   }
 
   override sync(path: string, token: Token): void {

@@ -4,7 +4,8 @@
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { FileError } from '../../world/disk/inodes.ts';
-import { blockBytes, type FileStatus } from '../../world/disk/filesystem.ts';
+import { blockBytes } from '../../world/disk/disk.ts';
+import type { FileStatus } from '../../world/disk/filesystem.ts';
 import type { RecordLock, RecordLocks } from '../../world/disk/record_locks.ts';
 import { type Descriptor, FileTypes, type Kernel, type SystemCalls, userId } from './kernel.ts';
 import { StandardStream } from './output.ts';
@@ -352,7 +353,8 @@ function spaceCalls(files: Files): SystemCalls {
       if (!canWrite) return Errno.EBADF;
       if ((mode & ~(Allocate.keepSize | Allocate.punchHole | Allocate.zeroRange)) !== 0) return Errno.ENOTSUP;
       const growth = (mode & Allocate.keepSize) === 0 ? offset + length - status.size : 0;
-      if (growth > 0 && !host.files.admitsGrowth(number, growth)) return Errno.ENOSPC;
+      const needsSpace = (mode & Allocate.punchHole) === 0;
+      if (needsSpace && !host.files.reserve(number, offset + length)) return Errno.ENOSPC;
       if ((mode & ~Allocate.keepSize) !== 0 && offset < status.size)
         host.files.write(number, new Uint8Array(Math.min(length, status.size - offset)), offset);
       host.checkRunning();

@@ -1,7 +1,7 @@
 /** The system calls for mappings, and the memory that one Go process has set aside for them. */
 import { msg } from '../../base/message.ts';
 import { fullySimulated } from '../../run/machines/process.ts';
-import { blockBytes } from '../../world/disk/filesystem.ts';
+import { blockBytes } from '../../world/disk/disk.ts';
 import type { Files, OpenFile } from './files.ts';
 import { FileTypes, type Kernel, type SystemCalls } from './kernel.ts';
 import { chunkBytes, Mapping, type Window } from './mapping.ts';

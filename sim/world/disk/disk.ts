@@ -8,6 +8,10 @@
  *     process exit              pending syncs complete without a callback (`abandonSyncs`), and the next
  *                               process sees the same page cache
  *
+ * Space is counted in blocks. So on a full disk, a file can still grow to the end of its last block:
+ *
+ *     file of 4,000 bytes       append 50: succeeds       append 50: writes 46       append 50: ENOSPC
+ *
  * files.ts stores the contents, and names.ts the directories. faults.ts has the fault model. The methods of
  * the `Disk` port take paths. Those that take a node are for filesystem.ts, whose open files can have several
  * names or none.
@@ -16,6 +20,7 @@ import { assert, AssertionError } from '../../../core/base/assert.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { nsPerSecond, sectorBytes } from '../../../core/limits.ts';
 import {
+  bytesOf,
   type BytesOnDemand,
   type Disk,
   DiskError,
@@ -44,6 +49,11 @@ import {
   nodeCopier,
   VirtualDirectory,
 } from './names.ts';
+
+/** The size of a page and of a block. */
+export const blockBytes = 4096;
+
+const roundUpToBlock = (bytes: number): number => Math.ceil(bytes / blockBytes) * blockBytes;
 
 /** The world's interface for a virtual disk: a clock, a scheduler and trace hooks. */
 export interface DiskHost {
@@ -99,7 +109,7 @@ export class VirtualDisk implements Disk {
   readonly descriptorCounts = new Set<DescriptorCount>();
   /**
    * The number of syncs that a fault has slowed or stalled, of reads that one has slowed, and of calls that
-   * one has refused or cut short without an event in the trace.
+   * one has refused without an event in the trace.
    * @internal
    */
   readonly faultCounts = { slowSyncs: 0, slowReads: 0, refusals: 0 };
@@ -133,7 +143,10 @@ export class VirtualDisk implements Disk {
     if (error !== null) file.writeError = error;
   }
 
-  /** Writes all bytes or none, and returns the error, if any. `path` names the file in the trace. */
+  /**
+   * Writes the bytes, and returns the error, if any. With ENOSPC it has written those that fit (see `roomAt`).
+   * `path` names the file in the trace.
+   */
   writeFile(
     file: VirtualFile,
     path: string,
@@ -144,34 +157,53 @@ export class VirtualDisk implements Disk {
       this.fault('write error', path, offsetBytes, written.length);
       return 'EIO';
     }
-    const growth = written.length === 0 ? 0 : Math.max(0, offsetBytes + written.length - file.size);
-    if (this.usedBytes + growth > this.faults.fullAtBytes) {
-      this.fault('disk full', path, offsetBytes, written.length);
-      return 'ENOSPC';
+    const roomBytes = this.roomAt(file, offsetBytes);
+    if (written.length <= roomBytes) {
+      this.store(file, path, offsetBytes, written);
+      return null;
     }
-    if (file.links > 0) this.usedBytes += growth;
+    if (roomBytes > 0) this.store(file, path, offsetBytes, bytesOf(written).subarray(0, roomBytes));
+    this.fault('disk full', path, offsetBytes + roomBytes, written.length - roomBytes);
+    return 'ENOSPC';
+  }
+
+  /**
+   * Returns how many bytes fit at an offset, in the file's own blocks and in the free ones.
+   * @internal
+   */
+  roomAt(file: VirtualFile, offsetBytes: number): number {
+    const freeBlocks = Math.max(0, Math.floor((this.faults.fullAtBytes - this.usedBytes) / blockBytes));
+    return Math.max(0, file.allocatedBytes + freeBlocks * blockBytes - offsetBytes);
+  }
+
+  /**
+   * Gives a file the blocks up to `endBytes`. If they do not fit, it traces a fault and returns false.
+   * @internal
+   */
+  reserve(file: VirtualFile, path: string, endBytes: number): boolean {
+    if (endBytes > this.roomAt(file, 0)) {
+      this.fault('disk full', path, file.allocatedBytes, endBytes - file.allocatedBytes);
+      return false;
+    }
+    if (endBytes > file.allocatedBytes) this.setAllocation(file, endBytes);
+    return true;
+  }
+
+  /**
+   * Writes bytes that no fault can refuse, such as those that a process has already changed in a mapping.
+   * @internal
+   */
+  store(file: VirtualFile, path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
+    const endBytes = offsetBytes + written.length;
+    if (written.length > 0 && endBytes > file.allocatedBytes) this.setAllocation(file, endBytes);
     file.write(offsetBytes, written);
     this.host.onWrite(path, offsetBytes, written.length, written instanceof Uint8Array ? written : undefined);
-    return null;
   }
 
-  /**
-   * Whether there is room to extend a file. A refusal is traced as a fault.
-   * @internal
-   */
-  admitsGrowth(file: VirtualFile, path: string, bytes: number): boolean {
-    if (this.usedBytes + bytes <= this.faults.fullAtBytes) return true;
-    this.fault('disk full', path, file.size, bytes);
-    return false;
-  }
-
-  /**
-   * Writes bytes that a process has already changed in a mapping, so no fault can refuse them.
-   * @internal
-   */
-  storeMapped(file: VirtualFile, path: string, offsetBytes: number, bytes: Uint8Array): void {
-    file.write(offsetBytes, bytes);
-    this.host.onWrite(path, offsetBytes, bytes.length, bytes);
+  private setAllocation(file: VirtualFile, endBytes: number): void {
+    const allocatedBytes = roundUpToBlock(endBytes);
+    if (file.links > 0) this.usedBytes += allocatedBytes - file.allocatedBytes;
+    file.allocatedBytes = allocatedBytes;
   }
 
   get root(): VirtualDirectory {
@@ -187,7 +219,7 @@ export class VirtualDisk implements Disk {
   /** Gives an empty file the contents that it had before the run. They are durable, and not traced. */
   preload(file: VirtualFile, bytes: Uint8Array): void {
     file.preload(bytes);
-    if (file.links > 0) this.usedBytes += bytes.length;
+    this.setAllocation(file, bytes.length);
   }
 
   truncate(path: string, sizeBytes: number): void {
@@ -202,14 +234,15 @@ export class VirtualDisk implements Disk {
       file.harden(sync.ranges, sync.size);
       sync.hardened = true;
     }
-    if (file.links > 0) this.usedBytes += sizeBytes - file.size;
+    // Extending a file leaves a hole, which takes no space until it is written.
+    if (sizeBytes < file.size) this.setAllocation(file, Math.min(sizeBytes, file.allocatedBytes));
     file.truncate(sizeBytes);
     this.host.onTruncate(path, sizeBytes);
   }
 
   rename(from: string, to: string): void {
     const replaced = this.names.file(to);
-    if (replaced?.links === 1) this.usedBytes -= replaced.size;
+    if (replaced?.links === 1) this.usedBytes -= replaced.allocatedBytes;
     this.names.rename(from, to);
     this.host.onRename(from, to);
   }
@@ -217,7 +250,7 @@ export class VirtualDisk implements Disk {
   remove(path: string): void {
     const removed = this.names.remove(path);
     if (removed === null) return;
-    if (removed.kind === 'file' && removed.links === 0) this.usedBytes -= removed.size;
+    if (removed.kind === 'file' && removed.links === 0) this.usedBytes -= removed.allocatedBytes;
     this.host.onRemove(path);
   }
 
@@ -515,15 +548,20 @@ export class VirtualDisk implements Disk {
     assert(this.syncs.length === 0 && other.syncs.length === 0, 'swap of disks with syncs under way');
     [this.names, other.names] = [other.names, this.names];
     [this.usedBytes, other.usedBytes] = [other.usedBytes, this.usedBytes];
-    for (const disk of [this, other]) disk.fault('swapped', '', 0, disk.usedBytes);
+    for (const disk of [this, other]) disk.fault('swapped', '', 0, disk.totalFileBytes());
   }
 
   /** Removes all files, as if the disk were replaced by a new one. The machine must be down. */
   wipe(): void {
     assert(this.syncs.length === 0, 'wipe of a disk with syncs under way');
-    this.fault('wiped', '', 0, this.usedBytes);
+    this.fault('wiped', '', 0, this.totalFileBytes());
     this.names = new Namespace();
     this.usedBytes = 0;
+  }
+
+  private totalFileBytes(): number {
+    const named = this.names.files().filter(({ links }) => links > 0);
+    return named.reduce((sum, { size }) => sum + size, 0);
   }
 
   read(path: string, offsetBytes: number, lengthBytes: number): Uint8Array {
@@ -626,7 +664,9 @@ export class VirtualDisk implements Disk {
     const files = crashFiles(this.names, outcome, random);
     const keepName = (stream: Random) => outcome === 'keep' || (outcome === 'tear' && stream.below(2) === 1);
     const nameCounts = this.names.crash(keepName, random);
-    this.usedBytes = this.names.files().reduce((sum, file) => sum + file.size, 0);
+    const survivors = this.names.files();
+    for (const file of survivors) file.allocatedBytes = roundUpToBlock(file.size);
+    this.usedBytes = survivors.reduce((sum, file) => sum + file.allocatedBytes, 0);
     return {
       mode: outcome,
       keptSectors: files.reduce((sum, { keptSectors }) => sum + keptSectors, 0),

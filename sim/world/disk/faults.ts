@@ -8,7 +8,7 @@
  *     open file limit       a program's `open`               none      etcd members have no descriptors
  *     stall                 every sync, until released       stops
  *     sync error            every sync                       stops     reads still return the lost data
- *     write error, full     a write, dropped whole           stops     the file's next sync reports it
+ *     write error, full     a write, dropped or cut          stops     the file's next sync reports it
  *     read error            every read                       stops
  *     bit rot               bits on the platter              stops     corrupts, in files without checksums
  *     misdirected write     one sector of a sync             forgets   corrupts, in files without checksums
@@ -56,8 +56,8 @@ export interface DiskFaults {
   /** Every read throws EIO. */
   readError: boolean;
   /**
-   * A write that would take the total file size above this limit fails with ENOSPC. A program gets the error,
-   * or a short write, at once. For etcd the write is dropped whole, and the file's next sync fails.
+   * The space for the files' blocks of 4 KiB. A write that needs more is cut at the end of the last block that
+   * fits. A program gets a short write or ENOSPC. For etcd and `callback`, the file's next sync fails.
    */
   fullAtBytes: number;
   /** Directory syncs report success but make no name change durable. */

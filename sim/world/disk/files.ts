@@ -157,6 +157,8 @@ export class VirtualFile {
   readonly kind = 'file';
   size = 0;
   platterSize = 0;
+  /** The space that the file occupies: whole blocks, from its start to the last one written or reserved. */
+  allocatedBytes = 0;
   /** The number of names that the file has now. */
   links = 0;
   /** The error of an earlier failed write, which the file's next sync reports. */
@@ -443,6 +445,7 @@ export class VirtualFile {
     const copy = new VirtualFile();
     copy.size = this.size;
     copy.platterSize = this.platterSize;
+    copy.allocatedBytes = this.allocatedBytes;
     copy.links = this.links;
     copy.truncatedTo = this.truncatedTo;
     copy.writeError = this.writeError;

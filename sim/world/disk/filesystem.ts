@@ -17,7 +17,7 @@ import { DiskError, type DiskErrorCode, type Token } from '../../../core/ports.t
 import type { BoundaryKind } from '../boundaries.ts';
 import { type DescriptorCount, standardDescriptors } from '../descriptors.ts';
 import type { RandomStream } from '../random.ts';
-import type { SyncCompletion, VirtualDisk } from './disk.ts';
+import { blockBytes, type SyncCompletion, type VirtualDisk } from './disk.ts';
 import { type FileMapping, VirtualFile } from './files.ts';
 import type { MappedFile } from './mappings.ts';
 import { type Node, type VirtualDirectory } from './names.ts';
@@ -105,8 +105,6 @@ interface OpenFile {
   offset: number;
 }
 
-/** The size of a page and of a block. */
-export const blockBytes = 4096;
 /** Files are held in memory, so their size is limited, as by RLIMIT_FSIZE. */
 const fileBytesMax = 2 ** 30;
 /** The limit for `ftruncate`. The zeros that it appends take no memory. */
@@ -274,7 +272,7 @@ export class FileSystem {
 
   /**
    * Writes at `offset`, and returns the number of bytes written. By default it uses and advances the
-   * descriptor's own offset. If the disk fills up, it writes only the blocks that fit (a short write), and
+   * descriptor's own offset. If the disk fills up, it writes only the bytes that fit (a short write), and
    * fails with ENOSPC if none does.
    */
   write(descriptor: number, bytes: Uint8Array, offset = -1): number {
@@ -286,13 +284,11 @@ export class FileSystem {
     // With O_APPEND, Linux ignores the offset of pwrite(2).
     const start = open.options.append === true ? node.size : offset < 0 ? open.offset : offset;
     if (start + bytes.length > fileBytesMax) throw new FileError('EFBIG', 'write');
-    const endMax = node.size + this.disk.faults.fullAtBytes - this.disk.usedSpaceBytes;
-    const fitting = start + bytes.length > endMax ? endMax - (endMax % blockBytes) - start : 0;
-    if (fitting > 0) this.disk.faultCounts.refusals++;
-    const written = fitting > 0 ? bytes.subarray(0, fitting) : bytes;
+    const written = bytes.subarray(0, this.disk.roomAt(node, start));
     for (const mapping of node.mappings) mapping.prepareWrite(start, start + written.length);
-    const error = this.disk.writeFile(node, diskPathOf(node), start, written);
-    if (error !== null) throw new FileError(error, 'write');
+    const error = this.disk.writeFile(node, diskPathOf(node), start, bytes);
+    const isShort = error === 'ENOSPC' && written.length > 0;
+    if (error !== null && !isShort) throw new FileError(error, 'write');
     for (const mapping of node.mappings) mapping.show(written, start);
     this.onWrite?.(diskPathOf(node), start, written);
     this.owner.onFile?.(node, false);
@@ -393,12 +389,14 @@ export class FileSystem {
   }
 
   /**
-   * Whether the disk has room for this many more bytes, as fallocate(2) asks.
+   * Reserves the space for a file up to `endBytes`, as fallocate(2) does. Returns false if the disk is full.
    * @internal
    */
-  admitsGrowth(descriptor: number, bytes: number): boolean {
+  reserve(descriptor: number, endBytes: number): boolean {
     const { node } = this.openFile(descriptor, 'fallocate');
-    return node.kind === 'file' && this.disk.admitsGrowth(node, diskPathOf(node), bytes);
+    if (node.kind !== 'file') return false;
+    this.tree.copyUp(node);
+    return this.disk.reserve(node, diskPathOf(node), endBytes);
   }
 
   /**
@@ -415,7 +413,7 @@ export class FileSystem {
     return {
       contents: node,
       store: (offset, bytes) => {
-        disk.storeMapped(node, diskPathOf(node), offset, bytes);
+        disk.store(node, diskPathOf(node), offset, bytes);
         this.changed(node);
       },
       sync: (then) => this.sync(node, then),

@@ -94,16 +94,16 @@ describe('faults', () => {
     expect(() => bench.disk.read('a', 0, 1)).toThrow('EIO: read a');
   });
 
-  it("a full disk drops a write that does not fit, and the file's next sync reports it once", () => {
+  it("a full disk cuts a write that does not fit, and the file's next sync reports it once", () => {
     const bench = synced();
-    bench.disk.faults.fullAtBytes = 10;
+    bench.disk.faults.fullAtBytes = 4096;
     bench.write('a', 3, '4567890');
     bench.write('a', 0, 'OLD');
     bench.write('b', 0, 'x');
     bench.disk.sync('a', 3);
     expect(bench.completeAll()).toEqual([{ token: 3, error: null }]);
-    bench.write('a', 10, 'x');
-    expect(bench.text('a')).toBe('OLD4567890');
+    bench.write('a', 10, 'x'.repeat(5000));
+    expect(bench.text('a')).toBe('OLD4567890'.padEnd(4096, 'x'));
     bench.disk.sync('a', 4);
     bench.disk.sync('a', 5);
     expect(bench.completeAll().map(({ error }) => error)).toEqual(['ENOSPC', null]);

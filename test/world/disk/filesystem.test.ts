@@ -7,7 +7,7 @@ import { DescriptorCount } from '../../../sim/world/descriptors.ts';
 import type { DiskErrorCode } from '../../../core/ports.ts';
 import type { CrashMode } from '../../../sim/world/disk/faults.ts';
 import { FileSystem, type OpenOptions } from '../../../sim/world/disk/filesystem.ts';
-import type { LowerLayer } from '../../../sim/world/disk/inodes.ts';
+import type { FileError, LowerLayer } from '../../../sim/world/disk/inodes.ts';
 import { ascii, DiskBench } from './host.ts';
 
 const project: LowerLayer = {
@@ -188,13 +188,67 @@ it('a write that fills the disk is short, the next one fails, and a later sync s
   expect(files.statfs('/').freeBytes).toBe(904);
 });
 
+// The results of the writes are those of a full ext4 with blocks of 4 KiB, and of a full tmpfs.
+describe('on a full disk', () => {
+  /** Fills a disk that has two files of 100 bytes. `write` returns a count or an error's code. */
+  function filled() {
+    const { files, bench } = new Process();
+    const open = (name: string): number => files.open(`/data/${name}`, { write: true, create: true });
+    const write = (descriptor: number, length: number, offset?: number): number | string => {
+      try {
+        return files.write(descriptor, new Uint8Array(length), offset);
+      } catch (error) {
+        return (error as FileError).code;
+      }
+    };
+    const [a, b] = [open('a'), open('b')];
+    for (const each of [a, b]) write(each, 100);
+    bench.disk.faults.fullAtBytes = bench.disk.usedSpaceBytes;
+    return { files, disk: bench.disk, open, write, a, b };
+  }
+
+  it('appends fill the last block, and the one that crosses its end is cut', () => {
+    const { files, disk, write, a, b } = filled();
+    expect([write(a, 3000), write(a, 3000), write(a, 1), write(b, 10)]).toEqual([3000, 996, 'ENOSPC', 10]);
+    expect([files.stat(a).size, disk.faultsHit]).toEqual([4096, 2]);
+  });
+
+  it('a file can be overwritten, even if the limit is below the usage', () => {
+    const { disk, write, a } = filled();
+    disk.faults.fullAtBytes = 0;
+    expect([write(a, 10, 0), write(a, 200, 4000), write(a, 1, 5000)]).toEqual([10, 96, 'ENOSPC']);
+  });
+
+  it('removing a small file frees a whole block', () => {
+    const { files, open, write, b } = filled();
+    expect(write(open('new'), 1)).toBe('ENOSPC');
+    files.close(b);
+    files.unlink('/data/b');
+    expect(write(open('new'), 5000)).toBe(4096);
+  });
+
+  it('a file can be extended, but its hole cannot be written', () => {
+    const { files, write, a, b } = filled();
+    files.ftruncate(a, 2 ** 20);
+    expect([write(a, 1, 5000), write(b, 10)]).toEqual(['ENOSPC', 10]);
+  });
+
+  it('reserved blocks belong to their file', () => {
+    const { files, write, a, b } = filled();
+    expect(files.reserve(a, 8192)).toBe(false);
+    files.ftruncate(b, 0);
+    expect(files.reserve(a, 8192)).toBe(true);
+    expect([write(b, 1), write(a, 8000)]).toEqual(['ENOSPC', 8000]);
+  });
+});
+
 it('a file occupies space until its last name is removed', () => {
   const process = new Process();
   const { files, bench } = process;
   process.write('/data/a', 'four');
   files.link('/data/a', '/data/b');
   files.unlink('/data/a');
-  expect(bench.disk.usedSpaceBytes).toBe(4);
+  expect(bench.disk.usedSpaceBytes).toBe(4096);
   files.unlink('/data/b');
   expect(bench.disk.usedSpaceBytes).toBe(0);
 });

@@ -252,7 +252,7 @@ describe('disks', () => {
     const bench = synced();
     bench.disk.wipe();
     expect(bench.disk.list('')).toEqual([]);
-    bench.disk.faults.fullAtBytes = 1;
+    bench.disk.faults.fullAtBytes = 4096;
     bench.write('a', 0, 'x');
     expect(bench.text('a')).toBe('x');
     bench.crash('drop');

@@ -3,7 +3,8 @@
  * binding's names and arguments. A request that waits between two system calls is a generator (see
  * thread_pool.ts), and the same code serves the `Sync`, callback and Promise forms.
  */
-import { blockBytes, type FileStatus, type FileSystem } from '../../../world/disk/filesystem.ts';
+import { blockBytes } from '../../../world/disk/disk.ts';
+import type { FileStatus, FileSystem } from '../../../world/disk/filesystem.ts';
 import type { FileAttributes, FileType } from '../../../world/disk/inodes.ts';
 import { internalBinding } from '../internals.ts';
 import { fileConstants as constants } from '../linux_constants.ts';

@@ -10,7 +10,8 @@
  * each statement also starts with a fetch.
  */
 import { msg } from '../../../base/message.ts';
-import { blockBytes, type FileStatus } from '../../../world/disk/filesystem.ts';
+import { blockBytes } from '../../../world/disk/disk.ts';
+import type { FileStatus } from '../../../world/disk/filesystem.ts';
 import type { RecordLock } from '../../../world/disk/record_locks.ts';
 import { WasiErrno } from '../../wasi_errno.ts';
 import { codeOf } from '../fs/errors.ts';

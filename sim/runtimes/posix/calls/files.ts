@@ -1,5 +1,6 @@
 /** The system calls on paths and metadata. They resolve relative paths, and leave the rest to the world. */
-import { blockBytes, type FileStatus } from '../../../world/disk/filesystem.ts';
+import { blockBytes } from '../../../world/disk/disk.ts';
+import type { FileStatus } from '../../../world/disk/filesystem.ts';
 import type { FileType } from '../../../world/disk/inodes.ts';
 import { Errno, hasFlag, OpenFlag, SystemError, userId } from '../kernel/abi.ts';
 import { DiskFile, type OpenFile } from '../kernel/descriptors.ts';
