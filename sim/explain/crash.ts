@@ -68,10 +68,10 @@ function findEndedConnection(run: RunActions, crash: Crash): Connection | undefi
   const own = connections.filter(({ lane }) => lane === crash.lane);
   const isJustBefore = (atNs: number | null | undefined): boolean =>
     typeof atNs === 'number' && atNs <= crash.atNs && crash.atNs - atNs < wakeNs;
-  // Only a server's FIN without a response is suspicious. It is routine that a client closes its connection,
-  // or that a server does right after its response.
-  const isJustClosed = (each: Connection): boolean =>
-    isOutgoing(each) && isJustBefore(each.state.finNs) && !isJustBefore(each.lastRead?.atNs);
+  // It is routine that a client closes its connection, or that a server does right after its response.
+  const isSuspicious = (each: Connection): boolean =>
+    each.state.isClosedByProxy || (isOutgoing(each) && !isJustBefore(each.lastRead?.atNs));
+  const isJustClosed = (each: Connection): boolean => isJustBefore(each.state.finNs) && isSuspicious(each);
   return own.findLast((each) => hasJustFailed(each, crash)) ?? own.findLast(isJustClosed);
 }
 
@@ -143,11 +143,12 @@ function describeRejectedPromise({ capture }: RunActions, { lane, atNs }: Crash)
   return { source: caller, label };
 }
 
-/** States that a connection had failed, or been closed by its peer, just before the crash. */
+/** States that a connection had failed, or been closed, just before the crash. */
 function describeEndedConnection(run: RunActions, connection: Connection, crash: Crash): DraftFinding {
   const { lane, address, opened, state, sent, received } = connection;
   const time = formatShortTime(opened.atNs);
   const fields = { machine: run.nameOf(lane), address, time, place: placeSuffix(opened.source) };
+  const closer = state.isClosedByProxy ? msg('crash/proxy', 'a proxy') : msg('crash/peer', 'the peer');
   const label = hasJustFailed(connection, crash)
     ? msg(
         'crash/connection',
@@ -156,8 +157,8 @@ function describeEndedConnection(run: RunActions, connection: Connection, crash:
       )
     : msg(
         'crash/connection-closed',
-        "{machine}'s connection with {address}, opened at {time}{place}, had just been closed by the peer.",
-        fields,
+        "{machine}'s connection with {address}, opened at {time}{place}, had just been closed by {closer}.",
+        { ...fields, closer },
       );
   const lastMessage = [...sent, ...received].sort(byOrder).at(-1);
   // The finding blames the event that broke the connection only if that is an injected fault.

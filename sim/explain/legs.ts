@@ -116,6 +116,7 @@ export class Deliveries {
     if (reason === 'senderDown') return msg('explain/by-sender-down', 'its sender lost power');
     if (reason === 'stall') return msg('explain/by-stalled-connection', 'the connection is stalled');
     if (reason === 'forgotten') return msg('explain/by-forgotten', 'a NAT has forgotten the connection');
+    if (reason === 'closed') return msg('explain/by-proxy', 'a proxy has closed the connection');
     if (reason === 'blackhole') return msg('explain/by-blackhole', 'the connection is blackholed');
     return reason === 'reset' ? msg('explain/by-reset', 'a reset') : msg('explain/by-loss', 'packet loss');
   }

@@ -17,7 +17,7 @@ const kindsOf: Readonly<Partial<Record<Family, readonly string[]>>> = {
   preemption: ['preempt'],
   partition: ['partition'],
   network: ['links', 'link', 'clog', 'hold', 'letThrough'],
-  connection: ['tcpReset', 'tcpStall', 'tcpBlackhole', 'tcpForget'],
+  connection: ['tcpReset', 'tcpClose', 'tcpStall', 'tcpBlackhole', 'tcpForget'],
   segmentation: ['tcpSegmentation'],
   dns: ['dns'],
   slowDisk: ['disk', 'diskStall'],

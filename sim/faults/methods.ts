@@ -89,6 +89,11 @@ export interface FaultMethods {
    */
   resetConnections(from: MachineList, to: MachineList, nth?: number): boolean;
   /**
+   * Like `resetConnections`, but closes them cleanly, as a proxy does. Both ends read the end of the stream,
+   * and data in flight may be lost.
+   */
+  closeConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  /**
    * Silently drops all segments of the connections that `resetConnections` would select, until `release` or
    * `heal`. New connections work. Returns false if there is none.
    */

@@ -2,6 +2,7 @@
  * The faults of TCP connections and of DNS. They affect only programs that use sockets.
  *
  *     tcpReset          both ends of a connection get a reset          once
+ *     tcpClose          both ends of a connection get a FIN            once
  *     tcpStall          a connection's segments are dropped            until `release` or `heal`
  *     tcpBlackhole      a connection's segments are dropped            for good
  *     tcpForget         a connection's segments get a reset            for good
@@ -93,6 +94,24 @@ const tcpReset = fault(
   nemesisMethods: {
     resetConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
       return this.inject({ kind: 'tcpReset', from, to, ...(nth === undefined ? {} : { nth }) });
+    },
+  },
+});
+
+const tcpClose = fault(
+  'tcpClose',
+  connectionFields,
+)({
+  does: 'like `tcpReset`, but both ends read the end of the stream and no error: a proxy has closed the connections',
+  ...connectionRules({
+    method: 'closeConnections',
+    change: (socket, { tcp }, cause) => tcp.close(socket, cause),
+    describe: (connections) => msg('fault/tcp-close', 'make a proxy close {connections}', { connections }),
+    label: msg('fault/tcp-close-short', 'proxy closes'),
+  }),
+  nemesisMethods: {
+    closeConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
+      return this.inject({ kind: 'tcpClose', from, to, ...(nth === undefined ? {} : { nth }) });
     },
   },
 });
@@ -248,4 +267,12 @@ const dns = fault('dns', { machines: endpointList, mode: z.enum(['normal', 'slow
   },
 });
 
-export const tcpFaults = [tcpReset, tcpStall, tcpBlackhole, tcpForget, tcpSegmentation, dns] as const;
+export const tcpFaults = [
+  tcpReset,
+  tcpClose,
+  tcpStall,
+  tcpBlackhole,
+  tcpForget,
+  tcpSegmentation,
+  dns,
+] as const;

@@ -142,6 +142,7 @@ export const dropReasons = [
   'stall',
   'forgotten',
   'senderDown',
+  'closed',
 ] as const satisfies readonly DropReason[];
 
 export const statusNames = ['ok', 'fail', 'unknown'] as const;

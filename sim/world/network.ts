@@ -90,6 +90,7 @@ export type DropReason =
   | 'blackhole'
   | 'stall'
   | 'forgotten'
+  | 'closed'
   | 'senderDown';
 
 /**

@@ -155,6 +155,12 @@ export class TcpNetwork {
     socket.resetBothEnds(cause);
   }
 
+  /** Ends the stream at both ends of a socket's connection at once, as a proxy does when it shuts down. */
+  close(socket: TcpSocket, cause: number): void {
+    this.breakPath(socket, 'closed', cause);
+    for (const end of this.live) if (end.path === socket.path) end.onProxyClose(cause);
+  }
+
   /** Makes the machine forget its connections without notifying its peers, and silences it. */
   powerOff(machine: number): void {
     this.unpowered.add(machine);
@@ -178,7 +184,8 @@ export class TcpNetwork {
     for (const socket of this.live) {
       const [one, two] = [socket.local.machine, socket.remote.machine];
       const joins = (from.includes(one) && to.includes(two)) || (from.includes(two) && to.includes(one));
-      if (joins && one !== two && socket.isEstablished) byPath.set(socket.path, socket);
+      const isOpen = socket.isEstablished && socket.path.fault !== 'closed';
+      if (joins && one !== two && isOpen) byPath.set(socket.path, socket);
     }
     return [...byPath.values()];
   }
@@ -220,10 +227,7 @@ export class TcpNetwork {
     const drop = (reason: DropReason): void => {
       const dropped = host.onDrop(segment, sent, reason);
       if (reason === path.fault) this.pathDrops.set(path, (this.pathDrops.get(path) ?? 0) + 1);
-      // A reset gets no response (RFC 9293, section 3.5.2).
-      if (reason === 'forgotten' && segment.type !== 'reset')
-        for (const socket of this.live)
-          if (socket.path === path && socket.local.machine === from) socket.onReset(dropped);
+      if (reason === 'forgotten' || reason === 'closed') this.respondForPath(segment, path, dropped);
       onLoss?.();
     };
     const travel = (delayNs: number): void => {
@@ -256,6 +260,16 @@ export class TcpNetwork {
       travel(passage.deliverNs - host.nowNs());
     };
     enterLink(false);
+  }
+
+  /** Responds to a segment as the NAT or proxy does that no longer has its connection. */
+  private respondForPath({ type, from }: TcpSegment, path: TcpPath, event: number): void {
+    // A reset gets no response (RFC 9293, section 3.5.2).
+    if (type === 'reset') return;
+    const sender = [...this.live].find((socket) => socket.path === path && socket.local.machine === from);
+    // A FIN completes the orderly close that the proxy began.
+    if (type === 'close' && path.fault === 'closed') sender?.forget();
+    else sender?.onReset(event);
   }
 
   /** Returns the reason why a segment could not arrive now, or null. */

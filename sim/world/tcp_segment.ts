@@ -76,7 +76,7 @@ export interface TcpOwner {
   onListen?(port: SocketAddress['port'], ip: string): void;
   /** Is called when a listener of the process gets a connection. */
   onAccept?(local: SocketAddress, remote: SocketAddress): void;
-  /** Is called when a connection fails, or when the process reads the end of one whose peer has died. */
+  /** Is called when a connection fails, or the process reads an EOF that a dead peer or a proxy caused. */
   onBroken?(local: SocketAddress, remote: SocketAddress): void;
   /**
    * Is called when the process closes a connection that has stalled in the middle of a response. `parts`
@@ -107,13 +107,14 @@ export interface TcpOwner {
 export type Segmentation = 'normal' | 'split' | 'coalesce';
 
 /**
- * The way in which a NAT or firewall between two ends treats their segments:
+ * The way in which a NAT, firewall or proxy between two ends treats their segments:
  *
  * - `stall`: it drops them until the fault ends.
  * - `blackhole`: it has forgotten the connection for good, and drops them.
  * - `forgotten`: it has forgotten the connection for good, and responds to them with a reset.
+ * - `closed`: it has sent each end a FIN and closed its own sockets, so it responds to data with a reset.
  */
-export type PathFault = 'stall' | 'blackhole' | 'forgotten';
+export type PathFault = 'stall' | 'blackhole' | 'forgotten' | 'closed';
 
 /** The state that the two ends of a connection share. */
 export interface TcpPath {
@@ -134,6 +135,8 @@ export interface SocketState extends Omit<ConnectionEnd, 'path'>, Readonly<TcpPa
   readonly failure: string | null;
   /** When the peer's FIN arrived, or null. */
   readonly finNs: number | null;
+  /** Whether that FIN came from a proxy instead. */
+  readonly isClosedByProxy: boolean;
   readonly isRetransmitting: boolean;
   /** Whether a write waits for room in the buffer. */
   readonly isBlocked: boolean;

@@ -142,6 +142,7 @@ export class TcpSocket {
   private keepAlive: KeepAlive | null = null;
   private lastHeardNs = 0;
   private finNs: number | null = null;
+  private isClosedByProxy = false;
   private endedNs: number | null = null;
   private failure: TcpErrorCode | null = null;
 
@@ -170,6 +171,7 @@ export class TcpSocket {
       peerEndedNs: this.peer?.endedNs ?? null,
       failure,
       finNs,
+      isClosedByProxy: this.isClosedByProxy,
       isRetransmitting: this.unsent.length > 0 || this.retries > 0,
       isBlocked,
       unreadBytes: this.unread.reduce((sum, { length }) => sum + length, 0),
@@ -242,7 +244,8 @@ export class TcpSocket {
     if (this.unread.length > 0 || this.hasPeerEnded) this.boundary('receive');
     const { tcp, local, peer } = this;
     if (this.unread.length === 0) {
-      if (peer?.sockets.owner.hasEnded === true) this.sockets.owner.onBroken?.(local, this.remote);
+      if (this.isClosedByProxy || peer?.sockets.owner.hasEnded === true)
+        this.sockets.owner.onBroken?.(local, this.remote);
       return this.hasPeerEnded ? null : this.takeError();
     }
     let bytes = takeBytes(this.unread, bytesMax);
@@ -360,6 +363,19 @@ export class TcpSocket {
   /** @internal */
   resetBothEnds(cause: number): void {
     for (const end of [this, this.peer]) end?.onReset(cause);
+  }
+
+  /**
+   * Receives a FIN that the peer did not send.
+   * @internal
+   */
+  onProxyClose(event: number): void {
+    if (this.hasPeerEnded) return;
+    this.hasPeerEnded = true;
+    this.isClosedByProxy = true;
+    this.finNs = this.tcp.host.nowNs();
+    this.lastEvent = event;
+    this.wake();
   }
 
   // --- The handshake
@@ -532,8 +548,8 @@ export class TcpSocket {
    */
   probeWindow(): void {
     if (!this.isBlocked || !this.isEstablished || this.hasUnacknowledged) return;
-    if (this.peer?.state === 'over' || this.path.fault === 'blackhole' || this.path.fault === 'forgotten')
-      this.enqueue(this.createSegment('probe', this.lastEvent));
+    const isPathGone = this.path.fault !== null && this.path.fault !== 'stall';
+    if (this.peer?.state === 'over' || isPathGone) this.enqueue(this.createSegment('probe', this.lastEvent));
   }
 
   /** Probes the peer once the connection has been idle for long enough. `failures` probes got no response. */

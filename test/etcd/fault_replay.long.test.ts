@@ -121,6 +121,7 @@ it.each(examples)('faults of $what are recorded, replayed exactly and described'
  */
 const programFaults: Readonly<Record<string, (nemesis: Nemesis) => unknown>> = {
   tcpReset: (nemesis) => nemesis.resetConnections('app', 'server'),
+  tcpClose: (nemesis) => nemesis.closeConnections('app', 'server'),
   tcpStall: (nemesis) => nemesis.stallConnections('app', 'server'),
   tcpBlackhole: (nemesis) => nemesis.blackholeConnections('app', 'server', 0),
   tcpForget: (nemesis) => nemesis.forgetConnections('app', 'server', 0),

@@ -41,6 +41,7 @@ const reasonsByObstacle: Readonly<Record<string, readonly string[]>> = {
   'explain/by-stalled-connection': ['stall'],
   'explain/by-forgotten': ['forgotten'],
   'explain/by-blackhole': ['blackhole'],
+  'explain/by-proxy': ['closed'],
   'explain/by-reset': ['reset'],
   'explain/by-loss': ['loss', 'queueFull', 'corrupt'],
 };

@@ -36,6 +36,33 @@ it('a reset reaches both ends of one connection', () => {
   expect(lines.toSorted()).toEqual(['b ECONNRESET', 'got a', 'server ECONNRESET']);
 });
 
+it('a proxy closes one connection without an error', () => {
+  const { lines } = withFault(twoConnections, (nemesis) => nemesis.closeConnections('server', 'client', 1));
+  expect(lines).toEqual(['got a']);
+});
+
+it.for([
+  ['exits with an error', 'process.exit(1)', []],
+  ['ends for good', '', ['process/keeps-running']],
+  ['has a bug', 'null.retry()', ['process/no-failure']],
+] as const)("the verdict on a subscriber that %s after a proxy's close", ([, onEnd, ids]) => {
+  const { lines, violations } = simulated(
+    {
+      'server.js': `require('net').createServer((socket) => setInterval(() => socket.write('x'), 100, socket.on('error', () => {}))).listen(7)`,
+      'client.js': `setTimeout(() => require('net').connect(7, 'server').resume().on('end', () => { console.log('end'); ${onEnd} }), 100)`,
+    },
+    {
+      durationMs: 2000,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(1000);
+        nemesis.closeConnections('client', 'server');
+      },
+    },
+  );
+  expect(lines).toContain('end');
+  expect(violations.map(({ id }) => id)).toEqual(ids);
+});
+
 it('a stall delays one connection until the recovery phase', () => {
   const { lines, logs } = withFault(twoConnections, (nemesis) =>
     nemesis.stallConnections('client', 'server', 0),

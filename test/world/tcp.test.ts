@@ -89,6 +89,38 @@ describe('reads', () => {
   });
 });
 
+describe('a connection that a proxy closes', () => {
+  it('ends at both ends after the data that had arrived, without an error', () => {
+    const { tcp, wait, client, server } = connected();
+    client.write(bytesOf('a'));
+    wait();
+    tcp.close(client, -1);
+    expect([read(server), read(server), read(client)]).toEqual(['a', null, null]);
+    expect(tcp.connectionsBetween([1], [2])).toEqual([]);
+    client.shutDown();
+    server.close();
+    wait();
+    expect([client.takeError(), server.takeError(), tcp.live.size]).toEqual([null, null, 0]);
+  });
+
+  it('loses the next write, and fails later ones', () => {
+    const { tcp, wait, client, server } = connected();
+    tcp.close(client, -1);
+    expect(server.write(bytesOf('a'))).toBe(1);
+    wait();
+    expect([server.write(bytesOf('b')), read(client)]).toEqual(['EPIPE', null]);
+  });
+
+  it('fails a blocked writer', () => {
+    const { tcp, wait, client } = connected();
+    client.write(new Uint8Array(tcpBufferBytes + 1));
+    wait(1);
+    tcp.close(client, -1);
+    wait();
+    expect(client.takeError()).toBe('EPIPE');
+  });
+});
+
 describe('a write in transit', () => {
   const text = 'abcdefghijkl';
   const prefixes = Array.from(text, (_, length) => text.slice(0, length));
@@ -118,6 +150,7 @@ describe('a write in transit', () => {
   it.for<[string, Break]>([
     ['a reset', reset],
     ['a blackhole', (tcp, sender) => tcp.breakPath(sender, 'blackhole', -1)],
+    ["a proxy's close", (tcp, sender) => tcp.close(sender, -1)],
     ['a NAT that forgets', (tcp, sender) => tcp.breakPath(sender, 'forgotten', -1)],
   ])('ends at every byte after %s', ([, inject]) => {
     expect(outcomes([text], inject)).toEqual(prefixes);

@@ -344,6 +344,7 @@ const reasonLabels: Readonly<Record<string, string>> = {
   senderDown: translatable('its sender lost power'),
   stall: translatable('its connection was stalled'),
   forgotten: translatable('a NAT had forgotten its connection'),
+  closed: translatable('a proxy had closed its connection'),
 };
 
 /** Whether a program or a custom service named this message type. */
