@@ -255,6 +255,7 @@ function logGrid(
   index?: number,
 ): TableFigure {
   const members = checker.replicas.map(({ member }) => member);
+  if (!changes.some(({ kind }) => kind === 'log')) return termGrid(world, members, changes, endNs);
   const commit = index === undefined ? undefined : findEarlierCommit(changes, index, endNs);
   const lastIndex = Math.max(...members.map((member) => lastIndexOf(stateAfter(changes, member))));
   const indexes = shownIndexes(index, lastIndex, commit ? gridWidth.forTwoTimes : gridWidth.forOneTime);
@@ -262,32 +263,51 @@ function logGrid(
     ...textCell(each),
     ...(each === index && { isMarked: true }),
   }));
-  const groups = [columnGroup(endNs, [...entryHeads, ...stateHeads])];
+  const groups = [columnGroup(endNs, [...entryHeads, heads.last, heads.term, heads.vote])];
   if (commit) groups.unshift(columnGroup(commit.atNs, entryHeads));
   const rows = members.map((member) => {
     const final = stateAfter(changes, member);
     const states = commit ? [stateAfter(commit.changes, member), final] : [final];
     const entryCells = states.flatMap((state) => indexes.map((each) => entryCell(state, each)));
-    return { label: verbatim(world.nameOf(member)), cells: [...entryCells, ...stateCells(world, final)] };
+    // Publishing an empty log is not a change.
+    const hasLog =
+      checker.replicaOf(member).hasLog ||
+      changes.some((each) => each.kind === 'log' && each.member === member);
+    const stateCells = [hasLog ? lastIndexOf(final) : '', final.term, voteOf(world, final)].map(textCell);
+    return { label: verbatim(world.nameOf(member)), cells: [...entryCells, ...stateCells] };
   });
   return { kind: 'table', title: gridTitle, groups, rows };
 }
 
-/** Returns the cells that end a member's row: its last index, its term and its vote. */
-function stateCells(world: World, state: MemberState): FigureCell[] {
-  const vote = state.vote === noVote ? '' : world.nameOf(state.vote);
-  return [lastIndexOf(state), state.term, vote].map(textCell);
+/** Returns the grid of a group that has published no log entry: its terms, and its votes if it has any. */
+function termGrid(
+  world: World,
+  members: readonly number[],
+  changes: readonly Change[],
+  endNs: number,
+): TableFigure {
+  const hasVotes = changes.some(({ kind }) => kind === 'vote');
+  const rows = members.map((member) => {
+    const state = stateAfter(changes, member);
+    const values = hasVotes ? [state.term, voteOf(world, state)] : [state.term];
+    return { label: verbatim(world.nameOf(member)), cells: values.map(textCell) };
+  });
+  const title = msg('consensus-figure/terms', 'The state that each member last published');
+  const columns = hasVotes ? [heads.term, heads.vote] : [heads.term];
+  return { kind: 'table', title, groups: [columnGroup(endNs, columns)], rows };
 }
+
+const voteOf = (world: World, { vote }: MemberState): string => (vote === noVote ? '' : world.nameOf(vote));
 
 const gridTitle = msg(
   'consensus-figure/logs',
   "The term of each entry, and each member's last index, term and vote. Parentheses mean not committed, and S means in a snapshot",
 );
-const stateHeads = [
-  { text: msg('consensus-figure/last', 'last') },
-  { text: msg('consensus-figure/term', 'term') },
-  { text: msg('consensus-figure/vote', 'vote') },
-];
+const heads = {
+  last: { text: msg('consensus-figure/last', 'last') },
+  term: { text: msg('consensus-figure/term', 'term') },
+  vote: { text: msg('consensus-figure/vote', 'vote') },
+};
 
 /** Returns the time and changes up to an index's first commit, if it is old enough to contrast with now. */
 function findEarlierCommit(changes: readonly Change[], index: number, nowNs: number) {

@@ -128,6 +128,24 @@ describe('the explanation of a consensus violation', () => {
     ]);
   });
 
+  it('shows no index and no vote for members that publish none', () => {
+    const program = ({ show }: Machine) => {
+      show(() => ({ role: 'follower', term: 4 }));
+      return {};
+    };
+    const machines = { raft: callback(program, { count: 2 }) };
+    expect(explained([], { machines, check: () => false }).rows).toEqual(['4', '4']);
+  });
+
+  it('shows the last index of only those members that publish a log', () => {
+    const program = ({ show, number }: Machine) => {
+      show(() => ({ role: 'follower', term: 4, ...(number === 1 && { log }) }));
+      return {};
+    };
+    const machines = { raft: callback(program, { count: 2 }) };
+    expect(explained([], { machines, check: () => false }).rows).toEqual(['(1)|1|4|', '||4|']);
+  });
+
   it('has the grid for any other violation, too', () => {
     expect(explained(committed, { check: () => false }).rows).toEqual(['1|1|1|n1', '(1)|1|1|n1', '|0|0|']);
   });
