@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { httpStub, type Nemesis } from '../../sim/api/library.ts';
 import { runScenario } from '../../sim/run/run.ts';
+import type { Client } from '../../sim/run/workload/clients.ts';
 import { scenarioOf, simulated } from '../runtimes/node/project.ts';
 
 const server = `require('net').createServer((socket) => socket.on('error', ({ code }) => console.log('server', code))
@@ -62,6 +63,37 @@ it.for([
   expect(lines).toContain('end');
   expect(violations.map(({ id }) => id)).toEqual(ids);
 });
+
+it.for([
+  [true, 'unknown'],
+  [false, 'ok'],
+] as const)(
+  'a workload takes a body without a length only if no proxy has cut it (%s)',
+  ([isCut, status]) => {
+    const source = `require('net').createServer((socket) => {
+    socket.on('error', () => {}).resume().write('HTTP/1.1 200 OK\\r\\n\\r\\n1');
+    setTimeout(() => socket.end('2'), 100);
+  }).listen(80)`;
+    const statuses: string[] = [];
+    simulated(
+      { 'server.js': source },
+      {
+        clients: 1,
+        durationMs: 2000,
+        *workload(client: Client) {
+          yield* client.sleep(1000);
+          statuses.push((yield* client.fetch('http://server/')).status);
+        },
+        *nemesis(nemesis) {
+          yield* nemesis.untilBoundary({ machine: 'server', kind: 'send' });
+          yield* nemesis.sleep(50);
+          if (isCut) nemesis.closeConnections('server', 'c1');
+        },
+      },
+    );
+    expect(statuses).toEqual([status]);
+  },
+);
 
 it('a stall delays one connection until the recovery phase', () => {
   const { lines, logs } = withFault(twoConnections, (nemesis) =>

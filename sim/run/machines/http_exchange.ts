@@ -56,10 +56,12 @@ export function startExchange(
   const responses = new HttpDecoder('response');
   responses.isResponseToHead = method === 'HEAD';
   let receivedBytes = 0;
-  const stream = new TcpStream(host.tcp.connect(remote), {
+  const socket = host.tcp.connect(remote);
+  const stream = new TcpStream(socket, {
     onData(bytes) {
-      if (bytes === null) responses.close();
-      else responses.push(bytes);
+      if (bytes !== null) responses.push(bytes);
+      // The end of the stream completes a body without a length, but a proxy may have dropped a part of it.
+      else if (!socket.inspect().isClosedByProxy) responses.close();
       handler.onData(responses, bytes === null, (receivedBytes += bytes?.length ?? 0));
     },
     onError: (code, syscall) => handler.onError(syscall === 'connect' ? 'refused' : 'unknown', code),

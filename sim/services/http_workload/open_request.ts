@@ -97,15 +97,12 @@ export class OpenRequest {
   }
 
   private onData(responses: HttpDecoder, hasEnded: boolean, receivedBytes: number): void {
-    // A body without a length ends with its connection, so a part of it would pass for the whole.
-    if (hasEnded && this.stream.socket.inspect().isClosedByProxy)
-      return this.abandon('a proxy closed the connection');
     for (const part of responses) {
       if (part.kind === 'head') this.head = part.status >= 200 ? part : undefined;
       else if (part.kind === 'body') this.body += fromBytes(part.bytes);
       else if (part.kind === 'end' && this.head !== undefined) return this.accept(this.head);
     }
-    if (hasEnded) this.abandon('the server closed the connection without a complete response');
+    if (hasEnded) this.abandon('the connection was closed without a complete response');
     else if (receivedBytes > responseBytesMax && this.head !== undefined) this.accept(this.head);
   }
 

@@ -34,7 +34,7 @@ testRegressions([
     reach(run) {
       run.electFirst();
       run.nemesis.fillDisk(3, 0);
-      run.nemesis.flood(1, 1);
+      run.submit(put('a', 'x'.repeat(4096)));
       run.until(() => run.process(3).disk.hasUnreportedError());
       return run.process(3).isUp;
     },

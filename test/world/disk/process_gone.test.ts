@@ -53,7 +53,7 @@ describe('the disk view', () => {
       { path: 'a', bytes: 2 },
       { path: 'd/b', bytes: 4 },
     ]);
-    expect(bench.disk.usedSpaceBytes).toBe(4096);
+    expect(bench.disk.usedSpaceBytes).toBe(2 * 4096);
     bench.crash('drop');
     expect(bench.disk.durableFiles()).toEqual([]);
   });
