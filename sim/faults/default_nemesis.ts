@@ -21,6 +21,7 @@ import {
   atMessages,
   atMessagesOrBoot,
 } from './trigger_picker.ts';
+import { cutAppendStrategy } from './cut_append.ts';
 import { type DisruptionRules, Disruptor, isApplication, untriedSite } from './disruptor.ts';
 import { duringLongOutage, longOutage, LongOutages } from './long_outage.ts';
 import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
@@ -55,7 +56,7 @@ const faultFamilies = [
  * - `preemption`: stalls of single goroutines in Go programs.
  * - `partition`: isolation, splits and one-way partitions.
  * - `network`: loss, duplication, reordering and delay.
- * - `connection`: a reset or a stall of one TCP connection, or a NAT that forgets it for good.
+ * - `connection`: a reset, a close or a stall of one TCP connection, or a NAT that forgets it for good.
  * - `segmentation`: TCP reads that are split at any byte, or that join several writes.
  * - `dns`: lookups that are slow, fail or return a stale address.
  * - `slowDisk`: slow fsync and slow reads.
@@ -144,6 +145,7 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durat
   const disruptor = new Disruptor(nemesis, faults, plan);
   strategies.add(disruptor.strategies((untilNs) => turns.play(untilNs)));
   strategies.add(roleStrategies(nemesis, targetsOf(nemesis, options).generic));
+  strategies.add([cutAppendStrategy(nemesis, disruptor)]);
   checkStrategyNames(nemesis, options);
   if (options.faults?.length === 0) return;
   // A scenario that sets its duration or narrows its faults may count on the time to finish its work.
@@ -365,7 +367,7 @@ const usesTcp = (nemesis: Nemesis): boolean => nemesis.usesTcp;
  */
 function disturbConnection(
   nemesis: Nemesis,
-  method: `${'reset' | 'stall' | 'blackhole' | 'forget'}Connections`,
+  method: `${'reset' | 'close' | 'stall' | 'blackhole' | 'forget'}Connections`,
   victim: number,
   preferred = 0,
   suitable: (socket: TcpSocket) => boolean = () => true,
@@ -499,6 +501,18 @@ const disruptions: readonly Disruption[] = [
     isInstant: true,
     start(nemesis, victim, _, peer) {
       disturbConnection(nemesis, 'resetConnections', victim, peer);
+      return () => undefined;
+    },
+  },
+  {
+    family: 'connection',
+    appliesTo: usesTcp,
+    variant: 'close',
+    affinity: atMessages,
+    weight: 2,
+    isInstant: true,
+    start(nemesis, victim, _, peer) {
+      disturbConnection(nemesis, 'closeConnections', victim, peer);
       return () => undefined;
     },
   },

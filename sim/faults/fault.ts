@@ -352,6 +352,16 @@ export interface DiskView {
   readonly stalled: boolean;
   /** The space that the files occupy, in whole blocks of 4 KiB. */
   readonly usedSpaceBytes: number;
+  /**
+   * The number of appends that began inside a file's last block.
+   * @internal
+   */
+  readonly appendCount: number;
+  /**
+   * The number of times that a fault has taken effect on the disk.
+   * @internal
+   */
+  readonly faultsHit: number;
   /** Whether a sync has failed and the page cache still serves the data that it did not persist. */
   readonly hidesLoss: boolean;
   /** Whether a sync has reported success without persisting its data, since the last power loss. */

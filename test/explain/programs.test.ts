@@ -308,6 +308,23 @@ it('says how much of a torn write was received', { tags: 'slow' }, () => {
   );
 });
 
+it('blames a proxy, and not the peer, for the close before a crash', { tags: 'slow' }, () => {
+  const scenario = scenarioOf(
+    {
+      'server.js': `require('net').createServer().listen(7)`,
+      'client.js': `setTimeout(() => require('net').connect(7, 'server').resume().on('end', () => null.retry()), 100)`,
+    },
+    {
+      durationMs: 2000,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(1000);
+        nemesis.closeConnections('server', 'client');
+      },
+    },
+  );
+  expect(JSON.stringify(explain({ scenario }, quickly).explanation)).toContain('"crash/proxy"');
+});
+
 it('shows a UDP datagram as text, or by its length', () => {
   const files = {
     'sender.mjs': `import { createSocket } from 'node:dgram';

@@ -210,7 +210,7 @@ it(
       nemesis: { faults: ['connection', 'segmentation', 'dns'], machines: ['api', 'app'] },
       check: ({ logs, nowMs }) => (logs('ok').at(-1)?.atMs ?? 0) > nowMs - 2000,
     }));
-    const missing = new Set(['tcpReset', 'tcpStall', 'tcpSegmentation', 'dns']);
+    const missing = new Set(['tcpReset', 'tcpClose', 'tcpStall', 'tcpSegmentation', 'dns']);
     for (let seed = 1; seed <= 50 && missing.size > 0; seed++) {
       const request = { scenario, seed: String(seed) };
       const { faultSchedule, digest, verdict } = runScenario(request).info;

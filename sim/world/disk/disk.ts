@@ -98,6 +98,11 @@ export class VirtualDisk implements Disk {
   hasLied = false;
   /** Whether a process has ever opened a file on this disk through a `FileSystem`. */
   hasOpenedFiles = false;
+  /**
+   * The number of appends that began inside a file's last block.
+   * @internal
+   */
+  appendCount = 0;
   /** The most descriptors that one process has had open at once. */
   openFilesPeak = 0;
   /** Whether a Node or Go process of this machine has ever opened a socket. */
@@ -196,6 +201,7 @@ export class VirtualDisk implements Disk {
   store(file: VirtualFile, path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
     const endBytes = offsetBytes + written.length;
     if (written.length > 0 && endBytes > file.allocatedBytes) this.setAllocation(file, endBytes);
+    if (offsetBytes === file.size && offsetBytes % blockBytes !== 0) this.appendCount++;
     file.write(offsetBytes, written);
     this.host.onWrite(path, offsetBytes, written.length, written instanceof Uint8Array ? written : undefined);
   }
@@ -700,6 +706,7 @@ export class VirtualDisk implements Disk {
     copy.hidesLoss = this.hidesLoss;
     copy.hasLied = this.hasLied;
     copy.hits = this.hits;
+    copy.appendCount = this.appendCount;
     return copy;
   }
 }
