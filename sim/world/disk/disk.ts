@@ -149,7 +149,7 @@ export class VirtualDisk implements Disk {
   }
 
   /**
-   * Writes the bytes, and returns the error, if any. With ENOSPC it has written those that fit (see `roomAt`).
+   * Writes the bytes, and returns any error. With ENOSPC it has written those that fit (see `roomAt`).
    * `path` names the file in the trace.
    */
   writeFile(

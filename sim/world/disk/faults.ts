@@ -56,7 +56,7 @@ export interface DiskFaults {
   /** Every read throws EIO. */
   readError: boolean;
   /**
-   * The space for the files' blocks of 4 KiB. A write that needs more is cut at the end of the last block that
+   * The space for the files' blocks of 4 KiB. A write that needs more is cut after the last block that
    * fits. A program gets a short write or ENOSPC. For etcd and `callback`, the file's next sync fails.
    */
   fullAtBytes: number;
