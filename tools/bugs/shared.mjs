@@ -8,6 +8,7 @@
  *
  * A program is its own twin if its environment has FIXED=1. It logs `ok`
  * when it has done some work, and `wrong` when it sees the symptom of its bug.
+ * deep/go_program.mjs describes the twins of Go programs.
  */
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -88,7 +89,7 @@ export const logsAfterFaults = (topic) => ({
 });
 
 /** @param {string | undefined} topic */
-const describeLastLog = (topic) => `the last log line is "${topic}"`;
+export const describeLastLog = (topic) => `the last log line is "${topic}"`;
 
 /**
  * An `eventually` property: a program logs `ok` more than 5 s after the faults were healed, so that a response

@@ -15,10 +15,11 @@ import { rows } from '../scoreboard/rows.mjs';
  * @property {number | null} medianCpuSeconds A missed bug counts as infinitely slow. Null if the median is.
  * @property {CaseResult[]} cases One for each case and first seed.
  *
- * @typedef {SearchResult & { name: string, from: number, error?: string }} CaseResult
+ * @typedef {SearchResult & { name: string, from: number, error?: string }} CaseResult `error` says why
+ *   the case could not run or was skipped.
  *
  * @typedef {object} SearchResult
- * @property {'found' | 'error' | MissOutcome} outcome
+ * @property {'found' | 'error' | 'skipped' | MissOutcome} outcome
  * @property {number} runs The runs up to the first that showed the bug, or else all that ended within the budget.
  * @property {number} cpuSeconds Their CPU time.
  * @property {number} wallMs Their wall time.

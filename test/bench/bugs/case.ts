@@ -20,9 +20,12 @@ export interface CaseSelection {
 
 export interface BugCase {
   readonly name: string;
-  /** Installs and builds what the case needs. That time is not measured. */
+  /** Installs and builds what the case needs. That time is not measured. May throw MissingToolError. */
   prepare(context: CaseContext): Bug | Promise<Bug>;
 }
+
+/** Skips a case, because Go or a database engine is not installed. */
+export class MissingToolError extends Error {}
 
 export interface CaseContext {
   /** The directory of the built checkout of detcd to measure. */
@@ -47,8 +50,8 @@ export interface Bug {
   explainMiss?(): MissOutcome;
 }
 
-/** Runs a program once. Throws if it cannot be run at all. */
-export type Variant = (run: PlannedRun) => Promise<RunOutcome>;
+/** Runs a program once, and may give up after `cpuSecondsMax`. Throws if it cannot be run at all. */
+export type Variant = (run: PlannedRun, cpuSecondsMax?: number) => Promise<RunOutcome>;
 
 export interface PlannedRun extends RunId, RunOverrides {}
 

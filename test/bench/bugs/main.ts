@@ -8,19 +8,20 @@ import { RandomStream } from '../../../sim/world/random.ts';
 import type { BugReport, CaseResult, SetResult } from '../../../tools/records/bug_report.mjs';
 import { fail, root } from '../../../tools/setup.mjs';
 import { alternate, checkoutOf } from '../../../tools/verdict/checkouts.mjs';
-import type { BugCase, BugSet, CaseSelection, Inspection } from './case.ts';
+import { type BugCase, type BugSet, type CaseSelection, type Inspection, MissingToolError } from './case.ts';
 import { formatCase, formatHeading, formatTotals, lostBugs, summarize } from './report.ts';
 import { emptyResult, search, type SearchOptions } from './search.ts';
 import { known, upstream } from './sets/etcd.ts';
 import { lab } from './sets/lab.ts';
 import { mutants, randomMutants } from './sets/mutants.ts';
-import { programs, scripted } from './sets/programs.ts';
+import { deep, programs, scripted } from './sets/programs.ts';
 import { stored } from './sets/stored.ts';
 import { SimulatorProcess } from './simulator_process.ts';
 
 const sets = new Map(
   Object.entries({
     programs,
+    deep,
     scripted,
     stored,
     known,
@@ -76,7 +77,9 @@ const command = new CliCommand('npm run bench -- bugs')
   .option('--list', 'only list the cases')
   .json('print only JSON on stdout (with `npm run --silent`), and the progress on stderr')
   .addHelpText('after', `\nSets, with their default number of runs:\n${setLines.join('\n')}`)
-  .exitCodes('0 measured, even if bugs were missed, 1 a twin failed or a case could not run, 2 usage error')
+  .exitCodes(
+    '0 measured, even if bugs were missed or skipped, 1 a twin failed or a case could not run, 2 usage error',
+  )
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
   .runs(main);
 
@@ -123,7 +126,8 @@ async function measureCase(
     });
     return { name, from, ...(await search(bug, options)) };
   } catch (error) {
-    return { name, from, ...emptyResult(), outcome: 'error', error: (error as Error).message };
+    const outcome = error instanceof MissingToolError ? 'skipped' : 'error';
+    return { name, from, ...emptyResult(), outcome, error: (error as Error).message };
   }
 }
 

@@ -2,14 +2,17 @@
 import type { CaseResult, SetResult } from '../../../tools/records/bug_report.mjs';
 
 const isFound = ({ outcome }: CaseResult): boolean => outcome === 'found';
+const countSearched = (cases: readonly CaseResult[]): number =>
+  cases.filter(({ outcome }) => outcome !== 'skipped').length;
 
 export function summarize(set: Pick<SetResult, 'name' | 'seeds' | 'cpu'>, cases: CaseResult[]): SetResult {
   const times = cases
     .filter(isFound)
     .map(({ cpuSeconds }) => cpuSeconds)
     .sort((a, b) => a - b);
+  const searched = countSearched(cases);
   // The missed bugs would follow the end of `times`.
-  const [lower = 0, upper] = [times[(cases.length - 1) >> 1], times[cases.length >> 1]];
+  const [lower = 0, upper] = [times[(searched - 1) >> 1], times[searched >> 1]];
   return {
     ...set,
     found: times.length,
@@ -52,5 +55,7 @@ export function formatCase(label: string, result: CaseResult): string {
 export function formatTotals({ found, cases, medianCpuSeconds }: SetResult): string {
   const median = medianCpuSeconds === null ? '' : `, in a median of ${medianCpuSeconds.toFixed(1)} CPU s`;
   const falsePositives = cases.flatMap((each) => each.falsePositives).length;
-  return `found ${found} of ${cases.length}${median}; false positives: ${falsePositives}`;
+  const searched = countSearched(cases);
+  const skipped = searched < cases.length ? `; skipped: ${cases.length - searched}` : '';
+  return `found ${found} of ${searched}${median}; false positives: ${falsePositives}${skipped}`;
 }

@@ -37,7 +37,7 @@ export async function search(bug: Bug, options: SearchOptions): Promise<SearchRe
   while (runs !== seeds) {
     const run = plan(runs);
     if (run === undefined) break;
-    const outcome = await bug.buggy(run);
+    const outcome = await bug.buggy(run, cpu === null ? undefined : cpu - cpuSeconds);
     cpuSeconds += outcome.cpuSeconds;
     if (cpu !== null && cpuSeconds > cpu) break;
     runs++;

@@ -1,4 +1,5 @@
 import { type ChildProcess, fork } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setActiveTimeout } from '../../../sim/pool/worker_pool.ts';
 import { root } from '../../../tools/setup.mjs';
@@ -23,9 +24,9 @@ export class SimulatorProcess {
     const isMutated = simulation.library !== undefined;
     // A mutant may allocate without end.
     const execArgv = isMutated ? ['--max-old-space-size=1500'] : [];
-    return async (run) => {
+    return async (run, cpuSecondsMax) => {
       const child = this.start(checkout, library, execArgv, mutant);
-      const response = await this.request(child, { run: { ...options, ...run } }, runMsMax);
+      const response = await this.request(child, { run: { ...options, ...run } }, runMsMax, cpuSecondsMax);
       const { cpuSeconds, result, error } = response;
       if (error?.name === 'UsageError') throw new Error(error.message);
       const inspect = async (inspection: Inspection) => {
@@ -57,24 +58,52 @@ export class SimulatorProcess {
     return child;
   }
 
-  private request(child: ChildProcess, request: ChildRequest, msMax: number): Promise<ChildResponse> {
+  private request(
+    child: ChildProcess,
+    request: ChildRequest,
+    msMax: number,
+    cpuSecondsMax = Infinity,
+  ): Promise<ChildResponse> {
     const startMs = performance.now();
+    const startCpuSeconds = cpuSecondsOf(child);
     return new Promise((resolve) => {
       const end = (response: ChildResponse): void => {
         cancelTimeout();
+        clearInterval(cpuWatch);
         child.off('message', end).off('exit', onExit);
         resolve(response);
       };
-      // A lost process cannot report its CPU time, so its wall time counts.
-      const lose = (name: string, message: string): void => {
+      // A lost process cannot report its CPU time, so by default its wall time counts.
+      const lose = (
+        name: string,
+        message: string,
+        cpuSeconds = (performance.now() - startMs) / 1000,
+      ): void => {
         this.stop();
-        end({ error: { name, message }, cpuSeconds: (performance.now() - startMs) / 1000 });
+        end({ error: { name, message }, cpuSeconds });
       };
       const onExit = (): void =>
         lose('Error', `the process ended with ${child.signalCode ?? child.exitCode}`);
       const cancelTimeout = setActiveTimeout(msMax, () => lose('TimeoutError', `no result in ${msMax} ms`));
+      const cpuWatch = setInterval(() => {
+        const spent = cpuSecondsOf(child) - startCpuSeconds;
+        if (spent > cpuSecondsMax) lose('TimeoutError', 'the CPU budget is spent', spent);
+      }, 250);
       child.on('message', end).on('exit', onExit).send(request);
     });
+  }
+}
+
+/** Returns the CPU time of a running process. Only Linux reports it: elsewhere, it is 0. */
+function cpuSecondsOf({ pid }: ChildProcess): number {
+  const ticksPerSecond = 100;
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
+    // The command's name, in parentheses, may contain spaces.
+    const [userTicks, systemTicks] = stat.slice(stat.lastIndexOf(')')).split(' ').slice(12);
+    return (Number(userTicks) + Number(systemTicks)) / ticksPerSecond;
+  } catch {
+    return 0;
   }
 }
 

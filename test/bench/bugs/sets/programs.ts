@@ -1,11 +1,23 @@
 /** The buggy programs in tools/bugs. shared.mjs there describes their files. */
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { caseNames } from '../../../../tools/bugs/cases.mjs';
+import type { Service } from '../../../../sim/run/scenario/service.ts';
+import { hasGo } from '../../../../sim/runtimes/go/toolchain.ts';
+import { hasEngine } from '../../../../sim/runtimes/posix/engine.ts';
+import { caseNames, deepCaseNames } from '../../../../tools/bugs/cases.mjs';
 import { install } from '../../../../tools/setup.mjs';
 import { newPath } from '../../../../tools/verdict/measure.mjs';
-import { type BugCase, type BugSet, isViolation, type Variant } from '../case.ts';
+import { type BugCase, type BugSet, isViolation, MissingToolError, type Variant } from '../case.ts';
+
+/** Compiles the services' programs, so that the search finds them in the cache. */
+function prepareServices(services: readonly Service[]): void {
+  const uses = (kind: string): boolean => services.some((service) => service.kind === kind);
+  if (uses('go') && !hasGo()) throw new MissingToolError('needs Go: see docs/reference/go.md');
+  if ((uses('postgres') && !hasEngine('postgres')) || (uses('redis') && !hasEngine('valkey')))
+    throw new MissingToolError('needs a database engine: run `npm run engines`');
+  for (const service of services) service.prepare?.({});
+}
 
 function caseOf(name: string, isScripted: boolean): BugCase {
   return {
@@ -13,8 +25,9 @@ function caseOf(name: string, isScripted: boolean): BugCase {
     async prepare({ checkout, simulate }) {
       install(join(checkout, 'tools/bugs'));
       const url = pathToFileURL(join(checkout, 'tools/bugs', name, 'buggy.mjs')).href;
-      const { isExpected, script } = await import(url);
+      const { default: buggy, isExpected, script } = await import(url);
       if (isScripted && script === undefined) throw new Error(`${name}/buggy.mjs exports no \`script\`.`);
+      prepareServices(Object.values(buggy.machines));
       const variantOf = (isFixed: boolean): Variant => {
         const file = `${newPath()}.mjs`;
         const fields = `...bug.variant(${isFixed}), ${isScripted ? 'nemesis: bug.script' : ''}`;
@@ -36,9 +49,17 @@ export const programs: BugSet = {
   cases: () => caseNames.map((name) => caseOf(name, false)),
 };
 
+export const deep: BugSet = {
+  description: 'reported bugs in replicated and transactional systems; needs Go and Postgres',
+  seeds: 100,
+  cases: () => deepCaseNames.map((name) => ({ ...caseOf(name, false), name: basename(name) })),
+};
+
 export const scripted: BugSet = {
-  description: 'the reported and unseen programs, under their own fault scripts',
+  description: 'the reported, unseen and deep programs, under their own fault scripts',
   seeds: 5,
   cases: () =>
-    caseNames.filter((name) => /^(?:reported|unseen)\//.test(name)).map((name) => caseOf(name, true)),
+    [...caseNames.filter((name) => /^(?:reported|unseen)\//.test(name)), ...deepCaseNames].map((name) =>
+      caseOf(name, true),
+    ),
 };
