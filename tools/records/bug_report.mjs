@@ -4,6 +4,7 @@ import { rows } from '../scoreboard/rows.mjs';
 /**
  * @typedef {object} BugReport
  * @property {SetResult[]} sets One for each argument of the command.
+ * @property {readonly string[]} [without] The strategies that were left out.
  * @property {{ ref: string, sets: SetResult[], lost: string[] }} [against] The results of `--against`, and the
  *   bugs that only it has found.
  *
@@ -13,6 +14,7 @@ import { rows } from '../scoreboard/rows.mjs';
  * @property {number | null} cpu The same in CPU seconds.
  * @property {number} found
  * @property {number | null} medianCpuSeconds A missed bug counts as infinitely slow. Null if the median is.
+ * @property {Record<string, string[]>} [bugsByStrategy] For each strategy, the cases whose first failing run used it.
  * @property {CaseResult[]} cases One for each case and first seed.
  *
  * @typedef {SearchResult & { name: string, from: number, error?: string }} CaseResult `error` says why
@@ -33,7 +35,7 @@ import { rows } from '../scoreboard/rows.mjs';
  * @typedef {'missed' | 'not stored' | 'unseen' | 'no difference' | 'never reached'} MissOutcome
  * @typedef {{ seed: number, scenario?: string }} RunId `scenario` is set if it is a built-in one.
  * @typedef {{ id: string, message: string }} RunFailure
- * @typedef {RunId & RunFailure} FailedRun
+ * @typedef {RunId & RunFailure & { strategies?: readonly string[] }} FailedRun
  */
 
 /** @typedef {(string | number)[][]} Table The first row has the headings. */

@@ -238,6 +238,12 @@ export const suites = {
     inputs: [...usual, 'engines', 'test/bench/bugs/'],
     needsEngines: true,
   },
+  'deep-bugs': {
+    cpuMinutes: 3,
+    tests: ['test/bugs/deep'],
+    inputs: [...usual, 'go', 'engines', 'tools/bugs/', 'test/bench/bugs/'],
+    needsEngines: true,
+  },
   'etcd-bugs': { cpuMinutes: 5, tests: ['test/bugs/'], inputs: ['etcd'] },
   core: { cpuMinutes: 3, tests: below('test', 'api/ base/ raft/ server/ store/ client/'), inputs: ['etcd'] },
   storage: { cpuMinutes: 7, tests: ['test/storage/'], inputs: ['etcd'] },

@@ -62,6 +62,8 @@ export interface Simulation extends RunOverrides {
   readonly mutant?: number;
   /** The path of a module whose default export is the scenario. Default: each run names a built-in one. */
   readonly file?: string;
+  /** The strategies to leave out of the default nemesis of the scenario in `file`. */
+  readonly without?: readonly string[];
   /** The wall time after which a run counts as endless (default: ten minutes). */
   readonly runMsMax?: number;
 }
@@ -71,6 +73,8 @@ export interface RunOutcome {
   readonly failures: readonly (RunFailure | Violation)[];
   /** The first run of a process includes the start of Node and detcd, because users wait for that too. */
   readonly cpuSeconds: number;
+  /** The strategies that injected the run's faults. */
+  readonly strategies?: readonly string[] | undefined;
   /** The data that the library's `run` returned, if it did. */
   readonly result?: unknown;
   /** Saves or shrinks the run, and returns its shrunk steps. It must be called before the next run. */

@@ -4,15 +4,15 @@
  */
 import { pathToFileURL } from 'node:url';
 import type * as Library from '../../../sim/api/library.ts';
-import type { Inspection, PlannedRun } from './case.ts';
+import type { Inspection, PlannedRun, Simulation } from './case.ts';
 
 export type ChildRequest =
-  { readonly run: PlannedRun & { readonly file?: string } } | { readonly inspect: Inspection };
+  { readonly run: PlannedRun & Pick<Simulation, 'file' | 'without'> } | { readonly inspect: Inspection };
 
 export interface ChildResponse {
   /** The CPU time of all threads since the previous response. */
   readonly cpuSeconds: number;
-  readonly result?: Pick<Library.Run, 'passed' | 'violations' | 'checks'>;
+  readonly result?: Pick<Library.Run, 'passed' | 'violations' | 'checks' | 'strategies'>;
   readonly steps?: readonly string[];
   readonly error?: { readonly name: string; readonly message: string };
 }
@@ -21,11 +21,20 @@ const load = (path: string) => import(pathToFileURL(path).href);
 let lastRun: Library.Run;
 let lastUsage: NodeJS.CpuUsage | undefined;
 
+function leaveOut(scenario: Library.Scenario, strategies?: readonly string[]): Library.Scenario {
+  const { nemesis } = scenario;
+  if (strategies === undefined || typeof nemesis === 'function') return scenario;
+  return { ...scenario, nemesis: { ...nemesis, strategies: strategies.map((name) => `!${name}`) } };
+}
+
 async function handle(request: ChildRequest): Promise<Partial<ChildResponse>> {
   const library: typeof Library = await load(process.argv[2] as string);
   if ('run' in request) {
-    const { file, scenario, ...options } = request.run;
-    lastRun = library.run(file === undefined ? scenario : (await load(file)).default, options);
+    const { file, scenario, without, ...options } = request.run;
+    lastRun = library.run(
+      file === undefined ? (scenario as string) : leaveOut((await load(file)).default, without),
+      options,
+    );
     return { result: lastRun };
   }
   const { save, shrink } = request.inspect;

@@ -9,7 +9,7 @@ import type { BugReport, CaseResult, SetResult } from '../../../tools/records/bu
 import { fail, root } from '../../../tools/setup.mjs';
 import { alternate, checkoutOf } from '../../../tools/verdict/checkouts.mjs';
 import { type BugCase, type BugSet, type CaseSelection, type Inspection, MissingToolError } from './case.ts';
-import { formatCase, formatHeading, formatTotals, lostBugs, summarize } from './report.ts';
+import { formatCase, formatHeading, formatStrategies, formatTotals, lostBugs, summarize } from './report.ts';
 import { emptyResult, search, type SearchOptions } from './search.ts';
 import { known, upstream } from './sets/etcd.ts';
 import { lab } from './sets/lab.ts';
@@ -39,6 +39,8 @@ interface Flags extends Inspection, Omit<CaseSelection, 'pattern'> {
   readonly twins: number;
   readonly jobs: number;
   readonly against?: string;
+  readonly without?: readonly string[];
+  readonly strategies?: true;
   readonly rate?: true;
   readonly warm?: true;
   readonly list?: true;
@@ -67,6 +69,10 @@ const command = new CliCommand('npm run bench -- bugs')
     1,
   )
   .option('--rate', 'continue after the first failure, and count the runs that show the bug')
+  .option('--without <NAME,...>', 'leave these strategies out (programs, deep and lab)', (text) =>
+    text.split(','),
+  )
+  .option('--strategies', 'list for each strategy the bugs whose first failing run used it')
   .option('--shrink', 'shrink the first failure (not for mutants of core or stored failures)')
   .option('--save <DIR>', 'write its trace and its report to DIR/SET/NAME/FROM (likewise)')
   .option('--sample <N>', 'draw N cases of each set (default: all, or 150 random mutants)', integer(1))
@@ -99,6 +105,8 @@ async function select(argument: string, flags: Flags): Promise<SelectedSet> {
     throw new UsageError(`"${source}" is not a regular expression.`);
   }
   const set = sets.get(name) as BugSet;
+  if (flags.without !== undefined && ![programs, deep, lab].includes(set))
+    throw new UsageError(`--without does not apply to the set ${name}: choose programs, deep or lab.`);
   const matching = (await set.cases({ ...flags, pattern })).filter((each) => pattern.test(each.name));
   if (matching.length === 0)
     throw new UsageError(
@@ -113,16 +121,16 @@ async function measureCase(
   bugCase: BugCase,
   checkout: string,
   simulator: SimulatorProcess,
-  options: SearchOptions,
+  options: SearchOptions & Pick<Flags, 'without'>,
 ): Promise<CaseResult> {
   const { name } = bugCase;
-  const { from, seeds } = options;
+  const { from, seeds, without } = options;
   try {
     const bug = await bugCase.prepare({
       checkout,
       from,
       seeds,
-      simulate: (each) => simulator.variantOf(checkout, each),
+      simulate: (each) => simulator.variantOf(checkout, { ...each, ...(without && { without }) }),
     });
     return { name, from, ...(await search(bug, options)) };
   } catch (error) {
@@ -172,6 +180,7 @@ async function measureSet(
       results.map((sides) => sides[side] as CaseResult),
     );
     log(labelled(formatTotals(summary), side));
+    if (flags.strategies) log(labelled(formatStrategies(summary), side));
     return summary;
   });
 }
@@ -183,13 +192,17 @@ async function main(args: readonly string[], flags: Flags): Promise<number> {
     print(flags.json ? JSON.stringify(names) : names.join('\n'));
     return 0;
   }
-  const { against: ref } = flags;
+  const { against: ref, without } = flags;
   const checkouts = ref === undefined ? [root] : [root, checkoutOf(ref)];
   const measured: SetResult[][] = [];
   for (const set of selected) measured.push(await measureSet(set, checkouts, flags));
   const [now = [], before = []] = [0, 1].map((side) => measured.flatMap((sides) => sides[side] ?? []));
   const lost = lostBugs(before, now);
-  const report: BugReport = { sets: now, ...(ref !== undefined && { against: { ref, sets: before, lost } }) };
+  const report: BugReport = {
+    sets: now,
+    ...(without && { without }),
+    ...(ref !== undefined && { against: { ref, sets: before, lost } }),
+  };
   if (flags.json) printJson(report);
   else if (ref !== undefined) print(`lost since ${ref}: ${lost.join(', ') || 'none'}`);
   const results = now.flatMap(({ cases }) => cases);

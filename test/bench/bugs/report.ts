@@ -17,8 +17,19 @@ export function summarize(set: Pick<SetResult, 'name' | 'seeds' | 'cpu'>, cases:
     ...set,
     found: times.length,
     medianCpuSeconds: upper === undefined ? null : (lower + upper) / 2,
+    bugsByStrategy: groupByStrategy(cases),
     cases,
   };
+}
+
+function groupByStrategy(cases: readonly CaseResult[]): Record<string, string[]> {
+  const groups: Record<string, string[]> = {};
+  for (const { name, failure } of cases)
+    for (const strategy of failure?.strategies ?? []) {
+      const bugs = (groups[strategy] ??= []);
+      if (!bugs.includes(name)) bugs.push(name);
+    }
+  return groups;
 }
 
 /** Returns the bugs that `before` found from some first seed, and `now` from none, as `SET/NAME`. */
@@ -41,6 +52,7 @@ export function formatCase(label: string, result: CaseResult): string {
   const details = [
     result.error,
     failure && `${failure.id} in ${failure.scenario ?? 'the run'} with seed ${failure.seed}`,
+    failure?.strategies?.join(', '),
     rate && `${rate.failingRuns} of ${rate.runs} runs show the bug`,
     ...(result.shrunkSteps ?? []),
     ...Object.entries(kinds).flatMap(([kind, failures]) =>
@@ -50,6 +62,13 @@ export function formatCase(label: string, result: CaseResult): string {
   const twin = `${twinRuns - falsePositives.length}/${twinRuns}`;
   const row = formatRow(label, outcome, from, runs, cpuSeconds.toFixed(1), twin);
   return [row, ...details.filter(Boolean)].join('\n      ');
+}
+
+export function formatStrategies({ bugsByStrategy = {} }: SetResult): string {
+  const rows = Object.entries(bugsByStrategy)
+    .sort(([, a], [, b]) => b.length - a.length)
+    .map(([strategy, bugs]) => `  ${strategy} (${bugs.length}): ${bugs.join(', ')}`);
+  return ['strategies, and the bugs whose first failing run used them:', ...rows].join('\n');
 }
 
 export function formatTotals({ found, cases, medianCpuSeconds }: SetResult): string {

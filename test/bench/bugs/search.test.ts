@@ -68,6 +68,23 @@ describe('a report', () => {
     expect(setOf(['a'], ['b', 1]).medianCpuSeconds).toBeNull();
   });
 
+  it('leaves skipped cases out of the median', () => {
+    const set = setOf(['a', 2]);
+    const skipped = { ...emptyResult(), name: 'b', from: 1, outcome: 'skipped' as const };
+    expect(summarize(set, [...set.cases, skipped]).medianCpuSeconds).toBe(2);
+  });
+
+  it('lists a bug once for each strategy of its failing runs', () => {
+    const found = (name: string, ...strategies: string[]) => ({
+      ...emptyResult(),
+      name,
+      from: 1,
+      failure: { seed: 1, id: 'bug', message: '', strategies },
+    });
+    const cases = [found('a', 'flap', 'outage'), found('a', 'flap'), found('b', 'flap')];
+    expect(summarize(setOf(), cases).bugsByStrategy).toEqual({ flap: ['a', 'b'], outage: ['a'] });
+  });
+
   it('calls a bug lost if no first seed finds it any more', () => {
     const [before, now] = [setOf(['a', 1], ['b', 1], ['c']), setOf(['a'], ['a', 1], ['b'], ['c'])];
     expect(lostBugs([before], [now])).toEqual(['set/b']);
@@ -91,6 +108,10 @@ it('a crash, an endless loop and a missing verdict fail only their own run', asy
   expect(await failureOf('process.exit()')).toBe('run/no-exception');
   expect(await failureOf('null.field')).toBe('run/no-exception');
   expect(await failureOf('for (;;);', 50)).toBe('run/terminates');
+  if (process.platform === 'linux') {
+    const endless = await simulator.variantOf('.', { library })({ scenario: 'for (;;);', seed: 1 }, 0.01);
+    expect(endless.cpuSeconds).toBeGreaterThan(0.01);
+  }
   expect(await failureOf('false')).toBe('inconclusive');
   expect(await failureOf('true')).toBeUndefined();
   await expect(failureOf('throw { name: "UsageError", message: "no Go" }')).rejects.toThrow('no Go');

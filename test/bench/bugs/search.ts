@@ -50,7 +50,10 @@ export async function search(bug: Bug, options: SearchOptions): Promise<SearchRe
     result.cpuSeconds = Number(cpuSeconds.toFixed(2));
     result.wallMs = Math.round(performance.now() - startMs);
     if (expected === undefined) continue;
-    result.failure = failedRun(run, expected);
+    result.failure = {
+      ...failedRun(run, expected),
+      ...(outcome.strategies && { strategies: outcome.strategies }),
+    };
     const steps = await outcome.inspect?.(options);
     if (steps !== undefined) result.shrunkSteps = steps;
     if (!rate) break;

@@ -1,5 +1,5 @@
 /** `npm run bench -- bugs`, on a cheap case of each set but `upstream`, which downloads etcd. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { reportOf, runDriver } from './run_driver.ts';
 
 it.each([
@@ -27,6 +27,22 @@ it('a program is searched from each first seed, in both checkouts', () => {
     sets: [{ name: 'programs', cases }],
     against: { sets: [{ cases }], lost: [] },
   });
+});
+
+it('a strategy that has found a bug can be left out', () => {
+  const strategiesOf = (...flags: string[]) =>
+    Object.keys(reportOf('no-error-handler', '--twins=0', ...flags).sets[0]?.bugsByStrategy ?? {});
+  const [first] = strategiesOf();
+  const others = strategiesOf(`--without=${first}`);
+  expect(others).not.toEqual([]);
+  expect(others).not.toContain(first);
+});
+
+it('a case that needs Go is skipped without it', () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('PATH', '');
+  const { status, stdout } = runDriver('deep/bunt', '--json');
+  expect([status, JSON.parse(stdout)]).toMatchObject([0, { sets: [{ cases: [{ outcome: 'skipped' }] }] }]);
 });
 
 it('a missed bug does not fail the command, but a case that cannot run does', () => {

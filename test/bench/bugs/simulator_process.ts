@@ -35,7 +35,13 @@ export class SimulatorProcess {
         return inspected.steps;
       };
       const canInspect = result !== undefined && !isMutated;
-      return { failures: failuresOf(response), cpuSeconds, result, ...(canInspect && { inspect }) };
+      return {
+        failures: failuresOf(response),
+        cpuSeconds,
+        result,
+        strategies: result?.strategies,
+        ...(canInspect && { inspect }),
+      };
     };
   }
 

@@ -4,10 +4,11 @@ import { pathToFileURL } from 'node:url';
 import { isCaught, scenariosToSearch } from '../../../../scenarios/bugs/hunt.ts';
 import { injectedBugs } from '../../../../scenarios/bugs/registry.ts';
 import type * as Library from '../../../../sim/api/library.ts';
+import { hasGo } from '../../../../sim/runtimes/go/toolchain.ts';
 import { writeCheckout } from '../../../../tools/scoreboard/checkout.mjs';
 import { rows } from '../../../../tools/scoreboard/rows.mjs';
 import { newPath } from '../../../../tools/verdict/measure.mjs';
-import { type BugCase, type BugSet, inTurn, isViolation } from '../case.ts';
+import { type BugCase, type BugSet, inTurn, isViolation, MissingToolError } from '../case.ts';
 
 export const known: BugSet = {
   description: "the bugs that detcd's etcd can inject, in the scenarios that suit each",
@@ -34,6 +35,7 @@ export const upstream: BugSet = {
     rows.map(({ name, affected, fixed, scenario, properties, subject, revert }) => ({
       name,
       async prepare({ checkout, from, simulate }) {
+        if (!hasGo()) throw new MissingToolError('needs Go: see docs/reference/go.md');
         const issue = `etcd-${Number.parseInt(name, 10)}`;
         const [version, bugs] = revert === undefined ? [affected, [issue]] : [newPath(), []];
         if (revert !== undefined) writeCheckout(affected, revert, version);

@@ -5,9 +5,10 @@ import { hashChain } from '../raft/cluster.mjs';
 
 export const isExpected = ({ id, fields }) =>
   id === 'process/no-failure' && (fields.text ?? fields.reason) === 'panic: log not found';
-export const variant = defineCase(import.meta.url, (_, isFixed) =>
-  hashChain(isFixed, [], import.meta.dirname),
-);
+export const variant = defineCase(import.meta.url, (_, isFixed) => ({
+  ...hashChain(isFixed, [], import.meta.dirname),
+  recoverWithinMs: 30_000,
+}));
 export default variant(false);
 
 /** A follower's disk is full for one append, while the next is already on its way. */
