@@ -19,6 +19,7 @@
 import { messageOf } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
 import { faultsEndNsOf, isAnnotation, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
+import { noLivelock } from '../run/recovery/livelock.ts';
 import type { RunRequest } from '../run/run.ts';
 import { eventsOf, type Outcome, Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -78,13 +79,15 @@ const detailedEventsMax = 5000;
 /**
  * Returns the run with `explanation` and `detail` for its first violation. `request` is the one that the run,
  * or the run that it was shrunk from, was started with. Returns the run as it is if it has no violation, if
- * it has millions of events, or if its replay differs from it. Credentials are not redacted yet: see
- * `redactRun`.
+ * it has a livelock or millions of events, or if its replay differs from it. Credentials are not redacted
+ * yet: see `redactRun`.
  */
 export function explainRun(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
   const { info } = file;
   const [violation] = info.verdict.violations;
   if (violation === undefined || eventsOf(info) > explainedEventsMax) return file;
+  // Its details show the loop, and every replay would have to sit through it again.
+  if (violation.id === noLivelock.id) return file;
   const budget = new ReplayBudget(options.earlier ?? new Replays(request, file), file, options);
   const capture = budget.recordFailing();
   if (capture?.info.digest !== info.digest) return file;

@@ -105,6 +105,7 @@ export const scenarioSchema: z.ZodObject = z
     durationMs: wholeNumber(1, durationMsMax),
     recoveryMs: milliseconds,
     recoverWithinMs: wholeNumber(1, durationMsMax),
+    eventsMax: wholeNumber(1, 2_000_000_000),
     links,
     input: arbitrary,
     workload: scriptOrProgram,

@@ -58,6 +58,8 @@ import { listenersOf, ReadyCheck } from './verdict/ready_check.ts';
 import { Reads } from './verdict/reads.ts';
 import { awaitNetwork } from './recovery/deadline.ts';
 import { RecoveryGoals } from './recovery/goals.ts';
+import { LivelockCheck } from './recovery/livelock.ts';
+import { defaultEventsMax, describeStoppedRun } from './verdict/work_budget.ts';
 import { ServedAgain } from './verdict/served_again.ts';
 import type { RecoveryStep } from './recovery/steps.ts';
 import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
@@ -71,7 +73,7 @@ import {
 } from './scenario/service.ts';
 import { WorkloadPhases } from './workload/workload_phases.ts';
 import { programScript, type WorkloadRuntime } from './workload/workload_program.ts';
-import { World } from './world/world.ts';
+import { RunStopped, World } from './world/world.ts';
 import { withoutCombinations } from './scenario/deployment.ts';
 import { Recorder } from './world/recorder.ts';
 import { entriesBesides } from '../trace/known_failure.ts';
@@ -161,6 +163,7 @@ export class Run {
   private readonly knownFailures: KnownFailures;
   private readonly recovery: RecoveryGoals;
   private readonly readyCheck: ReadyCheck;
+  private readonly livelocks: LivelockCheck;
   /** The duration of the boot and setup phases, if `durationMs` counts from their end. */
   private bootMs = 0;
   private readonly reads = new Reads();
@@ -184,12 +187,17 @@ export class Run {
       world.recorder = new Recorder(world.trace, request.capture === 'sources');
     const injector = new FaultInjector(world, request.seed);
     world.faultsEndNs = durationMs * nsPerMs;
+    world.eventsMax = scenario.eventsMax ?? defaultEventsMax(Math.max(durationMs, scenario.durationMs));
     this.request = scenario.rejectsVacuousPass
       ? { ...request, scenario: this.reads.watch(scenario) }
       : request;
     this.world = world;
     this.injector = injector;
     this.recovery = new RecoveryGoals(world, scenario);
+    this.livelocks = new LivelockCheck(world, {
+      recoverWithinMs: scenario.recoverWithinMs,
+      firstFaultNs: () => this.firstFaultNs,
+    });
     this.input = scenario.input && DrawnInput.draw(scenario.input, world.random, request.inputPath);
     if (this.input !== undefined) world.addEvent('note', `input ${this.input.text}`);
     this.services = layout.groups.map((group) => {
@@ -364,6 +372,7 @@ export class Run {
     }
     if (!readyCheck.hasFailed) yield* phases.setup();
     this.awaited = null;
+    this.livelocks.bootedNs = this.nowNs;
     if (this.awaitsReadiness) {
       this.bootMs = Math.ceil(this.nowNs / nsPerMs);
       // The slice that is running must not outlast the phase.
@@ -440,13 +449,14 @@ export class Run {
 
   /** Handles all events up to `untilNs`, but not beyond the fault phase. Returns the time that it reached. */
   runUntil(untilNs: number): number {
-    return this.guarded(() => {
+    this.advance(() => {
       for (;;) {
         const atNs = Math.min(this.nowNs + sliceNs, this.world.faultsEndNs, untilNs);
-        if (atNs <= this.nowNs) return this.nowNs;
+        if (atNs <= this.nowNs) return;
         this.world.run(atNs);
       }
     });
+    return this.nowNs;
   }
 
   // --- recovery and final reads
@@ -459,7 +469,7 @@ export class Run {
     const neededMs = Math.max(...services.map(({ service }) => service.recoveryMs ?? defaultRecoveryMs));
     const { windDownMs = 0, recoveryMs = neededMs } = scenario;
     this.runUntil(Infinity);
-    this.guarded(() => {
+    this.advance(() => {
       world.stopNemesis();
       this.bootOutlastedFaults = this.awaited !== null;
       const workloadContinues = windDownMs > 0 || Object.keys(scenario.eventually ?? {}).length > 0;
@@ -494,6 +504,7 @@ export class Run {
       this.woundDown = this.clients.finish(windDownMs);
       if (recoveryMs > 0 && !hasFailed) world.run(this.nowNs + recoveryMs * nsPerMs);
       this.recovery.settle();
+      this.livelocks.settle();
       if (this.awaited === null && !hasFailed) {
         // A process may notice a fault only after it has been ready again.
         this.readyCheck.watchRecovery(this.recovery, this.bootMs);
@@ -557,7 +568,10 @@ export class Run {
   /** Runs to the end and returns the trace with the verdict. */
   close(): RunFile {
     this.finish();
-    const info = this.guarded(() => this.check());
+    this.livelocks.warn();
+    const info = this.guarded(() =>
+      this.world.isStopped ? describeStoppedRun(this.infoSoFar(), this.world) : this.check(),
+    );
     this.dispose();
     const fingerprint = this.fingerprintOfRun?.(this.world);
     return { info: fingerprint === undefined ? info : { ...info, fingerprint }, trace: this.trace };
@@ -809,6 +823,18 @@ export class Run {
         return summarize();
       },
     };
+  }
+
+  /** Runs phases that handle events, until they end or the run stops early. */
+  private advance(phases: () => void): void {
+    if (this.world.isStopped) return;
+    this.guarded(() => {
+      try {
+        phases();
+      } catch (error) {
+        if (!(error instanceof RunStopped)) throw error;
+      }
+    });
   }
 
   private guarded<Result>(work: () => Result): Result {

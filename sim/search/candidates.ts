@@ -286,10 +286,9 @@ export class Search {
   private run(candidate: RunCase, casesToPrefetch: readonly RunCase[] = []): CandidateResult {
     const result = this.parallel?.take(candidate) ?? this.runInThisThread(candidate, casesToPrefetch);
     this.replays.remember(candidate, result.outcome);
-    const { verdict, events } = result.outcome;
-    const wasTooLongToFinish = verdict === null && events > this.replays.eventsMaxOf(candidate);
+    const { isTooLong, events } = result.outcome;
     // The shrinker reports this count, because an abandoned run may hide a smaller failure.
-    if (wasTooLongToFinish) this.abandoned++;
+    if (isTooLong) this.abandoned++;
     this.eventsLeft -= events;
     return result;
   }

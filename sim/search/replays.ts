@@ -83,6 +83,8 @@ export interface Outcome {
   /** The faults that were injected. */
   readonly faultSchedule: readonly ScheduledFault[];
   readonly events: number;
+  /** Set if it was abandoned because it had too many events. */
+  readonly isTooLong?: true;
 }
 
 /** The result of simulating a case. */
@@ -107,8 +109,6 @@ export interface ReplayOptions extends Pick<RunRequest, 'capture'> {
 const growthMax = 4;
 /** The limit is never lower than this, because a run that hangs has far fewer events than a healthy one. */
 const eventsMaxFloor = 250_000;
-/** The floor without faults. Nothing can be shrunk unless a control run reaches its end. */
-const controlEventsMaxFloor = 5_000_000;
 
 /** Each source line takes a stack trace, which can cost ten times as much as the event itself. */
 const eventsWithSourcesMax = 250_000;
@@ -134,12 +134,11 @@ export class Replays {
   }
 
   /**
-   * Returns the number of events after which a replay is abandoned. A run without faults gets more, because
-   * the shrinker can accept nothing unless that run finishes.
+   * Returns the number of events after which a replay is abandoned. A run without faults has the whole
+   * budget of a run, because the shrinker can accept nothing unless that run finishes.
    */
   eventsMaxOf({ faultSchedule }: RunCase): number {
-    const floor = faultSchedule.length === 0 ? controlEventsMaxFloor : eventsMaxFloor;
-    return Math.max(floor, growthMax * this.originalEvents);
+    return faultSchedule.length === 0 ? Infinity : Math.max(eventsMaxFloor, growthMax * this.originalEvents);
   }
 
   /** Returns the cached outcome of a case, or undefined if it has not run. */
@@ -193,9 +192,6 @@ function outcomeOf(info: RunInfo): Outcome {
   };
 }
 
-/** Unwinds the event loop of a run that is not going to be finished. */
-class RunStopped extends Error {}
-
 /**
  * Simulates a case for at most `eventsMax` events. An error is part of the result, because a scenario may
  * reject an edited case, and a script may break in a smaller cluster. Only DeterminismError is thrown.
@@ -208,31 +204,33 @@ export function simulate(
   { capture, isDecided }: ReplayOptions = {},
 ): Replay {
   let earlyOutcome: Outcome | undefined;
-  let events = 0;
+  let run: Run | undefined;
+  const abandoned = (): Outcome => ({ verdict: null, faultSchedule: [], events: run?.world.events ?? 0 });
   try {
-    const run = openRun({ ...requestOfCase(base, runCase), ...(capture && { capture }) });
-    const { world, trace, services } = run;
+    run = openRun({ ...requestOfCase(base, runCase), ...(capture && { capture }) });
+    const { world, services } = run;
+    const hasOwnBudget = world.eventsMax <= eventsMax;
+    if (!hasOwnBudget) world.eventsMax = eventsMax;
     const pollFailure = watchViolations(run);
-    // After each event, stop the run if it has grown too long or has answered the caller's question.
-    world.observe(() => {
-      // A runaway loop may show in only one of the two counts.
-      events = world.scheduler.processed + trace.length;
-      if (events > eventsMax) throw new RunStopped();
-      if (isDecided === undefined) return;
-      const newFailure = pollFailure();
-      if (newFailure === undefined || !isDecided(newFailure)) return;
-      earlyOutcome = newFailure;
-      throw new RunStopped();
-    });
-    // `close` simulates the run to its end.
+    if (isDecided !== undefined)
+      world.observe(() => {
+        const newFailure = pollFailure();
+        if (newFailure === undefined || !isDecided(newFailure)) return;
+        earlyOutcome = newFailure;
+        world.stop();
+      });
+    run.finish();
+    // A failure that then uses up the run's own budget is a result that any other replay would repeat.
+    const isAbandoned = world.isOverBudget && (!hasOwnBudget || run.infoSoFar().verdict.passed);
+    if (earlyOutcome !== undefined || isAbandoned) {
+      run.dispose();
+      return { outcome: earlyOutcome ?? { ...abandoned(), isTooLong: true } };
+    }
     const file = run.close();
     return { outcome: outcomeOf(file.info), file: { ...file, services, world } };
   } catch (error) {
     if (error instanceof DeterminismError) throw error;
-    // A run that threw or grew too long has no verdict.
-    const outcome = earlyOutcome ?? { verdict: null, faultSchedule: [], events };
-    // A deliberate stop is not an error of the run.
-    return error instanceof RunStopped ? { outcome } : { outcome, error };
+    return { outcome: abandoned(), error };
   }
 }
 

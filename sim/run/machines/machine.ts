@@ -393,7 +393,9 @@ class DiskBridge implements DiskHost {
       offsetBytes,
       lengthBytes,
     );
-    if (data !== undefined) this.world.recorder?.onFileWrite(event, data);
+    if (data === undefined) return;
+    this.world.recorder?.onFileWrite(event, data);
+    this.world.loops.onWrite(event, path, offsetBytes, data);
   }
 
   onSyncStart(id: number, path: string, bytes: number): void {

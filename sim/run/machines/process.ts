@@ -443,6 +443,7 @@ export class ProcessHost {
     this.lastPeer = remote.machine;
     this.world.timeouts.onIo(local, direction);
     this.root.io?.onTransfer(local, remote, direction === 'write', bytes);
+    if (direction === 'write') this.world.loops.onSend(this.machine, remote.machine, bytes);
     if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
     else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
   }
@@ -508,6 +509,7 @@ export class ProcessHost {
       );
     const payload = copyData(message);
     const type = typeNameOf(payload);
+    world.loops.onSend(machine, target, payload);
     sendMessage(world, machine, receiver, payload, description, (event) => {
       // A copy for each delivery, because the same datagram may arrive twice.
       receiver.onDatagram?.(copyData(payload), machine.number, event);

@@ -82,6 +82,11 @@ export interface Scenario<
    * the length of the faults and the programs' timeouts, and at least 30,000).
    */
   readonly recoverWithinMs?: number;
+  /**
+   * The budget of work of one run, in events. A run that exceeds it stops, and never passes (default: 250 for
+   * each millisecond of `durationMs`, and at least 5,000,000).
+   */
+  readonly eventsMax?: number;
   /** The network without faults (default: a lossless LAN). */
   readonly links?: Partial<LinkParameters>;
 

@@ -39,6 +39,7 @@ import { Scheduler } from '../../world/time.ts';
 import { Timeouts } from '../../world/timeouts.ts';
 import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
+import { Loops } from './loops.ts';
 import type { Recorder } from './recorder.ts';
 import { toExactJson } from '../../trace/literals.ts';
 import type { ViolationMessage } from '../../trace/subject.ts';
@@ -122,6 +123,9 @@ export function rootStream(worldSeed: string): RandomStream {
   return new RandomStream(`detcd/${worldSeed}`);
 }
 
+/** Unwinds the phases of a run that has stopped early. */
+export class RunStopped extends Error {}
+
 /** Everything that the machines of a run share. */
 export class World implements Topology {
   /** @internal */
@@ -144,6 +148,8 @@ export class World implements Topology {
   readonly timeouts = new Timeouts(this.scheduler);
   /** @internal */
   readonly network: VirtualNetwork;
+  /** @internal */
+  readonly loops: Loops;
   /** The parameters of a link without faults. */
   readonly links: LinkParameters;
   /**
@@ -267,6 +273,17 @@ export class World implements Topology {
    * @internal
    */
   isOver = false;
+  /**
+   * The run stops once `events` exceeds this.
+   * @internal
+   */
+  eventsMax = Infinity;
+  /**
+   * Whether the run has stopped early. See `stop`.
+   * @internal
+   */
+  isStopped = false;
+  private nemesisEvents = 0;
   private readonly observers: (() => void)[] = [];
   private readonly bootRandom: RandomStream;
   private isNemesisStopped = false;
@@ -282,6 +299,7 @@ export class World implements Topology {
     this.dns = dns;
     this.sizes = sizes;
     this.links = links;
+    this.loops = new Loops(this.trace, sizes.machines);
     this.random = rootStream(seed);
     this.resolver = new Resolver(dns, this.random, () => this.scheduler.nowNs);
     this.bootRandom = this.random.fork('boot');
@@ -311,6 +329,30 @@ export class World implements Topology {
   // --- the event loop
 
   /**
+   * The work so far: the events of the scheduler and of the trace, as a runaway loop may show in only one.
+   * The nemesis's wake-ups are left out, because a replay has others.
+   * @internal
+   */
+  get events(): number {
+    return this.scheduler.processed - this.nemesisEvents + this.trace.length;
+  }
+
+  /** @internal */
+  get isOverBudget(): boolean {
+    return this.events > this.eventsMax;
+  }
+
+  /**
+   * Makes `run` throw RunStopped after the current event. A run that has reached its checks is completed.
+   * @internal
+   */
+  stop(): void {
+    if (this.isOver) return;
+    this.isStopped = true;
+    this.faultsEndNs = Math.min(this.faultsEndNs, this.scheduler.nowNs);
+  }
+
+  /**
    * Handles the next event.
    * @internal
    */
@@ -319,8 +361,10 @@ export class World implements Topology {
     scheduler.next();
     this.trace.nowNs = scheduler.nowNs;
     const { kind, target, payload } = scheduler;
+    const isNemesis = kind === WorldEvent.task && scheduler.a === 1;
     if (kind === WorldEvent.task) {
-      const [isNemesis, { length }] = [scheduler.a === 1, this.trace];
+      const { length } = this.trace;
+      if (isNemesis) this.nemesisEvents++;
       (payload as () => void)();
       // A replay lacks the events in which a script only waits, so no observer may notice them.
       if (isNemesis && this.trace.length === length) return this.boundaries.endTurn();
@@ -334,6 +378,7 @@ export class World implements Topology {
       );
     this.boundaries.endTurn();
     for (let i = 0; i < observers.length; i++) (observers[i] as () => void)();
+    if (!isNemesis && this.isOverBudget) this.stop();
   }
 
   /** Handles events up to and including `untilNs`, or until `stop` returns true after one. */
@@ -341,6 +386,7 @@ export class World implements Topology {
     const { scheduler, trace } = this;
     while (scheduler.nextNs <= untilNs) {
       this.step();
+      if (this.isStopped) throw new RunStopped();
       if (stop !== null && stop()) return;
     }
     if (stop === null && untilNs !== Infinity) {

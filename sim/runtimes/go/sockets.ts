@@ -248,6 +248,7 @@ export function socketCalls(
         for (const ip of result) namesByIp.set(ip, (namesByIp.get(ip) ?? new Set<string>()).add(name));
       }
       const errno = result === 'EAI_AGAIN' ? Errno.EAGAIN : result === 'EAI_NONAME' ? Errno.ENOENT : 0;
+      host.world.loops.onIo(host.machine.cause, delayNs);
       return kernel.block((finish) => host.post(() => finish(errno), delayNs));
     },
   };

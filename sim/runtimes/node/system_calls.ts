@@ -163,8 +163,12 @@ function timerCalls(process: RemoteProcess) {
         else high = middle;
       }
       host.machine.cause = causes[low]?.cause ?? -1;
+      host.world.loops.onTimer(host.machine.cause);
     },
-    post: (callback: CallbackId, delayNs: number): void => host.post(() => process.invoke(callback), delayNs),
+    post(callback: CallbackId, delayNs: number): void {
+      host.world.loops.onIo(host.machine.cause, delayNs);
+      host.post(() => process.invoke(callback), delayNs);
+    },
     setTimer(callback: CallbackId, delayNs: number): void {
       armed.add(callback);
       host.setTimer(delayNs, () => armed.delete(callback) && process.invoke(callback));

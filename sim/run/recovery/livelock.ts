@@ -1,0 +1,166 @@
+/**
+ * Fails a run in which a loop (world/loops.ts) goes on after the faults are healed, and stops it there: a
+ * loop never sleeps, so the usual deadlines would take minutes of CPU time.
+ *
+ * Two kinds of loop only get a warning: one that ends in time, and one that the programs enter as soon as
+ * they start. The second is how they work, as when they pass a token around or poll without a delay.
+ */
+import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
+import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
+import { logLineDetail, type Property } from '../../trace/violation.ts';
+import { type ChainMessage, isRunning, type Loop, redoesWrites } from '../world/loops.ts';
+import type { World } from '../world/world.ts';
+
+/** Violated by a loop that outlasts its deadline. */
+export const noLivelock: Property = {
+  id: 'process/no-livelock',
+  kind: 'liveness',
+  scope: 'process',
+  guarantee: 'Once the faults are healed, no machines keep repeating one exchange without progress.',
+};
+
+/** The default deadlines. A loop that writes nothing may be polling until a lease or an election times out. */
+const deadlinesMs = { writing: 3000, reading: 15_000 };
+/** A loop with fewer turns, or a shorter one, is not reported. */
+const reported = { turns: 100, ns: nsPerSecond };
+/** A machine is starting for this long. If a fault disturbs that, then until it has sent these messages. */
+const startup = { ns: nsPerSecond, messages: 20 };
+const turnLinesMax = 24;
+const quoteLengthMax = 70;
+
+/** The facts about a run that the check needs. */
+interface LivelockOptions {
+  readonly recoverWithinMs: number | undefined;
+  /** Returns the time of the first fault, or Infinity. */
+  readonly firstFaultNs: () => number;
+}
+
+/** The livelock check of one run. */
+export class LivelockCheck {
+  /** When the boot and setup phases ended. */
+  bootedNs = Infinity;
+  private readonly world: World;
+  private readonly options: LivelockOptions;
+  /** The keys of the messages that machines repeated while they were starting. */
+  private readonly usualMessages = new Set<string>();
+  /** The loops that would fail if they went on. */
+  private readonly suspects = new Set<Loop>();
+  private readonly failed = new Set<Loop>();
+  private longest: { readonly loop: Loop; readonly turn: readonly ChainMessage[] } | undefined;
+
+  constructor(world: World, options: LivelockOptions) {
+    this.world = world;
+    this.options = options;
+    world.loops.onTurn = (loop, turn) => this.onTurn(loop, turn);
+  }
+
+  /** Runs the world until the current loops have ended or failed. */
+  settle(): void {
+    const { scheduler } = this.world;
+    const isUndecided = (loop: Loop): boolean => this.suspects.has(loop) && isRunning(loop, scheduler.nowNs);
+    const loops = [...this.suspects].filter(isUndecided);
+    while (loops.some(isUndecided)) this.world.run(scheduler.nowNs + nsPerSecond);
+  }
+
+  /** Warns of the longest loop, unless one has failed. */
+  warn(): void {
+    if (this.longest === undefined || this.failed.size > 0) return;
+    const { loop, turn } = this.longest;
+    const { turns, startNs, lastTurnNs } = loop;
+    this.world.warn(
+      msg(
+        'livelock/possible',
+        'possible livelock: {machines} repeated one exchange {turns} times without a delay or progress, from {startNs} to {lastTurnNs}',
+        { machines: this.machinesOf(turn), turns, startNs, lastTurnNs },
+      ),
+      { evidence: evidenceOf(turn) },
+    );
+  }
+
+  private onTurn(loop: Loop, turn: readonly ChainMessage[]): void {
+    const { world, usualMessages } = this;
+    if (world.isOver || this.failed.has(loop)) return;
+    if (loop.turns === 1 && this.isStarting(turn)) for (const { key } of turn) usualMessages.add(key);
+    if (!isRunning(loop, world.scheduler.nowNs)) return;
+    const isLong = loop.turns >= reported.turns && loop.lastTurnNs - loop.startNs >= reported.ns;
+    if (isLong && loop.turns > (this.longest?.loop.turns ?? 0)) this.longest = { loop, turn };
+    if (turn.some(({ key }) => usualMessages.has(key))) {
+      this.suspects.delete(loop);
+      return;
+    }
+    this.suspects.add(loop);
+    const defaultMs = redoesWrites(loop) ? deadlinesMs.writing : deadlinesMs.reading;
+    const deadlineNs = (this.options.recoverWithinMs ?? defaultMs) * nsPerMs;
+    const isLate = loop.lastTurnNs >= Math.max(loop.startNs, world.healedNs) + deadlineNs;
+    if (isLong && isLate && turn.every(({ repeats }) => repeats > 0)) this.fail(loop, turn);
+  }
+
+  private isStarting(turn: readonly ChainMessage[]): boolean {
+    const { scheduler, loops } = this.world;
+    const [firstFaultNs, endNs] = [this.options.firstFaultNs(), this.bootedNs + startup.ns];
+    if (firstFaultNs >= endNs) return scheduler.nowNs < endNs;
+    return turn.some(({ from }) => (loops.sentCounts[from] ?? 0) <= startup.messages);
+  }
+
+  private fail(loop: Loop, turn: readonly ChainMessage[]): void {
+    const { world } = this;
+    this.failed.add(loop);
+    this.suspects.delete(loop);
+    const message = msg(
+      'livelock/found',
+      '{machines} are in a livelock: they have repeated one exchange {turns} times since {startNs}, without a delay or progress',
+      { machines: this.machinesOf(turn), turns: loop.turns, startNs: loop.startNs },
+    );
+    const details = [
+      msg('livelock/turn', 'One turn of the loop, with what these machines logged meanwhile:'),
+      ...this.describeTurn(turn),
+      msg('livelock/hint', 'If the loop waits for something, give it a delay or raise `recoverWithinMs`.'),
+    ];
+    // A report inspects the processes, and one of them is in the middle of sending.
+    world.after(0, () => {
+      world.report(noLivelock, message, { details, evidence: evidenceOf(turn) });
+      const isNew = world.violations.some(
+        (each) => each.id === noLivelock.id && world.knownFailuresOf(each).length === 0,
+      );
+      if (isNew) world.stop();
+    });
+  }
+
+  private machinesOf(turn: readonly ChainMessage[]): string[] {
+    const senders = [...new Set(turn.map(({ from }) => from))].sort((a, b) => a - b);
+    return senders.map((number) => this.world.nameOf(number));
+  }
+
+  /** Lists the messages and the log lines of the turn that has just ended, in order. */
+  private describeTurn(turn: readonly ChainMessage[]): StructuredMessage[] {
+    const { world } = this;
+    const machines = this.machinesOf(turn);
+    const start = Math.min(...turn.map(({ position }) => position));
+    const sent = turn.map(({ position, atNs, from, to, content }) => {
+      const fields = { atNs, from: world.nameOf(from), to: world.nameOf(to), text: quote(content) };
+      return { position, line: msg('livelock/message', 'at {atNs}  {from} -> {to}: {text}', fields) };
+    });
+    const logged = world.logs.lines
+      .filter(({ event, machine }) => event >= start && machines.includes(machine))
+      .map(({ event, atNs, machine, text }) => ({
+        position: event,
+        // Without its role, so that a report keeps the line even if its diagram has it too.
+        line: messageOf(logLineDetail(atNs, machine, text)),
+      }));
+    const shown = [...sent, ...logged].slice(0, turnLinesMax);
+    return shown.sort((a, b) => a.position - b.position).map(({ line }) => line);
+  }
+}
+
+/** Returns the events that caused the messages of a turn, in order. */
+function evidenceOf(turn: readonly ChainMessage[]): number[] {
+  return [...new Set(turn.map(({ cause }) => cause))].sort((a, b) => a - b);
+}
+
+/** Returns the readable start of a message. It cuts no word, because half a secret would not be redacted. */
+function quote(content: string): string {
+  const withoutHeaders = content.replace(/\r\n(?:[\w-]+: .*\r\n)+/, ' ');
+  const text = withoutHeaders.replaceAll(/[^!-~]+/g, ' ').trim();
+  if (text === '') return '...';
+  return text.length <= quoteLengthMax ? text : text.slice(0, quoteLengthMax).replace(/[^ ,"]*$/, '...');
+}
