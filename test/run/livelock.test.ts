@@ -10,7 +10,7 @@ import { simulated } from '../runtimes/node/project.ts';
 const livelock = { id: 'process/no-livelock', kind: 'liveness' };
 const warning = { messageId: 'livelock/possible' };
 /** Slow links make a loop cheap. */
-const links = { delayMinNs: 10_000_000, delayMeanNs: 11_000_000 };
+const links = { delayMinNs: 10_000_000, delayMeanNs: 1_000_000 };
 
 type React = (machine: Machine, turn: number) => unknown;
 const repeat: React = ({ send }) => send(2, { type: 'sync' });
@@ -139,10 +139,13 @@ describe('a Node program', { tags: 'slow' }, () => {
           import fs from 'node:fs/promises';
           http.createServer(async (_, response) => { ${beforeResponse}; response.end('stale'); }).listen(80);`,
         'worker.mjs': `import { setTimeout as sleep } from 'node:timers/promises';
+          import net from 'node:net';
+          const backend = net.createServer().listen(80);
           await sleep(1500);
+          backend.close();
           for (;;) { await (await fetch('http://server/sync')).text(); ${afterResponse} }`,
       },
-      { durationMs: 2000, recoverWithinMs: 3000, links },
+      { durationMs: 2000, recoveryMs: 3500, recoverWithinMs: 3000, links },
     ).info;
 
   it.each([

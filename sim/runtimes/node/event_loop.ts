@@ -146,7 +146,8 @@ export class EventLoop implements ActiveHandle {
         return ++lastId;
       },
       emitBefore: (id: number, ...rest: unknown[]): void => {
-        send.restoreCause(id);
+        const isImmediate = '_onImmediate' in (rest[1] as object);
+        send.restoreCause(id, isImmediate);
         this.isCauseKept = false;
         this.watcher?.onTimerFired(rest[1] as Timer);
         asyncHooks.emitBefore(id, ...rest);

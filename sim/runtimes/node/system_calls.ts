@@ -155,7 +155,7 @@ function timerCalls(process: RemoteProcess) {
       if (cause !== causes.at(-1)?.cause) causes.push({ firstTimer, cause });
     },
     /** Gives what the process does next the cause that was kept for this timer. */
-    restoreCause(timer: number): void {
+    restoreCause(timer: number, isImmediate: boolean): void {
       let [low, high] = [0, causes.length];
       while (high - low > 1) {
         const middle = (low + high) >> 1;
@@ -163,7 +163,7 @@ function timerCalls(process: RemoteProcess) {
         else high = middle;
       }
       host.machine.cause = causes[low]?.cause ?? -1;
-      host.world.loops.onTimer(host.machine.cause);
+      if (!isImmediate) host.world.loops.onTimer(host.machine.cause);
     },
     post(callback: CallbackId, delayNs: number): void {
       host.world.loops.onIo(host.machine.cause, delayNs);
