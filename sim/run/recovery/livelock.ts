@@ -19,7 +19,7 @@ export const noLivelock: Property = {
   guarantee: 'Once the faults are healed, no machines keep repeating one exchange without progress.',
 };
 
-/** The default deadlines. A loop that writes nothing may be polling until a lease or an election times out. */
+/** The default deadlines. A loop that writes nothing may be polling until a lease expires. */
 const deadlinesMs = { writing: 3000, reading: 15_000 };
 /** A loop with fewer turns, or a shorter one, is not reported. */
 const reported = { turns: 100, ns: nsPerSecond };

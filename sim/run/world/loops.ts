@@ -156,7 +156,7 @@ export class Loops {
   onTurn: (loop: Loop, turn: readonly ChainMessage[]) => void = () => undefined;
   /** The number of messages so far, by sender. */
   readonly sentCounts: number[] = [];
-  /** The `send` events with which TCP has refused a connection. To retry after one is to wait for a server. */
+  /** The `send` events of refused connections. To retry after one is to wait for a server. */
   readonly refusals = new Set<number>();
   private readonly trace: Trace;
   private readonly machineCount: number;
@@ -198,7 +198,7 @@ export class Loops {
     this.chainOf(causes[event] as number)?.addWrite(lanes[event] as number, path, offset, data);
   }
 
-  /** Records that a process's reaction to `cause` goes on after I/O that the trace lacks, such as a lookup. */
+  /** Records that the reaction to `cause` goes on after I/O that the trace lacks, such as a lookup. */
   onIo(cause: number, delayNs: number): void {
     const { nowNs } = this.trace;
     if (this.isImmediate(cause, nowNs) && !this.isImmediate(cause, nowNs + delayNs + reactionNsMax))
