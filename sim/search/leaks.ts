@@ -155,11 +155,8 @@ class ProlongedReplay {
       // `shortenFaults` would end the replay.
       .filter(({ atNs, kind }) => atNs > startNs && kind !== 'shortenFaults')
       .map((fault) => ({ ...fault, atNs: fault.atNs - startNs }));
-    const { world, trace } = this.run;
-    const eventsMax = Math.min(eventsCeiling, Math.max(eventsFloor, eventsFactor * eventsOf(info)));
-    world.observe(() => {
-      if (world.scheduler.processed + trace.length > eventsMax) throw new Error('the replay is too long');
-    });
+    const { world } = this.run;
+    world.eventsMax = Math.min(eventsCeiling, Math.max(eventsFloor, eventsFactor * eventsOf(info)));
     world.planFaultsEnd(Infinity);
     this.heal();
   }
@@ -180,7 +177,7 @@ class ProlongedReplay {
 
   advance(durationNs: number): void {
     const endNs = this.run.nowNs + durationNs;
-    if (this.run.runUntil(endNs) < endNs) throw new Error('a violation has ended the replay');
+    if (this.run.runUntil(endNs) < endNs) throw new Error('a violation or the budget has ended the replay');
   }
 
   private heal(): void {
