@@ -5,7 +5,7 @@
 import * as z from 'zod';
 import { durationMsMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { checkInput, wholeNumber } from '../base/input.ts';
-import { msg } from '../base/message.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
 import { Preemption } from '../world/preemption.ts';
 import { fault, faultLabel, formatShortDuration, namesIn, type VerbHost } from './fault.ts';
 import { aMachine, type MachineRef, millisecondsBetween, nanoseconds } from './fields.ts';
@@ -14,12 +14,14 @@ import { aMachine, type MachineRef, millisecondsBetween, nanoseconds } from './f
 export interface PreemptOptions {
   /** How long goroutines keep being stalled (default 1,000). 0 ends the previous `preempt`. */
   readonly forMs?: number;
-  /** A goroutine stalls at one in this many preemption points (default 30, or 1 with `lines`). */
+  /** A goroutine stalls at one in this many preemption points (default 30, or 1 with `lines` or `oneLineIn`). */
   readonly oneIn?: number;
   /** A stall lasts between half of this and all of it (default 10, at most 1,000). */
   readonly stallMs?: number;
   /** The only lines at which goroutines stall, such as `store.go:42` (default: all). */
   readonly lines?: readonly string[];
+  /** Goroutines stall only at a random subset of the lines: one in this many (default 1). */
+  readonly oneLineIn?: number;
   /** The time until the first stall (default 0). */
   readonly afterMs?: number;
   /** Decides which points stall (default: drawn from the nemesis's stream). */
@@ -39,10 +41,20 @@ const optionsSchema = z
     oneIn: z.unknown(),
     stallMs: millisecondsBetween(0, 1000),
     lines: z.unknown(),
+    oneLineIn: z.unknown(),
     afterMs: time,
     seed: z.unknown(),
   })
   .partial();
+
+function describeLines(lines: readonly string[] | undefined, oneLineIn = 1): StructuredMessage | string {
+  if (lines === undefined)
+    return oneLineIn === 1
+      ? msg('fault/preempt-anywhere', 'any line')
+      : msg('fault/preempt-some-lines', '1 line in {oneLineIn}', { oneLineIn });
+  if (lines.length > linesShown) return msg('fault/preempt-lines', '{count} lines', { count: lines.length });
+  return lines.map((line) => line.split('/').slice(-2).join('/')).join(', ');
+}
 
 export const preempt = fault('preempt', {
   member: aMachine,
@@ -55,6 +67,7 @@ export const preempt = fault('preempt', {
     .array(z.string().regex(/.:\d+$/, 'a file and a line, such as store.go:42'))
     .readonly()
     .optional(),
+  oneLineIn: wholeNumber(1, 1_000_000).optional(),
 })({
   does: "stalls goroutines of a machine's Go programs at random preemption points, for `forNs`",
   permits: (world, { member, forNs }) =>
@@ -69,7 +82,7 @@ export const preempt = fault('preempt', {
   restoresMachine: ({ number, preemption }) =>
     preemption === null ? [] : [{ kind: 'preempt', member: number, seed: 0, oneIn: 1, stallNs: 1, forNs: 0 }],
   repairs: ({ forNs }) => forNs === 0,
-  describe({ member, oneIn, stallNs, afterNs = 0, forNs, lines }, nameOf) {
+  describe({ member, oneIn, stallNs, afterNs = 0, forNs, lines, oneLineIn }, nameOf) {
     const machine = nameOf(member);
     if (forNs === 0) return msg('fault/preempt-end', 'stop preempting {machine}', { machine });
     const during = formatShortDuration(forNs);
@@ -79,12 +92,7 @@ export const preempt = fault('preempt', {
       {
         machine,
         stall: formatShortDuration(stallNs),
-        where:
-          lines === undefined
-            ? msg('fault/preempt-anywhere', 'any line')
-            : lines.length > linesShown
-              ? msg('fault/preempt-lines', '{count} lines', { count: lines.length })
-              : lines.map((line) => line.split('/').slice(-2).join('/')).join(', '),
+        where: describeLines(lines, oneLineIn),
         oneIn,
         when:
           afterNs === 0
@@ -112,9 +120,10 @@ export const preempt = fault('preempt', {
       { ...action, afterNs: afterNs + cutNs, forNs: forNs - cutNs },
     ]);
   },
-  line({ member, seed, oneIn, stallNs, afterNs, forNs, lines }, literal) {
+  line({ member, seed, oneIn, stallNs, afterNs, forNs, lines, oneLineIn }, literal) {
     const options = {
       ...(lines && { lines }),
+      ...(oneLineIn !== undefined && { oneLineIn }),
       ...(afterNs !== undefined && { afterMs: afterNs / nsPerMs }),
       forMs: forNs / nsPerMs,
       oneIn,
@@ -126,7 +135,14 @@ export const preempt = fault('preempt', {
   nemesisMethods: {
     preempt(this: VerbHost, member: MachineRef, options: PreemptOptions = {}): void {
       checkInput(optionsSchema, options, 'preempt');
-      const { lines, afterMs, forMs = 1000, oneIn = lines ? 1 : 30, stallMs = 10 } = options;
+      const {
+        lines,
+        oneLineIn,
+        afterMs,
+        forMs = 1000,
+        oneIn = lines || oneLineIn ? 1 : 30,
+        stallMs = 10,
+      } = options;
       this.inject({
         kind: 'preempt',
         member,
@@ -136,6 +152,7 @@ export const preempt = fault('preempt', {
         ...(afterMs !== undefined && { afterNs: Math.round(afterMs * nsPerMs) }),
         forNs: Math.round(forMs * nsPerMs),
         ...(lines && { lines }),
+        ...(oneLineIn !== undefined && { oneLineIn }),
       });
     },
   },

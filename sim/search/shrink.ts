@@ -56,6 +56,7 @@ import { shrinkInput, withSimplestInput } from './shrink_input.ts';
 import type { KeptPart } from './shrunk_steps.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
+import { stallsAt } from '../world/preemption.ts';
 
 /** The default budget of the library's `shrink`, the command and the fleet. */
 export const attemptsDefault = 500;
@@ -898,7 +899,9 @@ function removeStalledLines(search: Search): void {
     const fault = search.current.faultSchedule[index];
     if (fault?.kind !== 'preempt') continue;
     // A fault without a list may stall anywhere. First try to limit it to the lines at which it did stall.
-    const lines = fault.lines ?? search.file.info.stalledLines ?? [];
+    const lines = (fault.lines ?? search.file.info.stalledLines ?? []).filter((line) =>
+      stallsAt(fault, line),
+    );
     if (fault.lines === undefined) {
       const stillFails = attemptStallingAt(search, index, lines);
       if (!stillFails) continue;
@@ -938,9 +941,11 @@ function attemptStallingAt(search: Search, index: number, lines: readonly string
   const fault = search.current.faultSchedule[index];
   // An accepted run drops the faults without an effect, so another entry may have this index by now.
   if (fault?.kind !== 'preempt') return false;
+  // The list takes the place of a random subset.
+  const { oneLineIn: _, ...narrowed } = { ...fault, lines };
+  if (attemptReplacement(search, index, narrowed)) return true;
   return (
-    attemptReplacement(search, index, { ...fault, lines }) ||
-    attemptReplacement(search, index, { ...fault, lines, oneIn: Math.ceil(fault.oneIn / 2) })
+    fault.oneIn > 1 && attemptReplacement(search, index, { ...narrowed, oneIn: Math.ceil(fault.oneIn / 2) })
   );
 }
 

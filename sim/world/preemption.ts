@@ -20,6 +20,14 @@ export interface PreemptionSettings {
   readonly forNs: number;
   /** Only these lines stall, each as `file:line` (default: all). Leading directories may be left out. */
   readonly lines?: readonly string[];
+  /** Only one line in this many stalls, chosen by `seed` (default 1). */
+  readonly oneLineIn?: number;
+}
+
+/** Whether a fault with these settings can stall a thread at a line. */
+export function stallsAt({ seed, lines, oneLineIn = 1 }: PreemptionSettings, line: string): boolean {
+  const isListed = lines?.some((each) => `/${line}`.endsWith(`/${each}`)) ?? true;
+  return isListed && new RandomStream(`preempt-line/${seed}/${line}`).chance(1, oneLineIn);
 }
 
 /** A source line at which a thread can stall. */
@@ -57,13 +65,12 @@ export class Preemption {
 
   /** Returns how long a thread stalls that reaches `line` now, before `endNs`. It is usually 0. */
   drawStallNs({ name: line, id }: PreemptionLine, nowNs: number): number {
-    const { seed, oneIn, stallNs, lines } = this.settings;
+    const { seed, oneIn, stallNs } = this.settings;
     // V8 turns an array with large gaps into a hash table.
     while (this.streams.length <= id) this.streams.push(undefined);
     let random = this.streams[id];
     if (random === undefined) {
-      const isSelected = lines?.some((each) => `/${line}`.endsWith(`/${each}`)) ?? true;
-      random = isSelected ? new RandomStream(`preempt/${seed}/${line}`) : null;
+      random = stallsAt(this.settings, line) ? new RandomStream(`preempt/${seed}/${line}`) : null;
       this.streams[id] = random;
     }
     if (random === null || !random.chance(1, oneIn)) return 0;
