@@ -211,9 +211,19 @@ export class GoScheduler {
     if (this.goroutines !== null) this.recordPoint(this.goroutines, sp);
     const stallNs = this.shared.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(site);
     if (stallNs <= 0) return false;
-    this.onStall(stallNs);
-    this.block((finish) => this.host.post(() => finish(0), stallNs));
+    this.block((finish) => this.waitForCpu(stallNs, () => finish(0)));
     return true;
+  }
+
+  /**
+   * Calls `proceed` after a stall. A stall that would end during a pause starts again when the process
+   * resumes, so the other goroutines are the first to learn what has happened meanwhile.
+   */
+  private waitForCpu(stallNs: number, proceed: () => void): void {
+    const { scheduler } = this.host.world;
+    const dueNs = scheduler.nowNs + stallNs;
+    this.onStall(stallNs);
+    this.host.post(() => (scheduler.nowNs > dueNs ? this.waitForCpu(stallNs, proceed) : proceed()), stallNs);
   }
 
   private recordPoint(goroutines: Goroutines, sp: number): void {
