@@ -25,6 +25,7 @@ import { cutAppendStrategy } from './cut_append.ts';
 import { type DisruptionRules, Disruptor, isApplication, untriedSite } from './disruptor.ts';
 import { duringLongOutage, longOutage, LongOutages } from './long_outage.ts';
 import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
+import { requestStrategies } from './request_faults.ts';
 import { attackNames, roleStrategies } from './role_faults.ts';
 import { planOf, Turns } from './seed_plan.ts';
 import { type BackgroundStrategy, withDeadline } from './strategy.ts';
@@ -146,6 +147,7 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durat
   strategies.add(disruptor.strategies((untilNs) => turns.play(untilNs)));
   strategies.add(roleStrategies(nemesis, targetsOf(nemesis, options).generic));
   strategies.add([cutAppendStrategy(nemesis, disruptor)]);
+  strategies.add(requestStrategies(nemesis, targetsOf(nemesis, options).generic));
   checkStrategyNames(nemesis, options);
   if (options.faults?.length === 0) return;
   // A scenario that sets its duration or narrows its faults may count on the time to finish its work.

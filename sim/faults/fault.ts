@@ -265,6 +265,7 @@ export interface Machine extends ProcessTarget {
   /** The trace event that is recorded as the cause of the machine's next events. */
   cause: number;
   preemption: Preemption | null;
+  readonly isPreemptible: boolean;
   readonly processNames: readonly string[];
   readonly children: ReadonlyMap<string, ProcessTarget>;
   /** Returns the process with this name, or without a name the whole machine. */

@@ -96,7 +96,7 @@ export interface BoundaryFilter {
 /** The interface through which a nemesis observes its run and injects faults. */
 export interface NemesisHost extends Pick<
   FaultWorld,
-  'machine' | 'diskPolicy' | 'usualLinks' | 'tcp' | 'nowNs'
+  'machine' | 'diskPolicy' | 'usualLinks' | 'network' | 'tcp' | 'nowNs'
 > {
   readonly lanes: readonly Lane[];
   readonly faults: FaultRegistry;
@@ -366,6 +366,8 @@ export class Nemesis implements VerbHost {
    */
   get internals(): Pick<
     NemesisHost,
+    | 'machine'
+    | 'network'
     | 'tcp'
     | 'timeouts'
     | 'pairs'

@@ -7,7 +7,7 @@
  *     n2                                  leads, isolated, takes a write . . . . . . . . . . . . .  leads
  *
  * Each attack here is a short script that waits for the boundaries `term`, `vote` and `lead`. It knows no
- * message types and no timeouts, so it applies to any service whose processes publish their roles.
+ * message types and no timeouts. If a group publishes no roles, its traffic stands in for them (traffic.ts).
  */
 import type { Boundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
@@ -15,6 +15,7 @@ import type { Script } from '../world/script.ts';
 import { pauseLeader, powerLosses } from './member_faults.ts';
 import type { Nemesis } from './nemesis.ts';
 import type { TurnStrategy } from './strategy.ts';
+import { busiestSender, starDetector } from './traffic.ts';
 
 /** Longer than an election takes with the usual timeouts of one or two seconds. */
 const electionMsMax = 6000;
@@ -31,6 +32,8 @@ class AttackSteps {
   hasElected = false;
   /** Whether the members have elected no leader at their first try, as Postgres never does. */
   lacksFailover = false;
+  /** Whether a member has published that it leads. */
+  hasRoles = false;
   /** The links whose messages are held across the steps, or null. */
   private held: { readonly from: readonly number[]; readonly to: number } | null = null;
   /** The members that only other members can reach. */
@@ -85,10 +88,38 @@ class AttackSteps {
   /** Connects only these members, and returns the next leader among them, at the end of its turn. */
   *elect(voters: readonly number[]): Script<number> {
     this.connectOnly(voters);
-    const boundary = yield* this.nemesis.untilBoundary({ kind: 'lead', machine: voters }, electionMsMax);
-    if (boundary === null) throw new NoLeader();
+    return yield* this.untilElected(voters);
+  }
+
+  /** Returns the next leader among these members. */
+  *untilElected(voters: readonly number[]): Script<number> {
+    // An election takes one or two rounds of messages. More rounds are a surer sign, but come later.
+    const leader = yield* this.untilFirst('lead', voters, this.random.pick([3, 4, 8, 16]));
     this.hasElected = true;
-    return boundary.machine;
+    return leader;
+  }
+
+  /** Returns the next of these members to campaign. Until then, followers have nothing to send each other. */
+  untilCandidate(voters: readonly number[]): Script<number> {
+    return this.untilFirst('term', voters, 1);
+  }
+
+  /** Returns the first voter to publish a change or, without roles, to send that many rounds of messages. */
+  private *untilFirst(kind: 'term' | 'lead', voters: readonly number[], rounds: number): Script<number> {
+    const { nemesis } = this;
+    const first = this.hasRoles
+      ? (yield* nemesis.untilBoundary({ kind, machine: voters }, electionMsMax))?.machine
+      : yield* busiestSender(nemesis, voters, rounds, electionMsMax);
+    if (!first) throw new NoLeader();
+    return first;
+  }
+
+  /** Returns the current leader, or 0. */
+  *findLeader(): Script<number> {
+    const { nemesis } = this;
+    const busiest = nemesis.leader() === 0 ? yield* busiestSender(nemesis, nemesis.members, 5, 1000) : 0;
+    this.hasRoles ||= nemesis.leader() !== 0;
+    return nemesis.leader() || busiest;
   }
 
   /**
@@ -96,14 +127,19 @@ class AttackSteps {
    * cannot elect another leader.
    */
   *isolateLeader(leader: number, requests: number): Script {
-    const { outsiders } = this;
     this.connectOnly([]);
     yield* this.hideOnly();
+    yield* this.takeRequests(leader, requests);
+    yield* this.hideOnly(leader);
+  }
+
+  /** Waits until a leader has received this many requests. */
+  *takeRequests(leader: number, requests: number): Script {
+    const { outsiders } = this;
     const timeoutMs = outsiders.length === 0 ? 100 : 600 + 400 * requests;
     yield* this.afterMessages(leader, 'receive', requests, outsiders, timeoutMs);
     // A fault at the boundary would precede the request.
     yield* this.nemesis.sleep(1);
-    yield* this.hideOnly(leader);
   }
 
   /** Waits until a machine has exchanged `count` messages with `peers`. By default they must be a burst. */
@@ -206,7 +242,7 @@ function* holdResponses(steps: AttackSteps, first: number): Script {
   yield* nemesis.sleep(250);
   // The member that hears nothing from the leader is the first to time out.
   nemesis.partitionOneWay([second], [leader]);
-  yield* nemesis.untilBoundary({ kind: 'term', machine: leader }, electionMsMax);
+  yield* nemesis.untilBoundary({ kind: steps.hasRoles ? 'term' : 'send', machine: leader }, electionMsMax);
   if ((yield* steps.elect(rest)) !== leader) return;
   yield* steps.isolateLeader(leader, requests);
   steps.releaseHeld();
@@ -263,9 +299,7 @@ function* holdVotes(steps: AttackSteps, leader: number): Script {
   const { nemesis } = steps;
   const voters = nemesis.peers(leader);
   steps.connectOnly(voters);
-  const boundary = yield* nemesis.untilBoundary({ kind: 'term', machine: voters }, electionMsMax);
-  if (boundary === null) throw new NoLeader();
-  const { machine: candidate } = boundary;
+  const candidate = yield* steps.untilCandidate(voters);
   const others = nemesis.peers(candidate);
   nemesis.hold(others, [candidate]);
   yield* nemesis.sleep(50);
@@ -296,11 +330,11 @@ function* crashVoter(steps: AttackSteps, leader: number): Script {
   const { nemesis } = steps;
   const voters = steps.quorum([], leader);
   steps.connectOnly(voters);
-  // Of a program that does not publish its votes, the second member to enter a term is the voter.
+  // Of a program that does not publish its votes, the second member to enter or save a term is the voter.
   let candidate = 0;
   const boundary = yield* nemesis.untilBoundary(
     {
-      kind: ['vote', 'term'],
+      kind: steps.hasRoles ? ['vote', 'term'] : 'sync',
       machine: voters,
       where: ({ kind, machine }) => kind === 'vote' || machine !== (candidate ||= machine),
     },
@@ -336,6 +370,51 @@ function* crashIsolated(steps: AttackSteps, leader: number): Script {
   yield* nemesis.sleepBetween(100, 1500);
 }
 
+/**
+ * Lets a leader replicate many entries without learning that they are committed. It rejoins two elections
+ * later, so that the next leader has to search its log for the last entry that matches.
+ */
+function* deafenLeader(steps: AttackSteps, first: number): Script {
+  const { nemesis, random } = steps;
+  nemesis.partitionOneWay(nemesis.peers(first), [first]);
+  yield* steps.takeRequests(first, random.between(8, 24));
+  const second = yield* steps.elect(nemesis.peers(first));
+  yield* steps.takeRequests(second, 2);
+  yield* nemesis.sleep(200);
+  yield* steps.elect(nemesis.peers(second));
+}
+
+/** Delivers old responses to a deposed leader, which may take them as proof that it still leads. */
+function* confirmDeposed(steps: AttackSteps, leader: number): Script {
+  const { nemesis } = steps;
+  yield* steps.holdAfter(0, nemesis.peers(leader), leader);
+  yield* nemesis.sleepBetween(100, 400);
+  yield* deposeLeader(steps, leader);
+  // Clients that cannot reach the new leader return to the old one.
+  yield* steps.hideOnly(...nemesis.peers(leader));
+  yield* steps.takeRequests(leader, 3);
+  steps.releaseHeld();
+  yield* nemesis.sleep(20);
+}
+
+/**
+ * Stalls the leader's goroutines at some lines, and pauses it until it is deposed. The stalls outlast the
+ * pause, so those goroutines go on with a leader's work after the others have stepped down.
+ */
+function* stallLeader(steps: AttackSteps, leader: number): Script {
+  const { nemesis, random } = steps;
+  // A stall lasts at least half of `stallMs`, so none ends before the pause.
+  nemesis.preempt(leader, { oneLineIn: random.pick([7, 10, 20]), stallMs: 1000, forMs: 500 });
+  yield* nemesis.sleep(500);
+  nemesis.pause(leader);
+  try {
+    yield* steps.untilElected(nemesis.peers(leader));
+    yield* nemesis.sleepBetween(100, 300);
+  } finally {
+    nemesis.resume(leader);
+  }
+}
+
 interface Attack {
   readonly name: string;
   /** The fault families that it needs besides `partition`. */
@@ -352,6 +431,9 @@ const attacks: readonly Attack[] = [
   { name: 'hold-responses', families: ['network'], weight: 4, run: holdResponses },
   { name: 'hold-votes', families: ['network'], weight: 1, run: holdVotes },
   { name: 'reverse-appends', families: ['network'], weight: 1, run: reverseAppends },
+  { name: 'deafen-leader', families: [], weight: 2, run: deafenLeader },
+  { name: 'confirm-deposed', families: ['network'], weight: 2, run: confirmDeposed },
+  { name: 'stall-leader', families: ['pause', 'preemption'], weight: 8, run: stallLeader },
   { name: 'crash-voter', families: ['crash'], weight: 2, run: crashVoter },
   { name: 'crash-replica', families: ['crash'], weight: 2, run: crashReplica },
   { name: 'crash-deposed', families: ['crash'], weight: 2, run: crashDeposed },
@@ -374,12 +456,17 @@ export function roleStrategies({ internals }: Nemesis, targets: readonly number[
     const steps = new AttackSteps(internals.createNemesis(group, `roles/${group}`));
     // A service that runs alongside other programs is seldom the code under test.
     const isUnderTest = members.length === targets.length;
+    const isStar = starDetector(steps.nemesis);
+    const hasLeader = (): boolean => steps.nemesis.leader() !== 0 || (!steps.hasRoles && isStar());
+    const canInject = ({ families }: Attack): boolean =>
+      !families.includes('preemption') || members.some((member) => internals.machine(member).isPreemptible);
     return attacks.map((attack) => ({
       name: attack.name,
       families: ['partition', ...attack.families],
       weight: isUnderTest ? 8 * attack.weight : 1,
       ...(isUnderTest && { needsRepetition: true as const }),
-      applies: () => !steps.lacksFailover && steps.nemesis.members.length > 2 && steps.nemesis.leader() !== 0,
+      applies: () =>
+        !steps.lacksFailover && steps.nemesis.members.length > 2 && canInject(attack) && hasLeader(),
       run: () => runAttack(attack, steps),
     }));
   });
@@ -388,8 +475,10 @@ export function roleStrategies({ internals }: Nemesis, targets: readonly number[
 /** Runs an attack and heals it. The members then get a moment to converge, and to elect a leader. */
 function* runAttack(attack: Attack, steps: AttackSteps): Script {
   const { nemesis } = steps;
+  const leader = yield* steps.findLeader();
+  if (leader === 0) return;
   try {
-    yield* attack.run(steps, nemesis.leader());
+    yield* attack.run(steps, leader);
   } catch (error) {
     if (!(error instanceof NoLeader)) throw error;
     steps.lacksFailover = !steps.hasElected;
@@ -398,5 +487,5 @@ function* runAttack(attack: Attack, steps: AttackSteps): Script {
   yield* nemesis.sleep(1);
   steps.heal();
   yield* nemesis.sleepBetween(50, 400);
-  yield* nemesis.until(() => nemesis.leader() !== 0, 2000);
+  if (steps.hasRoles) yield* nemesis.until(() => nemesis.leader() !== 0, 2000);
 }

@@ -44,7 +44,7 @@ const noOp: readonly Edit[] = [
 ];
 
 /** A read waits for a round of messages that starts after it has arrived. */
-const readIndex: readonly Edit[] = [
+export const readIndex: readonly Edit[] = [
   ...noOp,
   [
     'putEntry(lastIndex() + 1, { term, command });',

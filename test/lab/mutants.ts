@@ -1,8 +1,9 @@
 /**
- * Twenty bugs that students are known to write, as edits of the reference solution. The list was fixed before
- * any of them ran. Do not change or drop one because it is hard to find.
+ * Bugs that students are known to write, as edits of the reference solution. Each breaks a rule of its
+ * stage's guide. Do not change or drop one because it is hard to find.
  */
 import type { StageName } from '../../scenarios/lab/stages.ts';
+import { readIndex } from './designs.ts';
 import type { Edit } from './reference.ts';
 
 export interface Mutant {
@@ -10,8 +11,6 @@ export interface Mutant {
   readonly description: string;
   /** The earliest stage that should find it. */
   readonly stage: StageName;
-  /** The later stage that finds it, if `stage` is known to miss it. */
-  readonly foundIn?: StageName;
   readonly edits: readonly Edit[];
 }
 
@@ -66,8 +65,6 @@ export const mutants: readonly Mutant[] = [
     id: 'commit-past-new-entries',
     description: 'A follower limits its commit index to its last entry instead of the last new one.',
     stage: 'replication',
-    // It needs a follower that is ten entries behind on commits, which hardly happens without a restart.
-    foundIn: 'persistence',
     edits: [['Math.min(leaderCommit, lastNewIndex)', 'Math.min(leaderCommit, lastIndex())']],
   },
   {
@@ -103,6 +100,28 @@ export const mutants: readonly Mutant[] = [
     edits: [['client.term === entry.term ? response : refused', 'response']],
   },
   {
+    id: 'stale-leader-followed',
+    description: 'A follower accepts entries from the leader of an earlier term.',
+    stage: 'replication',
+    edits: [
+      [
+        '= request;\n    if (request.term < term) return sendReply(from, false, lastIndex() + 1);',
+        '= request;',
+      ],
+    ],
+  },
+  {
+    id: 'refuse-on-step-down',
+    description: 'A leader that steps down refuses the requests that it has not committed.',
+    stage: 'replication',
+    edits: [
+      [
+        'term = newTerm;',
+        'term = newTerm;\n    for (const client of waiting.values()) client.respond(refused);',
+      ],
+    ],
+  },
+  {
     id: 'vote-not-saved',
     description: 'A voter saves a new term, but not the vote that it grants.',
     stage: 'persistence',
@@ -127,6 +146,37 @@ export const mutants: readonly Mutant[] = [
       [
         'log.splice(record.index - snapshot.index - 1, Infinity, record.entry);',
         'log[record.index - snapshot.index - 1] = record.entry;',
+      ],
+    ],
+  },
+  {
+    id: 'vote-before-sync',
+    description: 'A voter replies before its vote is synced.',
+    stage: 'persistence',
+    edits: [
+      [
+        "send(from, { type: 'RequestVoteReply'",
+        "records.sync(() => {});\n    machine.send(from, { type: 'RequestVoteReply'",
+      ],
+    ],
+  },
+  {
+    id: 'leader-counts-unsynced',
+    description: 'A leader sends entries while it syncs them, and counts its own copy at once.',
+    stage: 'persistence',
+    edits: [['send(peer, {\n', 'records.sync(() => {});\n    machine.send(peer, {\n']],
+  },
+  {
+    id: 'repeat-before-sync',
+    description: 'A follower acknowledges repeated entries at once, while their first copy is being synced.',
+    stage: 'persistence',
+    edits: [
+      [
+        'for (const [offset, entry] of entries.entries()) {',
+        `const index = prevLogIndex + entries.length;
+    if (entries.length > 0 && termAt(index) === entries.at(-1).term)
+      machine.send(from, { type: 'AppendEntriesReply', term, success: true, index });
+    for (const [offset, entry] of entries.entries()) {`,
       ],
     ],
   },
@@ -161,6 +211,39 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'only-last-duplicate',
+    description: "Only a client's last request counts as a duplicate, so a late one is applied again.",
+    stage: 'clients',
+    edits: [['sequence <= session.sequence', 'sequence === session.sequence']],
+  },
+  {
+    id: 'sessions-on-leader',
+    description: 'Only the leader keeps the table of sessions.',
+    stage: 'clients',
+    edits: [['store.sessions[client] = {', "if (role === 'leader') store.sessions[client] = {"]],
+  },
+  {
+    id: 'retry-reads-again',
+    description: "A retry returns the key's current value instead of the stored response.",
+    stage: 'clients',
+    edits: [['return session.response;', 'return store.values[key];']],
+  },
+  {
+    id: 'read-before-own-commit',
+    description: 'A new leader serves ReadIndex before it has committed an entry of its term.',
+    stage: 'clients',
+    edits: [...readIndex, ['if (termAt(commitIndex) !== term) return respond(refused);', '']],
+  },
+  {
+    id: 'read-with-old-round',
+    description: 'ReadIndex counts replies to a round that began before the read arrived.',
+    stage: 'clients',
+    edits: [
+      ...readIndex,
+      ['const read = reads.get(message.id);', 'for (const read of [...reads.values()].slice(-5))'],
+    ],
+  },
+  {
     id: 'snapshot-without-sessions',
     description: "A snapshot has the values, but not the table of the clients' last requests.",
     stage: 'snapshots',
@@ -171,6 +254,18 @@ export const mutants: readonly Mutant[] = [
     description: 'A follower installs a snapshot that is older than its own state.',
     stage: 'snapshots',
     edits: [['if (request.snapshot.index > commitIndex) {', '{']],
+  },
+  {
+    id: 'snapshot-shares-store',
+    description: 'A snapshot shares its objects with the state machine, which goes on changing.',
+    stage: 'snapshots',
+    edits: [['store: copyOf(store) });', 'store });']],
+  },
+  {
+    id: 'snapshot-drops-suffix',
+    description: 'A follower that installs a snapshot drops the matching entries after it.',
+    stage: 'snapshots',
+    edits: [['compact(request.snapshot);', 'log = [];\n      compact(request.snapshot);']],
   },
   {
     id: 'snapshot-term-forgotten',

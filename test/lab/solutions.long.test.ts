@@ -14,10 +14,6 @@ it.for(designs)('the design $id passes $stage', async ({ edits, stage }) => {
   expect(await graded(edited(edits), stage, { from: 1, seeds: 20 })).toMatchObject({ status: 'passed' });
 });
 
-it.for(mutants)(
-  'the mutant $id is found',
-  { timeout: 600_000 },
-  async ({ edits, stage, foundIn = stage }) => {
-    expect(await graded(edited(edits), foundIn, { from: 1, seeds: 300 })).toMatchObject({ status: 'failed' });
-  },
-);
+it.for(mutants)('the mutant $id is found', { timeout: 600_000 }, async ({ edits, stage }) => {
+  expect(await graded(edited(edits), stage, { from: 1, seeds: 300 })).toMatchObject({ status: 'failed' });
+});

@@ -25,7 +25,7 @@ it('a replay repeats the partition of the recovery phase', { tags: 'long' }, () 
 });
 
 it('every mutant and every design applies to the reference solution, and compiles', () => {
-  expect(new Set(mutants.map(({ id }) => id)).size).toBe(20);
+  expect(new Set(mutants.map(({ id }) => id)).size).toBe(mutants.length);
   for (const { edits } of [...mutants, ...designs]) expect(programOf(edited(edits))).toBeTypeOf('function');
 });
 

@@ -71,6 +71,11 @@ export abstract class VirtualMachine implements Endpoint {
    * @internal
    */
   preemption: Preemption | null = null;
+  /**
+   * Whether it has run a program that a `preempt` fault can stall.
+   * @internal
+   */
+  isPreemptible = false;
   /** The trace event of the input being handled. It is recorded as the cause of the events that follow. */
   cause = -1;
   protected readonly diskBridge: DiskBridge;

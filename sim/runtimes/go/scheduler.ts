@@ -86,6 +86,7 @@ export class GoScheduler {
     this.symbols = symbols;
     this.runTurn = runTurn;
     this.onStall = onStall;
+    host.machine.isPreemptible = true;
     this.nextEvent = host.world.trace.length;
     this.lateness = host.forkRandom().fork('timers');
     if (host.world.recorder?.hasSources !== true) return;
