@@ -57,7 +57,9 @@ function* stallConnection(nemesis: Nemesis, targets: readonly number[], leg: Leg
   const nth = tcp.connectionsBetween(from, to).findIndex((each) => each.path === path);
   if (nth < 0) return;
   nemesis.stallConnections(from, to, nth);
-  yield* nemesis.sleep(drawOrdinaryOutageMs(nemesis.random, timeouts.allMs, 6000));
+  yield* nemesis.sleep(
+    drawOrdinaryOutageMs(nemesis.random, timeouts.allMs, 6000) ?? nemesis.random.between(1000, 3000),
+  );
   nemesis.release(from, to);
 }
 

@@ -13,7 +13,7 @@ import type { Boundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
 import { pauseLeader, powerLosses } from './member_faults.ts';
-import type { Nemesis } from './nemesis.ts';
+import { type Nemesis, usualDisk } from './nemesis.ts';
 import type { TurnStrategy } from './strategy.ts';
 import { busiestSender, starDetector } from './traffic.ts';
 
@@ -309,6 +309,24 @@ function* holdVotes(steps: AttackSteps, leader: number): Script {
   yield* nemesis.sleepBetween(1, 400);
 }
 
+/** Lets every member campaign in vain. Only the leader receives messages, so that it steps down too. */
+function* failElections(steps: AttackSteps, leader: number): Script {
+  const { nemesis } = steps;
+  nemesis.partitionOneWay(nemesis.members, nemesis.peers(leader));
+  yield* nemesis.sleepBetween(1000, 3000);
+}
+
+/** Duplicates every datagram in an election that is one vote short. */
+function* duplicateVotes(steps: AttackSteps, leader: number): Script {
+  const { nemesis } = steps;
+  const voters = nemesis.some(nemesis.majority - 1, nemesis.peers(leader));
+  steps.connectOnly(voters);
+  yield* steps.untilCandidate(voters);
+  nemesis.link(voters, voters, { duplicatePer10k: 10_000 });
+  yield* nemesis.sleep(100);
+  nemesis.link(voters, voters, {});
+}
+
 /** Delivers a leader's messages in reverse order to a follower without which it has no majority. */
 function* reverseAppends(steps: AttackSteps, leader: number): Script {
   const { nemesis, random } = steps;
@@ -352,9 +370,12 @@ function* crashReplica(steps: AttackSteps, leader: number): Script {
   const quorum = steps.quorum([leader]);
   const victim = random.pick(quorum);
   steps.connectOnly(quorum);
+  // A slow sync gives the victim the time to acknowledge what is not durable yet.
+  nemesis.slowDisk(victim, { syncMinMs: 250, syncMeanMs: 1 });
   yield* nemesis.untilBoundary({ kind: 'write', machine: victim }, 500);
-  yield* nemesis.sleep(random.pick([0.01, 1, 2]));
+  yield* nemesis.sleep(random.pick([1, 20, 200, 200]));
   nemesis.crash(victim, 'drop');
+  nemesis.slowDisk(victim, usualDisk);
   yield* nemesis.sleepBetween(5, 20);
   nemesis.restart(victim);
   yield* steps.elect(steps.quorum([victim, ...nemesis.peers(...quorum)]));
@@ -420,6 +441,8 @@ interface Attack {
   /** The fault families that it needs besides `partition`. */
   readonly families: readonly string[];
   readonly weight: number;
+  /** Whether it can have an effect on the group (default true). */
+  readonly suits?: (nemesis: Nemesis) => boolean;
   /** Its faults on links need not be healed. It may throw NoLeader unless a member is down or paused. */
   readonly run: (steps: AttackSteps, leader: number) => Script;
 }
@@ -430,12 +453,26 @@ const attacks: readonly Attack[] = [
   { name: 'delay-catch-up', families: ['network'], weight: 4, run: delayCatchUp },
   { name: 'hold-responses', families: ['network'], weight: 4, run: holdResponses },
   { name: 'hold-votes', families: ['network'], weight: 1, run: holdVotes },
+  { name: 'fail-elections', families: [], weight: 1, run: failElections },
+  {
+    name: 'duplicate-votes',
+    families: ['network'],
+    weight: 2,
+    suits: (nemesis) => nemesis.majority > 2 && !nemesis.usesTcp,
+    run: duplicateVotes,
+  },
   { name: 'reverse-appends', families: ['network'], weight: 1, run: reverseAppends },
   { name: 'deafen-leader', families: [], weight: 2, run: deafenLeader },
   { name: 'confirm-deposed', families: ['network'], weight: 2, run: confirmDeposed },
-  { name: 'stall-leader', families: ['pause', 'preemption'], weight: 8, run: stallLeader },
+  {
+    name: 'stall-leader',
+    families: ['pause', 'preemption'],
+    weight: 8,
+    suits: ({ members, internals }) => members.some((member) => internals.machine(member).isPreemptible),
+    run: stallLeader,
+  },
   { name: 'crash-voter', families: ['crash'], weight: 2, run: crashVoter },
-  { name: 'crash-replica', families: ['crash'], weight: 2, run: crashReplica },
+  { name: 'crash-replica', families: ['crash', 'slowDisk'], weight: 2, run: crashReplica },
   { name: 'crash-deposed', families: ['crash'], weight: 2, run: crashDeposed },
   { name: 'crash-isolated', families: ['crash'], weight: 2, run: crashIsolated },
   {
@@ -458,15 +495,16 @@ export function roleStrategies({ internals }: Nemesis, targets: readonly number[
     const isUnderTest = members.length === targets.length;
     const isStar = starDetector(steps.nemesis);
     const hasLeader = (): boolean => steps.nemesis.leader() !== 0 || (!steps.hasRoles && isStar());
-    const canInject = ({ families }: Attack): boolean =>
-      !families.includes('preemption') || members.some((member) => internals.machine(member).isPreemptible);
     return attacks.map((attack) => ({
       name: attack.name,
       families: ['partition', ...attack.families],
       weight: isUnderTest ? 8 * attack.weight : 1,
       ...(isUnderTest && { needsRepetition: true as const }),
       applies: () =>
-        !steps.lacksFailover && steps.nemesis.members.length > 2 && canInject(attack) && hasLeader(),
+        !steps.lacksFailover &&
+        steps.nemesis.members.length > 2 &&
+        (attack.suits?.(steps.nemesis) ?? true) &&
+        hasLeader(),
       run: () => runAttack(attack, steps),
     }));
   });
