@@ -23,8 +23,9 @@ import (
 )
 
 var (
-	members = flag.String("members", "", "the host names of all members, separated by commas")
-	barrier = flag.Bool("barrier", false, "commit an entry before each read")
+	members  = flag.String("members", "", "the host names of all members, separated by commas")
+	barrier  = flag.Bool("barrier", false, "commit an entry before each read")
+	fastPath = flag.Bool("fast-path", true, "handle heartbeats outside Raft's main goroutine, as is the default")
 )
 
 const (
@@ -77,7 +78,11 @@ func startRaft(store *store) *raft.Raft {
 	db := must(raftboltdb.NewBoltStore("/data/raft.db"))
 	snapshots := must(raft.NewFileSnapshotStore("/data", 2, os.Stderr))
 	address := must(net.ResolveTCPAddr("tcp", name+raftPort))
-	transport := must(raft.NewTCPTransport(raftPort, address, 3, timeout, os.Stderr))
+	tcp := must(raft.NewTCPTransport(raftPort, address, 3, timeout, os.Stderr))
+	var transport raft.Transport = tcp
+	if !*fastPath {
+		transport = withoutFastPath{tcp}
+	}
 
 	var cluster raft.Configuration
 	for _, member := range strings.Split(*members, ",") {
@@ -91,6 +96,12 @@ func startRaft(store *store) *raft.Raft {
 	node.RegisterObserver(raft.NewObserver(nil, false, logState))
 	return node
 }
+
+// withoutFastPath works around hashicorp/raft#695. On the fast path, a heartbeat can raise the term while a
+// deposed leader is appending an entry. That entry then has the same index and term as one of the new leader.
+type withoutFastPath struct{ *raft.NetworkTransport }
+
+func (withoutFastPath) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // logState logs each change of role. From these lines, detcd learns which member to attack, and checks that
 // no term has two leaders.
@@ -116,7 +127,9 @@ func (s *store) get(key string) string {
 func (s *store) Apply(entry *raft.Log) any {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	return json.Unmarshal(entry.Data, &s.values)
+	err := json.Unmarshal(entry.Data, &s.values)
+	log.Printf(`applied {"index":%d,"values":%q}`, entry.Index, must(json.Marshal(s.values)))
+	return err
 }
 
 func (s *store) Snapshot() (raft.FSMSnapshot, error) {

@@ -21,5 +21,9 @@ describe.skipIf(!hasGo())('a store on hashicorp/raft (needs Go)', () => {
     seeds: 50,
     finds: 'history/linearizability',
   });
-  simTest('with a barrier, reads are linearizable', { ...store('-barrier'), ...limits, seeds: 3 });
+  simTest('with a barrier, reads are linearizable', {
+    ...store('-barrier', '-fast-path=false'),
+    ...limits,
+    seeds: 3,
+  });
 });

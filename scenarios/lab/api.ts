@@ -21,6 +21,30 @@ const descriptions: Readonly<Record<StageName, string>> = {
 const networkFaults: readonly FaultFamily[] = ['partition', 'network', 'pause'];
 const diskFaults: readonly FaultFamily[] = ['crash', 'kill', 'slowDisk'];
 
+const commonStrategies = ['outage', 'degrade', 'hunt-leaders'];
+/** The attacks on the rules of each stage's guide. With all strategies, each would get too few turns. */
+const stageStrategies: Readonly<Record<StageName, readonly string[]>> = {
+  elections: ['hold-votes', 'fail-elections', 'duplicate-votes'],
+  replication: ['hold-responses', 'reverse-appends', 'deafen-leader'],
+  persistence: [
+    'crash-voter',
+    'crash-replica',
+    'crash-deposed',
+    'crash-isolated',
+    'missing-sync',
+    'first-boot',
+  ],
+  clients: [
+    'late-request',
+    'late-response',
+    'confirm-deposed',
+    'delay-catch-up',
+    'depose-leader',
+    'pause-leader',
+  ],
+  snapshots: ['delay-catch-up', 'deafen-leader', 'crash-deposed', 'late-response', 'flap', 'untried-site'],
+};
+
 /**
  * Returns the scenario that tests a Raft implementation in one stage of the lab. It has three members, unless
  * `--members` asks for more. Throws UsageError for an unknown stage, or if `program` is not a function.
@@ -45,7 +69,10 @@ export function labStage(stage: StageName, program: (machine: Machine) => Progra
     machines: { raft: labCluster(stage, program) },
     durationMs: 15_000,
     recoveryMs: 0,
-    nemesis: { faults: [...networkFaults, ...(includesStage(stage, 'persistence') ? diskFaults : [])] },
+    nemesis: {
+      faults: [...networkFaults, ...(includesStage(stage, 'persistence') ? diskFaults : [])],
+      strategies: [...commonStrategies, ...stageStrategies[stage]],
+    },
     ...(includesStage(stage, 'replication') && {
       workload: hasRetries ? retryWorkload : putWorkload,
       finalReads: finalRequests(hasRetries),

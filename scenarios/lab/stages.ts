@@ -18,7 +18,8 @@ export function includesStage(stage: StageName, earlier: StageName): boolean {
 
 /** Returns the size of a seed's cluster. Some bugs need five members, and others show sooner with three. */
 export function membersOfSeed(seed: number): number {
-  return seed % 2 === 1 ? 3 : 5;
+  // Odd and even seeds get different faults (sim/faults/seed_plan.ts), and each size needs both kinds.
+  return seed % 4 < 2 ? 3 : 5;
 }
 
 /** Returns the path of a stage's guide within a lab's folder. */

@@ -21,16 +21,18 @@ export function requestStrategies(nemesis: Nemesis, targets: readonly number[]):
   const { network } = nemesis.internals;
   const datagramsSent = network.counter('sent', nemesis.clientMachines, targets);
   return (['request', 'response'] as const).flatMap((leg) => {
-    const row = { name: `late-${leg}`, weight: 6 };
+    const name = `late-${leg}`;
     return [
       {
-        ...row,
+        name,
+        weight: 6,
         families: ['connection'],
         applies: () => nemesis.usesTcp,
         run: () => stallConnection(nemesis, targets, leg),
       },
       {
-        ...row,
+        name,
+        weight: leg === 'request' ? 24 : 6,
         families: ['network'],
         applies: () => !nemesis.usesTcp && datagramsSent() > 0,
         run: () => delayDatagrams(nemesis, targets, leg),

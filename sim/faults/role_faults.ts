@@ -400,7 +400,7 @@ function* deafenLeader(steps: AttackSteps, first: number): Script {
   nemesis.partitionOneWay(nemesis.peers(first), [first]);
   yield* steps.takeRequests(first, random.between(8, 24));
   const second = yield* steps.elect(nemesis.peers(first));
-  yield* steps.takeRequests(second, 2);
+  yield* steps.takeRequests(second, random.pick([2, 2, 20]));
   yield* nemesis.sleep(200);
   yield* steps.elect(nemesis.peers(second));
 }
@@ -467,7 +467,7 @@ const attacks: readonly Attack[] = [
   {
     name: 'stall-leader',
     families: ['pause', 'preemption'],
-    weight: 8,
+    weight: 16,
     suits: ({ members, internals }) => members.some((member) => internals.machine(member).isPreemptible),
     run: stallLeader,
   },

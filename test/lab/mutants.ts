@@ -256,16 +256,16 @@ export const mutants: readonly Mutant[] = [
     edits: [['if (request.snapshot.index > commitIndex) {', '{']],
   },
   {
-    id: 'snapshot-shares-store',
-    description: 'A snapshot shares its objects with the state machine, which goes on changing.',
+    id: 'snapshot-shares-values',
+    description: 'A snapshot shares its values with the state machine, which goes on changing.',
     stage: 'snapshots',
-    edits: [['store: copyOf(store) });', 'store });']],
+    edits: [['store: copyOf(store) });', 'store: { ...copyOf(store), values: store.values } });']],
   },
   {
-    id: 'snapshot-drops-suffix',
-    description: 'A follower that installs a snapshot drops the matching entries after it.',
+    id: 'snapshot-keeps-suffix',
+    description: 'A follower keeps the entries after a snapshot whose last entry conflicts with its log.',
     stage: 'snapshots',
-    edits: [['compact(request.snapshot);', 'log = [];\n      compact(request.snapshot);']],
+    edits: [['termAt(next.index) === next.term ?', 'next.index <= lastIndex() ?']],
   },
   {
     id: 'snapshot-term-forgotten',
