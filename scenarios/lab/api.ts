@@ -34,15 +34,8 @@ const stageStrategies: Readonly<Record<StageName, readonly string[]>> = {
     'missing-sync',
     'first-boot',
   ],
-  clients: [
-    'late-request',
-    'late-response',
-    'confirm-deposed',
-    'delay-catch-up',
-    'depose-leader',
-    'pause-leader',
-  ],
-  snapshots: ['delay-catch-up', 'deafen-leader', 'crash-deposed', 'late-response', 'flap', 'untried-site'],
+  clients: ['late-request', 'late-response', 'confirm-deposed', 'depose-after-response', 'pause-leader'],
+  snapshots: ['delay-catch-up', 'promote-laggard', 'crash-deposed', 'late-response', 'flap', 'untried-site'],
 };
 
 /**

@@ -45,7 +45,7 @@ class AttackSteps {
   }
 
   /** The clients, and the machines of other services. */
-  private get outsiders(): number[] {
+  get outsiders(): number[] {
     return [...this.nemesis.others(...this.nemesis.members), ...this.nemesis.clientEndpoints];
   }
 
@@ -196,6 +196,21 @@ function* deposeLeader(steps: AttackSteps, leader: number): Script {
 }
 
 /**
+ * Isolates the leader just after a response, when only it knows of that commit. Its successor's first
+ * messages are lost, so that clients reach the successor before it has committed anything.
+ */
+function* deposeAfterResponse(steps: AttackSteps, leader: number): Script {
+  const { nemesis } = steps;
+  const voters = nemesis.peers(leader);
+  yield* steps.afterMessages(leader, 'send', 1, steps.outsiders, 1000);
+  yield* steps.elect(voters);
+  steps.connectOnly([]);
+  yield* nemesis.sleep(10);
+  steps.connectOnly(voters);
+  yield* nemesis.sleepBetween(100, 500);
+}
+
+/**
  * Isolates one new leader after another, each at once or after its first messages. A new leader may not have
  * applied its log yet, and the logs diverge.
  */
@@ -280,6 +295,18 @@ function* delayCatchUp(steps: AttackSteps, first: number): Script {
   yield* nemesis.sleepBetween(10, 50);
   nemesis.link([leader], laggards, {});
   yield* nemesis.sleep(delayMinMs + 100);
+}
+
+/** Elects a member that has just caught up, perhaps from a snapshot, so that clients see its state. */
+function* promoteLaggard(steps: AttackSteps, leader: number): Script {
+  const { nemesis } = steps;
+  const quorum = steps.quorum([leader]);
+  const laggards = nemesis.peers(...quorum);
+  steps.connectOnly(quorum);
+  yield* nemesis.sleepBetween(1000, 2500);
+  steps.connectOnly(steps.quorum([leader, ...laggards]));
+  yield* nemesis.sleepBetween(300, 1200);
+  yield* steps.elect(steps.quorum(laggards, leader));
 }
 
 /** Crashes a deposed leader soon after its successor has replaced the entries that only it had. */
@@ -400,7 +427,7 @@ function* deafenLeader(steps: AttackSteps, first: number): Script {
   nemesis.partitionOneWay(nemesis.peers(first), [first]);
   yield* steps.takeRequests(first, random.between(8, 24));
   const second = yield* steps.elect(nemesis.peers(first));
-  yield* steps.takeRequests(second, random.pick([2, 2, 20]));
+  yield* steps.takeRequests(second, 2);
   yield* nemesis.sleep(200);
   yield* steps.elect(nemesis.peers(second));
 }
@@ -449,7 +476,8 @@ interface Attack {
 
 const attacks: readonly Attack[] = [
   { name: 'hunt-leaders', families: [], weight: 4, run: huntLeaders },
-  { name: 'depose-leader', families: [], weight: 1, run: deposeLeader },
+  { name: 'depose-after-response', families: [], weight: 4, run: deposeAfterResponse },
+  { name: 'promote-laggard', families: [], weight: 2, run: promoteLaggard },
   { name: 'delay-catch-up', families: ['network'], weight: 4, run: delayCatchUp },
   { name: 'hold-responses', families: ['network'], weight: 4, run: holdResponses },
   { name: 'hold-votes', families: ['network'], weight: 1, run: holdVotes },

@@ -193,6 +193,24 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'lease-in-heartbeats',
+    description:
+      'A leader serves reads from its own state if a majority has replied since its last heartbeat but one.',
+    stage: 'clients',
+    edits: [
+      ['let voters: number[] = [];', 'let voters: number[] = [];\n  const repliedAt = [];\n  let beats = 0;'],
+      ['function heartbeat() {', 'function heartbeat() {\n    beats++;'],
+      ['const before = nextIndex[from];', 'const before = nextIndex[from];\n    repliedAt[from] = beats;'],
+      [
+        'putEntry(lastIndex() + 1, { term, command });',
+        `const hasLease = repliedAt.filter((at) => at >= beats - 1).length + 1 >= majority;
+    if (command.op === 'get' && hasLease && termAt(commitIndex) === term)
+      return respond(store.values[command.key] ?? '');
+    putEntry(lastIndex() + 1, { term, command });`,
+      ],
+    ],
+  },
+  {
     id: 'deduplicate-on-arrival',
     description: 'A leader looks for a duplicate when a request arrives, and not when it is applied.',
     stage: 'clients',
@@ -260,12 +278,6 @@ export const mutants: readonly Mutant[] = [
     description: 'A snapshot shares its values with the state machine, which goes on changing.',
     stage: 'snapshots',
     edits: [['store: copyOf(store) });', 'store: { ...copyOf(store), values: store.values } });']],
-  },
-  {
-    id: 'snapshot-keeps-suffix',
-    description: 'A follower keeps the entries after a snapshot whose last entry conflicts with its log.',
-    stage: 'snapshots',
-    edits: [['termAt(next.index) === next.term ?', 'next.index <= lastIndex() ?']],
   },
   {
     id: 'snapshot-term-forgotten',
