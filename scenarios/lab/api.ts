@@ -21,21 +21,14 @@ const descriptions: Readonly<Record<StageName, string>> = {
 const networkFaults: readonly FaultFamily[] = ['partition', 'network', 'pause'];
 const diskFaults: readonly FaultFamily[] = ['crash', 'kill', 'slowDisk'];
 
-const commonStrategies = ['outage', 'degrade', 'hunt-leaders'];
+const commonStrategies = ['outage', 'degrade', 'depose-after-response'];
 /** The attacks on the rules of each stage's guide. With all strategies, each would get too few turns. */
 const stageStrategies: Readonly<Record<StageName, readonly string[]>> = {
-  elections: ['hold-votes', 'fail-elections', 'duplicate-votes'],
+  elections: ['fail-elections', 'duplicate-votes'],
   replication: ['hold-responses', 'reverse-appends', 'deafen-leader'],
-  persistence: [
-    'crash-voter',
-    'crash-replica',
-    'crash-deposed',
-    'crash-isolated',
-    'missing-sync',
-    'first-boot',
-  ],
-  clients: ['late-request', 'late-response', 'confirm-deposed', 'depose-after-response', 'pause-leader'],
-  snapshots: ['delay-catch-up', 'promote-laggard', 'crash-deposed', 'late-response', 'flap', 'untried-site'],
+  persistence: ['crash-voter', 'crash-replica', 'missing-sync', 'first-boot'],
+  clients: ['late-request', 'late-response', 'confirm-deposed', 'pause-leader'],
+  snapshots: ['delay-catch-up', 'promote-laggard', 'late-response', 'flap', 'untried-site'],
 };
 
 /**

@@ -93,25 +93,15 @@ class AttackSteps {
 
   /** Returns the next leader among these members. */
   *untilElected(voters: readonly number[]): Script<number> {
-    // An election takes one or two rounds of messages. More rounds are a surer sign, but come later.
-    const leader = yield* this.untilFirst('lead', voters, this.random.pick([3, 4, 8, 16]));
+    const { nemesis } = this;
+    // Followers have nothing to send each other until an election, which takes one or two rounds of
+    // messages. More rounds are a surer sign of a leader, but come later.
+    const leader = this.hasRoles
+      ? (yield* nemesis.untilBoundary({ kind: 'lead', machine: voters }, electionMsMax))?.machine
+      : yield* busiestSender(nemesis, voters, this.random.pick([3, 4, 8, 16]), electionMsMax);
+    if (!leader) throw new NoLeader();
     this.hasElected = true;
     return leader;
-  }
-
-  /** Returns the next of these members to campaign. Until then, followers have nothing to send each other. */
-  untilCandidate(voters: readonly number[]): Script<number> {
-    return this.untilFirst('term', voters, 1);
-  }
-
-  /** Returns the first voter to publish a change or, without roles, to send that many rounds of messages. */
-  private *untilFirst(kind: 'term' | 'lead', voters: readonly number[], rounds: number): Script<number> {
-    const { nemesis } = this;
-    const first = this.hasRoles
-      ? (yield* nemesis.untilBoundary({ kind, machine: voters }, electionMsMax))?.machine
-      : yield* busiestSender(nemesis, voters, rounds, electionMsMax);
-    if (!first) throw new NoLeader();
-    return first;
   }
 
   /** Returns the current leader, or 0. */
@@ -211,23 +201,6 @@ function* deposeAfterResponse(steps: AttackSteps, leader: number): Script {
 }
 
 /**
- * Isolates one new leader after another, each at once or after its first messages. A new leader may not have
- * applied its log yet, and the logs diverge.
- */
-function* huntLeaders(steps: AttackSteps, first: number): Script {
-  const { random } = steps;
-  let [previous, leader] = [0, first];
-  for (let left = random.between(2, 8); left > 0; left--) {
-    const requests = random.pick([0, 0, 1, 1, 3]);
-    yield* requests === 0 ? steps.hideOnly() : steps.isolateLeader(leader, requests);
-    const voters = steps.quorum(previous !== 0 && random.chance(3, 4) ? [previous] : [], leader);
-    [previous, leader] = [leader, yield* steps.elect(voters)];
-    yield* steps.afterMessages(leader, 'receive', random.pick([0, 0, 0, 2, 3, 5, 8]), voters);
-  }
-  yield* steps.isolateLeader(leader, 2);
-}
-
-/**
  * Holds the responses to a leader until the same member leads in a later term. Meanwhile a rival replaces the
  * entries that they are about:
  *
@@ -309,33 +282,6 @@ function* promoteLaggard(steps: AttackSteps, leader: number): Script {
   yield* steps.elect(steps.quorum(laggards, leader));
 }
 
-/** Crashes a deposed leader soon after its successor has replaced the entries that only it had. */
-function* crashDeposed(steps: AttackSteps, leader: number): Script {
-  const { nemesis, random } = steps;
-  yield* steps.isolateLeader(leader, random.between(3, 6));
-  yield* steps.isolateLeader(yield* steps.elect(nemesis.peers(leader)), 1);
-  yield* steps.hideOnly(...nemesis.members);
-  steps.connectOnly(nemesis.members);
-  yield* nemesis.untilBoundary({ kind: 'write', machine: leader }, 1000);
-  yield* nemesis.sleepBetween(1, random.pick([10, 1000, 1000]));
-  yield* powerLosses(nemesis, leader);
-}
-
-/** Holds the votes for a candidate until it campaigns in a later term, and the others have moved on. */
-function* holdVotes(steps: AttackSteps, leader: number): Script {
-  const { nemesis } = steps;
-  const voters = nemesis.peers(leader);
-  steps.connectOnly(voters);
-  const candidate = yield* steps.untilCandidate(voters);
-  const others = nemesis.peers(candidate);
-  nemesis.hold(others, [candidate]);
-  yield* nemesis.sleep(50);
-  yield* steps.elect(others);
-  yield* nemesis.sleepBetween(300, 1000);
-  nemesis.release(others, [candidate]);
-  yield* nemesis.sleepBetween(1, 400);
-}
-
 /** Lets every member campaign in vain. Only the leader receives messages, so that it steps down too. */
 function* failElections(steps: AttackSteps, leader: number): Script {
   const { nemesis } = steps;
@@ -348,7 +294,7 @@ function* duplicateVotes(steps: AttackSteps, leader: number): Script {
   const { nemesis } = steps;
   const voters = nemesis.some(nemesis.majority - 1, nemesis.peers(leader));
   steps.connectOnly(voters);
-  yield* steps.untilCandidate(voters);
+  yield* busiestSender(nemesis, voters, 1, electionMsMax);
   nemesis.link(voters, voters, { duplicatePer10k: 10_000 });
   yield* nemesis.sleep(100);
   nemesis.link(voters, voters, {});
@@ -385,6 +331,8 @@ function* crashVoter(steps: AttackSteps, leader: number): Script {
     },
     electionMsMax,
   );
+  // A program without a disk never syncs, although it may well elect leaders.
+  if (boundary === null && !steps.hasRoles) return;
   if (boundary === null) throw new NoLeader();
   yield* steps.afterMessages(boundary.machine, 'send', steps.random.pick([0, 1, 1]), voters);
   yield* nemesis.sleep(1);
@@ -407,15 +355,6 @@ function* crashReplica(steps: AttackSteps, leader: number): Script {
   nemesis.restart(victim);
   yield* steps.elect(steps.quorum([victim, ...nemesis.peers(...quorum)]));
   yield* nemesis.sleepBetween(100, 500);
-}
-
-/** Crashes a deposed leader before it rejoins, so that it has its own entries but no commit index. */
-function* crashIsolated(steps: AttackSteps, leader: number): Script {
-  const { nemesis, random } = steps;
-  yield* steps.isolateLeader(leader, random.between(1, 3));
-  yield* deposeLeader(steps, leader);
-  yield* powerLosses(nemesis, leader);
-  yield* nemesis.sleepBetween(100, 1500);
 }
 
 /**
@@ -475,12 +414,10 @@ interface Attack {
 }
 
 const attacks: readonly Attack[] = [
-  { name: 'hunt-leaders', families: [], weight: 4, run: huntLeaders },
   { name: 'depose-after-response', families: [], weight: 4, run: deposeAfterResponse },
   { name: 'promote-laggard', families: [], weight: 2, run: promoteLaggard },
-  { name: 'delay-catch-up', families: ['network'], weight: 4, run: delayCatchUp },
+  { name: 'delay-catch-up', families: ['network'], weight: 3, run: delayCatchUp },
   { name: 'hold-responses', families: ['network'], weight: 4, run: holdResponses },
-  { name: 'hold-votes', families: ['network'], weight: 1, run: holdVotes },
   { name: 'fail-elections', families: [], weight: 1, run: failElections },
   {
     name: 'duplicate-votes',
@@ -500,13 +437,11 @@ const attacks: readonly Attack[] = [
     run: stallLeader,
   },
   { name: 'crash-voter', families: ['crash'], weight: 2, run: crashVoter },
-  { name: 'crash-replica', families: ['crash', 'slowDisk'], weight: 2, run: crashReplica },
-  { name: 'crash-deposed', families: ['crash'], weight: 2, run: crashDeposed },
-  { name: 'crash-isolated', families: ['crash'], weight: 2, run: crashIsolated },
+  { name: 'crash-replica', families: ['crash', 'slowDisk'], weight: 3, run: crashReplica },
   {
     name: 'pause-leader',
     families: ['pause'],
-    weight: 1,
+    weight: 2,
     run: ({ nemesis }, leader) => pauseLeader(nemesis, leader),
   },
 ];

@@ -1,6 +1,7 @@
 /** The default nemesis' attacks on roles. The lab's mutants (test/lab) show that they find bugs. */
 import { describe, expect, it } from 'vitest';
 import { callback, type Machine, type Scenario } from '../../sim/api/browser.ts';
+import { defaultNemesis } from '../../sim/faults/default_nemesis.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
@@ -47,6 +48,46 @@ const runAll = (more: Scenario = {}): RunInfo[] =>
 const faultsOf = (infos: readonly RunInfo[]) => infos.flatMap(({ faultSchedule }) => faultSchedule);
 const isAttack = ({ kind }: { readonly kind: string }): boolean => kind === 'release';
 
+describe('a group without roles', () => {
+  const nemesis = { strategies: ['pause-leader', 'depose-after-response'] };
+
+  it('has its leader attacked, and the faults replay', { tags: 'slow' }, () => {
+    const statuses = new Map<number, () => { role: string }>();
+    const secretive = callback((machine) =>
+      elector({
+        ...machine,
+        show: (status) => void statuses.set(machine.number, status as () => { role: string }),
+      }),
+    );
+    const victims: (string | undefined)[] = [];
+    const scenario = scenarioOf({
+      machines: { secretive },
+      durationMs: 40_000,
+      *nemesis(own) {
+        // Reads the victim's true role at each step that has paused one.
+        const script = defaultNemesis(nemesis)(own);
+        for (let step = script.next(); step.done !== true; step = script.next(yield step.value))
+          for (const member of own.members)
+            if (own.isPaused(member)) victims.push(statuses.get(member)?.().role);
+      },
+    });
+    for (const seed of seeds) {
+      const { faultSchedule, digest } = runScenario({ scenario, seed }).info;
+      expect(runScenario({ scenario, seed, faultSchedule }).info.digest).toBe(digest);
+    }
+    expect(victims.filter((role) => role === 'leader').length).toBeGreaterThan(0.9 * victims.length);
+  });
+
+  it('is left alone if its members are equals', { tags: 'slow' }, () => {
+    const mesh = callback(({ members, send, after }) => {
+      const gossip = (): unknown => (members.forEach((each) => send(each, 'news')), after(200, gossip));
+      gossip();
+      return { onMessage: () => undefined };
+    });
+    expect(faultsOf(runAll({ machines: { mesh }, nemesis }))).toEqual([]);
+  });
+});
+
 describe('the default nemesis', () => {
   it('isolates new leaders at once, in some seeds only, and its faults replay', { tags: 'slow' }, () => {
     const infos = runAll();
@@ -74,7 +115,8 @@ describe('the default nemesis', () => {
   it('does not wait in vain for half of an even group to elect a leader', { tags: 'slow' }, () => {
     const infos = runAll({
       machines: { raft: callback(elector, { count: 4 }) },
-      nemesis: { faults: ['partition', 'network', 'crash'] },
+      // `duplicate-votes` connects a minority on purpose.
+      nemesis: { faults: ['partition', 'network', 'crash'], strategies: ['!duplicate-votes'] },
     });
     const sizes = faultsOf(infos).flatMap((each) =>
       each.kind === 'release' && each.from.join() === each.to.join() ? each.from.length : [],

@@ -117,7 +117,7 @@ describe('detcd lab grade', () => {
         passed: false,
         stages: [
           { stage: 1, name: 'elections', status: 'passed', seeds: 2 },
-          { stage: 5, status: 'failed', seeds: 0, seed: 4, members: 5, id: 'lab/compaction' },
+          { stage: 5, status: 'failed', seeds: 0, seed: 4, members: 3, id: 'lab/compaction' },
         ],
       },
     ]);

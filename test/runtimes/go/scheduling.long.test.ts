@@ -4,6 +4,7 @@ import { explained } from '../../../sim/report/explained_run.ts';
 import { recordedRequest } from '../../../sim/load/recorded_run.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
+import { stallsAt } from '../../../sim/world/preemption.ts';
 import { explain, findingsOf } from '../../explain/support.ts';
 import { hasGo, lineOf, probe, scenarioOf, simulated } from './support.ts';
 
@@ -50,6 +51,48 @@ describe.runIf(hasGo)('preemption', () => {
     });
     expect(info.stalledLines).toEqual([withdrawal]);
     expect(violations).toMatchObject([{ fields: { text: 'panic: overdrawn' } }]);
+  });
+
+  it('narrows a random subset of the lines down to a list', () => {
+    const faults = Array.from(
+      { length: 64 },
+      (_, seed) =>
+        ({
+          atNs: 1e8,
+          kind: 'preempt',
+          member: 1,
+          seed,
+          oneIn: 1,
+          oneLineIn: 2,
+          stallNs: 2e6,
+          forNs: 2e9,
+        }) as const,
+    );
+    const requestWith = (isHit: boolean) => ({
+      scenario: scenarioOf({ machines }),
+      seed: '1',
+      faultSchedule: faults.filter((fault) => stallsAt(fault, withdrawal) === isHit).slice(0, 1),
+    });
+    expect(runScenario(requestWith(false)).info.verdict.violations).toEqual([]);
+    const { faultSchedule } = shrink(requestWith(true), { attempts: 100 }).after;
+    expect(faultSchedule).toMatchObject([{ lines: [withdrawal] }]);
+    expect(faultSchedule[0]).not.toHaveProperty('oneLineIn');
+  });
+
+  it('outlasts a pause', () => {
+    const { info, violations } = simulated({
+      machines,
+      durationMs: 6000,
+      *nemesis(nemesis) {
+        nemesis.preempt('app', { lines: [withdrawal], stallMs: 1000 });
+        yield* nemesis.sleep(400);
+        nemesis.pause('app');
+        yield* nemesis.sleep(2000);
+        nemesis.resume('app');
+      },
+    });
+    const resumedNs = info.faultSchedule.find(({ kind }) => kind === 'resume')?.atNs ?? Infinity;
+    expect(violations[0]?.atNs).toBeGreaterThanOrEqual(resumedNs + 5e8);
   });
 
   it('shrinks to the line that matters, which the explanation names', () => {
