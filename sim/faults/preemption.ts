@@ -14,7 +14,7 @@ import { aMachine, type MachineRef, millisecondsBetween, nanoseconds } from './f
 export interface PreemptOptions {
   /** How long goroutines keep being stalled (default 1,000). 0 ends the previous `preempt`. */
   readonly forMs?: number;
-  /** A goroutine stalls at one in this many preemption points (default 30, or 1 with `lines` or `oneLineIn`). */
+  /** A goroutine stalls at one in this many points (default 30, or 1 with `lines` or `oneLineIn`). */
   readonly oneIn?: number;
   /** A stall lasts between half of this and all of it (default 10, at most 1,000). */
   readonly stallMs?: number;
