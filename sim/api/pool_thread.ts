@@ -54,10 +54,10 @@ parentPort?.on('message', (task: SeedTask | CandidateTask) => {
       const onFile = (file: RunFile): void => {
         if (task.keepsTrace) bytes = encodeRunFile(file);
       };
-      const result = runOne(task.run, scenario, task.settings, onFile, coverage);
+      const result = runOne(task.run, scenario, task.settings, onFile, coverage, task.limitMs);
       return { result, ...(bytes && { bytes }), ...(coverage && { coverage }) };
     };
-    parentPort?.postMessage(task.isOptional ? unwatched(run) : run());
+    parentPort?.postMessage(task.limitMs === Infinity ? unwatched(run) : run());
   }
   Atomics.add(completed, 0, 1);
   Atomics.notify(completed, 0);

@@ -32,6 +32,8 @@ export interface LocalRunnerOptions {
   readonly isSought: (verdict: Verdict) => boolean;
   /** Gets the code coverage of each seed (default: it is not collected). */
   readonly coverage?: SeedCoverage | undefined;
+  /** The wall time after which the test fails (default: none). */
+  readonly timeoutMs?: number;
   /** Called with the wall time of each run. */
   readonly onRun: (wallMs: number) => void;
 }
@@ -66,7 +68,7 @@ export class LocalRunner {
 
   constructor(options: LocalRunnerOptions) {
     this.options = options;
-    this.runChecked = checkedRunner(options.onRun);
+    this.runChecked = checkedRunner(options);
   }
 
   async run(seed: string): Promise<SeedOutcome> {
@@ -161,9 +163,11 @@ type CheckedRun =
  * later seed fails, it repeats both that seed and the first one. `onRun` gets the wall time of the runs.
  * `coverage` gets that of the seed, without these repetitions.
  */
-function checkedRunner(
-  onRun: (wallMs: number) => void,
-): (request: RunRequest, coverage?: Coverage) => CheckedRun {
+function checkedRunner({
+  onRun,
+  timeoutMs = Infinity,
+}: LocalRunnerOptions): (request: RunRequest, coverage?: Coverage) => CheckedRun {
+  const leakReplaysEndMs = performance.now() + timeoutMs / 3;
   let first: readonly [RunRequest, RunFile] | undefined;
   const timed = <Result>(run: () => Result): Result => {
     const startMs = performance.now();
@@ -174,7 +178,7 @@ function checkedRunner(
   return (request, coverage) => {
     try {
       const finished = timed(() => withCoverage(coverage, () => runScenario(request)));
-      const file = withLeakWarnings(request, finished);
+      const file = withLeakWarnings(request, finished, () => performance.now() < leakReplaysEndMs);
       if (isDebugging() || (first !== undefined && file.info.verdict.passed)) return { file, problem: null };
       const repeat = (): string[] | null => findDivergence(request, file);
       // A failure is repeated in a new thread, so its time says nothing about later runs.

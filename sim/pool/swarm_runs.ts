@@ -91,7 +91,8 @@ export function failureKey({ scenario, failures }: SwarmResult): string {
 
 /**
  * Executes one run. An exception becomes a failed result. The caller fills in `endedMs`. `onFile` is called
- * with the run if it finishes. `coverage` gets the run's code coverage.
+ * with the run if it finishes. `coverage` gets the run's code coverage. `limitMs` is the wall time after
+ * which the caller gives the run up.
  */
 export function runOne(
   run: SwarmRun,
@@ -99,13 +100,15 @@ export function runOne(
   settings: RunSettings,
   onFile?: (file: RunFile) => void,
   coverage?: Coverage,
+  limitMs = Infinity,
 ): SwarmResult {
   const request = requestFor(run, scenario, settings);
   const startMs = performance.now();
   const timing = (): Timing => ({ wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
   try {
     const finished = withCoverage(coverage, () => runScenario(request));
-    const file = explainModuleState(request, withLeakWarnings(request, finished));
+    const hasTime = (): boolean => timing().wallMs < limitMs / 3;
+    const file = explainModuleState(request, withLeakWarnings(request, finished, hasTime));
     onFile?.(file);
     return summarizeRun(run, scenario, file, timing());
   } catch (error) {

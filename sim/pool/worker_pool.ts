@@ -53,8 +53,8 @@ export interface SeedTask {
   readonly scenario: ScenarioReference;
   readonly settings: RunSettings;
   readonly run: SwarmRun;
-  /** Whether the caller runs the seed itself if no result arrives. */
-  readonly isOptional: boolean;
+  /** The limit on its wall time. With Infinity, the caller runs the seed itself if no result arrives. */
+  readonly limitMs: number;
   readonly keepsTrace: boolean;
   readonly hasCoverage: boolean;
 }
@@ -133,7 +133,7 @@ export class PoolThread implements Runner {
       scenario: scenario.origin.reference(),
       settings,
       run,
-      isOptional: limitMs === Infinity,
+      limitMs,
       keepsTrace,
       hasCoverage,
     });

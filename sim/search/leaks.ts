@@ -9,7 +9,7 @@
  *
  * A run without such a count needs no replay.
  */
-import { nsPerMs } from '../../core/limits.ts';
+import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
@@ -48,8 +48,11 @@ const examinations = new WeakMap<RunRequest['scenario'], Map<string, Examination
 const suspicionKey = (growth: ResourceGrowth): string => `${growth.owner.program} ${resourceKey(growth)}`;
 const processKey = ({ owner }: Pick<ResourceGrowth, 'owner'>): string => `${owner.machine} ${owner.pid}`;
 
-/** Adds a warning for each leak to a passing run of `request`. */
-export function withLeakWarnings(request: RunRequest, file: RunFile): RunFile {
+/**
+ * Adds a warning for each leak to a passing run of `request`. A replay gives up once `hasTime` returns false,
+ * because the caller's limit on wall time would otherwise fail a run that has passed.
+ */
+export function withLeakWarnings(request: RunRequest, file: RunFile, hasTime = (): boolean => true): RunFile {
   const { growth, verdict, warnings = [] } = file.info;
   if (growth === undefined || !verdict.passed) return file;
   const known = examinations.get(request.scenario) ?? new Map<string, Examination>();
@@ -57,7 +60,7 @@ export function withLeakWarnings(request: RunRequest, file: RunFile): RunFile {
   const replays = new Replays(request, file);
   for (const ofProcess of groupBy(growth, processKey).values()) {
     const suspects = ofProcess.filter((each) => needsReplay(each, known.get(suspicionKey(each))));
-    const leaks = findLeaks(request, file.info, suspects);
+    const leaks = findLeaks(request, file.info, suspects, hasTime);
     for (const suspect of suspects) {
       const isLeak = leaks.includes(suspect);
       const source = isLeak ? (suspect.source ?? findSource(replays, file.info, suspect)) : undefined;
@@ -77,18 +80,24 @@ function needsReplay({ steps }: ResourceGrowth, earlier: Examination | undefined
 }
 
 /** Returns the leaks among the suspects, which belong to one process. */
-function findLeaks(request: RunRequest, info: RunInfo, suspects: ResourceGrowth[]): ResourceGrowth[] {
+function findLeaks(
+  request: RunRequest,
+  info: RunInfo,
+  suspects: ResourceGrowth[],
+  hasTime: () => boolean,
+): ResourceGrowth[] {
   const [first] = suspects;
-  if (first === undefined) return [];
-  let replay: ProlongedReplay | undefined;
+  if (first === undefined || !hasTime()) return [];
+  let run: Run | undefined;
   try {
-    replay = new ProlongedReplay(request, info, first.owner.startedAtNs);
+    run = openRun(requestOfCase(request, caseOf(info)));
+    const replay = new ProlongedReplay(run, info, first.owner.startedAtNs, hasTime);
     return outlastTimeouts(replay, repeatFaults(replay, suspects)).map(({ suspect }) => suspect);
   } catch {
-    // The replay has used up its events, or the scenario cannot go on for so long. The run itself stands.
+    // The replay is out of events or time, or the scenario cannot go on for so long. The run itself stands.
     return [];
   } finally {
-    replay?.run.dispose();
+    run?.dispose();
   }
 }
 
@@ -145,13 +154,15 @@ class ProlongedReplay {
   /** The faults to repeat, with their times in a round. */
   readonly faults: readonly ScheduledFault[];
   private readonly roundNs: number;
+  private readonly hasTime: () => boolean;
 
   /** Replays the run's faults. Only those after `startNs` are repeated: the process has survived them. */
-  constructor(request: RunRequest, info: RunInfo, startNs: number) {
-    const runCase = caseOf(info);
-    this.run = openRun(requestOfCase(request, runCase));
+  constructor(run: Run, info: RunInfo, startNs: number, hasTime: () => boolean) {
+    this.run = run;
+    this.hasTime = hasTime;
     this.roundNs = this.run.runUntil(Infinity) - startNs;
-    this.faults = runCase.faultSchedule
+    const { faultSchedule } = caseOf(info);
+    this.faults = faultSchedule
       // `shortenFaults` would end the replay.
       .filter(({ atNs, kind }) => atNs > startNs && kind !== 'shortenFaults')
       .map((fault) => ({ ...fault, atNs: fault.atNs - startNs }));
@@ -177,7 +188,11 @@ class ProlongedReplay {
 
   advance(durationNs: number): void {
     const endNs = this.run.nowNs + durationNs;
-    if (this.run.runUntil(endNs) < endNs) throw new Error('a violation or the budget has ended the replay');
+    while (this.run.nowNs < endNs) {
+      const nextNs = Math.min(endNs, this.run.nowNs + nsPerSecond);
+      if (!this.hasTime() || this.run.runUntil(nextNs) < nextNs)
+        throw new Error('a violation or a budget has ended the replay');
+    }
   }
 
   private heal(): void {

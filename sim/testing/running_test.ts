@@ -189,6 +189,7 @@ class RunningTest {
       replayStored: (seeded) => this.stored.replay(seeded),
       crashPoints: crashPoints === true ? {} : crashPoints || null,
       isSought: (verdict) => isSought(verdict, options),
+      timeoutMs: this.context.timeoutMs,
       onRun: (wallMs) => this.workers.noteRun(wallMs),
     });
   }

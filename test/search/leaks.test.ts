@@ -2,6 +2,8 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { loader } from '../../cli/shared/run_selection.ts';
 import { run } from '../../sim/api/library.ts';
+import type { LoadedScenario } from '../../sim/load/loader.ts';
+import { LocalRunner } from '../../sim/pool/local_runner.ts';
 import { runOne } from '../../sim/pool/swarm_runs.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../sim/run/scenario/scenario.ts';
@@ -85,6 +87,28 @@ describe('a Node program', { tags: 'slow' }, () => {
         digest: runScenario({ scenario, seed }).info.digest,
         warnings: [{ leaked: 'file', location: { line: 3 }, fields: { program: 'app', from: 0, to: 5 } }],
       });
+  });
+
+  it('gives up the replay before a limit on wall time fails the run', async () => {
+    const leaking = () => reconnecting(`fs.openSync('/tmp/a', 'a')`);
+    const request = { scenario: leaking(), seed: '1' };
+    let looks = 0;
+    const { info } = withLeakWarnings(request, runScenario(request), () => ++looks < 5);
+    expect([info.warnings, looks]).toEqual([undefined, 5]);
+    const settings = { bugs: [] };
+    const planned = { scenario: 'leaks', seed: '1', canary: false };
+    const inSwarm = runOne(planned, leaking(), settings, undefined, undefined, 1);
+    const { result: inTest } = await new LocalRunner({
+      scenario: leaking() as LoadedScenario,
+      settings,
+      replayStored: () => undefined,
+      crashPoints: null,
+      isSought: () => true,
+      timeoutMs: 1,
+      onRun: () => undefined,
+    }).run('1');
+    for (const { passed, warnings } of [inSwarm, inTest])
+      expect([passed, warnings]).toEqual([true, undefined]);
   });
 
   it('is warned by `run` and by `simTest`', async () => {
