@@ -28,7 +28,7 @@ import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
 import { requestStrategies } from './request_faults.ts';
 import { attackNames, roleStrategies } from './role_faults.ts';
 import { planOf, Turns } from './seed_plan.ts';
-import { type BackgroundStrategy, withDeadline } from './strategy.ts';
+import { type BackgroundStrategy, type Strategy, withDeadline } from './strategy.ts';
 
 const faultFamilies = [
   'crash',
@@ -144,11 +144,14 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durat
   const plan = planOf(pairs.seedNumber);
   const faults = allowedFaults(nemesis, options);
   const disruptor = new Disruptor(nemesis, faults, plan);
-  strategies.add(disruptor.strategies((untilNs) => turns.play(untilNs)));
-  strategies.add(roleStrategies(nemesis, targetsOf(nemesis, options).generic));
-  strategies.add([cutAppendStrategy(nemesis, disruptor)]);
-  strategies.add(requestStrategies(nemesis, targetsOf(nemesis, options).generic));
-  checkStrategyNames(nemesis, options);
+  // Its own rows stay out of the run's table, because a script may call it again with other options.
+  const rows = [
+    ...strategies.table,
+    ...disruptor.strategies((untilNs) => turns.play(untilNs)),
+    ...roleStrategies(nemesis, targetsOf(nemesis, options).generic),
+    cutAppendStrategy(nemesis, disruptor),
+  ];
+  checkStrategyNames(rows, options);
   if (options.faults?.length === 0) return;
   // A scenario that sets its duration or narrows its faults may count on the time to finish its work.
   if (
@@ -160,7 +163,7 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durat
   const outages = new LongOutages(nemesis, disruptor, mayDelayClients(options));
   const hasLongOutage = plan.hasLongOutage && strategies.isSelected(longOutage);
   const deadlineNs = (): number => (hasLongOutage && outages.wouldMatter ? outages.dueNs : Infinity);
-  const turns: Turns = new Turns(nemesis, plan, (ms) => disruptor.triggers.sleep(ms), deadlineNs);
+  const turns: Turns = new Turns(nemesis, rows, plan, (ms) => disruptor.triggers.sleep(ms), deadlineNs);
   yield* withDeadline(disruptor.awaitClients(), () => deadlineNs() - nemesis.nowNs);
   yield* turns.awaitFirstChoice();
   for (;;) {
@@ -169,10 +172,13 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durat
   }
 }
 
+/** The built-in background strategies. Scenarios that lack them may share options that name them. */
+const backgroundNames = ['first-boot', 'preemption', 'rollout'];
+
 /** Throws UsageError if the options name a strategy that is neither built in nor one of the services'. */
-function checkStrategyNames({ internals }: Nemesis, { strategies = [] }: NemesisOptions): void {
-  const rows = [...internals.strategies.table, untriedSite, longOutage, duringLongOutage];
-  const known = [...new Set([...rows.map(({ name }) => name), ...attackNames])];
+function checkStrategyNames(table: readonly Strategy[], { strategies = [] }: NemesisOptions): void {
+  const rows = [...table, untriedSite, longOutage, duringLongOutage];
+  const known = [...new Set([...rows.map(({ name }) => name), ...attackNames, ...backgroundNames])];
   const unknown = strategies.map((name) => name.replace(/^!/, '')).find((name) => !known.includes(name));
   if (unknown === undefined) return;
   const hint = hintFor(unknown, known, `Use ${known.join(', ')}.`);

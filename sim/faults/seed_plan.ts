@@ -7,7 +7,7 @@
 import { nsPerMs } from '../../core/limits.ts';
 import type { Script } from '../world/script.ts';
 import type { Nemesis } from './nemesis.ts';
-import { type TurnStrategy, withDeadline } from './strategy.ts';
+import { type Strategy, type TurnStrategy, withDeadline } from './strategy.ts';
 import { pickWeighted } from './trigger_picker.ts';
 
 /** The shape of one seed's fault phase. */
@@ -47,19 +47,27 @@ const applies = (row: TurnStrategy): boolean => row.applies?.() ?? true;
 export class Turns {
   private readonly nemesis: Nemesis;
   private readonly sleep: (ms: number) => Script;
+  private readonly startNs: number;
   private readonly deadlineNs: () => number;
   /** The strategies in this seed's order of preference. The first `count` that apply take the turns. */
   private readonly ranked: readonly TurnStrategy[];
-  private readonly count: number;
+  private count: number;
   /** The strategies whose turn has begun and not ended. There are several if one gives turns to others. */
   private readonly playing = new Set<TurnStrategy>();
 
   /** `sleep` passes the time while no strategy applies. A turn is cut short at `deadlineNs`. */
-  constructor(nemesis: Nemesis, plan: SeedPlan, sleep: (ms: number) => Script, deadlineNs: () => number) {
-    const ranked = nemesis.internals.strategies.rank(nemesis.random.fork('strategies'));
+  constructor(
+    nemesis: Nemesis,
+    table: readonly Strategy[],
+    plan: SeedPlan,
+    sleep: (ms: number) => Script,
+    deadlineNs: () => number,
+  ) {
+    const ranked = nemesis.internals.strategies.rank(table, nemesis.random.fork('strategies'));
     const preferred = ranked.filter((row) => plan.prefersRepetition && row.needsRepetition);
     this.nemesis = nemesis;
     this.sleep = sleep;
+    this.startNs = nemesis.nowNs;
     this.deadlineNs = deadlineNs;
     this.ranked = [...new Set([...preferred, ...ranked])];
     this.count = nemesis.random.pick(plan.strategyCounts ?? [Infinity]);
@@ -85,8 +93,17 @@ export class Turns {
     while (this.nemesis.nowNs < Math.min(untilNs, this.deadlineNs())) yield* this.playOne();
   }
 
+  /** Whether half of the fault phase has passed, and no turn has injected a fault. */
+  private get isFruitless(): boolean {
+    const { nowNs, internals } = this.nemesis;
+    const isLate = nowNs - this.startNs > internals.faultsEndNs - nowNs;
+    return isLate && !this.ranked.some(({ name }) => internals.strategies.used.has(name));
+  }
+
   private *playOne(): Script {
     const { nemesis, playing } = this;
+    // A strategy can apply and yet wait in vain, as for a message on an idle connection.
+    if (this.isFruitless) this.count = Infinity;
     const enabled = this.ranked.filter(applies).slice(0, this.count);
     const row = pickWeighted(nemesis.random, enabled, (each) => (playing.has(each) ? 0 : each.weight));
     if (row === undefined) return yield* this.sleep(pollMs);

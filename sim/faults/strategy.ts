@@ -9,7 +9,9 @@
  * Strategies that take turns never see each other, and none needs to know how much time is left. When the
  * time is up, all of its waits time out, so that it runs to its end and heals its own faults.
  */
+import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
+import { checkInput, syncFunction, wholeNumber } from '../base/input.ts';
 import type { Boundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
 import {
@@ -33,7 +35,7 @@ interface NamedStrategy {
 
 /** A strategy that takes turns with the others. Only the default nemesis plays it. */
 export interface TurnStrategy extends NamedStrategy {
-  /** How often it is drawn, as a whole number. Those of the built-in rows for any program add up to 72. */
+  /** How often it is drawn, from 1 to 1,000. Those of the built-in rows for any program add up to 72. */
   readonly weight: number;
   /** Set if its harm adds up or needs many tries, so that more seeds should repeat it and nothing else. */
   readonly needsRepetition?: true;
@@ -58,6 +60,33 @@ export interface BackgroundStrategy extends NamedStrategy {
   };
   /** `machine` has passed the trigger's boundary. It is 0 without a trigger. */
   run(machine: number): Script;
+}
+
+const sharedFields = { name: z.string().min(1), families: z.array(z.string()).optional(), run: syncFunction };
+const turnSchema = z.strictObject({
+  ...sharedFields,
+  weight: wholeNumber(1, 1000),
+  needsRepetition: z.boolean().optional(),
+  applies: syncFunction.optional(),
+});
+const backgroundSchema = z.strictObject({
+  ...sharedFields,
+  isDrawn: z.boolean(),
+  trigger: z
+    .strictObject({
+      machines: z.array(z.number()),
+      kind: z.string(),
+      skip: wholeNumber(0),
+      drawDelayNs: syncFunction,
+    })
+    .optional(),
+});
+const rowsSchema = z.array(z.object({}));
+
+/** Throws UsageError for a malformed row of a service, which might otherwise never be played. */
+export function checkStrategies(rows: readonly Strategy[], subject: string): void {
+  for (const [index, row] of checkInput(rowsSchema, rows, subject).entries())
+    checkInput('isDrawn' in row ? backgroundSchema : turnSchema, row, `${subject}[${index}]`);
 }
 
 /** The fields of `NemesisOptions` that select strategies. */
@@ -104,8 +133,8 @@ export class StrategyScheduler {
   }
 
   /** Returns the selected strategies that take turns, in a random order that favours the heavy ones. */
-  rank(random: RandomStream): TurnStrategy[] {
-    const rows = this.table.filter((row) => 'weight' in row);
+  rank(table: readonly Strategy[], random: RandomStream): TurnStrategy[] {
+    const rows = table.filter((row) => 'weight' in row);
     // The draws ignore the selection, so that leaving a row out does not reorder the others.
     return shuffleWeighted(random, rows).filter((row) => this.isSelected(row));
   }

@@ -18,6 +18,7 @@ import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
 import { firstBootStrategy, playStrategies } from '../faults/default_nemesis.ts';
+import { checkStrategies } from '../faults/strategy.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
 import { graceMsMax } from '../faults/process.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
@@ -416,8 +417,11 @@ export class Run {
     const { injector, services, world } = this;
     for (const { name, isPrimary } of services)
       if (isPrimary) world.startNemesis(script(injector.createNemesis(name, 'nemesis')), delayNs);
-    for (const { name, instance } of services)
-      injector.strategies.add(instance.strategies?.((stream) => injector.createNemesis(name, stream)) ?? []);
+    for (const { name, instance } of services) {
+      const rows = instance.strategies?.((stream) => injector.createNemesis(name, stream)) ?? [];
+      checkStrategies(rows, `machines.${name}: strategies()`);
+      injector.strategies.add(rows);
+    }
   }
 
   /** Returns the clients' script for the setup or the final reads, if the scenario has one. */

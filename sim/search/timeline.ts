@@ -17,7 +17,7 @@
  */
 import { assert } from '../../core/base/assert.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { ScheduledFault } from '../faults/schedule.ts';
+import { faultsEndNsOf, type ScheduledFault } from '../faults/schedule.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { argument, Kind } from '../trace/kinds.ts';
@@ -245,9 +245,11 @@ export class Timeline {
    * `close` finishes it. `recorded` is the fault schedule of this timeline's run. Throws ForkError.
    */
   fork(fork: Fork, recorded: readonly ScheduledFault[]): Run {
-    if (fork.atNs < 1 || fork.atNs > this.endNs)
+    // Before the survey, `this.endNs` does not account for a `shortenFaults`.
+    const endNs = Math.min(this.endNs, faultsEndNsOf(Infinity, recorded));
+    if (fork.atNs < 1 || fork.atNs > endNs)
       throw new ForkError(
-        `expected a time after 0 and no later than the end of the fault phase at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
+        `expected a time after 0 and no later than the end of the fault phase at ${endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
       );
     const justBeforeNs = fork.atNs - 1;
     const run = this.keyframesHaveFaultSourceOf(fork)

@@ -1,7 +1,7 @@
 /** The table of strategies, its scheduler, and the plans of the default nemesis' seeds. */
 import { describe, expect, it } from 'vitest';
 import { nsPerSecond } from '../../core/limits.ts';
-import { callback, type Nemesis, run, type Scenario } from '../../sim/api/library.ts';
+import { callback, defaultNemesis, type Nemesis, run, type Scenario } from '../../sim/api/library.ts';
 import { faultsEndNsOf } from '../../sim/faults/schedule.ts';
 import { type Strategy, withDeadline } from '../../sim/faults/strategy.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
@@ -9,6 +9,7 @@ import { injectionLines } from '../../sim/report/violation_text.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { ServiceContext } from '../../sim/run/scenario/service.ts';
 import { shrink } from '../../sim/search/shrink.ts';
+import { forkRun } from '../../sim/search/timeline.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 
 const peer = callback(
@@ -32,6 +33,11 @@ describe('`nemesis.strategies`', () => {
     expect(all).toEqual(expect.arrayContaining(['degrade', 'outage', 'untried-site']));
     const rest = namesIn({ ...pinging, nemesis: { strategies: ['!outage', '!untried-site'] } });
     expect(all.filter((name) => !rest.includes(name))).toEqual(['outage', 'untried-site']);
+  });
+
+  it('accepts a built-in name that the scenario lacks', () => {
+    const nemesis = defaultNemesis({ strategies: ['flap', '!first-boot', '!preemption', '!rollout'] });
+    expect(run({ ...pinging, nemesis }).strategies).toEqual(['flap']);
   });
 
   it('rejects a misspelt name', () => {
@@ -69,6 +75,27 @@ describe("a service's row", () => {
     }
   });
 
+  it('shares its seed with the others if it injects nothing', () => {
+    const idle = withRow((own) => ({
+      name: 'idle',
+      weight: 5,
+      needsRepetition: true,
+      run: () => own.sleep(100),
+    }));
+    expect(run(idle, { seed: 4 }).faultSchedule[0]?.atNs).toBeGreaterThan(10 * nsPerSecond);
+  });
+
+  it.each([
+    [{}, 'weight'],
+    [{ weight: 0.5 }, 'weight'],
+    [{ weight: 1, appliesTo: () => true }, 'appliesTo'],
+    [{ weight: 1, name: 7 }, 'name'],
+    [{ isDrawn: true, run: undefined }, 'run'],
+  ])('is rejected with %j', (fields, field) => {
+    const scenario = withRow((own) => ({ name: 'nap', run: () => nap(own, 1), ...fields }) as Strategy);
+    expect(() => run(scenario)).toThrow(new RegExp(`machines.peer: strategies.*\`${field}\``));
+  });
+
   it('is left out if its family is', () => {
     expect(namesIn({ ...napping, nemesis: { faults: ['kill'] } })).not.toContain('nap');
   });
@@ -99,7 +126,25 @@ it('lets a strategy heal its faults at the deadline', () => {
   expect((resume?.atNs ?? 0) / nsPerSecond).toBeCloseTo(2, 1);
 });
 
+it('forgets the options of an earlier `defaultNemesis`', () => {
+  function* nemesis(own: Nemesis) {
+    defaultNemesis({ faults: ['kill'] })(own).next();
+    yield* defaultNemesis({ faults: ['pause'] })(own);
+  }
+  const kinds = run({ ...pinging, nemesis }).faultSchedule.map(({ kind }) => kind);
+  expect(new Set(kinds)).toEqual(new Set(['pause', 'resume']));
+});
+
 describe('a dense seed', () => {
+  it('cannot be forked after its end', () => {
+    const request = { scenario: withDefaults(pinging, 'pinging'), seed: '3' };
+    const recorded = runScenario(request).info.faultSchedule;
+    const forkAt = (seconds: number) =>
+      forkRun(request, recorded, { atNs: seconds * nsPerSecond, rest: 'nemesis', faultSchedule: [] });
+    expect(forkAt(7).info.faultSchedule).toEqual(recorded);
+    expect(() => forkAt(12)).toThrow('the end of the fault phase at 8');
+  });
+
   it('is short, also in a replay', () => {
     const request = { scenario: withDefaults(pinging, 'pinging'), seed: '3' };
     const { faultSchedule, digest, summary } = runScenario(request).info;
