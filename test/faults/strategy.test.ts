@@ -111,12 +111,12 @@ describe("a service's row", () => {
 });
 
 it('lets a strategy heal its faults at the deadline', () => {
-  function* outage(nemesis: Nemesis) {
-    nemesis.pause(1);
-    yield* nemesis.untilLog(/never/);
-    yield* nemesis.sleep(60_000);
-    yield* nemesis.until(() => false, 60_000);
-    nemesis.resume(1);
+  function* outage(own: Nemesis) {
+    own.pause(1);
+    yield* own.untilLog(/never/);
+    yield* own.sleep(60_000);
+    yield* own.until(() => false, 60_000);
+    own.resume(1);
   }
   function* nemesis(own: Nemesis) {
     yield* own.sleep(500);
