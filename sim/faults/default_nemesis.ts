@@ -144,16 +144,18 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durat
   const plan = planOf(pairs.seedNumber);
   const faults = allowedFaults(nemesis, options);
   const disruptor = new Disruptor(nemesis, faults, plan);
+  const { generic } = targetsOf(nemesis, options);
   // Its own rows stay out of the run's table, because a script may call it again with other options.
   const rows = [
     ...strategies.table,
     ...disruptor.strategies((untilNs) => turns.play(untilNs)),
-    ...roleStrategies(nemesis, targetsOf(nemesis, options).generic),
+    ...roleStrategies(nemesis, generic),
     cutAppendStrategy(nemesis, disruptor),
+    ...requestStrategies(nemesis, generic),
   ];
   checkStrategyNames(rows, options);
   if (options.faults?.length === 0) return;
-  // A scenario that sets its duration or narrows its faults may count on the time to finish its work.
+  // A scenario with another duration or with fewer faults may count on the time to finish its work.
   if (
     plan.isDense &&
     durationMs === defaultDurationMs &&

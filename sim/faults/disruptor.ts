@@ -116,6 +116,8 @@ const recoveryMs = 2000;
 const recoveryGapMs = 300;
 /** The most dealt pairs that a run goes for, so that a program with many sites gets random faults too. */
 const dealtPairsMax = 16;
+/** The most that it tries in a row, so that the other strategies get turns before the run is over. */
+const pairsInRowMax = 5;
 
 const nameOf = ({ family, variant = family }: DisruptionRules): string => variant;
 
@@ -239,7 +241,8 @@ export class Disruptor {
   /** Waits until `ms` have passed without a due pair, and tries the pairs that come up meanwhile. */
   private *gap(ms: number, mayInject = (): boolean => true): Script {
     const isAllowed = (): boolean => this.dealtPairsLeft > 0 && mayInject();
-    for (let timeoutMs = ms; ; timeoutMs = Math.max(ms, recoveryGapMs)) {
+    for (let tried = 0; tried < pairsInRowMax; tried++) {
+      const timeoutMs = tried === 0 ? ms : Math.max(ms, recoveryGapMs);
       const boundary = yield* this.triggers.untilDuePair(isAllowed, timeoutMs);
       if (boundary === null) return;
       yield* this.nemesis.internals.strategies.play(untriedSite, this.tryDuePair(boundary));

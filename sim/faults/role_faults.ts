@@ -9,6 +9,7 @@
  * Each attack here is a short script that waits for the boundaries `term`, `vote` and `lead`. It knows no
  * message types and no timeouts. If a group publishes no roles, its traffic stands in for them (traffic.ts).
  */
+import { nsPerMs } from '../../core/limits.ts';
 import type { Boundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
@@ -478,11 +479,13 @@ function* runAttack(attack: Attack, steps: AttackSteps): Script {
   const { nemesis } = steps;
   const leader = yield* steps.findLeader();
   if (leader === 0) return;
+  const startNs = nemesis.nowNs;
   try {
     yield* attack.run(steps, leader);
   } catch (error) {
     if (!(error instanceof NoLeader)) throw error;
-    steps.lacksFailover = !steps.hasElected;
+    // A turn that the scheduler has cut short proves nothing.
+    steps.lacksFailover = !steps.hasElected && nemesis.nowNs - startNs >= electionMsMax * nsPerMs;
   }
   // Leave the last boundary, so that it does not become the trigger of the repair.
   yield* nemesis.sleep(1);

@@ -35,7 +35,7 @@ interface NamedStrategy {
 
 /** A strategy that takes turns with the others. Only the default nemesis plays it. */
 export interface TurnStrategy extends NamedStrategy {
-  /** How often it is drawn, from 1 to 1,000. Those of the built-in rows for any program add up to 72. */
+  /** How often it is drawn, from 1 to 1,000. The built-in `outage` has 24. */
   readonly weight: number;
   /** Set if its harm adds up or needs many tries, so that more seeds should repeat it and nothing else. */
   readonly needsRepetition?: true;
