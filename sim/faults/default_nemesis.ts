@@ -154,6 +154,7 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durat
     ...requestStrategies(nemesis, generic),
   ];
   checkStrategyNames(rows, options);
+  checkStrategyFamilies(rows, options);
   if (options.faults?.length === 0) return;
   // A scenario with another duration or with fewer faults may count on the time to finish its work.
   if (
@@ -188,6 +189,24 @@ function checkStrategyNames(table: readonly Strategy[], { strategies = [] }: Nem
     'nemesis',
     'strategies',
   ]);
+}
+
+/** Throws UsageError if the options select a strategy, but not the fault families that it needs. */
+function checkStrategyFamilies(
+  table: readonly Strategy[],
+  { strategies = [], faults }: NemesisOptions,
+): void {
+  if (faults === undefined || faults.length === 0) return;
+  const missingFor = ({ families = [] }: Strategy): string[] =>
+    families.filter((needed) => !faults.some((family) => family === needed));
+  for (const name of strategies) {
+    const missing = table.filter((row) => row.name === name).map(missingFor);
+    if (missing[0] !== undefined && missing.every(({ length }) => length > 0))
+      throw new UsageError(
+        `\`nemesis.strategies\`: "${name}" cannot run. Add ${missing[0].join(' and ')} to \`nemesis.faults\`.`,
+        ['nemesis', 'strategies'],
+      );
+  }
 }
 
 /** Whether the options allow faults that delay every client's requests. */

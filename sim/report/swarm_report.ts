@@ -340,13 +340,25 @@ function groupLines(group: FailureGroup, collected: CampaignResults, style: Styl
     ...example.details.slice(0, linesShown).map((line) => style(wrapped(line.message, '      '), 'dim')),
     ...(example.details.length > linesShown ? [style('      ...', 'dim')] : []),
     ...otherMessages(group).map((message) => wrapped(`also: ${message}`, '    ')),
-    ...describeFailingPoints(runs).map((line) => wrapped(line, '    ')),
+    ...[...describeFailingPoints(runs), ...describeStrategies(runs)].map((line) => wrapped(line, '    ')),
     ...shown,
     ...(more > 0 ? [`    and ${describeMore(runs.slice(linesShown))}`] : []),
     ...(example.pattern
       ? [style(printable(`    as a known failure: ${formatEntry(example.pattern)}`), 'dim')]
       : []),
   ];
+}
+
+/** Names the strategies of failing runs. Those that most of them share come first, as the likeliest cause. */
+export function describeStrategies(runs: readonly Pick<SwarmResult, 'strategies'>[]): string[] {
+  const uses = groupBy(
+    runs.flatMap(({ strategies = [] }) => strategies),
+    (name) => name,
+  );
+  const names = [...uses]
+    .sort(([, a], [, b]) => b.length - a.length)
+    .map(([name, { length }]) => (runs.length === 1 ? name : `${name} (${length})`));
+  return names.length === 0 ? [] : [`Fault strategies: ${names.join(', ')}`];
 }
 
 const seedsShown = 12;

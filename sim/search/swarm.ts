@@ -154,6 +154,8 @@ export interface SwarmResult extends RunResult {
   readonly failpoints?: Readonly<Record<string, number>>;
   /** See `RunInfo.fingerprint`. In a results file, it has only what the lines before it lack. */
   readonly fingerprint?: Fingerprint;
+  /** See `RunInfo.strategies`. Absent if the run passed. */
+  readonly strategies?: readonly string[];
   /** Empty if the run passed. The first failure determines the run's group. */
   readonly failures: readonly Failure[];
 }
@@ -194,6 +196,7 @@ export function resultOf(file: RunFile, timing: Timing): SwarmResult {
     faults: info.activity?.faults ?? {},
     ...countFailpoints(info),
     ...(info.fingerprint && { fingerprint: info.fingerprint }),
+    ...(!verdict.passed && info.strategies && { strategies: info.strategies }),
     failures: verdict.passed ? [] : failuresOf(info),
   };
 }

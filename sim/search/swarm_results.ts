@@ -173,6 +173,7 @@ const runSchema = z.object({
   warnings: arrayOf(warningSchema).optional(),
   fingerprint: fingerprint.optional(),
   knownFailures: knownFailureCountsSchema.optional(),
+  strategies: strings.optional(),
   failures: arrayOf(
     violationSchema.extend({ signature: z.string(), pattern: failurePatternSchema.optional() }),
   ),

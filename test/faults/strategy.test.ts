@@ -5,6 +5,8 @@ import { callback, defaultNemesis, type Nemesis, run, type Scenario } from '../.
 import { faultsEndNsOf } from '../../sim/faults/schedule.ts';
 import { type Strategy, withDeadline } from '../../sim/faults/strategy.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
+import { describeStrategies } from '../../sim/report/swarm_report.ts';
+import { resultOf } from '../../sim/search/swarm.ts';
 import { injectionLines } from '../../sim/report/violation_text.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { ServiceContext } from '../../sim/run/scenario/service.ts';
@@ -100,6 +102,12 @@ describe("a service's row", () => {
     expect(namesIn({ ...napping, nemesis: { faults: ['kill'] } })).not.toContain('nap');
   });
 
+  it('cannot be selected without its family', () => {
+    expect(() => run({ ...napping, nemesis: { faults: ['kill'], strategies: ['nap'] } })).toThrow(
+      '"nap" cannot run. Add pause to `nemesis.faults`.',
+    );
+  });
+
   it('starts at its trigger, alongside a script', () => {
     const trigger = { machines: [2], kind: 'send', skip: 10, drawDelayNs: () => 0 };
     const scenario = withRow((own) => ({ name: 'nap', isDrawn: true, trigger, run: (at) => nap(own, at) }));
@@ -161,7 +169,7 @@ describe('a dense seed', () => {
   );
 });
 
-it('names the strategy in the report of a shrunk run', () => {
+it('names the strategy in the report of a shrunk run, and of a swarm', () => {
   const fields: Scenario = {
     nemesis: { faults: ['kill'], strategies: ['flap'] },
     always: { 'boots once': ({ logs }) => logs('boot').length <= 2 },
@@ -169,6 +177,10 @@ it('names the strategy in the report of a shrunk run', () => {
   const scenario = withDefaults({ ...pinging, ...fields }, 'pinging');
   const { file, accepted } = shrink({ scenario, seed: '1' }, { attempts: 10 });
   expect([accepted > 0, injectionLines(file.info)]).toEqual([true, ['Fault strategies: flap']]);
+  const inSwarm = resultOf(file, { wallMs: 0, endedMs: 0 });
+  expect(describeStrategies([{ strategies: ['outage', 'flap'] }, inSwarm])).toEqual([
+    'Fault strategies: flap (2), outage (1)',
+  ]);
 });
 
 it('breaks the connections of one process until its pool is empty', { tags: 'slow' }, () => {

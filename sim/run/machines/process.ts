@@ -327,7 +327,7 @@ export class ProcessHost {
     if (world.recorder?.hasSources === true)
       descriptors.onOpen = (holder, listener) =>
         locateCall((source) => sources.set(holder, source ?? (listener && sources.get(listener))));
-    const service = world.lanes[machine.number]?.group ?? this.name;
+    const service = world.lanes[machine.number]?.group ?? 'workload';
     const program = processName === undefined ? service : `${service}/${processName}`;
     const gauge = new ResourceGauge({ program, machine: machine.number, pid, startedAtNs }, () => [
       ...Array.from(descriptors.held, ([holder, kind]) => ({ kind, source: sources.get(holder) })),
