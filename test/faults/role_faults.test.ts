@@ -89,17 +89,24 @@ describe('a group without roles', () => {
 });
 
 describe('the default nemesis', () => {
-  it('isolates new leaders at once, in some seeds only, and its faults replay', { tags: 'slow' }, () => {
-    const infos = runAll();
-    const attacked = infos.filter(({ faultSchedule }) => faultSchedule.some(isAttack));
-    const isolations = faultsOf(attacked).filter(
-      (each) =>
-        each.kind === 'partition' && each.trigger?.kind === 'lead' && each.from[0] === each.trigger.machine,
-    );
-    expect([isolations.length > 2, attacked.length < infos.length]).toEqual([true, true]);
-    for (const { seed, faultSchedule, digest } of attacked)
-      expect(runScenario({ scenario: scenarioOf({}), seed, faultSchedule }).info.digest).toBe(digest);
-  });
+  it(
+    'isolates new leaders at once, leaves turns to other faults, and its faults replay',
+    { tags: 'slow' },
+    () => {
+      const infos = runAll();
+      const attacked = infos.filter(({ faultSchedule }) => faultSchedule.some(isAttack));
+      const isolations = faultsOf(attacked).filter(
+        (each) =>
+          each.kind === 'partition' && each.trigger?.kind === 'lead' && each.from[0] === each.trigger.machine,
+      );
+      const withOthers = infos.filter(({ strategies }) =>
+        strategies?.some((name) => ['outage', 'degrade'].includes(name)),
+      );
+      expect([isolations.length > 2, withOthers.length > 0]).toEqual([true, true]);
+      for (const { seed, faultSchedule, digest } of attacked)
+        expect(runScenario({ scenario: scenarioOf({}), seed, faultSchedule }).info.digest).toBe(digest);
+    },
+  );
 
   it('uses only the families that it is given', { tags: 'slow' }, () => {
     const kindsWith = (...faults: ('partition' | 'crash')[]) =>

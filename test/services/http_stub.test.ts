@@ -194,7 +194,9 @@ describe('a fault', () => {
 
   it('is replayed, and shrunk to one request', { tags: 'slow' }, () => {
     const failed = seeds(10)
-      .map((seed) => run(careless(['rateLimit', 'lostResponse']), { seed }))
+      .map((seed) =>
+        run({ ...careless(['rateLimit', 'lostResponse']), nemesis: { faults: ['service'] } }, { seed }),
+      )
       .find(({ passed }) => !passed);
     if (failed === undefined) return expect.unreachable('no seed lost a response');
     expect(replay(failed).differences).toEqual([]);
