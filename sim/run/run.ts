@@ -373,7 +373,6 @@ export class Run {
     }
     if (!readyCheck.hasFailed) yield* phases.setup();
     this.awaited = null;
-    this.livelocks.bootedNs = this.nowNs;
     if (this.awaitsReadiness) {
       this.bootMs = Math.ceil(this.nowNs / nsPerMs);
       // The slice that is running must not outlast the phase.

@@ -4,8 +4,7 @@
  *     buggy.mjs   exports the buggy scenario by default, `variant(isFixed)` and `isExpected(violation, run)`
  *     fixed.mjs   exports the twin, in which the bug is fixed
  *
- * Every scenario has the default nemesis. buggy.mjs may also export a fault `script` that exposes its bug,
- * and `scriptProperties`, which apply only with that script because they presume the bug.
+ * Every scenario has the default nemesis. buggy.mjs may also export a fault `script` that exposes its bug.
  *
  * A program is its own twin if its environment has FIXED=1. It logs `ok`
  * when it has done some work, and `wrong` when it sees the symptom of its bug.

@@ -2,13 +2,14 @@
  * Fails a run in which a loop (world/loops.ts) goes on after the faults are healed, and stops it there: a
  * loop never sleeps, so the usual deadlines would take minutes of CPU time.
  *
- * Two kinds of loop only get a warning: one that ends in time, and one that the programs enter as soon as
- * they start. The second is how they work, as when they pass a token around or poll without a delay.
+ * Two kinds of loop only get a warning: one that ends in time, and one of a machine that loops without any
+ * fault too. That is how it works, as when it generates load or polls without a delay.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
 import { logLineDetail, type Property } from '../../trace/violation.ts';
-import { type ChainMessage, isRunning, type Loop, redoesWrites } from '../world/loops.ts';
+import { type ChainMessage, isRunning, type Loop, redoesWrites, sendersOf } from '../world/loops.ts';
+import { tcpOf } from '../world/tcp_bridge.ts';
 import type { World } from '../world/world.ts';
 
 /** Violated by a loop that outlasts its deadline. */
@@ -19,13 +20,13 @@ export const noLivelock: Property = {
   guarantee: 'Once the faults are healed, no machines keep repeating one exchange without progress.',
 };
 
-/** The default deadlines. A loop that writes nothing may be polling until a lease expires. */
+/** The default deadlines. A loop that redoes no write may be polling until a lease expires. */
 const deadlinesMs = { writing: 3000, reading: 15_000 };
-/** A loop with fewer turns, or a shorter one, is not reported. */
-const reported = { turns: 100, ns: nsPerSecond };
-/** A machine is starting for this long. If a fault disturbs that, then until it has sent these messages. */
-const startup = { ns: nsPerSecond, messages: 20 };
-const turnLinesMax = 24;
+/** A loop with fewer messages is not reported. Nor is a shorter one that may be polling. */
+const reported = { messages: 200, ns: nsPerSecond };
+/** A machine has shown how it works after sending for this long without a fault, or with these messages. */
+const startup = { ns: nsPerSecond, pacedMessages: 100 };
+const turnLinesMax = 40;
 const quoteLengthMax = 70;
 
 /** The facts about a run that the check needs. */
@@ -37,12 +38,10 @@ interface LivelockOptions {
 
 /** The livelock check of one run. */
 export class LivelockCheck {
-  /** When the boot and setup phases ended. */
-  bootedNs = Infinity;
   private readonly world: World;
   private readonly options: LivelockOptions;
-  /** The keys of the messages that machines repeated while they were starting. */
-  private readonly usualMessages = new Set<string>();
+  /** The machines that need no fault to loop. A fault may change their peers and their messages. */
+  private readonly busyMachines = new Set<number>();
   /** The loops that would fail if they went on. */
   private readonly suspects = new Set<Loop>();
   private readonly failed = new Set<Loop>();
@@ -78,28 +77,36 @@ export class LivelockCheck {
   }
 
   private onTurn(loop: Loop, turn: readonly ChainMessage[]): void {
-    const { world, usualMessages } = this;
-    if (world.isOver || this.failed.has(loop)) return;
-    if (loop.turns === 1 && this.isStarting(turn)) for (const { key } of turn) usualMessages.add(key);
-    if (!isRunning(loop, world.scheduler.nowNs)) return;
-    const isLong = loop.turns >= reported.turns && loop.lastTurnNs - loop.startNs >= reported.ns;
-    if (isLong && loop.turns > (this.longest?.loop.turns ?? 0)) this.longest = { loop, turn };
-    if (turn.some(({ key }) => usualMessages.has(key))) {
-      this.suspects.delete(loop);
-      return;
-    }
+    const { world } = this;
+    if (world.isOver || this.failed.has(loop) || !isRunning(loop, world.scheduler.nowNs)) return;
+    const isBriefPolling = !redoesWrites(loop) && loop.lastTurnNs - loop.startNs < reported.ns;
+    const isLong = loop.messages >= reported.messages && !isBriefPolling;
+    if (isLong && loop.messages > (this.longest?.loop.messages ?? 0)) this.longest = { loop, turn };
+    if (!this.suspects.has(loop) && this.isUsual(loop, turn)) return;
     this.suspects.add(loop);
     const defaultMs = redoesWrites(loop) ? deadlinesMs.writing : deadlinesMs.reading;
     const deadlineNs = (this.options.recoverWithinMs ?? defaultMs) * nsPerMs;
     const isLate = loop.lastTurnNs >= Math.max(loop.startNs, world.healedNs) + deadlineNs;
-    if (isLong && isLate && turn.every(({ repeats }) => repeats > 0)) this.fail(loop, turn);
+    if (isLong && isLate) this.fail(loop, turn);
   }
 
-  private isStarting(turn: readonly ChainMessage[]): boolean {
-    const { scheduler, loops } = this.world;
-    const [firstFaultNs, endNs] = [this.options.firstFaultNs(), this.bootedNs + startup.ns];
-    if (firstFaultNs >= endNs) return scheduler.nowNs < endNs;
-    return turn.some(({ from }) => (loops.sentCounts[from] ?? 0) <= startup.messages);
+  /** Whether a busy machine drives the loop. Notes the machines that this loop shows to be busy. */
+  private isUsual(loop: Loop, turn: readonly ChainMessage[]): boolean {
+    const senders = sendersOf(turn);
+    const servers = [...tcpOf(this.world).everBound.values()].map(({ machine }) => machine);
+    // A load generator must not excuse a livelock among its servers.
+    const clients = senders.filter((sender) => !servers.includes(sender));
+    const drivers = clients.length > 0 ? clients : senders;
+    for (const driver of drivers) if (this.mayNeedNoFault(loop, driver)) this.busyMachines.add(driver);
+    return drivers.some((driver) => this.busyMachines.has(driver));
+  }
+
+  /** Whether a loop began before the first fault, or before the machine had shown how it works without one. */
+  private mayNeedNoFault(loop: Loop, machine: number): boolean {
+    const firstFaultNs = this.options.firstFaultNs();
+    const { firstNs = 0, paced = 0 } = this.world.loops.traffic[machine] ?? {};
+    const isStarting = firstFaultNs < firstNs + startup.ns && paced < startup.pacedMessages;
+    return loop.startNs < firstFaultNs || isStarting;
   }
 
   private fail(loop: Loop, turn: readonly ChainMessage[]): void {
@@ -127,8 +134,7 @@ export class LivelockCheck {
   }
 
   private machinesOf(turn: readonly ChainMessage[]): string[] {
-    const senders = [...new Set(turn.map(({ from }) => from))].sort((a, b) => a - b);
-    return senders.map((number) => this.world.nameOf(number));
+    return sendersOf(turn).map((number) => this.world.nameOf(number));
   }
 
   /** Lists the messages and the log lines of the turn that has just ended, in order. */

@@ -7,9 +7,12 @@
  *     catch-up     get 1 -> entry 1 -> get 2 -> entry 2 -> get 3 ...     one chain, with new contents
  *     loop         append -> reject -> append -> reject -> append ...    one chain, with the same contents
  *
- * A chain makes progress when it sends a new message, or puts new data into a file that it has written
- * before. A fresh file proves nothing, because a loop may give each turn's copy another name. Logs do not
- * count, because they have timestamps.
+ * A novelty is a new message, or new data in a file that the chain has written before. A fresh file proves
+ * nothing, because a loop may give each turn's copy another name. Logs do not count, as they have timestamps.
+ *
+ * A turn leads from a message or a write to an equal one, with no novelty in between. A novelty is progress
+ * and ends the loop, unless the loop keeps redoing a write: a leader's rejected messages grow with its log,
+ * while the follower installs the same snapshot again and again.
  *
  * Contents are compared only in long chains, so an ordinary message costs a few steps along the trace's
  * causes. Observing never changes a run.
@@ -24,18 +27,19 @@ import type { Trace } from '../../trace/trace.ts';
 const reactionNsMax = nsPerMs / 2;
 /** A chain is followed once it has this many events. */
 const chainEventsMin = 16;
-/** A chain that makes progress remembers about this many contents. */
-const contentsMax = 128;
+/** A chain that makes progress remembers about this many contents. No turn has more messages. */
+const contentsMax = 256;
 /** Only this many recent events are sure to be known as parts of their chains. */
 const recentEventsMax = 4096;
 /** Fewer turns may be a coincidence. */
 const establishedTurns = 10;
-/** A loop that redoes its writes may have something new once in this many turns. */
-const turnsPerNovelty = 4;
+/** A loop redoes writes if this share of its messages lead from a write to an equal one. */
+const redoingShare = 1 / 3;
 /** The bytes of a message that are kept. A checksum stands for the others. */
 const headBytes = 1024;
 
-interface Message {
+/** A message of a chain. */
+export interface ChainMessage {
   /** Identifies the sender, the receiver and the content. */
   readonly key: string;
   readonly from: number;
@@ -43,32 +47,24 @@ interface Message {
   readonly content: string;
   /** The trace event that caused it. */
   readonly cause: number;
-}
-
-/** A message of a chain, as it was last sent. */
-export interface ChainMessage extends Message {
   readonly atNs: number;
   /** The length of the trace when it was sent. */
   readonly position: number;
-  /** The loop in which it was sent, and how often it was repeated there. */
-  readonly loop: Loop;
-  readonly repeats: number;
 }
 
 /** The part of a chain since its last progress. */
 export interface Loop {
   readonly startNs: number;
   lastTurnNs: number;
-  /** The most repeats of any message. */
   turns: number;
-  writes: number;
-  /** The new contents that did not count as progress. */
-  novelties: number;
+  messages: number;
+  /** The messages of the turns that led from a write to an equal one. */
+  redoingMessages: number;
 }
 
-/** Whether a loop writes in every turn. It then redoes work, whereas another loop may only be polling. */
-export function redoesWrites({ writes, turns }: Loop): boolean {
-  return writes >= turns;
+/** Whether a loop keeps writing the same data. It then redoes work, whereas another may only be polling. */
+export function redoesWrites({ redoingMessages, messages }: Loop): boolean {
+  return redoingMessages > redoingShare * messages;
 }
 
 /** Whether a loop is established, and has not missed `establishedTurns` turns since its last. */
@@ -79,83 +75,115 @@ export function isRunning({ turns, startNs, lastTurnNs }: Loop, nowNs: number): 
 }
 
 function startLoop(nowNs: number): Loop {
-  return { startNs: nowNs, lastTurnNs: nowNs, turns: 0, writes: 0, novelties: 0 };
+  return { startNs: nowNs, lastTurnNs: nowNs, turns: 0, messages: 0, redoingMessages: 0 };
 }
 
+/** Receives the messages of a completed turn, in order. */
+type TurnListener = (loop: Loop, turn: readonly ChainMessage[]) => void;
+
+/** Finds the turns of one chain. A place in the chain is the number of messages before it. */
 class Chain {
   loop: Loop;
-  /** The number of its messages. */
-  sent = 0;
   private readonly trace: Trace;
-  private readonly messages = new Map<string, ChainMessage>();
-  private readonly writes = new Set<string>();
-  /** For each file, the value of `sent` at its first write. */
+  private readonly onTurn: TurnListener;
+  private place = 0;
+  /** The latest messages, as far back as a turn may start: to the last novelty or redone write. */
+  private recent: ChainMessage[] = [];
+  private lastTurnEnd = 0;
+  /** The last place of each distinct message and write. */
+  private readonly contents = new Map<string, number>();
+  /** The place of the first write to each file. */
   private readonly files = new Map<string, number>();
 
-  constructor(trace: Trace) {
+  constructor(trace: Trace, onTurn: TurnListener) {
     this.trace = trace;
+    this.onTurn = onTurn;
     this.loop = startLoop(trace.nowNs);
   }
 
-  /** Whether it is in a loop that has this message. */
-  repeats(message: Message): boolean {
-    return isRunning(this.loop, this.trace.nowNs) && this.messages.get(message.key)?.loop === this.loop;
+  get isLooping(): boolean {
+    return isRunning(this.loop, this.trace.nowNs);
   }
 
-  /** Adds a message. If it starts another turn, returns the messages of the turn that it ends. */
-  addMessage(message: Message): ChainMessage[] | undefined {
-    const { messages, trace } = this;
-    const { key, cause } = message;
-    const previous = messages.get(key);
-    this.sent++;
+  hasSent({ key }: ChainMessage): boolean {
+    return this.contents.has(key);
+  }
+
+  addMessage(message: ChainMessage): void {
+    const previous = this.contents.get(message.key);
     if (previous === undefined) this.addNovelty();
-    // Equal messages in one burst do not cause each other.
-    else if (cause < previous.position) return undefined;
-    const { loop } = this;
-    const repeats = previous?.loop === loop ? previous.repeats + 1 : 0;
-    let turn: ChainMessage[] | undefined;
-    if (previous !== undefined && repeats > loop.turns) {
-      [loop.turns, loop.lastTurnNs] = [repeats, trace.nowNs];
-      turn = [...messages.values()].filter(({ position }) => position >= previous.position);
-    }
-    const { nowNs: atNs, length: position } = trace;
-    messages.set(key, { ...message, atNs, position, loop, repeats });
-    return turn;
+    // Between two equal writes, one response may come several times. That is still one turn.
+    else if (previous >= this.lastTurnEnd && !redoesWrites(this.loop))
+      this.endTurn(this.turnSince(previous, message.cause));
+    this.contents.set(message.key, this.place++);
+    this.loop.messages++;
+    this.recent.push(message);
+    if (this.recent.length > contentsMax) this.recent.shift();
   }
 
-  addWrite(machine: number, path: string, offset: number, data: Uint8Array): void {
+  addWrite({ number: machine, cause }: Actor, path: string, offset: number, data: Uint8Array): void {
     const file = `${machine} ${path}`;
-    this.loop.writes++;
-    if (!this.files.has(file)) this.files.set(file, this.sent);
-    const isFresh = this.files.get(file) === this.sent;
-    if (isFresh) return;
-    const key = `${machine} ${offset} ${crc32c(0, data)}`;
-    if (!this.writes.has(key)) this.addNovelty();
-    this.writes.add(key);
+    if (!this.files.has(file)) this.files.set(file, this.place);
+    const isFresh = this.files.get(file) === this.place;
+    const key = `write ${machine} ${offset} ${crc32c(0, data)}`;
+    const previous = this.contents.get(key);
+    if (previous !== undefined) {
+      const turn = this.turnSince(previous, cause);
+      this.loop.redoingMessages += turn.length;
+      if (turn.length > 0) this.recent = [];
+      this.endTurn(turn);
+    } else if (!isFresh) this.addNovelty();
+    this.contents.set(key, this.place);
+  }
+
+  /** Returns the messages from the place `start` to an effect of `cause`, or none if they are no turn. */
+  private turnSince(start: number, cause: number): ChainMessage[] {
+    const index = this.recent.length - (this.place - start);
+    const first = this.recent[index];
+    // Equal messages in one burst do not cause each other.
+    return first === undefined || cause < first.position ? [] : this.recent.slice(index);
+  }
+
+  private endTurn(turn: readonly ChainMessage[]): void {
+    // With a single sender, nothing responds but the network.
+    if (sendersOf(turn).length < 2) return;
+    this.lastTurnEnd = this.place;
+    this.loop.turns++;
+    this.loop.lastTurnNs = this.trace.nowNs;
+    this.onTurn(this.loop, turn);
   }
 
   private addNovelty(): void {
-    const { loop, messages, writes } = this;
-    // A leader's rejected message grows with its log, while the follower keeps installing the same snapshot.
-    if (redoesWrites(loop) && ++loop.novelties * turnsPerNovelty <= loop.turns) return;
+    this.recent = [];
+    if (redoesWrites(this.loop)) return;
     this.loop = startLoop(this.trace.nowNs);
-    if (messages.size > contentsMax) messages.clear();
-    if (writes.size > contentsMax) writes.clear();
+    if (this.contents.size > contentsMax) this.contents.clear();
   }
 }
 
-/** The machine that sends, and the trace event that it is reacting to. */
-interface Sender {
+/** Returns the machines that take part in a turn, in ascending order. */
+export function sendersOf(turn: readonly ChainMessage[]): number[] {
+  return [...new Set(turn.map(({ from }) => from))].sort((a, b) => a - b);
+}
+
+/** The messages of one machine so far. */
+interface Traffic {
+  readonly firstNs: number;
+  /** The number of those that were in no long chain. */
+  paced: number;
+}
+
+/** The machine that sends or writes, and the trace event that it is reacting to. */
+interface Actor {
   readonly number: number;
   readonly cause: number;
 }
 
 /** The loops of one run. */
 export class Loops {
-  /** Called with the messages of each completed turn, in no particular order. */
-  onTurn: (loop: Loop, turn: readonly ChainMessage[]) => void = () => undefined;
-  /** The number of messages so far, by sender. */
-  readonly sentCounts: number[] = [];
+  onTurn: TurnListener = () => undefined;
+  /** By sender. */
+  readonly traffic: Traffic[] = [];
   /** The `send` events of refused connections. To retry after one is to wait for a server. */
   readonly refusals = new Set<number>();
   private readonly trace: Trace;
@@ -173,29 +201,32 @@ export class Loops {
   }
 
   /** Records that a program is about to send bytes or plain data. */
-  onSend({ number: from, cause }: Sender, to: number, data: unknown): void {
-    this.sentCounts[from] = (this.sentCounts[from] ?? 0) + 1;
+  onSend({ number: from, cause }: Actor, to: number, data: unknown): void {
+    const { nowNs: atNs, length: position } = this.trace;
+    const traffic = (this.traffic[from] ??= { firstNs: atNs, paced: 0 });
     let chain = this.chainOf(cause);
-    if (chain === undefined) return;
+    if (chain === undefined) {
+      traffic.paced++;
+      return;
+    }
     const [link, content] = [`${from} ${to}`, contentOf(data)];
-    const message = { key: `${link} ${content}`, from, to, content, cause };
+    const message = { key: `${link} ${content}`, from, to, content, cause, atNs, position };
     // A stall, or work shared with a timer, breaks a chain now and then. The next one takes over its loop.
     const broken = this.looping.get(link);
-    if (chain.sent === 0 && broken?.repeats(message)) {
+    if (!chain.isLooping && broken?.isLooping && broken.hasSent(message)) {
       chain = broken;
       this.chains.set(cause, chain);
     }
-    const turn = chain.addMessage(message);
-    if (chain.repeats(message)) this.looping.set(link, chain);
-    // With a single sender, nothing responds but the network.
-    if (turn?.some((each) => each.from !== from)) this.onTurn(chain.loop, turn);
+    chain.addMessage(message);
+    if (chain.isLooping) this.looping.set(link, chain);
   }
 
   /** Records the data of a `write` event. */
   onWrite(event: number, path: string, offset: number, data: Uint8Array): void {
     if (this.chains.size === 0) return;
     const { causes, lanes } = this.trace;
-    this.chainOf(causes[event] as number)?.addWrite(lanes[event] as number, path, offset, data);
+    const writer = { number: lanes[event] as number, cause: causes[event] as number };
+    this.chainOf(writer.cause)?.addWrite(writer, path, offset, data);
   }
 
   /** Records that the reaction to `cause` goes on after I/O that the trace lacks, such as a lookup. */
@@ -231,7 +262,7 @@ export class Loops {
       if (!this.continuesChain(event)) return undefined;
       event = causes[event] as number;
     }
-    const chain = this.chains.get(event) ?? new Chain(this.trace);
+    const chain = this.chains.get(event) ?? new Chain(this.trace, this.onTurn);
     if (this.chains.size > 2 * recentEventsMax)
       this.chains = new Map([...this.chains].slice(-recentEventsMax));
     this.chains.set(cause, chain);

@@ -30,7 +30,7 @@ function caseOf(name: string, isScripted: boolean): BugCase {
       prepareServices(Object.values(buggy.machines));
       const variantOf = (isFixed: boolean): Variant => {
         const file = `${newPath()}.mjs`;
-        const fields = `...bug.variant(${isFixed}), ${isScripted ? 'nemesis: bug.script, ...bug.scriptProperties' : ''}`;
+        const fields = `...bug.variant(${isFixed}), ${isScripted ? 'nemesis: bug.script' : ''}`;
         writeFileSync(file, `import * as bug from "${url}";\nexport default { ${fields} };`);
         return simulate({ file });
       };

@@ -4,25 +4,21 @@
 import { defineCase } from '../../shared.mjs';
 import { hashChain } from '../raft/cluster.mjs';
 
-export const isExpected = ({ id }) => id === 'process/no-livelock' || id === 'always/installs-few-snapshots';
+export const isExpected = ({ id }) => id === 'process/no-livelock';
 export const variant = defineCase(import.meta.url, (_, isFixed) =>
   hashChain(isFixed, ['-snapshots', '-tenure=6s']),
 );
 export default variant(false);
 
-/** The script's loop ends once a snapshot covers the whole tail, so it need not count as a livelock. */
-export const scriptProperties = {
-  always: { 'installs-few-snapshots': ({ logs }) => logs('raft: Installed remote snapshot').length < 50 },
-};
-
 /** A leader collects a long uncommitted tail, and returns when its successor has compacted the log. */
 export function* script(nemesis) {
-  nemesis.extendFaults(20_000);
+  nemesis.extendFaults(40_000);
   const leader = yield* nemesis.untilLeader();
   const followers = nemesis.peers(leader);
   // Heartbeats need no disk, so the leader stays in office.
   for (const follower of followers) nemesis.stallDisk(follower);
-  yield* nemesis.sleep(10_000);
+  // The loop ends once a snapshot covers the whole tail, so it lasts about as long as this stall.
+  yield* nemesis.sleep(25_000);
   for (const member of nemesis.members) nemesis.crash(member, 'drop');
   for (const follower of followers) {
     nemesis.releaseDisk(follower);
