@@ -20,10 +20,10 @@ export const noLivelock: Property = {
   guarantee: 'Once the faults are healed, no machines keep repeating one exchange without progress.',
 };
 
-/** The default deadlines. A loop that redoes no write may be polling until a lease expires. */
-const deadlinesMs = { writing: 3000, reading: 15_000 };
-/** A loop with fewer messages is not reported. Nor is a shorter one that may be polling. */
-const reported = { messages: 200, ns: nsPerSecond };
+/** The turns and the time that a loop needs to be reported, and its default deadline. */
+const writingLimits = { turnsMin: 20, durationNsMin: 0, deadlineMs: 3000 };
+/** A loop that redoes no write may be polling until a lease expires. */
+const pollingLimits = { turnsMin: 100, durationNsMin: nsPerSecond, deadlineMs: 15_000 };
 /** A machine has shown how it works after sending for this long without a fault, or with these messages. */
 const startup = { ns: nsPerSecond, pacedMessages: 100 };
 const turnLinesMax = 40;
@@ -79,13 +79,12 @@ export class LivelockCheck {
   private onTurn(loop: Loop, turn: readonly ChainMessage[]): void {
     const { world } = this;
     if (world.isOver || this.failed.has(loop) || !isRunning(loop, world.scheduler.nowNs)) return;
-    const isBriefPolling = !redoesWrites(loop) && loop.lastTurnNs - loop.startNs < reported.ns;
-    const isLong = loop.messages >= reported.messages && !isBriefPolling;
+    const { turnsMin, durationNsMin, deadlineMs } = redoesWrites(loop) ? writingLimits : pollingLimits;
+    const isLong = loop.turns >= turnsMin && loop.lastTurnNs - loop.startNs >= durationNsMin;
     if (isLong && loop.messages > (this.longest?.loop.messages ?? 0)) this.longest = { loop, turn };
     if (!this.suspects.has(loop) && this.isUsual(loop, turn)) return;
     this.suspects.add(loop);
-    const defaultMs = redoesWrites(loop) ? deadlinesMs.writing : deadlinesMs.reading;
-    const deadlineNs = (this.options.recoverWithinMs ?? defaultMs) * nsPerMs;
+    const deadlineNs = (this.options.recoverWithinMs ?? deadlineMs) * nsPerMs;
     const isLate = loop.lastTurnNs >= Math.max(loop.startNs, world.healedNs) + deadlineNs;
     if (isLong && isLate) this.fail(loop, turn);
   }

@@ -23,7 +23,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { Kind } from '../../trace/kinds.ts';
 import type { Trace } from '../../trace/trace.ts';
 
-/** A longer gap between a cause and its effect is a wait, unless the runtime has reported I/O for it. */
+/** A longer gap between a cause and its effect is a wait, unless the runtime has called `onIo` for it. */
 const reactionNsMax = nsPerMs / 2;
 /** A chain is followed once it has this many events. */
 const chainEventsMin = 16;
@@ -229,7 +229,7 @@ export class Loops {
     this.chainOf(writer.cause)?.addWrite(writer, path, offset, data);
   }
 
-  /** Records that the reaction to `cause` goes on after I/O that the trace lacks, such as a lookup. */
+  /** Records that the reaction to `cause` goes on after a delay that the trace lacks: I/O or a stall. */
   onIo(cause: number, delayNs: number): void {
     const { nowNs } = this.trace;
     if (this.isImmediate(cause, nowNs) && !this.isImmediate(cause, nowNs + delayNs + reactionNsMax))
