@@ -31,7 +31,7 @@ import type { Trace } from '../trace/trace.ts';
 import type { Property, Violation } from '../trace/violation.ts';
 import { writtenBytesAt } from '../world/disk/inodes.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
-import { deterministic } from '../world/guard.ts';
+import { deterministic, withoutGuard } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
 import { type ClientPool, ScriptClients } from './workload/clients.ts';
@@ -197,7 +197,7 @@ export class Run {
     this.recovery = new RecoveryGoals(world, scenario);
     this.livelocks = new LivelockCheck(world, {
       recoverWithinMs: scenario.recoverWithinMs,
-      firstFaultNs: () => this.firstFaultNs,
+      isBusyWithoutFaults: (machines) => this.isBusyWithoutFaults(machines, request, reload),
     });
     this.input = scenario.input && DrawnInput.draw(scenario.input, world.random, request.inputPath);
     if (this.input !== undefined) world.addEvent('note', `input ${this.input.text}`);
@@ -560,6 +560,28 @@ export class Run {
     const hasRun = scenario.workload !== undefined && !this.isBooting && !this.hasBootFailed;
     if (!hasRun || !(clients instanceof ScriptClients)) return undefined;
     return new ServedAgain(world, recovery, clients, this.firstFaultNs, scenario.operationKind);
+  }
+
+  /** Runs `request` without faults, until a machine in one of the groups of `machines` drives a loop. */
+  private isBusyWithoutFaults(
+    machines: readonly number[],
+    request: RunRequest,
+    reload: ScenarioOrigin['reload'],
+  ): boolean {
+    if (this.firstFaultNs === Infinity) return true;
+    // A failover may have handed the loop to a standby.
+    const peers = this.services
+      .filter((group) => group.machines.some((each) => machines.includes(each)))
+      .flatMap((group) => group.machines);
+    const scenario = reload === undefined ? request.scenario : withoutGuard(reload);
+    const control = new Run({ ...request, scenario, faultSchedule: [] }, reload && { reload });
+    const isBusy = (): boolean => peers.some((peer) => control.livelocks.busyMachines.has(peer));
+    control.world.observe(() => {
+      if (isBusy()) control.world.stop();
+    });
+    control.finish();
+    control.dispose();
+    return isBusy();
   }
 
   private get firstFaultNs(): number {

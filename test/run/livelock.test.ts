@@ -69,10 +69,21 @@ describe('a livelock', () => {
 
   it('fails sooner if it redoes writes, although its message grows now and then', () => {
     const info = run(({ disk, send }, turn) => {
-      disk.write(`copy-${turn}`, `made in turn ${turn}`);
+      disk.write(`meta-${turn}`, `made in turn ${turn}`);
+      disk.write(`copy-${turn}`, 'snapshot');
       send(2, { type: 'sync', entries: Math.floor(turn / 20) });
     });
     expect([info.verdict.violations, secondsOf(info)]).toMatchObject([[livelock], 5]);
+  });
+
+  it('shows a whole turn that has several growing messages with the same response', () => {
+    const info = run(({ disk, send }, step) => {
+      if (step % 4 === 0) disk.write(`copy-${step}`, 'snapshot');
+      send(2, { type: 'sync', back: step % 4, entries: Math.floor(step / 20) });
+    });
+    expect([info.verdict.violations, secondsOf(info)]).toMatchObject([[livelock], 5]);
+    const lines = info.verdict.violations[0]?.details ?? [];
+    expect(lines.filter(({ fields }) => fields['from'] === 'app-1')).toHaveLength(4);
   });
 
   it('survives an occasional slow step', () => {
@@ -115,6 +126,14 @@ describe('a loop only gets a warning', () => {
     expect(run(react, { recoverWithinMs: 4000 }).verdict.violations).toMatchObject([livelock]);
   });
 
+  it('if it redoes a write for less than a second', () => {
+    const info = run((machine, turn) => {
+      machine.disk.write('copy', 'snapshot');
+      if (turn < 35) repeat(machine, turn);
+    });
+    expect(info).toMatchObject(warned);
+  });
+
   it('if the programs do it from their start', () => {
     expect(run(repeat, { *nemesis() {} }, 1)).toMatchObject(warned);
   });
@@ -125,27 +144,82 @@ it.each<[string, React]>([
   ['a catch-up', ({ send }, turn) => send(2, { type: 'sync', from: turn })],
   ['a slow catch-up', ({ send }, turn) => send(2, new Map([['from', Math.floor(turn / 30)]]))],
   ['a counter on disk', (machine, turn) => [machine.disk.write('count', String(turn)), repeat(machine, 0)]],
+  [
+    'a transfer of files with identical blocks',
+    ({ disk, send }, turn) => {
+      const file = `file-${Math.floor(turn / 10)}`;
+      disk.append(file, 'block');
+      send(2, { type: 'next', file });
+    },
+  ],
 ])('%s is no loop', (_, react) => {
   const { verdict, warnings, summary } = run(react);
   expect([verdict.passed, warnings]).toEqual([true, undefined]);
   expect(summary.messages.delivered).toBeGreaterThan(250);
 });
 
+describe('a load generator does not fail', () => {
+  /** Its requests and the responses have a session, which changes when it restarts. */
+  const generator = (delayMs: number) =>
+    callback(
+      ({ number, send, after, random }) => {
+        if (number === 2) return { onMessage: (message) => send(1, message) };
+        const request = { session: random.between(1, 1_000_000) };
+        after(delayMs, () => send(2, request));
+        return { onMessage: () => send(2, request) };
+      },
+      { count: 2 },
+    );
+
+  it.each([
+    ['if a restart changes its messages', 60, 2000],
+    ['if it starts late', 1500, 3000],
+    ['if it starts only after a fault', 2500, 2000],
+  ])('%s', (_, delayMs, faultMs) => {
+    const info = run(repeat, {
+      machines: { app: generator(delayMs) },
+      durationMs: 5000,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(faultMs);
+        yield* nemesis.bounce(1, 100);
+      },
+    });
+    expect(info).toMatchObject({ verdict: { passed: true }, warnings: [warning] });
+  });
+});
+
 describe('a Node program', { tags: 'slow' }, () => {
-  const runNode = (afterResponse: string, beforeResponse = ''): RunInfo =>
+  const runNode = (afterResponse: string, beforeResponse = '', others = {}): RunInfo =>
     simulated(
       {
         'server.mjs': `import http from 'node:http';
           import fs from 'node:fs/promises';
           http.createServer(async (_, response) => { ${beforeResponse}; response.end('stale'); }).listen(80);`,
         'worker.mjs': `import { setTimeout as sleep } from 'node:timers/promises';
+          import fs from 'node:fs';
           import net from 'node:net';
           const backend = net.createServer().listen(80);
+          if (!fs.existsSync('/data/started')) {
+            fs.writeFileSync('/data/started', '');
+            await sleep(1e6);
+          }
           await sleep(1500);
           backend.close();
           for (;;) { await (await fetch('http://server/sync')).text(); ${afterResponse} }`,
+        ...others,
       },
-      { durationMs: 2000, recoveryMs: 3500, recoverWithinMs: 3000, links },
+      {
+        durationMs: 2000,
+        recoveryMs: 3500,
+        recoverWithinMs: 3000,
+        links,
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(100);
+          nemesis.kill('worker');
+          yield* nemesis.sleep(10);
+          nemesis.restart('worker');
+        },
+      },
     ).info;
 
   it.each([
@@ -156,6 +230,13 @@ describe('a Node program', { tags: 'slow' }, () => {
     ],
   ])('has a livelock %s', (_, beforeResponse) => {
     expect(runNode('', beforeResponse).verdict.violations).toMatchObject([livelock]);
+  });
+
+  it('has a livelock although its server has a load generator', () => {
+    const load = `for (;;) await fetch('http://server/').then((response) => response.text(), () => {});`;
+    expect(runNode('', '', { 'load.mjs': load }).verdict.violations).toMatchObject([
+      { ...livelock, fields: { machines: ['server', 'worker'] } },
+    ]);
   });
 
   it.each([

@@ -3,7 +3,8 @@
  * loop never sleeps, so the usual deadlines would take minutes of CPU time.
  *
  * Two kinds of loop only get a warning: one that ends in time, and one of a machine that loops without any
- * fault too. That is how it works, as when it generates load or polls without a delay.
+ * fault too. That is how it works, as when it generates load or polls without a delay. Its traffic looks
+ * like a livelock, and the faults may begin before it does, so only a control run can tell them apart.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
@@ -24,24 +25,24 @@ export const noLivelock: Property = {
 const writingLimits = { turnsMin: 20, durationNsMin: 0, deadlineMs: 3000 };
 /** A loop that redoes no write may be polling until a lease expires. */
 const pollingLimits = { turnsMin: 100, durationNsMin: nsPerSecond, deadlineMs: 15_000 };
-/** A machine has shown how it works after sending for this long without a fault, or with these messages. */
-const startup = { ns: nsPerSecond, pacedMessages: 100 };
 const turnLinesMax = 40;
 const quoteLengthMax = 70;
 
 /** The facts about a run that the check needs. */
 interface LivelockOptions {
   readonly recoverWithinMs: number | undefined;
-  /** Returns the time of the first fault, or Infinity. */
-  readonly firstFaultNs: () => number;
+  /** Whether one of these machines, or another of its group, is busy in the same run without faults. */
+  readonly isBusyWithoutFaults: (machines: readonly number[]) => boolean;
 }
 
 /** The livelock check of one run. */
 export class LivelockCheck {
+  /** The machines that have driven a long loop, or any loop in the recovery phase. */
+  readonly busyMachines = new Set<number>();
   private readonly world: World;
   private readonly options: LivelockOptions;
-  /** The machines that need no fault to loop. A fault may change their peers and their messages. */
-  private readonly busyMachines = new Set<number>();
+  /** The results of `isBusyWithoutFaults`, by the list of machines. */
+  private readonly controls = new Map<string, boolean>();
   /** The loops that would fail if they went on. */
   private readonly suspects = new Set<Loop>();
   private readonly failed = new Set<Loop>();
@@ -82,30 +83,30 @@ export class LivelockCheck {
     const { turnsMin, durationNsMin, deadlineMs } = redoesWrites(loop) ? writingLimits : pollingLimits;
     const isLong = loop.turns >= turnsMin && loop.lastTurnNs - loop.startNs >= durationNsMin;
     if (isLong && loop.messages > (this.longest?.loop.messages ?? 0)) this.longest = { loop, turn };
-    if (!this.suspects.has(loop) && this.isUsual(loop, turn)) return;
-    this.suspects.add(loop);
+    const isHealed = world.healedNs < Infinity;
+    const drivers = this.driversOf(turn);
+    if (isLong || isHealed) for (const driver of drivers) this.busyMachines.add(driver);
+    const isUsual = this.controls.get(drivers.join());
+    if (isUsual) this.suspects.delete(loop);
+    else this.suspects.add(loop);
+    if (isUsual || !isLong || !isHealed) return;
     const deadlineNs = (this.options.recoverWithinMs ?? deadlineMs) * nsPerMs;
-    const isLate = loop.lastTurnNs >= Math.max(loop.startNs, world.healedNs) + deadlineNs;
-    if (isLong && isLate) this.fail(loop, turn);
+    // The control run shares a thread with the process that is in the middle of sending.
+    if (isUsual === undefined) world.after(0, () => this.runControl(drivers));
+    else if (loop.lastTurnNs >= Math.max(loop.startNs, world.healedNs) + deadlineNs) this.fail(loop, turn);
   }
 
-  /** Whether a busy machine drives the loop. Notes the machines that this loop shows to be busy. */
-  private isUsual(loop: Loop, turn: readonly ChainMessage[]): boolean {
+  /** Returns a turn's clients, or else all senders. A load generator must not excuse its servers' loops. */
+  private driversOf(turn: readonly ChainMessage[]): number[] {
     const senders = sendersOf(turn);
     const servers = [...tcpOf(this.world).everBound.values()].map(({ machine }) => machine);
-    // A load generator must not excuse a livelock among its servers.
     const clients = senders.filter((sender) => !servers.includes(sender));
-    const drivers = clients.length > 0 ? clients : senders;
-    for (const driver of drivers) if (this.mayNeedNoFault(loop, driver)) this.busyMachines.add(driver);
-    return drivers.some((driver) => this.busyMachines.has(driver));
+    return clients.length > 0 ? clients : senders;
   }
 
-  /** Whether a loop began before the first fault, or before the machine had shown how it works without one. */
-  private mayNeedNoFault(loop: Loop, machine: number): boolean {
-    const firstFaultNs = this.options.firstFaultNs();
-    const { firstNs = 0, paced = 0 } = this.world.loops.traffic[machine] ?? {};
-    const isStarting = firstFaultNs < firstNs + startup.ns && paced < startup.pacedMessages;
-    return loop.startNs < firstFaultNs || isStarting;
+  private runControl(drivers: readonly number[]): void {
+    const key = drivers.join();
+    if (!this.controls.has(key)) this.controls.set(key, this.options.isBusyWithoutFaults(drivers));
   }
 
   private fail(loop: Loop, turn: readonly ChainMessage[]): void {

@@ -166,13 +166,6 @@ export function sendersOf(turn: readonly ChainMessage[]): number[] {
   return [...new Set(turn.map(({ from }) => from))].sort((a, b) => a - b);
 }
 
-/** The messages of one machine so far. */
-interface Traffic {
-  readonly firstNs: number;
-  /** The number of those that were in no long chain. */
-  paced: number;
-}
-
 /** The machine that sends or writes, and the trace event that it is reacting to. */
 interface Actor {
   readonly number: number;
@@ -182,8 +175,6 @@ interface Actor {
 /** The loops of one run. */
 export class Loops {
   onTurn: TurnListener = () => undefined;
-  /** By sender. */
-  readonly traffic: Traffic[] = [];
   /** The `send` events of refused connections. To retry after one is to wait for a server. */
   readonly refusals = new Set<number>();
   private readonly trace: Trace;
@@ -202,13 +193,9 @@ export class Loops {
 
   /** Records that a program is about to send bytes or plain data. */
   onSend({ number: from, cause }: Actor, to: number, data: unknown): void {
-    const { nowNs: atNs, length: position } = this.trace;
-    const traffic = (this.traffic[from] ??= { firstNs: atNs, paced: 0 });
     let chain = this.chainOf(cause);
-    if (chain === undefined) {
-      traffic.paced++;
-      return;
-    }
+    if (chain === undefined) return;
+    const { nowNs: atNs, length: position } = this.trace;
     const [link, content] = [`${from} ${to}`, contentOf(data)];
     const message = { key: `${link} ${content}`, from, to, content, cause, atNs, position };
     // A stall, or work shared with a timer, breaks a chain now and then. The next one takes over its loop.
