@@ -87,7 +87,7 @@ class Chain {
   private readonly trace: Trace;
   private readonly onTurn: TurnListener;
   private place = 0;
-  /** The latest messages, as far back as a turn may start: to the last novelty or redone write. */
+  /** The messages at which a turn may start: those after the last novelty and the last redone write. */
   private recent: ChainMessage[] = [];
   private lastTurnEnd = 0;
   /** The last place of each distinct message and write. */
@@ -117,7 +117,7 @@ class Chain {
       this.endTurn(this.turnSince(previous, message.cause));
     this.contents.set(message.key, this.place++);
     this.loop.messages++;
-    this.recent.push(message);
+    if (previous !== undefined) this.recent.push(message);
     if (this.recent.length > contentsMax) this.recent.shift();
   }
 
