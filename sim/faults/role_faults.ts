@@ -13,6 +13,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import type { Boundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
+import { isApplication } from './disruptor.ts';
 import { pauseLeader, powerLosses } from './member_faults.ts';
 import { type Nemesis, usualDisk } from './nemesis.ts';
 import type { TurnStrategy } from './strategy.ts';
@@ -403,6 +404,29 @@ function* stallLeader(steps: AttackSteps, leader: number): Script {
   }
 }
 
+/**
+ * Gives the leader a long tail of entries that no other member has, and deposes it. A partition cannot do
+ * that to a leader with a lease, but followers with a stalled disk may still respond to heartbeats.
+ */
+function* starveLeader(steps: AttackSteps): Script {
+  const { nemesis } = steps;
+  // The first tail should follow a common prefix, of which the members may have taken a snapshot.
+  if (!steps.hasElected) yield* nemesis.sleepBetween(1000, 3000);
+  const leader = yield* steps.findLeader();
+  if (leader === 0) return;
+  const followers = nemesis.peers(leader).filter((follower) => nemesis.isUp(follower));
+  for (const follower of followers) nemesis.stallDisk(follower);
+  yield* nemesis.sleepBetween(2000, 5000);
+  steps.connectOnly([]);
+  for (const follower of followers) {
+    nemesis.crash(follower, 'drop');
+    nemesis.releaseDisk(follower);
+  }
+  yield* nemesis.sleep(10);
+  for (const follower of followers) nemesis.restart(follower);
+  yield* steps.elect(followers);
+}
+
 interface Attack {
   readonly name: string;
   /** The fault families that it needs besides `partition`. */
@@ -447,8 +471,19 @@ const attacks: readonly Attack[] = [
   },
 ];
 
+/** Only for a group of ordinary programs under test. etcd has a row of its own for a long tail. */
+const programAttacks: readonly Attack[] = [
+  {
+    name: 'starve-leader',
+    families: ['crash', 'slowDisk'],
+    weight: 10,
+    suits: (nemesis) => nemesis.members.every((member) => nemesis.disk(member).hasOpenedFiles),
+    run: starveLeader,
+  },
+];
+
 /** The names of the attacks, whether or not a scenario has a group for them. */
-export const attackNames = attacks.map(({ name }) => name);
+export const attackNames = [...attacks, ...programAttacks].map(({ name }) => name);
 
 /** Returns a row for each attack on each group of three or more machines that are all `targets`. */
 export function roleStrategies({ internals }: Nemesis, targets: readonly number[]): TurnStrategy[] {
@@ -459,7 +494,8 @@ export function roleStrategies({ internals }: Nemesis, targets: readonly number[
     const isUnderTest = members.length === targets.length;
     const isStar = starDetector(steps.nemesis);
     const hasLeader = (): boolean => steps.nemesis.leader() !== 0 || (!steps.hasRoles && isStar());
-    return attacks.map((attack) => ({
+    const isProgram = isUnderTest && members.every((member) => isApplication(steps.nemesis, member));
+    return [...attacks, ...(isProgram ? programAttacks : [])].map((attack) => ({
       name: attack.name,
       families: ['partition', ...attack.families],
       weight: isUnderTest ? 8 * attack.weight : 1,

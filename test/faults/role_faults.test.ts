@@ -5,6 +5,7 @@ import { defaultNemesis } from '../../sim/faults/default_nemesis.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { scenarioOf as nodeScenarioOf } from '../runtimes/node/project.ts';
 import { runs } from '../runs.ts';
 
 /** Raft's election, without a log or a disk. It publishes only a role and an epoch. */
@@ -141,4 +142,19 @@ describe('the default nemesis', () => {
     const lateAttacks = faultsOf(infos).filter((each) => isAttack(each) && each.atNs > 35e9);
     expect([faultsOf(infos).some(isAttack), lateAttacks]).toEqual([true, []]);
   });
+});
+
+it("stalls the disks of a program's followers, and then cuts their power", { tags: 'slow' }, () => {
+  const base = nodeScenarioOf({
+    'member.js': `require('fs').writeFileSync('/data/log', 'a');
+      const role = require('os').hostname().endsWith('1') ? 'leader' : 'follower';
+      console.log('consensus-state', JSON.stringify({ role, term: 1 }));
+      setInterval(() => {}, 900);`,
+  });
+  const scenario = { ...base, durationMs: 10_000, nemesis: { strategies: ['starve-leader'] } };
+  const { faultSchedule } = runScenario({ scenario, seed: '1', members: 3 }).info;
+  const kindsOf = (member: number): string[] =>
+    faultSchedule.filter((each) => 'member' in each && each.member === member).map(({ kind }) => kind);
+  const attack = ['diskStall', 'crash', 'diskRelease', 'restart'];
+  expect([1, 2, 3].map(kindsOf)).toEqual([[], attack, attack]);
 });
