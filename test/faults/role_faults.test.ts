@@ -145,14 +145,18 @@ describe('the default nemesis', () => {
 });
 
 it("stalls the disks of a program's followers, and then cuts their power", { tags: 'slow' }, () => {
-  const base = nodeScenarioOf({
+  const files = {
     'member.js': `require('fs').writeFileSync('/data/log', 'a');
       const role = require('os').hostname().endsWith('1') ? 'leader' : 'follower';
       console.log('consensus-state', JSON.stringify({ role, term: 1 }));
       setInterval(() => {}, 900);`,
-  });
-  const scenario = { ...base, durationMs: 10_000, nemesis: { strategies: ['starve-leader'] } };
-  const { faultSchedule } = runScenario({ scenario, seed: '1', members: 3 }).info;
+  };
+  const scenario = nodeScenarioOf(files, (program) => ({
+    machines: { member: program('member.js', { count: 3 }) },
+    durationMs: 10_000,
+    nemesis: { strategies: ['starve-leader'] },
+  }));
+  const { faultSchedule } = runScenario({ scenario, seed: '1' }).info;
   const kindsOf = (member: number): string[] =>
     faultSchedule.filter((each) => 'member' in each && each.member === member).map(({ kind }) => kind);
   const attack = ['diskStall', 'crash', 'diskRelease', 'restart'];
