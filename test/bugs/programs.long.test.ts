@@ -16,7 +16,7 @@ const folder = mkdtempSync(join(tmpdir(), 'detcd-bugs-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 const rare = ['libraries/keep-alive', 'libraries/etcd-watch', 'libraries/qos2'];
-// The default faults must not be tuned on `unseen`, and do not make the 21 disconnects that `ioredis` needs.
+// The default faults must not be tuned on `unseen`, and seldom make the 21 disconnects that `ioredis` needs.
 const common = caseNames.filter(
   (name) => !rare.includes(name) && !/^unseen\/|^reported\/ioredis$/.test(name),
 );

@@ -58,8 +58,14 @@ export const fixedRuns = {
         }),
       },
       recoveryMs: 1000,
+      // The server's recovery counts too.
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(4000);
+        nemesis.crash('db', 'drop');
+        yield* nemesis.sleep(500);
+        nemesis.restart('db');
+      },
     }),
-    // It crashes the server, so that recovery counts too.
     seeds: [3],
     durationMs: 10_000,
     needs: 'postgres',
