@@ -28,7 +28,15 @@ const stageStrategies: Readonly<Record<StageName, readonly string[]>> = {
   replication: ['hold-responses', 'reverse-appends', 'deafen-leader'],
   persistence: ['crash-voter', 'crash-replica', 'missing-sync', 'first-boot'],
   clients: ['late-request', 'late-response', 'confirm-deposed', 'pause-leader'],
-  snapshots: ['delay-catch-up', 'promote-laggard', 'late-response', 'flap', 'untried-site'],
+  snapshots: [
+    'delay-catch-up',
+    'promote-laggard',
+    'late-response',
+    'flap',
+    'untried-site',
+    'snapshot-over-match',
+    'snapshot-over-conflict',
+  ],
 };
 
 /**

@@ -14,6 +14,8 @@ import { checkLinearizability, findRepetition } from './linearizability.ts';
 import { helpFor, labProperties } from './properties.ts';
 import { RecoveryChecks } from './recovery.ts';
 import { type Attempt, CommittedRequests } from './responses.ts';
+import { snapshotStrategies } from './snapshot_faults.ts';
+import { SnapshotSuffixCheck } from './snapshot_suffix.ts';
 import { includesStage, type StageName } from './stages.ts';
 
 /** The time in which the last snapshots reach the disks. */
@@ -31,21 +33,25 @@ export function labCluster(stage: StageName, program: (machine: Machine) => Prog
       const { world } = context;
       const instance = service.create(context);
       const readMembers = (): readonly NodeState[] => instance.state ?? [];
+      const readReplicas = () => world.consensus.get(context.name)?.checker.replicas ?? [];
       const recovery = new RecoveryChecks(context, stage, readMembers);
       // A retry may be refused although an earlier attempt is committed, and a read need not be in the log.
       const committed = includesStage(stage, 'replication') && !hasRetries ? new CommittedRequests() : null;
       const compaction = includesStage(stage, 'snapshots') ? new CompactionCheck(context) : null;
+      const suffix = includesStage(stage, 'snapshots') ? new SnapshotSuffixCheck(context) : null;
       let hasRecovered = false;
       for (const property of Object.values(labProperties))
         if (includesStage(stage, property.stage) && property !== responses && property !== exactlyOnce)
           world.declare(property);
-      if (committed !== null)
-        world.observe(() => committed.update(world.consensus.get(context.name)?.checker.replicas ?? []));
+      if (committed !== null) world.observe(() => committed.update(readReplicas()));
       if (compaction !== null) world.observe(() => compaction.update(readMembers()));
+      if (suffix !== null) world.observe(() => suffix.update(readReplicas()));
       return {
         get state() {
           return readMembers();
         },
+        strategies: (createNemesis) =>
+          suffix === null ? [] : snapshotStrategies(createNemesis('snapshots'), readReplicas),
         *recoveryGoals(step) {
           if (step === 'healed') yield* recovery.withRequests();
           if (step === 'final') hasRecovered = yield* recovery.afterRequests();

@@ -97,6 +97,15 @@ export const labProperties = {
       'Raft paper 7: each member takes snapshots on its own, and discards the entries that they cover, in memory and on disk. It does not wait for members that lag.',
     ),
   },
+  snapshotSuffix: {
+    id: 'lab/snapshot-suffix',
+    guarantee: 'A member keeps the entries after a snapshot if and only if they continue it (Raft paper 7).',
+    stage: 'snapshots',
+    rule: msg(
+      'lab-rule/snapshot-suffix',
+      "Raft paper, figure 13: a follower that has the snapshot's last entry, with the same term, keeps the entries after it, because it may have acknowledged them. Any other follower discards its whole log.",
+    ),
+  },
 } as const satisfies Record<string, LabProperty>;
 
 /** The rule for a history that is not linearizable. */

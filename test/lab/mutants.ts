@@ -285,4 +285,16 @@ export const mutants: readonly Mutant[] = [
     stage: 'snapshots',
     edits: [['log.at(-1)?.term ?? snapshot.term', 'log.at(-1)?.term ?? 0']],
   },
+  {
+    id: 'snapshot-keeps-conflict',
+    description: 'A follower keeps the entries after a snapshot without comparing the terms.',
+    stage: 'snapshots',
+    edits: [['termAt(next.index) === next.term ?', 'next.index <= lastIndex() ?']],
+  },
+  {
+    id: 'snapshot-discards-log',
+    description: 'A follower discards its whole log whenever it installs a snapshot.',
+    stage: 'snapshots',
+    edits: [['compact(request.snapshot);', 'log = [];\n      compact(request.snapshot);']],
+  },
 ];
