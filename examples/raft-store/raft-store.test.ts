@@ -14,9 +14,10 @@ const store = (...flags: string[]) =>
 // The first test that runs also compiles the program.
 const limits = { timeoutMs: 900_000 };
 
+// The fast path has a bug of its own, which also breaks linearizability: see divergence.test.ts.
 describe.skipIf(!hasGo())('a store on hashicorp/raft (needs Go)', () => {
   simTest('a leader serves stale reads', {
-    ...store(),
+    ...store('-fast-path=false'),
     ...limits,
     seeds: 50,
     finds: 'history/linearizability',
