@@ -43,7 +43,10 @@ func start() *raft.Raft {
 	if !must(raft.HasExistingState(db, db, snaps)) {
 		must(0, raft.BootstrapCluster(config, db, db, snaps, transport, cluster))
 	}
-	return must(raft.NewRaft(config, &chain{}, must(raft.NewLogCache(512, db)), db, snaps, transport))
+	node := must(raft.NewRaft(config, &chain{}, must(raft.NewLogCache(512, db)), db, snaps, transport))
+	// Both releases also have the bug of the case `chain`, and this is its workaround.
+	transport.SetHeartbeatHandler(nil)
+	return node
 }
 
 type chain struct{ hash uint32 }
