@@ -17,6 +17,8 @@ class QuietWebSocket extends WebSocket {
   constructor(...args) {
     super(...args);
     this.on('error', () => {});
+    // A subscriber only listens, so both versions would wait forever on a connection that has died.
+    this.on('upgrade', ({ socket }) => socket.setKeepAlive(true, 5000));
   }
 }
 
