@@ -159,7 +159,7 @@ describe.each(Object.entries(programFaults))('%s', (kind, inject) => {
             ),
             app: program('app.cjs'),
           },
-      durationMs: 1000,
+      durationMs: 1800,
       recoveryMs: 500,
       *nemesis(nemesis) {
         yield* nemesis.sleep(450);
