@@ -145,7 +145,10 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durat
   const faults = allowedFaults(nemesis, options);
   const disruptor = new Disruptor(nemesis, faults, plan);
   const { generic } = targetsOf(nemesis, options);
-  // Its own rows stay out of the run's table, because a script may call it again with other options.
+  // In a user's script, it could outlive the call.
+  const forgetsAtEnd = plan.forgetsAtEnd === true && durationMs !== undefined;
+  strategies.add([{ name: 'forget-at-end', isDrawn: forgetsAtEnd, run: () => disruptor.forgetAtEnd() }]);
+  // Its other rows stay out of the run's table, because a script may call it again with other options.
   const rows = [
     ...strategies.table,
     ...disruptor.strategies((untilNs) => turns.play(untilNs)),

@@ -300,6 +300,14 @@ export class Disruptor {
     yield* this.triggers.sleep(1);
   }
 
+  /** Injects a fault that nothing heals as the last one, so that no restart can end a hang that it causes. */
+  *forgetAtEnd(): Script {
+    const { nemesis } = this;
+    yield* nemesis.sleep(Math.max(1, (nemesis.internals.faultsEndNs - nemesis.nowNs) / nsPerMs - 1));
+    const rules = this.possible().find(({ isPermanent }) => isPermanent);
+    if (rules !== undefined) this.start(rules, this.targetAt(rules, null));
+  }
+
   /** Returns the faults that have a target now, whether or not this seed enables them. */
   possible(): DisruptionRules[] {
     return this.shuffled.filter((each) => each.targets().length > 0);

@@ -19,11 +19,13 @@ export interface SeedPlan {
   /** Set if the run is short, and its faults are brief and frequent. */
   readonly isDense?: true;
   readonly hasLongOutage?: true;
+  /** Set if a NAT forgets a connection at the very end. */
+  readonly forgetsAtEnd?: true;
 }
 
 /** By the seed's number. The odd seeds also have pairs of site and fault to try (pair_coverage.ts). */
 const plans: readonly SeedPlan[] = [
-  { strategyCounts: [1, 2, 2] },
+  { strategyCounts: [1, 2, 2], forgetsAtEnd: true },
   {},
   { strategyCounts: [2, 3, 4], hasLongOutage: true },
   { isDense: true },
