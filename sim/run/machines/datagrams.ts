@@ -105,9 +105,21 @@ export function copyData(data: unknown, place = 'a message', depth = 0): unknown
       (data as { readonly constructor?: { readonly name?: string } }).constructor ?? {};
     throw new ProgramError(`${place}: expected plain data, got a ${name}`);
   }
-  return Object.fromEntries(
-    Object.entries(data).map(([name, value]) => [name, copyData(value, `${place}.${name}`, depth + 1)]),
-  );
+  return copyFields(data as Fields, place, depth);
+}
+
+type Fields = Record<string, unknown>;
+
+/** Copies an object's own enumerable string keys. A loop is much faster than `Object.fromEntries`. */
+function copyFields(data: Fields, place: string, depth: number): Fields {
+  let copy: Fields = {};
+  for (const name of Object.keys(data)) {
+    const value = copyData(data[name], `${place}.${name}`, depth + 1);
+    // Assigning to this name would set the prototype.
+    if (name === '__proto__') copy = { ...copy, [name]: value };
+    else copy[name] = value;
+  }
+  return copy;
 }
 
 /** The fields that every log record has of its own. */
@@ -143,7 +155,7 @@ function bytesIn(data: unknown): number {
   let bytes = 0;
   if (data instanceof Map) for (const [key, value] of data) bytes += bytesIn(key) + bytesIn(value);
   else if (Array.isArray(data) || data instanceof Set) for (const each of data) bytes += bytesIn(each);
-  else for (const [name, value] of Object.entries(data)) bytes += name.length + bytesIn(value);
+  else for (const name of Object.keys(data)) bytes += name.length + bytesIn((data as Fields)[name]);
   return bytes;
 }
 
