@@ -106,6 +106,8 @@ export interface Toggle {
 class Overlay {
   readonly reached = new Set<Watched>();
   readonly roots = new Set<unknown>();
+  /** The global variables that its modules have named so far. */
+  readonly globals = new Set<string>();
   /** Whether a module has run since the last comparison. That is when nearly all patches are made. */
   hasLoadedCode = false;
   readonly toggles = new Set<Toggle>();
@@ -315,11 +317,15 @@ export function globalsMentionedIn(text: string): string[] {
 
 /** Calls `reach` for the global variables of a module that is about to run. */
 export function reachGlobals(process: NodeProcess, names: readonly string[]): void {
-  process.own(overlayOf).hasLoadedCode = true;
-  for (const name of names)
+  const overlay = process.own(overlayOf);
+  overlay.hasLoadedCode = true;
+  for (const name of names) {
+    if (overlay.globals.has(name)) continue;
+    overlay.globals.add(name);
     reach(process, `global ${name}`, () =>
       name === 'crypto' ? [crypto, crypto.subtle] : [Reflect.get(globalThis, name)],
     );
+  }
 }
 
 /** Calls `reach` for what a program can get hold of without naming it. */

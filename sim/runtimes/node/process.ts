@@ -151,6 +151,8 @@ export class NodeProcess {
   hasIterated = false;
   /** Set in a worker thread, whose uncaught error goes to its parent instead of failing the run. */
   onFatalError: ((error: unknown) => void) | null = null;
+  /** Grows with each system call and each turn. While it stays the same, so does the simulated world. */
+  worldVersion = 0;
   private readonly delays: RandomStream;
   private readonly instances = new Map<unknown, unknown>();
   private readonly world: WorldCalls;
@@ -175,7 +177,10 @@ export class NodeProcess {
   /** Returns typed proxies for the functions that the simulation's thread provides to this process. */
   remote<Calls>(): Remote<Calls> {
     return {
-      send: createProxy((call) => void (this.isOver || this.batch.push(this.located(call)))),
+      send: createProxy((call) => {
+        this.worldVersion++;
+        if (!this.isOver) this.batch.push(this.located(call));
+      }),
       call: createProxy((call) => {
         if (this.isOver) throw new Exit();
         try {
@@ -202,6 +207,7 @@ export class NodeProcess {
   }
 
   takeBatch(): NamedCall[] {
+    this.worldVersion++;
     return this.batch.splice(0);
   }
 

@@ -18,6 +18,7 @@ import real from 'node:fs';
 import { dirname, join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import thread from 'node:process';
+import { BoundedMap } from '../../../base/bounded_map.ts';
 
 const buildKinds = ['go', 'patched', 'engine'] as const;
 type BuildKind = (typeof buildKinds)[number];
@@ -122,8 +123,8 @@ function tracked<Result>(
   return (subject) => {
     const { log } = recording;
     if (log === null) return read(subject);
-    // Only contents are so expensive to read again that the first check should not have to.
-    const stamp = kind === 'content' ? stampOf(subject) : undefined;
+    // Only contents and links are so expensive to read again that the first check should not have to.
+    const stamp = kind === 'content' || kind === 'link' ? stampOf(subject) : undefined;
     let input: HostInput = { kind, subject, value: 'missing' };
     try {
       const result = read(subject);
@@ -282,9 +283,12 @@ interface Cached<Result> {
   log: InputLog | null;
 }
 
+/** The size of each cache of the host's files. It is several times what a large application needs. */
+export const cacheEntriesMax = 50_000;
+
 /** Results that depend only on their key and on reads through `hostFiles` or other such caches. */
 export class HostCache<Result> {
-  private readonly entries = new Map<string, Cached<Result>>();
+  private readonly entries = new BoundedMap<string, Cached<Result>>(cacheEntriesMax);
 
   /** Returns the result of `compute`, and records its inputs even if it is cached. Errors are not cached. */
   get(key: string, compute: () => Result): Result {

@@ -2,8 +2,9 @@
  * The user's real directories, which a program sees as the read-only lower layer of its machine's filesystem.
  */
 import { join, sep } from 'node:path';
+import { BoundedMap } from '../../../base/bounded_map.ts';
 import type { FileEntry, LowerLayer } from '../../../world/disk/inodes.ts';
-import { hostFiles, type InputLog, recordIn } from './inputs.ts';
+import { cacheEntriesMax, hostFiles, type InputLog, recordIn } from './inputs.ts';
 
 /** Whether `path` is `ancestor` or lies beneath it. */
 export const isWithin = (path: string, ancestor: string): boolean =>
@@ -12,12 +13,21 @@ export const isWithin = (path: string, ancestor: string): boolean =>
 /** Returns the nearest directory above `file` that has a package.json, or else the file's own directory. */
 export const { packageOf } = hostFiles;
 
+/** Each real file's last simulated path. Nearly all boots of a program add the same mounts in one order. */
+const lastPaths = new BoundedMap<string, { readonly mountsKey: string; readonly path: string }>(
+  cacheEntriesMax,
+);
+
 /**
  * Maps real directories to the paths at which a simulated program sees them, such as /app. The simulated
  * paths must be the same on every computer, or the digests of a run would differ.
  */
 export class Mounts implements LowerLayer {
   private readonly folders = new Map<string, string>();
+  /** Equal for equal mounts. */
+  private key = '';
+  /** The inverse of `simulatedPathOf`, for the paths that it has returned. */
+  private readonly realPaths = new Map<string, string>();
   private readonly onAdd: ((path: string, folder: string) => void) | undefined;
 
   /**
@@ -30,6 +40,7 @@ export class Mounts implements LowerLayer {
 
   add(path: string, folder: string): void {
     this.folders.set(path, folder);
+    this.key += `${path}\n${folder}\n`;
     this.onAdd?.(path, folder);
   }
 
@@ -70,6 +81,17 @@ export class Mounts implements LowerLayer {
 
   /** Returns the simulated path of a real file. A package outside the project is mounted on first use. */
   simulatedPathOf(file: string): string {
+    let last = lastPaths.get(file);
+    if (last?.mountsKey !== this.key) {
+      // This may add a mount, so it comes before the key is read.
+      const path = this.translateOrMount(file);
+      lastPaths.set(file, (last = { mountsKey: this.key, path }));
+    }
+    this.realPaths.set(last.path, file);
+    return last.path;
+  }
+
+  private translateOrMount(file: string): string {
     for (const [mountPoint, folder] of this.folders) {
       // Only a root directory ends with a separator.
       const prefix = folder.endsWith(sep) ? folder : folder + sep;
@@ -78,10 +100,12 @@ export class Mounts implements LowerLayer {
     const outer = /^.*?[\\/]node_modules(?=[\\/])/.exec(file)?.[0];
     const mountPoint = `/packages-${this.folders.size}`;
     this.add(outer === undefined ? mountPoint : `${mountPoint}/node_modules`, outer ?? packageOf(file));
-    return this.simulatedPathOf(file);
+    return this.translateOrMount(file);
   }
 
   realPathOf(path: string): string | null {
+    const known = this.realPaths.get(path);
+    if (known !== undefined) return known;
     for (const [mountPoint, folder] of this.folders)
       if (isWithin(path, mountPoint)) return join(folder, path.slice(mountPoint.length));
     return null;

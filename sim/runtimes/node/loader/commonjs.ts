@@ -92,14 +92,12 @@ export function createModuleClass(loader: CommonJsHost): ModuleClass {
   const { process } = loader;
   // Libraries call the constructor on objects of their own, so it cannot be a class.
   const Module = function Module(this: CommonJsModule, id = '', parent?: Parent) {
-    Object.assign(this, {
-      id,
-      path: posix.dirname(id),
-      exports: {},
-      filename: null,
-      loaded: false,
-      children: [],
-    });
+    this.id = id;
+    this.path = posix.dirname(id);
+    this.exports = {};
+    this.filename = null;
+    this.loaded = false;
+    this.children = [];
     Object.defineProperty(this, 'parent', { value: parent, writable: true, configurable: true });
     parent?.children?.push(this);
   } as unknown as ModuleClass;
@@ -114,7 +112,8 @@ export function createModuleClass(loader: CommonJsHost): ModuleClass {
     Module,
     _cache: Object.create(null),
     _pathCache: Object.create(null),
-    _extensions: Object.assign(Object.create(null), extensionsOf(loader)),
+    // Each `require` lists its keys, which V8 does slowly for an object from `Object.create(null)`.
+    _extensions: Object.setPrototypeOf(extensionsOf(loader), null),
     _nodeModulePaths: (folder: string) => nodeModulePaths(loader.absolute(folder)),
     _initPaths: () => undefined,
     _preloadModules: (requests: string[] = []) => requests.forEach((each) => Module._load(each)),
@@ -159,7 +158,7 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
     if (/^\.\.?(?:\/|$)/.test(request)) return [posix.dirname(parent?.filename ?? './x')];
     return [...(parent?.paths ?? []), ...loader.nodePath()];
   };
-  const find = (request: string, from: string, folders?: readonly string[]): string | null =>
+  const find = (request: string, from: string, folders?: () => readonly string[]): string | null =>
     resolver.resolve(request, from, 'require', Object.keys(Module._extensions), folders);
   const inFolder = (folder: string): string => posix.join(loader.absolute(folder), '[require]');
   return {
@@ -171,7 +170,7 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
     _resolveFilename(request: string, parent?: Parent, _isMain?: boolean, options?: ResolveOptions): string {
       const found =
         options?.paths === undefined
-          ? find(request, parent?.filename ?? inFolder('.'), lookupPaths(request, parent) ?? [])
+          ? find(request, parent?.filename ?? inFolder('.'), () => lookupPaths(request, parent) ?? [])
           : options.paths.map((folder) => find(request, inFolder(folder))).find((each) => each !== null);
       if (typeof found !== 'string') throw notFound(request, parent);
       return found;
@@ -232,12 +231,12 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
         return Module._resolveFilename(request, module, false, options);
       };
       const require = (request: unknown): unknown => module.require(request as string);
-      return Object.assign(require, {
-        resolve: Object.assign(resolve, { paths: (request: string) => lookupPaths(request, module) }),
-        main: Reflect.get(process.api, 'mainModule'),
-        extensions: Module._extensions,
-        cache: Module._cache,
-      });
+      resolve.paths = (request: string) => lookupPaths(request, module);
+      require.resolve = resolve;
+      require.main = Reflect.get(process.api, 'mainModule') as unknown;
+      require.extensions = Module._extensions;
+      require.cache = Module._cache;
+      return require;
     },
   };
 }
@@ -252,16 +251,21 @@ function instanceMethods(loader: CommonJsHost, Module: ModuleClass): object & Th
     load(filename: string): void {
       this.filename = filename;
       this.paths = Module._nodeModulePaths(posix.dirname(filename));
-      // The longest registered extension wins, so `.test.js` before `.js`.
-      const parts = posix.basename(filename).split('.').slice(1);
-      const suffixes = parts.map((_, at) => `.${parts.slice(at).join('.')}`);
-      Module._extensions[suffixes.find((each) => each in Module._extensions) ?? '.js']?.(this, filename);
+      Module._extensions[extensionOf(filename, Module._extensions)]?.(this, filename);
       this.loaded = true;
     },
     _compile(text: string, filename: string): unknown {
       return loader.runAsRequired(this, text, filename);
     },
   };
+}
+
+/** Returns a file's longest registered extension, so `.test.js` before `.js`. The default is `.js`. */
+function extensionOf(filename: string, registered: object): string {
+  const name = posix.basename(filename);
+  for (let dot = name.indexOf('.'); dot !== -1; dot = name.indexOf('.', dot + 1))
+    if (name.slice(dot) in registered) return name.slice(dot);
+  return '.js';
 }
 
 function extensionsOf({ resolver, addOns }: CommonJsHost): ModuleClass['_extensions'] {

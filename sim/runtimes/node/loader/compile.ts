@@ -10,8 +10,9 @@ import { dirname } from 'node:path';
 import { compileFunction } from 'node:vm';
 import type * as Swc from '@swc/wasm';
 import type { TsConfigJson, TsConfigResult } from 'get-tsconfig';
+import { BoundedMap } from '../../../base/bounded_map.ts';
 import { cachedOnDisk } from '../disk_cache.ts';
-import { HostCache } from '../host/inputs.ts';
+import { cacheEntriesMax, HostCache } from '../host/inputs.ts';
 import { findTsconfig } from '../tsconfig.ts';
 import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
 import { type Callback, sendHeartbeat } from '../process.ts';
@@ -51,9 +52,16 @@ export interface CompiledModule {
 
 type Translation = Pick<Swc.Output, 'code' | 'map'> & { readonly record?: ModuleRecord };
 
+/** One compilation of a file. `options` stands for those of its tsconfig.json. */
+interface Version {
+  readonly source: Source;
+  readonly options: string;
+  readonly module: CompiledModule;
+}
+
 const requireReal = createRequire(import.meta.url);
 const commonJsParameters = ['exports', 'require', 'module', '__filename', '__dirname'];
-const compiled = new Map<string, Map<string, CompiledModule>>();
+const compiled = new BoundedMap<string, readonly Version[]>(cacheEntriesMax);
 /** Limits the memory for a file that programs keep rewriting. */
 const versionsMax = 16;
 const tsconfigs = new HostCache<{ readonly found: TsConfigResult | null; readonly key: string }>();
@@ -86,22 +94,27 @@ export function scriptNameOf({ filename, realPath }: Pick<Source, 'filename' | '
 
 /** Compiles a module, or returns it from the cache. Throws a SyntaxError that names the file and the line. */
 export function compileModule(source: Source): CompiledModule {
-  const { filename, realPath, packageType } = source;
+  const { filename, realPath, text, packageType } = source;
   const options = realPath !== null && needsSwc(filename) ? lookUpTsconfig(realPath).key : '';
-  const key = `${filename}\n${realPath}\n${String(packageType)}\n${options}`;
-  const versions = compiled.get(key) ?? new Map<string, CompiledModule>();
-  let module = versions.get(source.text);
-  if (module !== undefined) return module;
+  const versions = compiled.get(realPath ?? filename) ?? [];
+  const known = versions.find(
+    (each) =>
+      each.source.text === text &&
+      each.source.filename === filename &&
+      each.source.realPath === realPath &&
+      each.source.packageType === packageType &&
+      each.options === options,
+  );
+  if (known !== undefined) return known.module;
   // Compiling can be slow, and must not count as blocking the event loop.
   sendHeartbeat(true);
   try {
-    module = needsSwc(filename) ? compileTypeScript(source) : compileJavaScript(source);
+    const module = needsSwc(filename) ? compileTypeScript(source) : compileJavaScript(source);
+    compiled.set(realPath ?? filename, [{ source, options, module }, ...versions].slice(0, versionsMax));
+    return module;
   } finally {
     sendHeartbeat();
   }
-  if (versions.size >= versionsMax) versions.clear();
-  compiled.set(key, versions.set(source.text, module));
-  return module;
 }
 
 function compileJavaScript(source: Source): CompiledModule {

@@ -120,6 +120,9 @@ export interface EsModuleHost {
   readonly commonJsScope: readonly unknown[];
 }
 
+/** The exports of each compiled module, by name. All its instances share them. */
+const exportTables = new WeakMap<ModuleRecord, ReadonlyMap<string, number | ImportEntry>>();
+
 /** One process's instance of an ES module. */
 export class EsModule {
   private readonly host: EsModuleHost;
@@ -142,7 +145,8 @@ export class EsModule {
   constructor(host: EsModuleHost) {
     this.host = host;
     this.record = host.compiled.record as ModuleRecord;
-    this.exports = new Map(this.record.exports);
+    this.exports = exportTables.get(this.record) ?? new Map(this.record.exports);
+    exportTables.set(this.record, this.exports);
   }
 
   get namespace(): Namespace {
@@ -240,11 +244,11 @@ export class EsModule {
 
   /** ResolveExport of ECMA-262. Of two `export *` with the same name, the first wins. */
   private bindingOf(name: string, seen: Set<string>): Binding | null {
+    const source = this.exports.get(name);
+    if (typeof source === 'number') return this.variables[source] as Binding;
     const key = `${this.host.filename}\n${name}`;
     if (seen.has(key)) return null;
     seen.add(key);
-    const source = this.exports.get(name);
-    if (typeof source === 'number') return this.variables[source] as Binding;
     if (source !== undefined) return this.follow(source, seen);
     if (name === 'default') return null;
     for (const module of this.starSources())

@@ -24,8 +24,12 @@ import type { Resolver } from './resolve.ts';
 /** The extensions that an import may omit, as in a bundler. */
 export const importExtensions = ['.js', '.json'];
 
+/** Matches a segment that normalizing a path would remove: an empty one, `.` or `..`. */
+const redundantSegment = /\/\.{0,2}(?:\/|$)/;
+
 /** Splits an import's specifier into a request for `Resolver` and the query or fragment of its URL. */
 export function parseSpecifier(specifier: string): readonly [request: string, suffix: string] {
+  if (!/^file:|[?#%]/.test(specifier)) return [specifier, ''];
   const [, path, suffix = ''] = /^((?:\.|\/|file:)[^?#]*)(.*)$/s.exec(specifier) ?? [];
   if (path === undefined) return [specifier, ''];
   return [path.startsWith('file:') ? simulatedPathOfUrl(path) : decodeURIComponent(path), suffix];
@@ -53,6 +57,7 @@ export class Loader implements CommonJsHost {
 
   /** Resolves a path against the process's working directory. */
   absolute(path: string): string {
+    if (path.startsWith('/') && !redundantSegment.test(path)) return path;
     return posix.resolve(this.process.api.cwd?.() ?? '/app', path);
   }
 

@@ -81,14 +81,10 @@ export function startProgram(process: NodeProcess, start: ProgramOptions): Reado
   const place = start.child ?? launch;
   const flags = nodeFlagsOf(start.env, (process.spec.child ?? launch)?.execArgv);
   const mounts = mountsOf(program, place, process.system.send.mount);
-  const peek = (path: string): PeekResult => {
-    const result = process.system.call.file(['peek', [path]]);
-    return 'value' in result ? (result.value as PeekResult) : null;
-  };
   const loader = new Loader(
     process,
     mounts,
-    new Resolver(mounts, peek, program, replace, conditionsOf(flags)),
+    new Resolver(mounts, createPeek(process), program, replace, conditionsOf(flags)),
   );
   const entry = place?.entry ?? mounts.simulatedPathOf(program);
   programs.set(process, { loader, start });
@@ -105,6 +101,22 @@ export function startProgram(process: NodeProcess, start: ProgramOptions): Reado
     .catch((error: unknown) => process.onUncaught(error, 'main'))
     .finally(() => (process.isLoading = false));
   return started;
+}
+
+/** Returns a function that looks at the machine's files. A module with many importers costs one call. */
+function createPeek(process: NodeProcess): (path: string) => PeekResult {
+  const results = new Map<string, PeekResult>();
+  let version = process.worldVersion;
+  return (path) => {
+    if (version !== process.worldVersion) results.clear();
+    if (!results.has(path)) {
+      const result = process.system.call.file(['peek', [path]]);
+      results.set(path, 'value' in result ? (result.value as PeekResult) : null);
+      // This call has changed nothing.
+      version = process.worldVersion;
+    }
+    return results.get(path) as PeekResult;
+  };
 }
 
 function withHostName({ args, env }: ProgramOptions, name: string): Pick<ProgramOptions, 'args' | 'env'> {

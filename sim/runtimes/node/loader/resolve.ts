@@ -6,16 +6,22 @@
  * own resolvers do that for packages. One system call then checks that the machine has not replaced or
  * removed the file, except in `node_modules`. Only if that fails is the machine's filesystem searched.
  *
+ * That cache is the module graph. Its edges lead to real paths, so they are valid for every process, whatever
+ * its mounts are and whatever its machine's disk holds. A boot follows thousands of them, so following one
+ * must not build or normalize a path.
+ *
  * Each run checks the cached results that it uses against the real disk once (host/inputs.ts).
  */
 import { createRequire } from 'node:module';
 import { dirname, isAbsolute, join, posix, resolve as absolute } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { createPathsMatcher } from 'get-tsconfig';
+import { BoundedMap } from '../../../base/bounded_map.ts';
 import { isBuiltin } from '../builtins.ts';
 import type { Mounts } from '../host/mounts.ts';
 import {
   addInputs,
+  cacheEntriesMax,
   currentInput,
   HostCache,
   hostFiles,
@@ -57,15 +63,18 @@ const { defaultResolve } = requireInternal('internal/modules/esm/resolve') as {
 };
 
 function memoized<Value>(cache: Map<string, Value>, key: string, compute: () => Value): Value {
-  if (!cache.has(key)) cache.set(key, compute());
-  return cache.get(key) as Value;
+  const known = cache.get(key);
+  if (known !== undefined || cache.has(key)) return known as Value;
+  const value = compute();
+  cache.set(key, value);
+  return value;
 }
 
 const realKinds = new HostCache<ReturnType<FileView['kindOf']>>();
 const realTexts = new HostCache<string>();
 const realManifests = new HostCache<Manifest>();
-const realResolutions = new HostCache<string | null>();
-const realPackages = new HostCache<void>();
+const realPaths = new HostCache<string>();
+const searchPaths = new BoundedMap<string, readonly string[]>(cacheEntriesMax);
 
 const realDisk: FileView = {
   kindOf: (path) =>
@@ -77,9 +86,13 @@ const realDisk: FileView = {
   join,
 };
 
+const followLinks = (path: string): string => realPaths.get(path, () => hostFiles.realPath(path));
 const withoutBom = (text: string): string => (text.startsWith('\uFEFF') ? text.slice(1) : text);
 const isInstalled = (path: string): boolean => /[\\/]node_modules[\\/]/.test(path);
+const existsInstalled = (path: string): boolean => isInstalled(path) && realDisk.kindOf(path) !== null;
 const isRelative = (request: string): boolean => /^\.\.?(?:\/|$)/.test(request);
+const areEqual = (a: readonly string[], b: readonly string[]): boolean =>
+  a.length === b.length && a.every((each, at) => each === b[at]);
 const sourceExtensions = ['.ts', '.tsx', '.jsx'];
 
 function parseManifest(text: string): Manifest {
@@ -112,11 +125,18 @@ function probe(view: FileView, path: string, extensions: readonly string[]): str
   );
 }
 
-/** Returns the `node_modules` directories that Node searches from a directory, nearest first. */
+/** Returns the `node_modules` directories that Node searches from a normalized path, nearest first. */
 export function nodeModulePaths(folder: string): string[] {
-  const own = posix.basename(folder) === 'node_modules' ? [] : [posix.join(folder, 'node_modules')];
-  const parent = posix.dirname(folder);
-  return parent === folder ? own : [...own, ...nodeModulePaths(parent)];
+  // A program may change its `module.paths`, so it gets a copy.
+  return memoized(searchPaths, folder, () => listSearchPaths(folder)).slice();
+}
+
+/** Avoids `node:path`, because the running program may have patched that and others get the result. */
+function listSearchPaths(folder: string): string[] {
+  const paths: string[] = [];
+  for (let end = folder.length; end > 1; end = folder.lastIndexOf('/', end - 1))
+    if (!folder.endsWith('/node_modules', end)) paths.push(`${folder.slice(0, end)}/node_modules`);
+  return [...paths, '/node_modules'];
 }
 
 /** The inputs of the packages that Node's resolvers have looked for, by the package of the importer. */
@@ -154,7 +174,7 @@ function recordPackageLookup(request: string, from: string): void {
       if (own === undefined && readManifest(folder)) own = folder;
       const installed = join(folder, 'node_modules', name);
       if (!isFound && realDisk.kindOf(installed) !== null) {
-        realPackages.get(installed, () => void hostFiles.realPath(installed));
+        followLinks(installed);
         const file = probe(realDisk, join(folder, 'node_modules', request), ['.js']);
         isFound = readManifest(installed) || file !== null;
       }
@@ -222,21 +242,55 @@ function aliasesOf(request: string, from: string): string[] {
   return (tsconfig && createPathsMatcher(tsconfig)?.(request)) ?? [];
 }
 
-function resolveOnRealDisk(
-  request: string,
-  from: string,
-  kind: RequestKind,
-  extensions: readonly string[],
-  conditions: readonly string[],
-) {
+/** Everything but the files that decides where a request leads. */
+interface SearchRules {
+  readonly kind: RequestKind;
+  /** In the order in which they are tried. */
+  readonly extensions: readonly string[];
+  readonly conditions: readonly string[];
+  /** Equal for equal rules. */
+  readonly key: string;
+}
+
+function resolveOnRealDisk(request: string, from: string, { kind, extensions, conditions }: SearchRules) {
   const find = (path: string): string | null => {
     const found = probe(realDisk, path, extensions);
-    return found === null ? null : hostFiles.realPath(found);
+    return found === null ? null : followLinks(found);
   };
   if (isRelative(request) || isAbsolute(request))
     return find(absolute(dirname(from), request) + (/(?:^|\/)\.{0,2}$/.test(request) ? '/' : ''));
   const aliases = !needsSwc(from) ? [] : outsideProcesses(() => aliasesOf(request, from));
   return aliases.map(find).find((each) => each !== null) ?? resolvePackage(request, from, kind, conditions);
+}
+
+/** An edge of the module graph. */
+interface Edge {
+  /** A real path, or the name of a built-in module. */
+  readonly target: string;
+  readonly isInstalled: boolean;
+}
+
+/** The edges that leave a directory under one set of rules, by request. */
+type Edges = HostCache<Edge | null>;
+
+const edgesByFolder = new BoundedMap<string, Edges>(cacheEntriesMax);
+/** The edges that each file used last, to save building their key. */
+const edgesByFile = new BoundedMap<string, { readonly rulesKey: string; readonly edges: Edges }>(
+  cacheEntriesMax,
+);
+
+/** Resolves a real file's request through the module graph. */
+function followEdge(request: string, from: string, rules: SearchRules): Edge | null {
+  let last = edgesByFile.get(from);
+  if (last?.rulesKey !== rules.key) {
+    const key = `${dirname(from)}\n${needsSwc(from)}\n${rules.key}`;
+    last = { rulesKey: rules.key, edges: memoized(edgesByFolder, key, () => new HostCache()) };
+    edgesByFile.set(from, last);
+  }
+  return last.edges.get(request, () => {
+    const target = resolveOnRealDisk(request, from, rules);
+    return target === null ? null : { target, isInstalled: existsInstalled(target) };
+  });
 }
 
 /** One process's view of its modules' files. */
@@ -249,10 +303,10 @@ export class Resolver implements FileView {
   private readonly program: string;
   /** The values of `--conditions`. */
   private readonly conditions: readonly string[];
+  private lastRules: SearchRules | undefined;
+  /** As in Node, a request keeps its result even if the program then deletes the file. */
   private readonly resolutions = new Map<string, string>();
   private readonly packageTypes = new Map<string, unknown>();
-  /** The file that was just resolved, to save the system call when it is read next. */
-  private lastPeek: readonly [path: string, result: PeekResult] | null = null;
 
   constructor(
     mounts: Mounts,
@@ -270,36 +324,50 @@ export class Resolver implements FileView {
 
   /**
    * Returns the path of the module that `from` requests, the name of a built-in module, or null if there is
-   * none. `folders` are searched for a package that Node's resolver does not find. Throws Node's error if a
-   * package does not export the request.
+   * none. `folders` returns where to search for a package that Node's resolver does not find. Throws Node's
+   * error if a package does not export the request.
    */
   resolve(
     request: string,
     from: string,
     kind: RequestKind,
     extensions: readonly string[],
-    folders: readonly string[] = nodeModulePaths(posix.dirname(from)),
+    folders = (): readonly string[] => nodeModulePaths(posix.resolve(posix.dirname(from))),
   ): string | null {
     if (isBuiltin(request)) return request;
-    // After `require.resolve`, the program may have changed the file.
-    this.lastPeek = null;
-    const key = `${kind}\n${from}\n${request}`;
-    const known = this.resolutions.get(key);
-    if (known !== undefined) return known;
-    const all = needsSwc(from) ? [...sourceExtensions, ...extensions] : [...extensions, ...sourceExtensions];
+    const rules = this.rulesOf(from, kind, extensions);
+    return this.replacementOf(request, from, rules) ?? this.find(request, from, rules, folders);
+  }
+
+  private find(request: string, from: string, rules: SearchRules, folders: () => readonly string[]) {
+    const edge = this.findReal(request, from, rules);
+    if (edge?.isInstalled === true) return this.mounts.simulatedPathOf(edge.target);
+    const key = `${rules.kind}\n${from}\n${request}`;
     const found =
-      this.replacementOf(request, from, kind, all) ?? this.find(request, from, kind, all, folders);
+      this.resolutions.get(key) ??
+      this.targetOnMachine(edge) ??
+      this.searchMachine(request, from, rules, folders());
     if (found !== null) this.resolutions.set(key, found);
     return found;
   }
 
+  private rulesOf(from: string, kind: RequestKind, registered: readonly string[]): SearchRules {
+    const { lastRules, conditions } = this;
+    const extensions = needsSwc(from)
+      ? [...sourceExtensions, ...registered]
+      : [...registered, ...sourceExtensions];
+    if (lastRules?.kind === kind && areEqual(lastRules.extensions, extensions)) return lastRules;
+    const key = `${kind}\n${extensions.join()}\n${conditions.join()}`;
+    return (this.lastRules = { kind, extensions, conditions, key });
+  }
+
   /** Resolves what the `replace` option names instead: a real path, or a package of the program. */
-  private replacementOf(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
+  private replacementOf(request: string, from: string, rules: SearchRules) {
     const name = Object.keys(this.replacements).find((each) => `${request}/`.startsWith(`${each}/`));
     if (name === undefined) return null;
     const target = `${this.replacements[name]}${request.slice(name.length)}`;
     if (isBuiltin(target)) return target;
-    const found = resolveCached(target, this.program, kind, extensions, this.conditions);
+    const found = followEdge(target, this.program, rules);
     if (found === null)
       throw Object.assign(
         new Error(`Cannot find module '${this.mounts.hideRealPaths(target)}', which replaces '${request}'`),
@@ -308,24 +376,25 @@ export class Resolver implements FileView {
         },
       );
     // A replacement may wrap the original.
-    const path = this.mounts.simulatedPathOf(found);
+    const path = this.mounts.simulatedPathOf(found.target);
     return path === from ? null : path;
   }
 
-  private find(
+  /** Returns an edge's target as the program sees it, or null if the machine has removed the file. */
+  private targetOnMachine(edge: Edge | null): string | null {
+    if (edge === null) return null;
+    if (isBuiltin(edge.target)) return edge.target;
+    const path = this.mounts.simulatedPathOf(edge.target);
+    return this.peek(path) === null ? null : path;
+  }
+
+  private searchMachine(
     request: string,
     from: string,
-    kind: RequestKind,
-    extensions: readonly string[],
+    { extensions }: SearchRules,
     folders: readonly string[],
   ) {
-    const isPath = isRelative(request) || posix.isAbsolute(request);
-    const real = this.findReal(request, from, kind, extensions);
-    if (real !== null && isBuiltin(real)) return real;
-    const path = real === null ? null : this.mounts.simulatedPathOf(real);
-    if (path !== null && (this.lastPeek = [path, this.look(path)])[1] !== null) return path;
-    this.lastPeek = null;
-    const bases = isPath ? [posix.dirname(from)] : folders;
+    const bases = isRelative(request) || posix.isAbsolute(request) ? [posix.dirname(from)] : folders;
     for (const base of bases) {
       const found = probe(this, posix.resolve(base, request), extensions);
       if (found !== null) return found;
@@ -333,7 +402,7 @@ export class Resolver implements FileView {
     return null;
   }
 
-  private findReal(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
+  private findReal(request: string, from: string, rules: SearchRules): Edge | null {
     const realFrom = this.mounts.realPathOf(from);
     // The host's other files do not exist on the machine, but an installed package may be named by its path.
     const target = posix.isAbsolute(request)
@@ -341,7 +410,7 @@ export class Resolver implements FileView {
       : request;
     if (target === null || (realFrom === null && isRelative(request))) return null;
     try {
-      return resolveCached(target, realFrom ?? this.program, kind, extensions, this.conditions);
+      return followEdge(target, realFrom ?? this.program, rules);
     } catch (error) {
       const { message, code } = error as NodeJS.ErrnoException;
       throw Object.assign(new Error(this.mounts.hideRealPaths(message)), { code });
@@ -350,7 +419,7 @@ export class Resolver implements FileView {
 
   private look(path: string): PeekResult {
     const real = this.mounts.realPathOf(path);
-    return real !== null && isInstalled(real) && realDisk.kindOf(real) !== null ? 'lower' : this.peek(path);
+    return real !== null && existsInstalled(real) ? 'lower' : this.peek(path);
   }
 
   kindOf(path: string): ReturnType<FileView['kindOf']> {
@@ -360,8 +429,7 @@ export class Resolver implements FileView {
   }
 
   read(path: string): string {
-    const found = this.lastPeek?.[0] === path ? this.lastPeek[1] : this.look(path);
-    this.lastPeek = null;
+    const found = this.look(path);
     if (found instanceof Uint8Array) return new TextDecoder().decode(found);
     const real = found === 'lower' ? this.mounts.realPathOf(path) : null;
     if (real !== null && realDisk.kindOf(real) === 'file') return realDisk.read(real);
@@ -389,11 +457,4 @@ export class Resolver implements FileView {
       return parent === folder || folder.endsWith('/node_modules') ? undefined : this.packageTypeOf(parent);
     });
   }
-}
-
-function resolveCached(...args: Parameters<typeof resolveOnRealDisk>) {
-  const [request, from, kind, extensions, conditions] = args;
-  return realResolutions.get(`${kind}\n${from}\n${request}\n${extensions.join()}\n${conditions.join()}`, () =>
-    resolveOnRealDisk(...args),
-  );
 }
