@@ -37,7 +37,6 @@ import { StepProgress } from '../shared/step_progress.ts';
 import { type Outcome, outcomeOf } from '../../sim/trace/outcome.ts';
 
 /** Few enough for a verdict within seconds. `detcd shrink` goes further. */
-const shrinkAttempts = 40;
 
 /** The size of a stage's cluster without `--members`. */
 const defaultMembers = 3;
@@ -167,17 +166,12 @@ function explain(code: string, stage: StageName, result: StageResult, progress: 
   const request = { scenario: loadStage(code, stage), seed: String(seed), members: membersOfSeed(seed) };
   // The command that reproduces the seed writes a report of its own.
   const name = [request.scenario.name, request.seed, 'shrunk'];
-  // Every run with a storm is slow.
-  const attempts = result.id === 'process/no-storm' ? shrinkAttempts / 10 : shrinkAttempts;
   try {
     return explainFailure(request, runScenario(request), {
       directory: claimDirectory(join('runs', name.join('-')), [name, resolve(scenarioFileOf(stage))]),
       reproduce: commandFor('run', stage, result),
       shrinkFurther: `\`${commandFor('shrink', stage, result)}\``,
-      shrinking: {
-        attempts,
-        onRun: ({ tried }) => progress.show(`shrinking, attempt ${tried} of at most ${attempts}`),
-      },
+      shrinking: { onRun: ({ tried }) => progress.show(`shrinking, attempt ${tried}`) },
       explaining: { onReplay: (number) => progress.show(`explaining, replay ${number}`) },
     });
   } finally {

@@ -33,12 +33,12 @@ import { ShrinkThreads } from '../../sim/pool/shrink_pool.ts';
 import { usableCores } from '../../sim/pool/core_share.ts';
 import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
-import { countFaultGroups } from '../../sim/explain/faults.ts';
+import { countFaultGroups } from '../../sim/search/fault_edits.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
 import { injectionLines, shrunkValueLines } from '../../sim/report/violation_text.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import { reportAtOnce } from '../../sim/report/failure_notice.ts';
+import { printStepsAtOnce, reportAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { runHelp } from '../shared/saved_run.ts';
@@ -89,6 +89,7 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
   const save = (file: RunFile): WrittenFiles | null =>
     directory === null ? saveRun(file, flags, nameOf(file), named.scenario) : writeRunFiles(directory, file);
   try {
+    progress.show('repeating the failure');
     const shrunk = shrink(request, {
       parallel(search) {
         const count = jobs ?? (progress.elapsedMs > slowMs ? usableCores() : 1);
@@ -106,6 +107,7 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
           reproduce: (trace) => trace && replayCommand(trace, file.info, named),
           isShrunk: attempts > 0,
         });
+        if (attempts > 0) printStepsAtOnce(request, file, {});
       },
       onShrunk: (file) => save(redacted(request, file)),
       onRun: ({ tried, pass, current }) =>

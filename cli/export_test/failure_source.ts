@@ -7,8 +7,9 @@ import { redactorOf } from '../../sim/report/redaction.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import type { StoredFailure } from '../../sim/search/neighbourhood.ts';
-import type { ShrinkOptions } from '../../sim/search/shrink.ts';
-import { anchoredFailure, shrinkToSteps } from '../../sim/search/anchor_failure.ts';
+import { Replays } from '../../sim/search/replays.ts';
+import { shrink, type ShrinkOptions } from '../../sim/search/shrink.ts';
+import { anchoredFailure, stepsOfShrunk } from '../../sim/search/anchor_failure.ts';
 import { failuresPathOf, hasSteps, readFailures, seedOf } from '../../sim/testing/failures_file.ts';
 import { requestOfUnshrunk } from '../../sim/search/unshrunk_failure.ts';
 import { runFlagNames, type RunFlags, type TraceFlags } from '../shared/flags.ts';
@@ -124,6 +125,7 @@ function failureOfRun(
           ...(durationMs > scenario.durationMs && { durationMs }),
         };
   const redact = redactorOf(scenario, original);
-  const stored = shrinkToSteps(base, original, original, { redact, onRun });
+  const shrunk = shrink(base, { replays: new Replays(base, original), ...(onRun && { onRun }) });
+  const stored = stepsOfShrunk(base, shrunk, redact);
   return { base, stored: stored ?? anchoredFailure(base, original.info, redact) };
 }

@@ -2,6 +2,7 @@
 import { printError } from '../../core/host/printing.ts';
 import type { ExplainOptions } from '../../sim/explain/explain.ts';
 import { Budget } from '../../sim/report/format.ts';
+import { setHeartbeat } from '../../sim/world/heartbeat.ts';
 
 /** The least time between two lines in a log. */
 const intervalMs = 5000;
@@ -21,7 +22,13 @@ export class StepProgress {
     return this.line.elapsedMs;
   }
 
+  /** Shows the text, also during the runs that follow, until the next call or `clear`. */
   show(text: string): void {
+    setHeartbeat(() => this.print(text));
+    this.print(text);
+  }
+
+  private print(text: string): void {
     this.line.show(text);
     if (process.stderr.isTTY || this.elapsedMs - this.printedMs < intervalMs) return;
     this.printedMs = this.elapsedMs;
@@ -29,6 +36,7 @@ export class StepProgress {
   }
 
   clear(): void {
+    setHeartbeat(undefined);
     this.line.clear();
   }
 }

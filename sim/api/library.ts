@@ -23,7 +23,7 @@ import {
   firstTriggeredFault,
   planCrashPoints,
 } from '../search/crash_points.ts';
-import { attemptsDefault, shrink as shrinkRequest } from '../search/shrink.ts';
+import { shrink as shrinkRequest } from '../search/shrink.ts';
 import { describeShrunkRun } from '../search/shrunk_steps.ts';
 import { withGateway } from '../services/etcd/gateway/gateway.ts';
 import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
@@ -99,7 +99,7 @@ export interface RunOptions extends RunOverrides {
 
 /** Options of `shrink`. */
 export interface ShrinkOptions {
-  /** The most candidate runs to try (default 500), or Infinity. The same budget gives the same result. */
+  /** The most candidate runs to try, or Infinity (default: as many as a `simTest` spends on such a run). */
   readonly attempts?: number;
   /** The scenario of a trace that is not from the catalogue. */
   readonly scenario?: ScenarioInput;
@@ -176,8 +176,8 @@ export interface ShrunkRun extends Run {
   /** The remaining faults and requests, one per line. */
   readonly steps: readonly string[];
   /**
-   * True if the shrinker ran out of things to try. False if it used up its `attempts` first, so that more of
-   * them may give a smaller run.
+   * True if the shrinker ran out of things to try. False if it used up its budget first, so that more
+   * `attempts` may give a smaller run.
    */
   readonly exhausted: boolean;
 }
@@ -203,8 +203,8 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
 
 /**
  * Replays a run from its fault schedule, and compares the result with the original. `recorded` is a result of
- * `run` or `shrink`, or the path of a trace. Pass `scenario` for a trace whose scenario is not built in.
- * Throws UsageError if the trace is unreadable or its scenario is missing.
+ * `run` or `shrink`, or the path of a trace. Pass `scenario` for a trace whose scenario is not built in, or
+ * to replay on another one. Throws UsageError if the trace is unreadable or its scenario is missing.
  *
  * @example
  * import { replay } from 'detcd';
@@ -224,7 +224,7 @@ export function replay(recorded: Run | string, scenario?: ScenarioInput): Replay
 
 /**
  * Removes faults, requests, clients and time from a failing run while its first violation still reproduces.
- * It stops after `attempts` candidate runs (default 500). `failed` and `scenario` are as for `replay`. Throws
+ * The same options always give the same result. `failed` and `scenario` are as for `replay`. Throws
  * ShrinkError if the run has no violation or is not deterministic, and UsageError for invalid input.
  *
  * @example
@@ -234,11 +234,7 @@ export function replay(recorded: Run | string, scenario?: ScenarioInput): Replay
  * if (!result.passed) console.log(shrink(result, { attempts: 100 }).steps.join('\n'));
  */
 export function shrink(failed: Run | string, options: ShrinkOptions = {}): ShrunkRun {
-  const { attempts = attemptsDefault, scenario } = checkInput(
-    shrinkOptionsSchema,
-    options,
-    'shrink() options',
-  );
+  const { attempts, scenario } = checkInput(shrinkOptionsSchema, options, 'shrink() options');
   const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
   const shrunk = shrinkRequest(request, { attempts });
   const { file, after, exhausted, violation } = shrunk;
@@ -427,7 +423,8 @@ function recordingOf(recorded: Run | string, scenario: ScenarioInput | undefined
   if (typeof recorded !== 'string') {
     const known = recordings.get(recorded);
     if (known === undefined) throw new UsageError('expected a result of run(), or the path of a trace.');
-    return known;
+    if (scenario === undefined) return known;
+    return { ...known, request: { ...known.request, scenario: load(scenario, caller) } };
   }
   const file = readRunFile(recorded);
   if (file.info.options.imported !== undefined)

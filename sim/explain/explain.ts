@@ -21,7 +21,8 @@ import { faultsOf } from '../faults/registry.ts';
 import { faultsEndNsOf, isAnnotation, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
 import { noLivelock } from '../run/recovery/livelock.ts';
 import type { RunRequest } from '../run/run.ts';
-import { eventsOf, type Outcome, Replays } from '../search/replays.ts';
+import { eventsOf } from '../search/budget.ts';
+import { type Outcome, Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
 import type {
@@ -45,7 +46,7 @@ import {
 import { align, counterparts, describeDifference, firstDifference } from './compare.ts';
 import { completeDiagnosis, diagnose } from './diagnose.ts';
 import { distinctSummaries } from './distinguish.ts';
-import { faultGroupsOf, withFaultGroupMoved, withoutFaultGroup } from './faults.ts';
+import { faultGroupsOf, withFaultGroupMoved, withoutFaultGroup } from '../search/fault_edits.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
 import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';

@@ -5,6 +5,7 @@
 import { UsageError } from '../base/usage_error.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { Recorder } from '../run/world/recorder.ts';
+import { budgetFor, workOf } from '../search/budget.ts';
 import { caseOf, type Outcome, type Replay, type ReplayOptions, type Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { DeterminismError } from '../world/guard.ts';
@@ -35,7 +36,7 @@ export class ReplayBudget {
     this.replayer = replayer;
     this.failing = failing;
     // The `+ 1` avoids a division by zero.
-    this.left = options.replays ?? Math.floor(plannedTraceEvents / (failing.trace.length + 1));
+    this.left = options.replays ?? Math.floor(budgetFor('explaining', replayer.original) / workOf(failing));
     this.onReplay = options.onReplay;
   }
 
@@ -71,9 +72,9 @@ export class ReplayBudget {
     const needsRecording = options.capture !== undefined && known?.verdict?.passed === true;
     const needsRun = known === undefined || needsRecording;
     const replay = needsRun ? this.attempt(() => this.replayer.run(edited, options)) : { outcome: known };
-    this.events += replay?.outcome.events ?? 0;
+    this.events += replay?.outcome.work ?? 0;
     // Replays that are much longer than planned use up the whole budget early.
-    this.left = this.events < eventsMax ? this.left - 1 : 0;
+    this.left = this.events < budgetFor('explaining', this.replayer.original) ? this.left - 1 : 0;
     return replay;
   }
 

@@ -9,6 +9,7 @@ import { type RunRequest, runScenario } from '../run/run.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
 import { retireWorker } from '../runtimes/node/session.ts';
+import type { Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { differentCode, FingerprintUnion } from '../trace/fingerprint.ts';
 import { createViolation, type Violation, violationKey } from '../trace/violation.ts';
@@ -32,13 +33,18 @@ export function notReproducible(seed: string): Violation {
   );
 }
 
-/** Repeats a run. Returns lines that explain how it differs from `file`, or null if it does not. */
-export function findDivergence(request: RunRequest, file: RunFile): string[] | null {
+/**
+ * Repeats a run. Returns lines that explain how it differs from `file`, or null if it does not. With
+ * `replays`, the same repetition also records the run for its explanation.
+ */
+export function findDivergence(request: RunRequest, file: RunFile, replays?: Replays): string[] | null {
   // Node programs share a worker thread, so a failure is repeated in a new one.
   if (!file.info.verdict.passed) retireWorker();
-  const second = runScenario(request);
+  const second = replays?.repeatOriginal() ?? runScenario(request);
   const isSameTrace = second.info.digest === file.info.digest;
   if (isSameTrace && outcomeOf(second) === outcomeOf(file)) return null;
+  // Only a plain run can show that the scenario is to blame, and not the recorder.
+  if (replays !== undefined) return findDivergence(request, file);
   const { conflicts } = new FingerprintUnion([file.info.fingerprint, second.info.fingerprint]);
   if (conflicts.length > 0) return [`${differentCode(conflicts).message}. Run it again.`];
   const { message, details } = notReproducible(request.seed);

@@ -20,6 +20,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { FingerprintUnion } from '../trace/fingerprint.ts';
 import { runCampaign } from './campaign.ts';
 import { withLeakWarnings } from '../search/leaks.ts';
+import { Replays } from '../search/replays.ts';
 
 export interface LocalRunnerOptions {
   readonly scenario: LoadedScenario;
@@ -34,6 +35,8 @@ export interface LocalRunnerOptions {
   readonly coverage?: SeedCoverage | undefined;
   /** The wall time after which the test fails (default: none). */
   readonly timeoutMs?: number;
+  /** Called with a description of each step that starts, such as `confirming seed 7`. */
+  readonly onStep: (step: string) => void;
   /** Called with the wall time of each run. */
   readonly onRun: (wallMs: number) => void;
 }
@@ -75,6 +78,7 @@ export class LocalRunner {
     const { scenario, settings, replayStored, crashPoints } = this.options;
     const startMs = performance.now();
     const seeded = { ...settings, scenario, seed };
+    this.options.onStep(`seed ${seed}`);
     const coverage = this.options.coverage && [];
     const search = crashPoints && (await this.searchCrashPoints(seeded, crashPoints, coverage));
     let request = search === null ? seeded : this.runToReport(search, seeded);
@@ -154,7 +158,7 @@ export class LocalRunner {
 
 /** `problem` explains why the seed has no valid verdict: it threw, or it is nondeterministic. */
 type CheckedRun =
-  | { readonly file: RunFile; readonly problem: null }
+  | { readonly file: RunFile; readonly problem: null; readonly replays?: Replays }
   | { readonly file: RunFile | null; readonly problem: readonly string[]; readonly isUsageError?: true };
 
 /**
@@ -165,6 +169,8 @@ type CheckedRun =
  */
 function checkedRunner({
   onRun,
+  onStep,
+  isSought,
   timeoutMs = Infinity,
 }: LocalRunnerOptions): (request: RunRequest, coverage?: Coverage) => CheckedRun {
   const leakReplaysEndMs = performance.now() + timeoutMs / 3;
@@ -180,13 +186,17 @@ function checkedRunner({
       const finished = timed(() => withCoverage(coverage, () => runScenario(request)));
       const file = withLeakWarnings(request, finished, () => performance.now() < leakReplaysEndMs);
       if (isDebugging() || (first !== undefined && file.info.verdict.passed)) return { file, problem: null };
-      const repeat = (): string[] | null => findDivergence(request, file);
+      const { verdict } = file.info;
+      onStep(`repeating seed ${request.seed}${verdict.passed ? '' : ', which has failed'}`);
+      const isExplained = verdict.violations.length > 0 && !isSought(verdict);
+      const replays = isExplained ? new Replays(request, file) : undefined;
+      const repeat = (): string[] | null => findDivergence(request, file, replays);
       // A failure is repeated in a new thread, so its time says nothing about later runs.
       const problem =
-        (file.info.verdict.passed ? timed(repeat) : repeat()) ??
+        (verdict.passed ? timed(repeat) : repeat()) ??
         (first === undefined ? null : findDivergence(...first));
       first ??= [request, file];
-      return problem === null ? { file, problem: null } : { file, problem };
+      return problem === null ? { file, problem: null, ...(replays && { replays }) } : { file, problem };
     } catch (error) {
       const redact = redactorOf(request.scenario);
       if (error instanceof UsageError)

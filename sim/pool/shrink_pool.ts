@@ -36,14 +36,14 @@ export class ShrinkThreads implements ParallelRunner {
   constructor(
     threads: readonly PoolThread[],
     { scenario, ...base }: LoadedRequest,
-    { current, file, target, replays }: Search,
+    { simulatedCase, file, target, replays }: Search,
   ) {
     this.width = threads.length;
     const shared = { kind: 'candidate', scenario: scenario.origin.reference(), base, target } as const;
     this.taskOf = (candidate) => ({ ...shared, candidate, eventsMax: replays.eventsMaxOf(candidate) });
     this.digest = file.info.digest;
     this.slots = threads.map((thread) => {
-      thread.startCandidate(this.taskOf(current));
+      thread.startCandidate(this.taskOf(simulatedCase));
       return { thread, state: 'verifying', key: null };
     });
   }

@@ -113,9 +113,11 @@ export class TestWorkers {
   }
 
   /** Returns what runs the candidates of a search with up to `attempts` runs, once that is worthwhile. */
-  shrinker(request: LoadedRequest, search: Search, attempts: number): ParallelRunner | undefined {
+  shrinker(request: LoadedRequest, search: Search, attempts?: number): ParallelRunner | undefined {
+    // Without a set number, a search is likely to go on for about as long as it has lasted.
+    const runsLeft = attempts === undefined ? search.tried : attempts - search.tried;
     // Many of the candidates that run ahead are not needed, and they get shorter as the run shrinks.
-    this.startThreads((Math.min(attempts - search.tried, attemptsDefault) * this.runMs) / 2);
+    this.startThreads((Math.min(runsLeft, attemptsDefault) * this.runMs) / 2);
     const threads = this.allowed().map(({ thread }) => thread);
     return threads.length === 0 ? undefined : new ShrinkThreads(threads, request, search);
   }

@@ -5,7 +5,7 @@ import type { RunRequest } from '../run/run.ts';
 import { readProjectFile } from '../runtimes/node/project_paths.ts';
 import type { ShrinkResult } from '../search/shrink.ts';
 import { faultsOf } from '../faults/registry.ts';
-import { countFaultGroups } from '../explain/faults.ts';
+import { countFaultGroups } from '../search/fault_edits.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { withoutCredentials } from '../files/run_files.ts';
 import { plural } from './format.ts';
@@ -59,7 +59,7 @@ export function explainedShrunk(
   const { scenario } = request;
   const faultsBefore = countFaultGroups(shrunk.before.faultSchedule, faultsOf(scenario), scenario);
   return explained(request, shrunk.file, {
-    shrunk: { faultsBefore, isMinimal: shrunk.exhausted && shrunk.abandoned === 0 },
+    shrunk: { faultsBefore, isMinimal: shrunk.areFaultsMinimal && shrunk.abandoned === 0 },
     earlier: shrunk.replays,
     ...options,
   });

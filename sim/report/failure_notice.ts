@@ -16,7 +16,8 @@ import { UsageError } from '../base/usage_error.ts';
 import { writeTrace } from '../files/run_files.ts';
 import type { RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { redacted } from './explained_run.ts';
+import { explained, redacted, type ReportedRunOptions } from './explained_run.ts';
+import { formatExplanation } from './explanation_text.ts';
 import { formatViolation } from './format.ts';
 import { headlineLines } from './violation_text.ts';
 import { recordLastFailure } from '../files/run_records.ts';
@@ -67,6 +68,20 @@ export function reportAtOnce(
   ];
   printUnbuffered(lines.map((line) => `${printable(line)}\n`).join(''));
   return command;
+}
+
+/** Prints the steps of a failing run before it is shrunk, and returns it with them. That takes one recording. */
+export function printStepsAtOnce(
+  request: RunRequest,
+  original: RunFile,
+  options: ReportedRunOptions,
+): RunFile {
+  const file = explained(request, original, { ...options, replays: 0 });
+  const { explanation } = file.info;
+  if (explanation === undefined) return file;
+  const lines = ['Before shrinking:', ...formatExplanation(explanation)];
+  printUnbuffered(`${lines.map((line) => `  ${line}\n`).join('')}\n`);
+  return file;
 }
 
 /** A directory that cannot be written must not hide the violation. The final write reports that error. */

@@ -3,11 +3,12 @@ import { pathToFileURL } from 'node:url';
 import { UsageError } from '../base/usage_error.ts';
 import type { ExplainOptions } from '../explain/explain.ts';
 import type { RunRequest } from '../run/run.ts';
-import { shrink, ShrinkError, type ShrinkOptions } from '../search/shrink.ts';
+import { Replays } from '../search/replays.ts';
+import { shrink, ShrinkError, type ShrinkOptions, type ShrinkResult } from '../search/shrink.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { describeShrinking, explained, explainedShrunk, redacted } from './explained_run.ts';
 import { detailsBesides, formatExplanation } from './explanation_text.ts';
-import { reportAtOnce } from './failure_notice.ts';
+import { printStepsAtOnce, reportAtOnce } from './failure_notice.ts';
 import { plural } from './format.ts';
 import { redactorOf } from './redaction.ts';
 import { furtherViolationLines, headlineLines, injectionLines, shrunkValueLines } from './violation_text.ts';
@@ -22,10 +23,12 @@ export interface FailureOptions {
   readonly directory: string;
   /** The command that reproduces the failure. */
   readonly reproduce: string;
-  /** The means of shrinking it further, as the subject of a sentence (default: the option of `simTest`). */
+  /** The means of shrinking it further, as the subject of a sentence (default: `detcd shrink`). */
   readonly shrinkFurther?: string;
   readonly shrinking: ShrinkOptions;
   readonly explaining: ExplainOptions;
+  /** Called with the shrinker's result, unless it has none. */
+  readonly onResult?: (shrunk: ShrinkResult) => void;
 }
 
 /** Shrinks a failing run and writes its timeline. Returns the report, headline first. */
@@ -42,7 +45,7 @@ export function explainFailure(request: RunRequest, file: RunFile, options: Fail
       writeTimeline(shown, directory),
     ];
   }
-  const isShrunk = !isDebugging() && options.shrinking.attempts > 0;
+  const isShrunk = !isDebugging() && options.shrinking.attempts !== 0;
   reportAtOnce(request, file, { directory: () => directory, reproduce: () => reproduce, isShrunk });
   const shrunk = isDebugging()
     ? { file: redacted(request, file), lines: [] }
@@ -70,21 +73,27 @@ export function explainFailure(request: RunRequest, file: RunFile, options: Fail
 function shrinkFailure(
   request: RunRequest,
   original: RunFile,
-  { directory, reproduce, shrinking, explaining, shrinkFurther = 'More `shrinkAttempts`' }: FailureOptions,
+  options: FailureOptions,
 ): { file: RunFile; lines: string[] } {
+  const { directory, reproduce, shrinking, explaining, shrinkFurther = '`npx detcd shrink`' } = options;
+  const { replays = new Replays(request, original) } = shrinking;
   try {
+    if (shrinking.attempts !== 0)
+      writeRunFiles(
+        directory,
+        printStepsAtOnce(request, original, { ...explaining, reproduce, earlier: replays }),
+      );
     const shrunk = shrink(request, {
       ...shrinking,
-      original,
+      replays,
       isExplained: true,
-      onShrunk(best) {
-        writeRunFiles(directory, redacted(request, best));
-        shrinking.onShrunk?.(best);
-      },
+      onShrunk: (best) => writeRunFiles(directory, redacted(request, best)),
     });
+    options.onResult?.(shrunk);
     const file = explainedShrunk(request, shrunk, { ...explaining, reproduce });
     const lines = describeShrinking(file.info, shrunk);
-    if (!shrunk.exhausted)
+    const mayHaveSimplerInput = !shrunk.exhausted && file.info.input !== undefined;
+    if (!shrunk.areFaultsMinimal || mayHaveSimplerInput)
       lines.push(
         `Shrinking stopped after ${plural(shrunk.tried, 'attempt')}. ${shrinkFurther} may shrink it further.`,
       );

@@ -87,6 +87,11 @@ export interface RunRequest extends RunParameters {
   readonly faultSchedule?: readonly ScheduledFault[];
   /** Gives the world a recorder, with or without source lines (default: none). It does not change the run. */
   readonly capture?: 'sources' | 'messages';
+  /**
+   * Makes the run a draft for the shrinker, with at most this `recoveryMs` and a tighter default deadline. A
+   * correct system can fail in a draft, so its verdict is never reported.
+   */
+  readonly draftRecoveryMs?: number;
 }
 
 /** Runs a scenario to its end. `onProgress` is called now and then with the virtual time. */
@@ -194,7 +199,7 @@ export class Run {
       : request;
     this.world = world;
     this.injector = injector;
-    this.recovery = new RecoveryGoals(world, scenario);
+    this.recovery = new RecoveryGoals(world, scenario, request.draftRecoveryMs !== undefined);
     this.livelocks = new LivelockCheck(world, {
       recoverWithinMs: scenario.recoverWithinMs,
       isBusyWithoutFaults: (machines) => this.isBusyWithoutFaults(machines, request, reload),
@@ -468,9 +473,10 @@ export class Run {
   finish(): void {
     const { services, world } = this;
     if (world.healedNs < Infinity) return;
-    const { scenario } = this.request;
+    const { scenario, draftRecoveryMs = Infinity } = this.request;
     const neededMs = Math.max(...services.map(({ service }) => service.recoveryMs ?? defaultRecoveryMs));
-    const { windDownMs = 0, recoveryMs = neededMs } = scenario;
+    const { windDownMs = 0 } = scenario;
+    const recoveryMs = Math.min(scenario.recoveryMs ?? neededMs, draftRecoveryMs);
     this.runUntil(Infinity);
     this.advance(() => {
       world.stopNemesis();

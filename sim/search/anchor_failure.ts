@@ -1,32 +1,23 @@
 /**
  * Turns a failing run into a stored failure: a seed, and steps that wait for events and inject faults. A test
  * later replays the steps with other seeds too, where a workload of three operations would rarely meet the
- * bug. So only the faults, the knobs and the duration are shrunk, and never the workload or the machines.
+ * bug. So the steps come from the shrinker's smallest case that still has the whole workload and all machines.
  *
  * A run's case is the part of its input that shrinking edits: its sizes, faults, knobs and operations.
  */
-import { isAnnotation, withoutRecovery } from '../faults/schedule.ts';
 import { openRun, type RunRequest } from '../run/run.ts';
-import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { anchorFaults, type AnchorOptions, withRoundSleeps } from './anchors.ts';
 import { replayFailure, type StoredFailure } from './neighbourhood.ts';
-import { caseOf, requestOfCase } from './replays.ts';
-import { shrink, type ShrinkOptions } from './shrink.ts';
+import { caseOf, requestOfCase, type RunCase } from './replays.ts';
+import type { ShrinkResult } from './shrink.ts';
 
 type Redact = NonNullable<AnchorOptions['redact']>;
 
-/** A schedule with more entries is shrunk further, even if the budget for its report has run out. */
-const reviewableLength = 6;
-/** The budget for that. It is spent once, and the result is kept for years. */
-export const stepsBudget = { attempts: 100, eventsMax: 4_000_000 };
-
-/** Whether a shrunk run still has the machines, the workload and the input of the run that it came from. */
-export function hasSameWorkload({ options }: RunInfo, { options: original }: RunInfo): boolean {
-  const workloadKey = ({ members, clients, load, inputPath }: RunInfo['options']): string =>
-    JSON.stringify([members, clients, load, inputPath]);
-  return workloadKey(options) === workloadKey(original);
+/** Identifies the machines, the workload and the input of a case. */
+function workloadKey({ members, clients, load, inputPath }: RunCase): string {
+  return JSON.stringify([members, clients, load, inputPath]);
 }
 
 /** Returns a predicate that accepts the runs with the same failure as this violation. */
@@ -35,27 +26,23 @@ export function hasViolation(violation: Violation): (info: RunInfo) => boolean {
 }
 
 /**
- * Converts a failing run to the shortest steps that are seen to reproduce its first violation, or returns
- * null if none do. `original` is the run of `request`. `reported` is the run that the user was shown: the
- * same one, or a shrunk one with the same workload. `redact` removes credentials from the steps, and `onRun`
- * is called after each shrink attempt.
+ * Converts the shrunk failure of `request` to the shortest steps that are seen to reproduce its violation, or
+ * returns null if none do. `redact` removes credentials from the steps.
  */
-export function shrinkToSteps(
+export function stepsOfShrunk(
   request: RunRequest,
-  original: RunFile,
-  reported: RunFile,
-  { redact, onRun }: { readonly redact: Redact; readonly onRun?: ShrinkOptions['onRun'] },
+  { before, history, violation, replays }: ShrinkResult,
+  redact: Redact,
 ): StoredFailure | null {
-  // The shrinking of `reported` may have stopped with many faults left.
-  const shrunk = shrinkForReview(request, reported, onRun);
-  const isFailure = hasViolation(reported.info.verdict.violations[0] as Violation);
+  const cases = history.filter((each) => workloadKey(each) === workloadKey(before));
+  const isFailure = hasViolation(violation);
   // `replayFailure` tries the stored run, then variations. The steps must fail as they are stored.
   const failsInFirstRun = (stored: StoredFailure): boolean =>
     replayFailure(request, stored, { isFailure, last: 1 }).failing !== undefined;
   // Steps are replayed at the scenario's full duration, where the faults of a shortened run may no longer
-  // cause the failure. So fall back to the less shrunk runs.
-  for (const { info } of new Set([shrunk, reported, original])) {
-    const exact = anchoredFailure(request, info, redact);
+  // cause the failure. So fall back to less shrunk cases, in growing strides.
+  for (const runCase of new Set([1, 2, 4, 8, cases.length].flatMap((back) => cases.at(-back) ?? []))) {
+    const exact = anchoredFailure(request, replays.original.info, redact, runCase);
     // Round sleeps are easier to read, but they move the faults and may lose the bug.
     const rounded = { ...exact, steps: withRoundSleeps(exact.steps) };
     if (failsInFirstRun(rounded)) return rounded;
@@ -64,24 +51,19 @@ export function shrinkToSteps(
   return null;
 }
 
-/** Shrinks a run's faults further if they are too many for a person to review. Else returns the same run. */
-function shrinkForReview(request: RunRequest, file: RunFile, onRun: ShrinkOptions['onRun']): RunFile {
-  const faults = withoutRecovery(file.info.faultSchedule).filter((each) => !isAnnotation(each));
-  if (faults.length <= reviewableLength) return file;
-  // Passing `original` saves the shrinker from repeating that run. `onRun` reports its progress.
-  const options = { ...stepsBudget, onlyFaults: true, original: file, ...(onRun && { onRun }) };
-  const replayRequest = requestOfCase(request, caseOf(file.info));
-  return shrink(replayRequest, options).file;
-}
-
 /**
- * Repeats a failing run to find the event before each fault, and returns it as a stored failure. `info`
- * describes that run, which may be a shrunk version of `request`. `redact` removes credentials from the
- * steps.
+ * Repeats a case of the failing run `info` to find the event before each fault, and returns it as a stored
+ * failure. `redact` removes credentials from the steps.
  */
-export function anchoredFailure(request: RunRequest, info: RunInfo, redact: Redact): StoredFailure {
-  const { seed, input, options, verdict } = info;
-  const run = openRun(requestOfCase(request, caseOf(info)));
+export function anchoredFailure(
+  request: RunRequest,
+  info: RunInfo,
+  redact: Redact,
+  runCase = caseOf(info),
+): StoredFailure {
+  const { seed, input, verdict } = info;
+  const { knobs } = runCase;
+  const run = openRun(requestOfCase(request, runCase));
   // The steps must not make a fault last longer than a scenario's own nemesis script does.
   const isScripted = typeof request.scenario.nemesis === 'function';
   const steps = anchorFaults(run, { isScripted, redact });
@@ -90,7 +72,7 @@ export function anchoredFailure(request: RunRequest, info: RunInfo, redact: Reda
     violation: verdict.violations[0]?.id ?? '',
     seed,
     ...(input !== undefined && { input }),
-    ...(options.knobs && { knobs: options.knobs }),
+    ...(Object.keys(knobs).length > 0 && { knobs }),
     steps,
   };
 }

@@ -2,10 +2,16 @@
  * The shrinker's search state. A case is the editable input of a run: its sizes, faults and operations. A
  * candidate is a smaller case to try, and the control run of a case is that case without its faults.
  *
- * A candidate is accepted only if it has the target violation, which is the one being shrunk, and its control
- * run has no violation that the original's control run lacks.
+ * A case is verified if its full run has the target violation, which is the one being shrunk, and its control
+ * run has no violation that the original's control run lacks. Only a verified case is ever reported.
  *
- * A candidate runs on after its violation, because an accepted run is saved at once and must be complete.
+ * That is too expensive for every candidate, so candidates run as drafts: with a short recovery phase, and
+ * without a control run. Now and then the last accepted draft is verified. If that fails, the search returns
+ * to an earlier one that holds, and verifies every candidate from there on:
+ *
+ *     original   draft   draft   draft   draft
+ *     verified           holds   fails   fails
+ *                        `-- the search goes on here, without drafts
  *
  * Candidates are considered one by one, while worker threads prefetch: they run the upcoming ones in case
  * those are needed. `replays` simulates cases and caches their outcomes.
@@ -13,18 +19,12 @@
 import { assert } from '../../core/base/assert.ts';
 import { isAnnotation, withoutRecovery } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
-import type { ClientLoad, RunInfo } from '../trace/run_info.ts';
+import type { ClientLoad } from '../trace/run_info.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { verbatimText } from '../base/message.ts';
-import {
-  caseOf,
-  eventsOf,
-  caseKey,
-  type Outcome,
-  type Replay,
-  type Replays,
-  type RunCase,
-} from './replays.ts';
+import { budgetFor, workOf } from './budget.ts';
+import { bisect } from './removal.ts';
+import { caseOf, caseKey, type Outcome, type Replay, type Replays, type RunCase } from './replays.ts';
 
 /** Returns the client's kept operation ranges, or null if it runs its whole script. */
 export function operationRangesOf({ load }: RunCase, client: number): ClientLoad['operations'] | null {
@@ -115,15 +115,13 @@ function distinguishingWords(violation: Violation): string {
 
 export interface SearchOptions {
   /**
-   * The most candidates to try. Control runs do not count. Each attempt also adds to a budget of events,
-   * which ends the search sooner if its runs are very long.
+   * The most candidates to try (default: as many as budget.ts allows). Verification does not count. A search
+   * whose runs are very long ends sooner.
    */
-  readonly attempts: number;
-  /** A further limit on the events of all runs (default: none). */
-  readonly eventsMax?: number;
+  readonly attempts?: number | undefined;
   /** Whether an explanation follows. The runs that it can reuse are then recorded (default false). */
   readonly isExplained?: boolean;
-  /** Called with each accepted run, which is the smallest so far. */
+  /** Called with each verified run, which is the smallest so far. */
   readonly onShrunk?: (file: RunFile) => void;
   /** Called after every attempt. */
   readonly onRun?: (search: Search) => void;
@@ -151,21 +149,23 @@ export interface ParallelRunner {
   take(candidate: RunCase): CandidateResult | undefined;
 }
 
-const attemptBudget = { originalRuns: 3, eventsMin: 50_000, eventsMax: 500_000 };
+/** Thrown when a draft does not hold. The search is then at a verified case, and makes no more drafts. */
+export class MisleadingDraft extends Error {}
 
-/**
- * The events that one attempt adds to the budget: enough for a candidate and its control run, which is often
- * the longer one. The upper limit keeps a storm in the original run from being repeated for every attempt.
- */
-function eventsPerAttempt(original: RunInfo): number {
-  const { originalRuns, eventsMin, eventsMax } = attemptBudget;
-  return Math.min(Math.max(originalRuns * eventsOf(original), eventsMin), eventsMax);
+/** A case with the target violation, and its run. */
+interface FailingCase {
+  readonly case: RunCase;
+  readonly file: RunFile;
 }
+
+/** Drafts are verified once they have cost this many full runs, so that an interrupted search has a result. */
+const runsPerVerification = 8;
 
 /** Holds the smallest failing run so far, and tries candidates to replace it. */
 export class Search {
   readonly target: string;
   current: RunCase;
+  /** The run of `current`, which may be a draft. */
   file: RunFile;
   violation: Violation;
   /** The number of candidates that ran. `accepted` counts those that reproduced the violation. */
@@ -174,16 +174,25 @@ export class Search {
   /** The number of runs that were abandoned because they had too many events. */
   abandoned = 0;
   pass = '';
+  /** The `recoveryMs` of drafts. Undefined while each candidate is verified. */
+  draftRecoveryMs: number | undefined;
+  /** The cases that were accepted and not refuted, in order, from the original one. */
+  readonly history: RunCase[];
   readonly replays: Replays;
   private readonly options: SearchOptions;
   private parallel: ParallelRunner | undefined;
-  private eventsLeft: number;
+  private readonly attempts: number;
+  private work = 0;
+  private workMax: number;
+  /** The last verified case, and the value of `work` at that time. */
+  private verified: FailingCase & { readonly work: number };
   /** The key of each rejected candidate. */
   private readonly rejected = new Set<string>();
   private readonly original: { readonly case: RunCase; readonly violation: Violation };
 
-  /** Starts from `file`, the original failing run, whose `violation` becomes the target. */
-  constructor(replays: Replays, file: RunFile, violation: Violation, options: SearchOptions) {
+  /** Starts from the original run of `replays`, whose `violation` becomes the target. */
+  constructor(replays: Replays, violation: Violation, options: SearchOptions) {
+    const file = replays.original;
     this.replays = replays;
     this.file = file;
     this.violation = violation;
@@ -191,12 +200,14 @@ export class Search {
     this.current = caseOf(file.info);
     this.original = { case: this.current, violation };
     this.options = options;
-    // Simulated events have a budget too, so that very long runs end the search sooner.
-    this.eventsLeft = Math.min(options.attempts * eventsPerAttempt(file.info), options.eventsMax ?? Infinity);
+    this.history = [this.current];
+    this.verified = { case: this.current, file, work: 0 };
+    this.attempts = options.attempts ?? Infinity;
+    this.workMax = this.attempts * budgetFor('attempt', file);
     this.cacheAsOwnControlIfFaultless(this.current);
   }
 
-  /** The smallest run so far. The target comes first, because reports lead with the first violation. */
+  /** The current run. The target comes first, because reports lead with the first violation. */
   get best(): RunFile {
     const { info, trace } = this.file;
     const violations = [...new Set([this.violation, ...info.verdict.violations])];
@@ -204,7 +215,59 @@ export class Search {
   }
 
   get isOutOfBudget(): boolean {
-    return this.tried >= this.options.attempts || this.eventsLeft <= 0;
+    return this.tried >= this.attempts || this.work >= this.workMax;
+  }
+
+  /** Starts to spend one share of the budget, unless the caller has set the number of attempts. */
+  spendOn(purpose: Parameters<typeof budgetFor>[0]): void {
+    if (this.options.attempts === undefined)
+      this.workMax = this.work + budgetFor(purpose, this.replays.original);
+  }
+
+  /** Whether the current case has the violation as a draft. This is not an attempt. */
+  failsAsDraft(): boolean {
+    return this.run(this.drafted(this.current)).file !== null;
+  }
+
+  /** Verifies the current case if it is a draft. Throws MisleadingDraft if it does not hold. */
+  verify(): void {
+    const drafts = this.history.splice(this.history.indexOf(this.verified.case) + 1);
+    // The number of drafts from the end that are given up. Giving up all of them always holds.
+    const holdsWithout = (count: number): boolean => {
+      const draft = drafts.at(-1 - count) as RunCase;
+      const { file } = this.run(draft, [withoutFaults(draft)]);
+      const holds = file !== null && this.isSameBug(file) && this.passesControl(draft);
+      if (holds) this.verified = { case: draft, file, work: this.work };
+      return holds;
+    };
+    if (drafts.length === 0) return;
+    const refuted = holdsWithout(0) ? 0 : bisect(1, drafts.length, holdsWithout);
+    this.history.push(...drafts.slice(0, drafts.length - refuted));
+    this.accepted -= refuted;
+    this.moveTo(this.verified);
+    if (refuted < drafts.length) this.options.onShrunk?.(this.best);
+    if (refuted === 0) return;
+    this.draftRecoveryMs = undefined;
+    throw new MisleadingDraft();
+  }
+
+  /** Calls `verify` if that costs little next to the drafts since the last call. */
+  verifyIfDue(): void {
+    if (this.work - this.verified.work > runsPerVerification * workOf(this.verified.file)) this.verify();
+  }
+
+  /** The current case in the form in which `file` has run it. */
+  get simulatedCase(): RunCase {
+    return this.file === this.verified.file ? this.current : this.drafted(this.current);
+  }
+
+  private get isDrafting(): boolean {
+    return this.draftRecoveryMs !== undefined;
+  }
+
+  private drafted(runCase: RunCase): RunCase {
+    const { draftRecoveryMs } = this;
+    return draftRecoveryMs === undefined ? runCase : { ...runCase, draftRecoveryMs };
   }
 
   /** Runs a candidate, and returns whether it reproduces the violation. It is then the current case. */
@@ -219,11 +282,13 @@ export class Search {
    */
   attemptFirst(candidates: Iterable<RunCase>, allows: RunFilter = () => true): number | null {
     for (const { next, upcoming } of this.withLookahead(this.untried(candidates))) {
-      const failingRun = this.reproduce(next.candidate, upcoming);
+      const failingRun = this.reproduce(this.drafted(next.candidate), upcoming);
       this.tried++;
-      // The violation alone is not enough: `showsOriginalBug` also checks the control run.
       const isAccepted =
-        failingRun !== null && allows(failingRun) && this.showsOriginalBug(next.candidate, failingRun);
+        failingRun !== null &&
+        allows(failingRun) &&
+        this.isSameBug(failingRun) &&
+        (this.isDrafting || this.passesControl(next.candidate));
       if (isAccepted) this.accept(next.candidate, failingRun);
       else this.rejected.add(next.key);
       this.options.onRun?.(this);
@@ -240,10 +305,10 @@ export class Search {
     // Skip a candidate that is known to lack the violation. One that has it must run again for its trace.
     const cached = this.replays.known(candidate);
     if (cached !== undefined && findViolation(cached, this.target) === undefined) return null;
-    const casesToPrefetch = upcoming.map((each) => each.candidate);
+    const casesToPrefetch = upcoming.map((each) => this.drafted(each.candidate));
     // A spare thread starts the control run, which is needed if the candidate reproduces.
     const hasFaults = !candidate.faultSchedule.every(isAnnotation);
-    if (hasFaults) casesToPrefetch.push(withoutFaults(candidate));
+    if (hasFaults && !this.isDrafting) casesToPrefetch.push(withoutFaults(candidate));
     // The result has a file only if the run has the target violation.
     return this.run(candidate, casesToPrefetch).file;
   }
@@ -257,7 +322,7 @@ export class Search {
       // Keep requesting the workers, which may become available only in the middle of a search.
       this.parallel ??= this.options.parallel?.(this);
       const workerCount = this.parallel?.width ?? 0;
-      const attemptsLeft = this.options.attempts - this.tried;
+      const attemptsLeft = this.attempts - this.tried;
       const wantedLength = Math.min(1 + workerCount, attemptsLeft);
       queue.push(...take(candidates, wantedLength - queue.length));
       const next = queue.shift();
@@ -268,11 +333,11 @@ export class Search {
 
   /** Yields the candidates with their positions, but not duplicates, rejected ones or the current case. */
   private *untried(candidates: Iterable<RunCase>): Generator<Candidate, void, undefined> {
-    const seen = new Set([caseKey(this.current)]);
+    const seen = new Set([caseKey(this.drafted(this.current))]);
     let position = -1;
     for (const candidate of candidates) {
       position++;
-      const key = caseKey(candidate);
+      const key = caseKey(this.drafted(candidate));
       if (seen.has(key) || this.rejected.has(key)) continue;
       seen.add(key);
       yield { candidate, key, position };
@@ -286,10 +351,10 @@ export class Search {
   private run(candidate: RunCase, casesToPrefetch: readonly RunCase[] = []): CandidateResult {
     const result = this.parallel?.take(candidate) ?? this.runInThisThread(candidate, casesToPrefetch);
     this.replays.remember(candidate, result.outcome);
-    const { isTooLong, events } = result.outcome;
+    const { isTooLong, work } = result.outcome;
     // The shrinker reports this count, because an abandoned run may hide a smaller failure.
     if (isTooLong) this.abandoned++;
-    this.eventsLeft -= events;
+    this.work += work;
     return result;
   }
 
@@ -298,20 +363,23 @@ export class Search {
     const { replays } = this;
     this.parallel?.start(casesToPrefetch.filter((each) => replays.known(each) === undefined));
     // The explanation compares the failure with a run without faults, and can reuse this one's messages.
-    const isRecorded = this.options.isExplained === true && candidate.faultSchedule.length === 0;
+    const isControl = candidate.faultSchedule.length === 0 && candidate.draftRecoveryMs === undefined;
+    const isRecorded = this.options.isExplained === true && isControl;
     return candidateResultOf(replays.run(candidate, isRecorded ? { capture: 'messages' } : {}), this.target);
   }
 
-  /**
-   * Whether a candidate's run shows the original bug. The same violation is not enough, because a smaller run
-   * can have it for a new reason: "all 3 nodes finish" fails with 2 nodes. So without its faults, the
-   * candidate may have only the violations that the original has without its faults.
-   */
-  private showsOriginalBug(candidate: RunCase, { info }: RunFile): boolean {
-    const { original } = this;
-    // `findViolation` compares only keys. `isSameViolation` also compares the words of free-text messages.
+  /** Whether a run has the original violation. Besides its key, that compares the words of a free text. */
+  private isSameBug({ info }: RunFile): boolean {
     const found = findViolation(info, this.target);
-    if (found === undefined || !isSameViolation(found, original.violation)) return false;
+    return found !== undefined && isSameViolation(found, this.original.violation);
+  }
+
+  /**
+   * Whether a candidate's control run has only violations that the original's has. A smaller run can have the
+   * same violation for a new reason: "all 3 nodes finish" fails with 2 nodes.
+   */
+  private passesControl(candidate: RunCase): boolean {
+    const { original } = this;
     this.cacheAsOwnControlIfFaultless(candidate);
     const inControl = this.violationsWithoutFaults(candidate);
     // A control run that did not finish proves nothing.
@@ -340,14 +408,21 @@ export class Search {
 
   /** Makes a candidate that has reproduced the violation the smallest run so far. */
   private accept(candidate: RunCase, file: RunFile): void {
+    this.moveTo({ case: candidate, file });
+    this.history.push(this.current);
+    this.accepted++;
+    if (this.isDrafting) return;
+    this.verified = { case: this.current, file, work: this.work };
+    this.options.onShrunk?.(this.best);
+  }
+
+  private moveTo({ case: runCase, file }: FailingCase): void {
     const violation = findViolation(file.info, this.target);
     assert(violation !== undefined, 'an accepted run must have the target violation');
     // Use the recorded fault schedule, not the candidate's, because it omits faults that had no effect.
-    this.current = { ...candidate, faultSchedule: withoutRecovery(file.info.faultSchedule) };
+    this.current = { ...runCase, faultSchedule: withoutRecovery(file.info.faultSchedule) };
     this.file = file;
     this.violation = violation;
-    this.accepted++;
-    this.options.onShrunk?.(this.best);
   }
 }
 

@@ -18,7 +18,8 @@ import { resourceKey } from '../run/world/resources.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { ResourceGrowth, ResourceKind, RunInfo, RunWarning } from '../trace/run_info.ts';
 import type { SourceLine } from '../trace/violation.ts';
-import { caseOf, eventsOf, Replays, requestOfCase } from './replays.ts';
+import { eventsOf } from './budget.ts';
+import { caseOf, Replays, requestOfCase } from './replays.ts';
 
 /** A leak grows by at least this much in the repetitions, which is more than most pools hold. */
 const growthMin = 32;

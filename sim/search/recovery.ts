@@ -21,7 +21,7 @@ import { checkId } from '../run/verdict/reads.ts';
 /**
  * Whether more time or more work might prevent the violation. That depends on the code that reported it:
  *
- *     the scenario's final `check` function    yes, unless it found a duplicate, which no progress undoes
+ *     the scenario's final `check` function    yes, unless it found a duplicate or a forbidden log line
  *     the workload                             yes, because it demands that operations are served
  *     a liveness property of the scenario      yes, unlike a service's, whose deadline allows for recovery
  *     any other                                no, unless it may be `check`, which can report custom ids
@@ -31,7 +31,7 @@ export function mayBeLackOfProgress(
   { check }: CompleteScenario,
   faultPhaseEndMs: number,
 ): boolean {
-  if (id === checkId) return subject?.kind !== 'duplicate';
+  if (id === checkId) return subject?.kind !== 'duplicate' && !isForbiddenLine(subject);
   if (reporter === 'workload') return true;
   if (reporter === 'scenario' && kind === 'liveness') return true;
   // `check` runs after the fault phase. So do the history checkers, but they cite operations.
@@ -41,15 +41,25 @@ export function mayBeLackOfProgress(
 }
 
 /**
- * Whether two runs have the same events apart from their fault events, which suggests that the differing
- * faults had no effect. It compares only each event's kind, lane and time.
+ * Whether `none(logs(topic))` has failed. More time cannot withdraw such a line. But it may say that the
+ * program gave up waiting, so the shrinker must not make a fault last longer.
  */
-export function isSameBehaviour(a: Trace, b: Trace): boolean {
+export function isForbiddenLine(subject: Violation['subject']): boolean {
+  return subject?.kind === 'unexpectedItem' && subject.isPermanent === true;
+}
+
+/**
+ * Whether two runs have the same events apart from their fault events, which suggests that the differing
+ * faults had no effect. It compares only each event's kind, lane and time, up to `untilNs`.
+ */
+export function isSameBehaviour(a: Trace, b: Trace, untilNs: number): boolean {
+  const hasEnded = (trace: Trace, event: number): boolean =>
+    event === trace.length || (trace.timesNs[event] as number) > untilNs;
   for (let i = 0, j = 0; ; i++, j++) {
     while (i < a.length && a.kinds[i] === Kind.fault) i++;
     while (j < b.length && b.kinds[j] === Kind.fault) j++;
     // Once one trace has ended, the runs are the same only if the other has ended too.
-    if (i === a.length || j === b.length) return i === a.length && j === b.length;
+    if (hasEnded(a, i) || hasEnded(b, j)) return hasEnded(a, i) && hasEnded(b, j);
     if (a.kinds[i] !== b.kinds[j] || a.lanes[i] !== b.lanes[j] || a.timesNs[i] !== b.timesNs[j]) return false;
   }
 }

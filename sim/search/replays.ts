@@ -9,8 +9,6 @@
  * - **They can end early,** at the violation that answers the caller's question. That is sound only for the
  *   violations that a run reports as it goes, which are never withdrawn. `check` and the history checkers may
  *   accept a whole run although they would reject a prefix, so they are never called early.
- *
- * Work is counted in events and never in wall time, so the same failure always gives the same results.
  */
 import { type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
@@ -19,6 +17,7 @@ import { FingerprintUnion } from '../trace/fingerprint.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { ClientLoad, Knobs, RunInfo, Verdict } from '../trace/run_info.ts';
 import { DeterminismError } from '../world/guard.ts';
+import { eventsOf, workOf } from './budget.ts';
 
 /** The parts of a run that a replay may change. The scenario, the seed and the injected bugs are fixed. */
 export interface RunCase {
@@ -34,6 +33,8 @@ export interface RunCase {
   readonly knobs: Knobs;
   /** See `RunOptions.inputPath`. */
   readonly inputPath?: readonly number[];
+  /** See `RunRequest.draftRecoveryMs`. */
+  readonly draftRecoveryMs?: number;
 }
 
 /**
@@ -64,16 +65,26 @@ export function requestOfCase(base: RunRequest, runCase: RunCase): RunRequest {
 
 /** Identifies a case, whatever the order of its fields is. */
 export function caseKey(runCase: RunCase): string {
-  const { members, clients, durationMs, faultSchedule, load, knobs, inputPath = [] } = runCase;
-  return JSON.stringify([members, clients, durationMs, faultSchedule, load, knobs, inputPath]);
-}
-
-/**
- * Measures the work of a run as its scheduler events plus its trace events. A runaway loop may show in only
- * one of the two counts.
- */
-export function eventsOf({ summary }: RunInfo): number {
-  return summary.schedulerEvents + summary.traceEvents;
+  const {
+    members,
+    clients,
+    durationMs,
+    faultSchedule,
+    load,
+    knobs,
+    inputPath = [],
+    draftRecoveryMs,
+  } = runCase;
+  return JSON.stringify([
+    members,
+    clients,
+    durationMs,
+    faultSchedule,
+    load,
+    knobs,
+    inputPath,
+    draftRecoveryMs,
+  ]);
 }
 
 /** The part of a replay that is small enough to remember. */
@@ -82,7 +93,8 @@ export interface Outcome {
   readonly verdict: Pick<Verdict, 'passed' | 'violations'> | null;
   /** The faults that were injected. */
   readonly faultSchedule: readonly ScheduledFault[];
-  readonly events: number;
+  /** See `workOf`. */
+  readonly work: number;
   /** Set if it was abandoned because it had too many events. */
   readonly isTooLong?: true;
 }
@@ -117,8 +129,8 @@ const eventsWithSourcesMax = 250_000;
 export class Replays {
   /** The code that they tested. A replay of other code than the failing run's counts as abandoned. */
   readonly tested = new FingerprintUnion();
+  readonly original: RunFile;
   private readonly request: RunRequest;
-  private readonly originalEvents: number;
   private readonly outcomes = new Map<string, Outcome>();
   /** Only the last recording of each kind is kept, because it holds a whole world. */
   private readonly recordings = new Map<RunRequest['capture'], { key: string; replay: Replay }>();
@@ -126,11 +138,11 @@ export class Replays {
   /**
    * Starts from the failing run of `request`. Its fingerprint lets later replays detect edits to the code.
    */
-  constructor(request: RunRequest, { info }: RunFile) {
+  constructor(request: RunRequest, original: RunFile) {
     this.request = request;
-    this.originalEvents = eventsOf(info);
-    this.tested.add(info.fingerprint);
-    this.remember(caseOf(info), outcomeOf(info));
+    this.original = original;
+    this.tested.add(original.info.fingerprint);
+    this.remember(caseOf(original.info), outcomeOf(original));
   }
 
   /**
@@ -138,7 +150,9 @@ export class Replays {
    * budget of a run, because the shrinker can accept nothing unless that run finishes.
    */
   eventsMaxOf({ faultSchedule }: RunCase): number {
-    return faultSchedule.length === 0 ? Infinity : Math.max(eventsMaxFloor, growthMax * this.originalEvents);
+    return faultSchedule.length === 0
+      ? Infinity
+      : Math.max(eventsMaxFloor, growthMax * eventsOf(this.original.info));
   }
 
   /** Returns the cached outcome of a case, or undefined if it has not run. */
@@ -151,11 +165,20 @@ export class Replays {
     this.outcomes.set(caseKey(runCase), outcome);
   }
 
-  /** Repeats a run with a recorder for its explanation. A very long run omits the expensive source lines. */
+  /** Repeats a run with a recorder for its explanation. */
   record({ info }: RunFile): Replay {
-    return this.run(caseOf(info), {
-      capture: eventsOf(info) > eventsWithSourcesMax ? 'messages' : 'sources',
-    });
+    return this.run(caseOf(info), { capture: captureFor(info) });
+  }
+
+  /** Repeats the failing run from its request, with its nemesis, and keeps that run for `record`. */
+  repeatOriginal(): RunFile {
+    const { info } = this.original;
+    const capture = captureFor(info);
+    const run = openRun({ ...this.request, capture });
+    const file = run.close();
+    const replay = { outcome: outcomeOf(file), file: { ...file, services: run.services, world: run.world } };
+    this.recordings.set(capture, { key: caseKey(caseOf(info)), replay });
+    return file;
   }
 
   /**
@@ -182,13 +205,18 @@ export class Replays {
   }
 }
 
+/** The recording of a very long run omits the expensive source lines. */
+function captureFor(info: RunInfo): NonNullable<RunRequest['capture']> {
+  return eventsOf(info) > eventsWithSourcesMax ? 'messages' : 'sources';
+}
+
 /** Reduces a finished run to the part that is cached. */
-function outcomeOf(info: RunInfo): Outcome {
+function outcomeOf({ info, trace }: RunFile): Outcome {
   const { passed, violations } = info.verdict;
   return {
     verdict: { passed, violations },
     faultSchedule: withoutRecovery(info.faultSchedule),
-    events: eventsOf(info),
+    work: workOf({ info, trace }),
   };
 }
 
@@ -205,7 +233,6 @@ export function simulate(
 ): Replay {
   let earlyOutcome: Outcome | undefined;
   let run: Run | undefined;
-  const abandoned = (): Outcome => ({ verdict: null, faultSchedule: [], events: run?.world.events ?? 0 });
   try {
     run = openRun({ ...requestOfCase(base, runCase), ...(capture && { capture }) });
     const { world, services } = run;
@@ -223,14 +250,15 @@ export function simulate(
     // A failure that then uses up the run's own budget is a result that any other replay would repeat.
     const isAbandoned = world.isOverBudget && (!hasOwnBudget || run.infoSoFar().verdict.passed);
     if (earlyOutcome !== undefined || isAbandoned) {
+      const work = workOf({ info: run.infoSoFar(), trace: run.trace });
       run.dispose();
-      return { outcome: earlyOutcome ?? { ...abandoned(), isTooLong: true } };
+      return { outcome: earlyOutcome ?? { verdict: null, faultSchedule: [], work, isTooLong: true } };
     }
     const file = run.close();
-    return { outcome: outcomeOf(file.info), file: { ...file, services, world } };
+    return { outcome: outcomeOf(file), file: { ...file, services, world } };
   } catch (error) {
     if (error instanceof DeterminismError) throw error;
-    return { outcome: abandoned(), error };
+    return { outcome: { verdict: null, faultSchedule: [], work: run?.world.events ?? 0 }, error };
   }
 }
 
@@ -247,6 +275,6 @@ function watchViolations(run: Run): () => Outcome | undefined {
     if (!hasNewViolation) return undefined;
     const info = run.infoSoFar();
     // The run still passes if the violation is a known failure.
-    return info.verdict.passed ? undefined : outcomeOf(info);
+    return info.verdict.passed ? undefined : outcomeOf({ info, trace });
   };
 }

@@ -1,12 +1,13 @@
 /**
- * Shrinks a failing run. Each pass removes or simplifies one kind of thing. The passes repeat until a whole
- * round makes no progress. They have then converged, unless the budget ran out first.
+ * Shrinks a failing run in two stages, each with its share of the budget (budget.ts). The first removes whole
+ * faults. The second simplifies what is left. Its passes repeat until a whole round makes no progress. They
+ * have then converged, unless the budget ran out first.
  *
  *     time            end the fault phase earlier
  *     annotations     remove notes and goals, which have no effect
  *     knobs           reset knobs to their defaults
  *     members         remove a member and renumber the rest
- *     faultSchedule   remove chunks of faults, then single faults
+ *     faultSchedule   remove entries, such as one direction of a partition
  *     lines           narrow each `preempt` fault down to the source lines at which it must stall
  *     input           simplify the value of the scenario's arbitrary
  *     clients         remove whole clients
@@ -23,15 +24,13 @@
  *
  * Some parts of a run are kept, because a correct system could fail without them. A violation that may be a
  * lack of progress keeps the run's times (recovery.ts). One that the scenario's own code reports loses
- * operations only from the end (outcomes.ts). The budget counts candidates and their events, so the result is
- * a function of the run and the budget.
+ * operations only from the end (outcomes.ts).
  *
  * `kept` lists those parts, and a pass is skipped if it `reduces` one of them. `search.best` is the run of
- * `search.current`. `removeChunks` and `removePairs` propose subsets of a list to keep. Their callback tries
- * these in order, and returns the accepted one's position and the items from which to continue, or null.
+ * `search.current`.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import { type ScheduledFault, type FaultAction, faultsEndNsOf, isAnnotation } from '../faults/schedule.ts';
+import { isAnnotation } from '../faults/schedule.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -40,6 +39,7 @@ import { argument, Kind } from '../trace/kinds.ts';
 import {
   activeClients,
   isActive,
+  MisleadingDraft,
   operationRangesOf,
   numbersIn,
   type TimedOperation,
@@ -50,15 +50,35 @@ import {
 } from './candidates.ts';
 import { mayDependOnOutcomes } from './outcomes.ts';
 import { type Replay, Replays, type RunCase } from './replays.ts';
-import { isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
+import { isForbiddenLine, isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
 import { isRepair } from '../faults/classify.ts';
 import { shrinkInput, withSimplestInput } from './shrink_input.ts';
 import type { KeptPart } from './shrunk_steps.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
-import { stallsAt } from '../world/preemption.ts';
+import { type AcceptedRemoval, bisect, mapLazily, removeChunks } from './removal.ts';
+import {
+  type EntryFilter,
+  groupsOf,
+  keepLastFaults,
+  keepOneFault,
+  removeEntries,
+  removeFaultPairs,
+  removeFaults,
+  removeSpareRepairs,
+  removeStalledLines,
+  simplifyFaults,
+} from './shrink_faults.ts';
+import {
+  closeGaps,
+  endAtViolation,
+  faultPhaseEndMs,
+  firstSeenMs,
+  roundTimes,
+  shortenRun,
+} from './shrink_time.ts';
 
-/** The default budget of the library's `shrink`, the command and the fleet. */
+/** The default of `detcd shrink` and of the fleet, which are more thorough than a test. */
 export const attemptsDefault = 500;
 
 /** Thrown when the run does not have the requested violation, or does not have it every time. */
@@ -69,13 +89,8 @@ export class ShrinkError extends Error {
 export interface ShrinkOptions extends SearchOptions {
   /** The id of the property whose violation to preserve (default: the run's first violation). */
   readonly check?: string;
-  /**
-   * Whether to shrink only the faults, the knobs and the duration (default false). The run then ends soon
-   * after its violation, even one that may be a lack of progress, so the caller must check a longer run.
-   */
-  readonly onlyFaults?: boolean;
-  /** The run of the request, if the caller has it. */
-  readonly original?: RunFile;
+  /** Has the run of the request as its original, if the caller has made that run. */
+  readonly replays?: Replays | undefined;
   /** Called before the first attempt with the original run, whose first violation is the one to preserve. */
   readonly onStart?: (file: RunFile) => void;
 }
@@ -96,6 +111,10 @@ export interface ShrinkResult {
   readonly accepted: number;
   /** True if a whole round made no progress, so more attempts would not help. */
   readonly exhausted: boolean;
+  /** True if no single fault can be removed, even if the rest of the run could be simpler. */
+  readonly areFaultsMinimal: boolean;
+  /** The cases that led from `before` to `after`, with both. Those between may have failed only as drafts. */
+  readonly history: readonly RunCase[];
   /** The number of runs that had too many events to be finished. One of them may hide a smaller run. */
   readonly abandoned: number;
   /** The parts that the shrinker left alone, because the smaller run could fail without the bug. */
@@ -104,21 +123,19 @@ export interface ShrinkResult {
   readonly replays: Replays;
 }
 
-/** Pairs are tried only in schedules up to this length, because their number grows quadratically. */
-const pairsMax = 16;
-
 /**
  * Shrinks a failing run. It removes faults, operations, clients and members, shortens the run, and simplifies
- * fault parameters. Each candidate is a full deterministic run, and must have the same violation. Throws
+ * fault parameters. The result is a full deterministic run with the same violation. Throws
  * ShrinkError if the original run has no violation, or if the result does not reproduce.
  */
 export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResult {
-  const original = options.original ?? runScenario(request);
-  const replays = new Replays(request, original);
-  const search = new Search(replays, original, selectViolation(original, options.check), options);
+  const { replays = new Replays(request, runScenario(request)) } = options;
+  const { original } = replays;
+  const search = new Search(replays, selectViolation(original, options.check), options);
   options.onStart?.(search.best);
   const before = search.current;
-  const { didConverge, kept } = shrinkByStrategy(search, request, options);
+  const { didConverge, kept } = shrinkWithDrafts(search, request);
+  const areFaultsMinimal = confirmFaults(search, request, kept);
   checkDeterminism(search, options);
   const { best, current: after, violation, tried, accepted } = search;
   const { strategies } = original.info;
@@ -133,7 +150,9 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
     tried,
     accepted,
     // The candidates are exhausted, not the budget.
-    exhausted: didConverge,
+    exhausted: didConverge && areFaultsMinimal,
+    areFaultsMinimal,
+    history: search.history,
     abandoned: search.abandoned,
     kept: partsToReport(search, kept),
     replays,
@@ -156,34 +175,72 @@ function partsToKeep({ violation, file, current }: Search, { scenario }: RunRequ
   return kept;
 }
 
-/**
- * Shrinks the run with one of three strategies. Returns whether the budget sufficed, and the kept parts.
- *
- *     `onlyFaults` is set       shrink the faults, the knobs and the duration
- *     the times may change      run all passes
- *     the times must be kept    shrink the faults, and then the workload, without moving anything
- */
-function shrinkByStrategy(search: Search, request: RunRequest, { onlyFaults }: ShrinkOptions): PassesResult {
+/** The recovery time of a draft whose violation does not need more. */
+const draftRecoveryMsMin = 1000;
+
+/** Runs both stages with drafts, and again without them if one has misled the search. */
+function shrinkWithDrafts(search: Search, request: RunRequest): PassesResult {
   const kept = partsToKeep(search, request);
-  if (onlyFaults === true) return { didConverge: shrinkOnlyFaults(search, request, kept), kept };
-  const mayChangeTimes = !kept.includes('time');
-  if (mayChangeTimes) return { didConverge: runPassesAndRoundTimes(search, passesFor(request), kept), kept };
-  const hasBudgetLeft = shrinkFaultsKeepingTime(search, request);
-  if (!hasBudgetLeft) return { didConverge: false, kept };
+  const lateByMs = firstSeenMs(search) - faultPhaseEndMs(search.current);
+  search.draftRecoveryMs = draftRecoveryMsMin;
+  // A final check may date its violation from the end of the run, however early the harm was done.
+  if (lateByMs > 0 && !search.isOutOfBudget && !search.failsAsDraft())
+    search.draftRecoveryMs += Math.ceil(lateByMs);
+  try {
+    const result = runStages(search, request, kept);
+    search.verify();
+    return result;
+  } catch (error) {
+    if (!(error instanceof MisleadingDraft)) throw error;
+    return runStages(search, request, kept);
+  } finally {
+    search.draftRecoveryMs = undefined;
+  }
+}
+
+/** Removes faults, and then simplifies the rest. If the times must be kept, nothing moves. */
+function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[]): PassesResult {
+  const keepsTime = kept.includes('time');
+  search.spendOn('removingFaults');
+  search.pass = 'faults';
+  if (keepsTime) {
+    removeFaults(search, request, true);
+    removeSpareRepairs(search, request, behavesAsCurrent(search));
+    // A short recovery can look like a lack of progress, so find out before any more is built on it.
+    search.verify();
+  } else {
+    keepLastFaults(search, request);
+    endAtViolation(search);
+    removeFaults(search, request, false);
+    keepOneFault(search, request);
+    keepLastFaults(search, request);
+  }
+  removeStalledLines(search);
+  search.spendOn('simplifying');
+  if (!keepsTime)
+    return { didConverge: runPassesAndRoundTimes(search, passesFor(search, request), kept), kept };
+  if (!shrinkFaultsKeepingTime(search, request)) return { didConverge: false, kept };
   // Only this step can add to `kept`: it may find that the operations or the input must stay too.
   return shrinkWorkloadKeepingTime(search, request, kept);
 }
 
 /**
- * Ends the run at its violation, then runs the passes that leave the members and the workload alone. It cuts
- * the run even if time is kept, because `onlyFaults` obliges the caller to check a longer run. Returns false
- * if the budget ran out.
+ * Tries to remove the remaining faults in full runs, because a draft may have ended too soon to show the
+ * violation. Returns whether each is needed. For a single fault, the control run has already shown that.
  */
-function shrinkOnlyFaults(search: Search, request: RunRequest, kept: readonly KeptPart[]): boolean {
-  endAtViolation(search);
-  if (kept.includes('time')) return shrinkFaultsKeepingTime(search, request);
-  const passes = passesFor(request).filter(({ name }) => !workloadPassNames.has(name));
-  return runPassesAndRoundTimes(search, passes, kept);
+function confirmFaults(search: Search, request: RunRequest, kept: readonly KeptPart[]): boolean {
+  search.spendOn('simplifying');
+  search.pass = 'faults';
+  removeFaults(search, request, kept.includes('time'));
+  const { length } = groupsOf(search, request);
+  return (
+    !search.isOutOfBudget || length === 0 || (length === 1 && holdsWithoutFaults(search, search.current))
+  );
+}
+
+/** Returns a filter for the runs whose fault phase has the same events as that of the current run. */
+function behavesAsCurrent(search: Search): (file: RunFile) => boolean {
+  return ({ trace }) => isSameBehaviour(trace, search.file.trace, faultPhaseEndMs(search.current) * nsPerMs);
 }
 
 /**
@@ -242,15 +299,15 @@ interface Pass {
   readonly reduces?: KeptPart;
 }
 
-const workloadPassNames = new Set(['members', 'input', 'clients', 'operations']);
-
 /**
  * Returns all passes that apply to the scenario, in the order of one round. A name is a label for progress
  * reports and for filtering, so related passes share one. `members` and `time` run twice, because a run with
  * less work left may need fewer members and less time.
  */
-function passesFor(request: RunRequest): readonly Pass[] {
+function passesFor({ violation }: Search, request: RunRequest): readonly Pass[] {
   const registry = faultsOf(request.scenario);
+  const mayLengthenFaults = !isForbiddenLine(violation.subject);
+  const mayEdit: EntryFilter = (entry) => mayLengthenFaults || !isRepair(entry, registry, request.scenario);
   const { groups, primary, sizes } = layoutOf(request.scenario, request);
   // Removing a client, or a member of the primary service, renumbers the machines that the faults name.
   const numbering = { registry, otherMachines: sizes.machines - primary.members.length };
@@ -260,9 +317,8 @@ function passesFor(request: RunRequest): readonly Pass[] {
     { name: 'knobs', run: resetKnobs },
     // Remove members early, while the run has enough activity for the violation to recur at another time.
     { name: 'members', run: (search) => removeMembers(search, numbering) },
-    { name: 'faultSchedule', run: (search) => keepOneTriggered(search, request, registry) },
-    // Any entry may go, and the fault phase may grow if that delays a trigger.
-    { name: 'faultSchedule', run: (search) => removeEntries(search, () => true, { mayExtend: true }) },
+    // The fault phase may grow if a removal delays a trigger.
+    { name: 'faultSchedule', run: (search) => removeEntries(search, mayEdit, { mayExtend: true }) },
     { name: 'lines', run: removeStalledLines },
     { name: 'input', run: (search) => shrinkInput(search, request, { movesFaults: true }) },
     { name: 'clients', run: makeClientsIdle },
@@ -271,8 +327,8 @@ function passesFor(request: RunRequest): readonly Pass[] {
     { name: 'operations', run: endClientsEarly },
     { name: 'time', run: shortenRun },
     { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
-    { name: 'pairs', run: removeFaultPairs },
-    { name: 'parameters', run: (search) => simplifyFaults(search, registry) },
+    { name: 'pairs', run: (search) => mayLengthenFaults && removeFaultPairs(search) },
+    { name: 'parameters', run: (search) => simplifyFaults(search, registry, mayEdit) },
     { name: 'clients', run: (search) => removeIdleClients(search, numbering) },
   ];
   // Members must stay if other services may name them, or if they start from imported disk images.
@@ -315,7 +371,7 @@ function shrinkFaultsKeepingTime(search: Search, request: RunRequest): boolean {
   const registry = faultsOf(request.scenario);
   const endsFault: EntryFilter = (entry) => isRepair(entry, registry, request.scenario);
   const isFault: EntryFilter = (entry) => !endsFault(entry);
-  const behavesSame = ({ trace }: RunFile): boolean => isSameBehaviour(trace, search.file.trace);
+  const behavesSame = behavesAsCurrent(search);
   const faultPasses: Pass[] = [
     { name: 'faultSchedule', run: () => search.attempt({ ...search.current, faultSchedule: [] }) },
     { name: 'annotations', run: removeAnnotations },
@@ -389,6 +445,7 @@ function runPasses(search: Search, passes: readonly Pass[], kept: readonly KeptP
     for (const { name, run, reduces } of passes) {
       if (reduces !== undefined && kept.includes(reduces)) continue;
       search.pass = name;
+      search.verifyIfDue();
       run(search);
       if (search.isOutOfBudget) return false;
     }
@@ -407,336 +464,6 @@ function resetKnobs(search: Search): void {
   removeChunks(Object.entries(search.current.knobs), (subsets) =>
     attemptSubsets(search, subsets, (subset) => ({ ...search.current, knobs: Object.fromEntries(subset) })),
   );
-}
-
-type EntryFilter = (entry: ScheduledFault) => boolean;
-
-/** How much later a triggered fault may land, once the removal of other faults has shifted the run. */
-const triggerSlackMs = 1000;
-
-interface RemovalOptions {
-  /** Can reject a run that reproduces the violation. */
-  readonly acceptsRun?: (file: RunFile) => boolean;
-  /** Whether the fault phase may be extended, so that it does not end before a triggered fault lands. */
-  readonly mayExtend?: boolean;
-}
-
-/**
- * Removes as many of the fault schedule's removable entries as the violation allows. `removeChunks` proposes
- * subsets of them to keep. `acceptsRun` can reject a run that has the violation. With `mayExtend`, the fault
- * phase may grow, so that a triggered fault that now comes later still lands.
- */
-function removeEntries(
-  search: Search,
-  isRemovable: EntryFilter,
-  { acceptsRun, mayExtend = false }: RemovalOptions = {},
-): void {
-  const removableEntries = () => search.current.faultSchedule.filter(isRemovable);
-  const caseKeeping = (subset: readonly ScheduledFault[]): RunCase => {
-    const kept = new Set(subset);
-    const faultSchedule = search.current.faultSchedule.filter((each) => kept.has(each) || !isRemovable(each));
-    const candidate = { ...search.current, faultSchedule };
-    return mayExtend ? withTimeForLastTrigger(candidate) : candidate;
-  };
-  const tryKeeping: TrySubsets<ScheduledFault> = (subsets) => {
-    const position = search.attemptFirst(mapLazily(subsets, caseKeeping), acceptsRun);
-    const isAccepted = position !== null;
-    // Continue from the accepted run's schedule, which also lacks the faults that no longer have an effect.
-    return isAccepted ? { position, remaining: removableEntries() } : null;
-  };
-  removeChunks(removableEntries(), tryKeeping);
-}
-
-/**
- * Makes the fault phase last until `triggerSlackMs` after the last triggered fault. Removing other faults
- * shifts the run, so the trigger may now occur later.
- */
-function withTimeForLastTrigger(runCase: RunCase): RunCase {
-  const { faultSchedule, durationMs, bootMs = 0 } = runCase;
-  const last = faultSchedule.findLast(({ trigger }) => trigger !== undefined);
-  // A fault's time counts from the start of the run, but `durationMs` from the end of the boot.
-  const plannedEndNs = (bootMs + durationMs) * nsPerMs;
-  // A fault can lie beyond that end only if the schedule itself already prolongs the phase.
-  if (last === undefined || last.atNs > plannedEndNs) return runCase;
-  const neededEndMs = Math.ceil(last.atNs / nsPerMs) + triggerSlackMs;
-  return { ...runCase, durationMs: Math.max(durationMs, neededEndMs - bootMs) };
-}
-
-/** The number of faults that `keepOneTriggered` tries. With fewer, removing chunks is just as fast. */
-const triggeredTriedMin = 3;
-const triggeredTriedMax = 8;
-
-/**
- * Tries each of the last triggered faults alone, with the next repairs after it. If a violation depends on
- * random timing after its fault, the removal of any earlier fault may lose it. Removing them all at once
- * takes that risk only once.
- */
-function keepOneTriggered(search: Search, { scenario }: RunRequest, registry: FaultRegistry): void {
-  const { current } = search;
-  const { faultSchedule: all } = current;
-  const triggered = all.filter((each) => each.trigger !== undefined && !isRepair(each, registry, scenario));
-  // Entries with the same time belong together, as the two directions of a partition do.
-  const times = [...new Set(triggered.map(({ atNs }) => atNs))];
-  // With so few faults, the next pass (`removeEntries`) isolates one just as fast.
-  if (times.length < triggeredTriedMin) return;
-  const withOnlyFaultAt = (faultNs: number): RunCase => {
-    // The next repair may belong to another fault. The recovery phase then ends this one.
-    const repairNs = all.find((each) => each.atNs > faultNs && isRepair(each, registry, scenario))?.atNs;
-    return { ...current, faultSchedule: all.filter(({ atNs }) => atNs === faultNs || atNs === repairNs) };
-  };
-  const latestFirst = times.slice(-triggeredTriedMax).reverse();
-  search.attemptFirst(latestFirst.map(withOnlyFaultAt));
-}
-
-/** Removes two entries of a short schedule at a time, such as a crash and its restart. */
-function removeFaultPairs(search: Search): void {
-  // The number of pairs grows quadratically.
-  if (search.current.faultSchedule.length > pairsMax) return;
-  removePairs(search.current.faultSchedule, (schedulesWithoutPair) => {
-    const { current } = search;
-    const candidates = mapLazily(schedulesWithoutPair, (faultSchedule) => ({ ...current, faultSchedule }));
-    const position = search.attemptFirst(candidates);
-    // The new schedule also lacks the faults that no longer have an effect.
-    return position === null ? null : { position, remaining: search.current.faultSchedule };
-  });
-}
-
-// --- removal
-
-/** The position of the first accepted candidate, and the items that remain. */
-interface AcceptedRemoval<Item> {
-  readonly position: number;
-  readonly remaining: readonly Item[];
-}
-
-/** Tries the candidate lists in order until one reproduces the violation. Returns null if none does. */
-export type TrySubsets<Item> = (subsets: Iterable<readonly Item[]>) => AcceptedRemoval<Item> | null;
-
-/**
- * Delta debugging by removal (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input"). It
- * tries to remove all items, then halves, then smaller chunks, until no single item can go. Returns the rest.
- * `trySubsets` returns null if each subset that it is given loses the violation.
- */
-export function removeChunks<Item>(items: readonly Item[], trySubsets: TrySubsets<Item>): readonly Item[] {
-  const noItems: Item[] = [];
-  if (items.length === 0 || trySubsets([noItems]) !== null) return noItems;
-  let remaining = items;
-  for (let size = Math.ceil(items.length / 2); size > 1; size = Math.ceil(size / 2))
-    remaining = removeChunksOfSize(remaining, size, trySubsets);
-  // The removal of one item can make another one unnecessary.
-  for (;;) {
-    const before = remaining;
-    remaining = removeChunksOfSize(remaining, 1, trySubsets);
-    const removedNothing = remaining === before;
-    if (removedNothing) return remaining;
-  }
-}
-
-/**
- * Tries to remove each chunk of `size` items once. It works backwards, because later items depend on earlier
- * ones. Returns the remaining items, or `items` itself if no chunk can go.
- *
- * `trySubsets` stops at the first subset that keeps the violation, and returns its position and the items
- * that remain. It returns null if no subset does.
- */
-function removeChunksOfSize<Item>(
-  items: readonly Item[],
-  size: number,
-  trySubsets: TrySubsets<Item>,
-): readonly Item[] {
-  let remaining = items;
-  // The items before this index have not been tried yet.
-  let untriedEnd = items.length;
-  while (untriedEnd > 0) {
-    // Skip a chunk that is the whole list, because the caller has already tried the empty list.
-    const chunks = chunksBefore(untriedEnd, size).filter(({ length }) => length < remaining.length);
-    const accepted = trySubsets(chunks.map(({ start, length }) => remaining.toSpliced(start, length)));
-    if (accepted === null) break;
-    remaining = accepted.remaining;
-    // Continue before the removed chunk. The attempt may have dropped other items too.
-    const removed = chunks[accepted.position] as Chunk;
-    untriedEnd = Math.min(removed.start, remaining.length);
-  }
-  return remaining;
-}
-
-type Chunk = { start: number; length: number };
-
-/** Divides the indexes below `count` into chunks, last first. For 5 and a size of 2: 3-4, 1-2 and 0. */
-function chunksBefore(count: number, size: number): Chunk[] {
-  const chunks = [];
-  for (let end = count; end > 0; end -= size)
-    chunks.push({ start: Math.max(0, end - size), length: Math.min(size, end) });
-  return chunks;
-}
-
-/**
- * Removes pairs of items that cannot be removed singly, such as a crash and its restart, and returns the
- * rest. `trySubsets` accepts the first subset that keeps the violation, or returns null.
- */
-export function removePairs<Item>(items: readonly Item[], trySubsets: TrySubsets<Item>): readonly Item[] {
-  let remaining = items;
-  for (let first = remaining.length - 2; first >= 0; first--) {
-    // Pair the item with each later one, starting from the end.
-    const partners = [...remaining.keys()].slice(first + 1).reverse();
-    const accepted = trySubsets(
-      partners.map((second) => remaining.filter((_, i) => i !== first && i !== second)),
-    );
-    if (accepted !== null) remaining = accepted.remaining;
-  }
-  return remaining;
-}
-
-/** Maps on demand, so that the candidates after an accepted one are never built. */
-function* mapLazily<From, To>(
-  items: Iterable<From>,
-  map: (item: From) => To,
-): Generator<To, void, undefined> {
-  for (const item of items) yield map(item);
-}
-
-/**
- * Binary search for the smallest value in [low, high] that satisfies `holds`. Assumes that `holds` is
- * monotonic and true for `high`.
- */
-export function bisect(low: number, high: number, holds: (value: number) => boolean): number {
-  let good = high;
-  let bad = low - 1;
-  while (good - bad > 1) {
-    const middle = Math.floor((good + bad) / 2);
-    if (holds(middle)) good = middle;
-    else bad = middle;
-  }
-  return good;
-}
-
-/** Tries to end the fault phase at the violation, unless that would make the phase empty or no shorter. */
-function endAtViolation(search: Search): void {
-  const { current, violation } = search;
-  const seenMs = Math.ceil(violation.atNs / nsPerMs);
-  if (seenMs > 0 && seenMs < faultPhaseEndMs(current)) search.attempt(endingAt(current, seenMs));
-}
-
-/** The fractions of the fault phase to try keeping. All are exact in floating point. */
-const durationFractions = [1 / 4, 1 / 2, 3 / 4, 7 / 8];
-
-/** Shortens the fault phase: first to the violation, then to fractions of its length after the boot. */
-function shortenRun(search: Search): void {
-  endAtViolation(search);
-  for (const fraction of durationFractions) {
-    // Repeat this fraction for as long as the violation reproduces.
-    for (;;) {
-      const { bootMs = 0 } = search.current;
-      const endMs = bootMs + Math.floor((faultPhaseEndMs(search.current) - bootMs) * fraction);
-      const wouldBeEmpty = endMs <= bootMs;
-      if (wouldBeEmpty || !search.attempt(endingAt(search.current, endMs))) break;
-    }
-  }
-}
-
-/** Returns the time at which the fault phase ends, including its extensions for long outages. */
-function faultPhaseEndMs({ bootMs = 0, durationMs, faultSchedule }: RunCase): number {
-  return faultsEndNsOf(bootMs + durationMs, faultSchedule) / nsPerMs;
-}
-
-/**
- * Cuts the fault phase off at `endMs`, but leaves at least 1 ms after the boot. Later faults are dropped. An
- * `extendFaults` entry prolongs the phase, so it is shortened to end by then too.
- */
-function endingAt(runCase: RunCase, endMs: number): RunCase {
-  const endNs = endMs * nsPerMs;
-  const faultSchedule = runCase.faultSchedule
-    .filter(({ atNs }) => atNs <= endNs)
-    .map((each) =>
-      each.kind === 'extendFaults' ? { ...each, forNs: Math.min(each.forNs, endNs - each.atNs) } : each,
-    );
-  const durationMs = Math.min(runCase.durationMs, Math.max(1, endMs - (runCase.bootMs ?? 0)));
-  return { ...runCase, durationMs, faultSchedule };
-}
-
-/** Shortens the gaps between faults and operations, including the gap before the first one. */
-function closeGaps(search: Search): void {
-  // Each accepted shift changes the times, so they are read again for each gap.
-  for (let i = 0; i < startTimesOf(search.current).length; i++) {
-    if (search.isOutOfBudget) return;
-    const { current } = search;
-    const times = startTimesOf(current);
-    const timeNs = times[i] as number;
-    const gapNs = timeNs - (times[i - 1] ?? 0);
-    // Try to keep ever larger fractions of the gap. A tiny shift is not worth a run.
-    const shifts = gapFractions
-      .map((fraction) => gapNs - Math.floor(gapNs * fraction))
-      .filter((byNs) => byNs >= gapMinNs);
-    search.attemptFirst(shifts.map((byNs) => shiftedEarlier(current, timeNs, byNs)));
-  }
-}
-
-/** The fractions of a gap to try keeping: none, a quarter and a half. */
-const gapFractions = [0, 1 / 4, 1 / 2];
-
-/** A shorter shift than this is not worth a run. */
-const gapMinNs = 20 * nsPerMs;
-
-/** Returns the distinct start times of a case's faults and operation ranges, in ascending order. */
-function startTimesOf({ faultSchedule, load }: RunCase): number[] {
-  const times = new Set(faultSchedule.map(({ atNs }) => atNs));
-  for (const { operations } of load) for (const { atNs } of operations) times.add(atNs);
-  return [...times].sort((a, b) => a - b);
-}
-
-/** Moves everything at or after `fromNs`, and the end of the run, earlier by `byNs`. */
-function shiftedEarlier(runCase: RunCase, fromNs: number, byNs: number): RunCase {
-  const moved = withMovedTimes(runCase, (atNs) => (atNs < fromNs ? atNs : atNs - byNs));
-  const endMs = Math.ceil(faultPhaseEndMs(runCase)) - Math.floor(byNs / nsPerMs);
-  return endingAt(moved, Math.max(1, endMs));
-}
-
-/** Returns the case with `move` applied to the start time of each fault and each range of operations. */
-function withMovedTimes(runCase: RunCase, move: (atNs: number) => number): RunCase {
-  const load = runCase.load.map(({ client, operations }) => ({
-    client,
-    operations: operations.map((range) => ({ ...range, atNs: move(range.atNs) })),
-  }));
-  const faultSchedule = runCase.faultSchedule.map((each) => ({ ...each, atNs: move(each.atNs) }));
-  return { ...runCase, faultSchedule, load };
-}
-
-const unitsMs = [1000, 500, 100, 50, 10, 5, 1];
-
-/** Rounds times to the coarsest unit that still reproduces: all times together, then each one separately. */
-function roundTimes(search: Search): void {
-  for (const unitMs of unitsMs) {
-    if (search.isOutOfBudget) return;
-    if (search.attempt(withMovedTimes(search.current, (atNs) => roundNs(atNs, unitMs * nsPerMs)))) break;
-  }
-  for (let i = 0; i < startTimesOf(search.current).length; i++) roundTime(search, i);
-  // The duration is rounded up, so that no fault is cut off.
-  for (const unitMs of unitsMs) {
-    const durationMs = Math.ceil(search.current.durationMs / unitMs) * unitMs;
-    if (search.isOutOfBudget || search.attempt({ ...search.current, durationMs })) return;
-  }
-}
-
-/** Rounds one start time to the coarsest unit that still reproduces, keeping the order of all times. */
-function roundTime(search: Search, index: number): void {
-  for (const unitMs of unitsMs) {
-    const times = startTimesOf(search.current);
-    const timeNs = times[index];
-    // An accepted run drops the faults without an effect, so the index may no longer exist.
-    if (search.isOutOfBudget || timeNs === undefined) return;
-    const roundedNs = roundNs(timeNs, unitMs * nsPerMs);
-    const isAlreadyRound = roundedNs === timeNs;
-    if (isAlreadyRound) return;
-    const previousNs = times[index - 1] ?? 0;
-    const nextNs = times[index + 1] ?? Infinity;
-    const keepsOrder = previousNs < roundedNs && roundedNs < nextNs;
-    const rounded = withMovedTimes(search.current, (atNs) => (atNs === timeNs ? roundedNs : atNs));
-    if (keepsOrder && search.attempt(rounded)) return;
-  }
-}
-
-function roundNs(ns: number, unitNs: number): number {
-  return Math.round(ns / unitNs) * unitNs;
 }
 
 /** Removes all operations of as many clients as possible. */
@@ -880,94 +607,4 @@ function withoutClient(runCase: RunCase, removed: number, { otherMachines, regis
   });
   const faultSchedule = registry.renumbered(runCase.faultSchedule, endpoints, clients);
   return { ...runCase, clients: runCase.clients - 1, faultSchedule, load };
-}
-
-/**
- * The most sets of lines in a row that may lose the violation. After that, the violation evidently depends on
- * the timing of the whole run, and trying each of a large program's lines would use up the budget.
- */
-const lineMissesMax = 24;
-
-/**
- * A `preempt` fault stalls a program at random source lines. This restricts each such fault to as few lines
- * as possible. The last fault comes first, because a change to it shifts the least of the run.
- */
-function removeStalledLines(search: Search): void {
-  // All faults share one limit on failed attempts.
-  const misses = { inRow: 0 };
-  for (let index = search.current.faultSchedule.length - 1; index >= 0 && !search.isOutOfBudget; index--) {
-    const fault = search.current.faultSchedule[index];
-    if (fault?.kind !== 'preempt') continue;
-    // A fault without a list may stall anywhere. First try to limit it to the lines at which it did stall.
-    const lines = (fault.lines ?? search.file.info.stalledLines ?? []).filter((line) =>
-      stallsAt(fault, line),
-    );
-    if (fault.lines === undefined) {
-      const stillFails = attemptStallingAt(search, index, lines);
-      if (!stillFails) continue;
-    }
-    removeChunks(lines, (subsets) => attemptLineSets(search, index, [...subsets], misses));
-  }
-}
-
-/**
- * Tries the `preempt` fault at `index` with each set of lines, and returns the first that is accepted, or
- * null. To save the budget, it gives up once `misses` has counted too many rejections in a row.
- */
-function attemptLineSets(
-  search: Search,
-  index: number,
-  lineSets: readonly (readonly string[])[],
-  misses: { inRow: number },
-): AcceptedRemoval<string> | null {
-  for (const [position, lines] of lineSets.entries()) {
-    if (misses.inRow >= lineMissesMax) break;
-    // Removing the whole fault is another pass's job.
-    if (lines.length === 0) continue;
-    if (attemptStallingAt(search, index, lines)) {
-      misses.inRow = 0;
-      return { position, remaining: lines };
-    }
-    misses.inRow++;
-  }
-  return null;
-}
-
-/**
- * Tries the `preempt` fault at `index` with only these lines, and returns whether that is accepted. Fewer
- * stalls shift the run, which may then miss the bug by chance. So a second try stalls twice as often.
- */
-function attemptStallingAt(search: Search, index: number, lines: readonly string[]): boolean {
-  const fault = search.current.faultSchedule[index];
-  // An accepted run drops the faults without an effect, so another entry may have this index by now.
-  if (fault?.kind !== 'preempt') return false;
-  // The list takes the place of a random subset.
-  const { oneLineIn: _, ...narrowed } = { ...fault, lines };
-  if (attemptReplacement(search, index, narrowed)) return true;
-  return (
-    fault.oneIn > 1 && attemptReplacement(search, index, { ...narrowed, oneIn: Math.ceil(fault.oneIn / 2) })
-  );
-}
-
-/** Replaces each fault that `selects` accepts with its simplest variant that still has the violation. */
-function simplifyFaults(search: Search, registry: FaultRegistry, selects: EntryFilter = () => true): void {
-  for (let i = 0; i < search.current.faultSchedule.length; i++) {
-    // A simpler fault has shrink candidates of its own.
-    let changed = true;
-    while (changed && !search.isOutOfBudget) {
-      const fault = search.current.faultSchedule[i];
-      // An accepted run drops the faults without an effect, so the schedule may have become shorter.
-      if (fault === undefined) return;
-      if (!selects(fault)) break;
-      changed = registry.shrinkCandidates(fault).some((action) => attemptReplacement(search, i, action));
-    }
-  }
-}
-
-/** Tries another fault at the time and trigger of the one at `index`. Returns whether that is accepted. */
-function attemptReplacement(search: Search, index: number, action: FaultAction): boolean {
-  const faultSchedule = search.current.faultSchedule.map((each, i): ScheduledFault =>
-    i === index ? { ...action, atNs: each.atNs, ...(each.trigger && { trigger: each.trigger }) } : each,
-  );
-  return search.attempt({ ...search.current, faultSchedule });
 }

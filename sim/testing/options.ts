@@ -42,8 +42,8 @@ export interface SimTestOptions extends RunOverrides {
    */
   readonly timeoutMs?: number;
   /**
-   * The most candidate runs to try when shrinking a failing seed for its report (default 50), or Infinity.
-   * Unless it is 0, a long fault schedule gets up to 100 more before it is stored.
+   * The most candidate runs to try when shrinking a failing seed, or Infinity. 0 turns shrinking off. By
+   * default, a budget in proportion to the failing run's cost covers shrinking, explaining and storing it.
    */
   readonly shrinkAttempts?: number;
   /**

@@ -14,7 +14,7 @@ import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/load
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { isBuiltIn } from '../run/scenario/origin.ts';
 import { fullySimulated } from '../run/machines/process.ts';
-import type { ShrinkOptions } from '../search/shrink.ts';
+import type { ShrinkOptions, ShrinkResult } from '../search/shrink.ts';
 import type { SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { reproduceCommand } from '../report/command_lines.ts';
@@ -23,7 +23,6 @@ import { formatElapsed, formatViolation, plural, slugOf } from '../report/format
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { summarizePass } from '../report/pass_summary.ts';
 import { FailureStore } from './stored_failures.ts';
-import { hasSameWorkload, stepsBudget } from '../search/anchor_failure.ts';
 import { claimDirectory, inFileName, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
 import type { CoverageReporter } from '../files/coverage_files.ts';
@@ -186,7 +185,11 @@ class RunningTest {
       coverage: this.coverage,
       scenario: this.scenario,
       settings: this.settings,
-      replayStored: (seeded) => this.stored.replay(seeded),
+      replayStored: (seeded) =>
+        this.stored.replay(seeded, (number) =>
+          this.progress.update(`stored failure of seed ${seeded.seed}, run ${number}`),
+        ),
+      onStep: (step) => this.progress.startStep(step),
       crashPoints: crashPoints === true ? {} : crashPoints || null,
       isSought: (verdict) => isSought(verdict, options),
       timeoutMs: this.context.timeoutMs,
@@ -232,6 +235,7 @@ class RunningTest {
   }
 
   close(): void {
+    this.progress.close();
     this.workers.close();
     this.results?.close();
   }
@@ -337,7 +341,7 @@ class RunningTest {
     // A mistake in the test, such as a missing package, is not a regression to guard against.
     const isStored = search === null && !('isUsageError' in failure);
     if (isStored) stored.addUnshrunk(seed, request, file);
-    let smallest = file;
+    let shrunk: ShrinkResult | undefined;
     const directory = problem === null ? directoryFor(this.testPath, name, seed) : '';
     if (problem === null) context.onProgress(`seed ${seed} failed, and its trace is in ${directory}`);
     const [headline, ...details] =
@@ -345,22 +349,18 @@ class RunningTest {
         ? explainFailure(request, file, {
             directory,
             reproduce,
-            shrinking: {
-              ...this.shrinkOptions(request),
-              onShrunk: (best) => void (hasSameWorkload(best.info, file.info) && (smallest = best)),
-            },
+            shrinking: { ...this.shrinkOptions(request), replays: failure.replays },
+            onResult: (result) => void (shrunk = result),
             explaining: {
               test: context.fullName,
               onReplay: (number) => this.progress.update(`explaining seed ${seed}, replay ${number}`),
             },
           })
         : problem;
-    if (search === null && problem === null && this.options.shrinkAttempts !== 0 && !isDebugging())
-      stored.addSteps(seed, request, { original: file, smallest: smallest ?? file }, ({ tried }) =>
-        this.progress.update(
-          `shrinking the stored failure of seed ${seed}, attempt ${tried} of at most ${stepsBudget.attempts}`,
-        ),
-      );
+    if (search === null && shrunk !== undefined && this.options.shrinkAttempts !== 0) {
+      this.progress.update(`storing the failure of seed ${seed}`);
+      stored.addSteps(seed, request, shrunk);
+    }
     const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
     if (search !== null) lines.push(...describeFailures(search.survey, search.results), '');
     else if (request.faultSchedule !== undefined)
@@ -387,12 +387,13 @@ class RunningTest {
   }
 
   private shrinkOptions(request: LoadedRequest): ShrinkOptions {
-    const { shrinkAttempts: attempts = 50 } = this.options;
-    const of = attempts === Infinity ? '' : ` of at most ${attempts}`;
+    const { shrinkAttempts: attempts } = this.options;
+    const of = Number.isFinite(attempts) ? ` of at most ${attempts}` : '';
     let lastMs = performance.now();
     return {
       attempts,
       parallel: (search) => this.workers.shrinker(request, search, attempts),
+      onStart: () => this.progress.update(`shrinking seed ${request.seed}`),
       onRun: ({ tried }) => {
         this.workers.noteRun(performance.now() - lastMs);
         lastMs = performance.now();

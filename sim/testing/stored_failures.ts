@@ -13,8 +13,8 @@ import { plural } from '../report/format.ts';
 import { redactorOf } from '../report/redaction.ts';
 import type { RunRequest } from '../run/run.ts';
 import { type FailureReplay, replayFailure, type StoredFailure } from '../search/neighbourhood.ts';
-import { ShrinkError, type ShrinkOptions } from '../search/shrink.ts';
-import { hasViolation, shrinkToSteps } from '../search/anchor_failure.ts';
+import type { ShrinkResult } from '../search/shrink.ts';
+import { hasViolation, stepsOfShrunk } from '../search/anchor_failure.ts';
 import { replayUnshrunk } from '../search/unshrunk_failure.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { hasKnownFailure } from '../trace/known_failure.ts';
@@ -81,11 +81,16 @@ export class FailureStore {
     return [...new Set(this.entries.map(seedOf))];
   }
 
-  /** Replays the entries that have the request's seed, and returns the first run with a new violation. */
-  replay(seeded: RunRequest): RunRequest | undefined {
+  /**
+   * Replays the entries that have the request's seed, and returns the first run with a new violation. `onRun`
+   * gets the number of each finished run.
+   */
+  replay(seeded: RunRequest, onRun?: (number: number) => void): RunRequest | undefined {
+    let count = 0;
     for (const entry of this.entries) {
       if (typeof entry === 'string' || entry.seed !== seeded.seed) continue;
       const isFailure = ({ verdict }: RunInfo): boolean => {
+        onRun?.(++count);
         if (hasKnownFailure(verdict)) this.withKnownFailure.add(entry);
         return verdict.violations.length > 0;
       };
@@ -120,28 +125,24 @@ export class FailureStore {
     );
   }
 
-  /**
-   * Replaces the unshrunk entry of `seed` with steps, unless steps for this failure are stored already.
-   * `original` is the run of `request`, and `smallest` the smallest one that has the same workload.
-   */
-  addSteps(
-    seed: string,
-    request: RunRequest,
-    { original, smallest }: { readonly original: RunFile; readonly smallest: RunFile },
-    onRun: ShrinkOptions['onRun'],
-  ): void {
-    const [violation] = smallest.info.verdict.violations;
-    if (violation === undefined) return;
+  /** Replaces the unshrunk entry of `seed` with steps, unless steps for this failure are stored already. */
+  addSteps(seed: string, request: RunRequest, shrunk: ShrinkResult): void {
+    const { violation } = shrunk;
     // After one bug is fixed, its seed may show another one.
     const findsIt = (entry: StoredFailure): boolean =>
       (this.replays.get(entry) ?? replayFailure(request, entry, { isFailure: hasViolation(violation) }))
         .failing !== undefined;
     if (this.entries.some((each) => hasSteps(each) && each.seed === seed && findsIt(each))) return;
     try {
-      const redact = redactorOf(request.scenario, smallest);
-      const stored = shrinkToSteps(request, original, smallest, { redact, onRun });
+      const redact = redactorOf(request.scenario, shrunk.replays.original);
+      const stored = stepsOfShrunk(request, shrunk, redact);
       if (stored === null) return;
-      const [message = ''] = redact(violation.message).slice(0, messageLengthMax).split('\n');
+      const [message = ''] = redactorOf(
+        request.scenario,
+        shrunk.file,
+      )(violation.message)
+        .slice(0, messageLengthMax)
+        .split('\n');
       const { violation: id, input, steps, ...rest } = stored;
       const entry = {
         violation: id,
@@ -156,7 +157,7 @@ export class FailureStore {
       ]);
     } catch (error) {
       // The unshrunk entry stays, and the report matters more.
-      if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
+      if (!(error instanceof UsageError)) throw error;
     }
   }
 }

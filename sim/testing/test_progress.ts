@@ -5,6 +5,7 @@
 import { grouped } from '../base/format_values.ts';
 import { printUnbuffered } from '../../core/host/printing.ts';
 import { formatElapsed, plural } from '../report/format.ts';
+import { setHeartbeat } from '../world/heartbeat.ts';
 
 export interface TestProgressOptions {
   readonly name: string;
@@ -14,8 +15,9 @@ export interface TestProgressOptions {
 }
 
 const quietMs = 3000;
-/** The interval between two lines doubles until it is this long. */
-const intervalMsMax = 20_000;
+const intervalMs = 4000;
+/** A line in the middle of a run waits this much longer, because one between two runs says more. */
+const midRunDelayMs = 1000;
 
 export class TestProgress {
   private readonly options: TestProgressOptions;
@@ -45,8 +47,10 @@ export class TestProgress {
    * left`.
    */
   countSeeds(count: number, jobs: number): string | undefined {
-    if (!this.isDue()) return undefined;
     const { elapsedMs, last, options } = this;
+    // The lines from within slow seeds must not crowd out this one.
+    if (elapsedMs < (last === undefined ? quietMs : last.elapsedMs + intervalMs)) return undefined;
+    this.dueMs = elapsedMs + intervalMs;
     this.last = { count, elapsedMs };
     const parts = [
       options.seeds === Infinity
@@ -64,19 +68,31 @@ export class TestProgress {
     return parts.join(', ');
   }
 
-  /** Prints a line if the last one was a while ago. */
-  update(text: string): void {
-    if (this.isDue()) this.print(text);
+  /** Starts a step, and prints it if the last line was a while ago. */
+  update(step: string): void {
+    this.startStep(step);
+    if (this.isDue()) this.print(step);
+  }
+
+  /** Names the current work. It is printed only if its runs would otherwise keep the test silent. */
+  startStep(step: string): void {
+    setHeartbeat(() => {
+      if (this.isDue(midRunDelayMs)) this.print(step);
+    });
+  }
+
+  close(): void {
+    setHeartbeat(undefined);
   }
 
   print(text: string): void {
     printUnbuffered(`RUNS    ${this.options.name}: ${text}\n`);
   }
 
-  private isDue(): boolean {
+  private isDue(delayMs = 0): boolean {
     const { elapsedMs } = this;
-    if (elapsedMs < this.dueMs) return false;
-    this.dueMs = elapsedMs + Math.min(elapsedMs, intervalMsMax);
+    if (elapsedMs < this.dueMs + delayMs) return false;
+    this.dueMs = elapsedMs + intervalMs;
     return true;
   }
 }

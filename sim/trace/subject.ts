@@ -8,7 +8,12 @@ import { messageOf, msg, type StructuredMessage } from '../base/message.ts';
 /** The way in which a property was violated. It is plain JSON. */
 export type ViolationSubject =
   // A property's function called `unique` or `none`, or returned another value or a message of its own.
-  | { readonly kind: 'duplicate' | 'unexpectedItem' | 'returnedValue' | 'userMessage' }
+  | { readonly kind: 'duplicate' | 'returnedValue' | 'userMessage' }
+  | {
+      readonly kind: 'unexpectedItem';
+      /** Set if `none` was given a whole topic of the log, from which no progress can remove a line. */
+      readonly isPermanent?: true;
+    }
   // A phase of the workload or an `eventually` failed. `inner` is the subject of the failure behind that.
   | { readonly kind: 'failedPhase' | 'missedDeadline'; readonly inner?: ViolationSubject }
   // The end of a process

@@ -12,7 +12,7 @@ import {
 import { faultsEndNsOf } from '../../sim/faults/schedule.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
-import { shrinkToSteps } from '../../sim/search/anchor_failure.ts';
+import { stepsOfShrunk } from '../../sim/search/anchor_failure.ts';
 import { replayFailure } from '../../sim/search/neighbourhood.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
@@ -133,7 +133,7 @@ describe('a failure after a long outage', () => {
 
   it('is stored, and recurs in other seeds', { tags: 'slow' }, () => {
     const { request, file } = failing();
-    const stored = shrinkToSteps(request, file, file, { redact: String });
+    const stored = stepsOfShrunk(request, shrink(request, {}), String);
     const isFailure = ({ verdict }: typeof file.info): boolean => !verdict.passed;
     expect(stored && replayFailure(request, stored, { isFailure, first: 3 }).failing).toBeTruthy();
   });

@@ -5,7 +5,8 @@ import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { describeShrinking, explained, explainedShrunk } from '../../sim/report/explained_run.ts';
 import { Run, runScenario } from '../../sim/run/run.ts';
 import { candidateResultOf, type CandidateResult } from '../../sim/search/candidates.ts';
-import { caseOf, eventsOf, Replays, simulate } from '../../sim/search/replays.ts';
+import { eventsOf } from '../../sim/search/budget.ts';
+import { caseOf, Replays, simulate } from '../../sim/search/replays.ts';
 import { shrink, type ShrinkOptions } from '../../sim/search/shrink.ts';
 
 function* nemesis(faults: Nemesis): Script {

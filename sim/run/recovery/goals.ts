@@ -56,17 +56,21 @@ export class RecoveryGoals {
   longest: RecoveryTime | undefined;
   private readonly world: World;
   private readonly limits: { readonly durationMs: number; readonly recoverWithinMs?: number };
+  private readonly isDraft: boolean;
   private readonly pending = new Set<WatchedGoal>();
   private readonly pollAll = (): void => this.pending.forEach((each) => this.poll(each));
 
-  constructor(world: World, limits: RecoveryGoals['limits']) {
+  constructor(world: World, limits: RecoveryGoals['limits'], isDraft = false) {
     this.world = world;
     this.limits = limits;
+    this.isDraft = isDraft;
   }
 
   /** The default deadline. It can grow during the run. */
   get defaultMs(): number {
-    return livenessDeadlineMs(this.world, this.limits.durationMs);
+    const fullMs = livenessDeadlineMs(this.world, this.limits.durationMs);
+    // A hang waits out the whole deadline. A quarter of it still allows for the longest timeout once.
+    return this.isDraft ? Math.ceil(fullMs / 4) : fullMs;
   }
 
   /** Whether the scenario sets `recoverWithinMs`. */

@@ -26,6 +26,8 @@ interface ReturnedFinding extends Partial<ViolationMessage> {
   readonly logs?: readonly LogRecord[];
   /** The values that `unique` compared, if they were not log records. */
   readonly comparedValues?: readonly unknown[];
+  /** The very value that `none` was given. */
+  readonly unexpected?: unknown;
 }
 
 const evidenceMax = 6;
@@ -110,7 +112,7 @@ export function none(items: object | string | null): void {
     },
   );
   // `logEvidenceOf` later drops the items that are not log records.
-  throw Object.assign(new Error(finding.message), { finding: { ...finding, logs: list } });
+  throw Object.assign(new Error(finding.message), { finding: { ...finding, logs: list, unexpected: value } });
 }
 
 /** Lists the items of a collection, or the entries of an object. A string is one item. */
@@ -216,11 +218,12 @@ function failureOfData(data: unknown, logs: Logs): Failure {
   const evidence = logEvidenceOf(finding, logs);
   // A plain `{ message }` lacks the id and the fields that `msg` gives a structured message.
   if (!isMessage(finding)) return { ...verbatim(finding.message), ...evidence };
-  return { ...messageOf(finding), subject: subjectOf(finding), ...evidence };
+  return { ...messageOf(finding), subject: subjectOf(finding, logs), ...evidence };
 }
 
 /** Returns the class of a failure. `unique` and `none` supply one, and a user's own message may not. */
-function subjectOf({ subject }: ReturnedFinding): ViolationSubject {
+function subjectOf({ subject, unexpected }: ReturnedFinding, logs: Logs): ViolationSubject {
+  if (logs.isWholeTopic(unexpected)) return { kind: 'unexpectedItem', isPermanent: true };
   return typeof subject?.kind === 'string' ? subject : { kind: 'userMessage' };
 }
 

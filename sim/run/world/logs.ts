@@ -38,7 +38,10 @@ const continuationsMax = 200;
 export class Logs {
   readonly lines: LogLine[] = [];
   private readonly entries: (LogEntry & { readonly record: LogRecord })[] = [];
-  private readonly topics = new Map<string, { scanned: number; readonly found: LogRecord[] }>();
+  private readonly topics = new Map<
+    string,
+    { scanned: number; readonly found: LogRecord[]; returned: LogRecord[] }
+  >();
 
   add(line: LogLine): void {
     this.lines.push(line);
@@ -46,7 +49,7 @@ export class Logs {
 
   /** See `RunState.logs`. */
   find(topic = ''): LogRecord[] {
-    const index = this.topics.get(topic) ?? { scanned: 0, found: [] };
+    const index = this.topics.get(topic) ?? { scanned: 0, found: [], returned: [] };
     this.topics.set(topic, index);
     const matches = (text: string): boolean =>
       text.startsWith(topic) && !/[\w-]/.test(text.charAt(topic.length));
@@ -54,7 +57,17 @@ export class Logs {
       const { headings, record } = this.entryAt(index.scanned);
       if (topic === '' || headings.some(matches)) index.found.push(record);
     }
-    return [...index.found];
+    return (index.returned = [...index.found]);
+  }
+
+  /**
+   * Whether this is the list that `find` last returned for a topic, with all of its records. Equal contents
+   * would prove nothing, because a filter such as "unfinished jobs" may have kept them all.
+   */
+  isWholeTopic(list: unknown): boolean {
+    return [...this.topics.values()].some(
+      ({ found, returned }) => returned === list && returned.length === found.length,
+    );
   }
 
   /** Returns the line behind a record that `find` returned. */

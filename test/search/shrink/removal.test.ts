@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { bisect, type TrySubsets, removeChunks, removePairs } from '../../../sim/search/shrink.ts';
+import { bisect, type TrySubsets, removeChunks, removePairs } from '../../../sim/search/removal.ts';
 
 const sortedSet = fc.uniqueArray(fc.nat(60)).map((items) => items.sort((a, b) => a - b));
 

@@ -1,0 +1,50 @@
+/**
+ * The budget of work for everything that follows a failure. Its unit is the work of the failing run, so the
+ * wait stays in proportion to the test, and a short candidate is charged less than a long one.
+ *
+ * Work is estimated from a run's events and never from wall time, so one failure always gives one report.
+ * The budget limits only optional runs. The few that verify, record and store the result are always made.
+ */
+import type { RunFile } from '../trace/codec.ts';
+import type { RunInfo } from '../trace/run_info.ts';
+import { eventsOfKind } from '../trace/trace.ts';
+
+/** The most work for each purpose, in units. Unused work is not passed on, because the user is waiting. */
+const unitsFor = {
+  /** The report and the stored failure both depend on this. It usually takes a small part of its share. */
+  removingFaults: 40,
+  /** Shrinking the workload, the times and the faults' parameters. */
+  simplifying: 3,
+  explaining: 4,
+  /** One of the attempts that the user has asked for: a candidate and its control run. */
+  attempt: 3,
+};
+
+/** The smallest unit, so that a cheap failure gets more runs. */
+const unitMin = 60_000;
+/** The unit counts only this many of the run's events, so that an event storm gets fewer runs. */
+const unitEventsMax = 170_000;
+
+/** Rough costs, where an event of the simulator's own code costs 1. A boot loads the files of its program. */
+const costOf = { run: 1000, programEvent: 40, programBoot: 2000, loadedFile: 20 };
+
+/** Counts a run's scheduler events and trace events. A runaway loop may show in only one of the two. */
+export function eventsOf({ summary }: RunInfo): number {
+  return summary.schedulerEvents + summary.traceEvents;
+}
+
+/** Estimates the work of a run. */
+export function workOf({ info, trace }: RunFile): number {
+  const runsProgram = (lane: number | undefined): boolean => info.lanes[lane ?? 0]?.kind === 'machine';
+  const programShare = trace.lanes.subarray(0, trace.length).filter(runsProgram).length / (trace.length || 1);
+  const perEvent = 1 + programShare * costOf.programEvent;
+  const boots = eventsOfKind(trace, 'boot').filter((event) => runsProgram(trace.lanes[event])).length;
+  const perBoot = costOf.programBoot + costOf.loadedFile * Object.keys(info.fingerprint ?? {}).length;
+  return Math.round(costOf.run + eventsOf(info) * perEvent + boots * perBoot);
+}
+
+/** Returns the work that a failing run may get for one purpose. */
+export function budgetFor(purpose: keyof typeof unitsFor, failing: RunFile): number {
+  const countedShare = Math.min(1, unitEventsMax / eventsOf(failing.info));
+  return unitsFor[purpose] * Math.max(unitMin, countedShare * workOf(failing));
+}
