@@ -12,16 +12,20 @@ import { eventsOfKind } from '../trace/trace.ts';
 /** The most work for each purpose, in units. Unused work is not passed on, because the user is waiting. */
 const unitsFor = {
   /** The report and the stored failure both depend on this. It usually takes a small part of its share. */
-  removingFaults: 40,
+  removingFaults: 30,
   /** Shrinking the workload, the times and the faults' parameters. */
-  simplifying: 3,
-  explaining: 4,
+  simplifying: 1,
+  /** The same for a scenario with an `input`, whose simplest value is a part of the finding. */
+  simplifyingInput: 10,
+  /** Removing each remaining fault once more, in a full run. */
+  confirmingFaults: 4,
+  explaining: 2,
   /** One of the attempts that the user has asked for: a candidate and its control run. */
   attempt: 3,
 };
 
 /** The smallest unit, so that a cheap failure gets more runs. */
-const unitMin = 60_000;
+const unitMin = 100_000;
 /** The unit counts only this many of the run's events, so that an event storm gets fewer runs. */
 const unitEventsMax = 170_000;
 

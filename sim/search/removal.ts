@@ -17,11 +17,15 @@ export type TrySubsets<Item> = (subsets: Iterable<readonly Item[]>) => AcceptedR
  * tries to remove all items, then halves, then smaller chunks, until no single item can go. Returns the rest.
  * `trySubsets` returns null if each subset that it is given loses the violation.
  */
-export function removeChunks<Item>(items: readonly Item[], trySubsets: TrySubsets<Item>): readonly Item[] {
+export function removeChunks<Item>(
+  items: readonly Item[],
+  trySubsets: TrySubsets<Item>,
+  firstSize = Math.ceil(items.length / 2),
+): readonly Item[] {
   const noItems: Item[] = [];
   if (items.length === 0 || trySubsets([noItems]) !== null) return noItems;
   let remaining = items;
-  for (let size = Math.ceil(items.length / 2); size > 1; size = Math.ceil(size / 2))
+  for (let size = firstSize; size > 1; size = Math.ceil(size / 2))
     remaining = removeChunksOfSize(remaining, size, trySubsets);
   // The removal of one item can make another one unnecessary.
   for (;;) {

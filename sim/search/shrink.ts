@@ -204,19 +204,19 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
   search.spendOn('removingFaults');
   search.pass = 'faults';
   if (keepsTime) {
-    removeFaults(search, request, true);
+    removeFaults(search, request, { keepsTime });
     removeSpareRepairs(search, request, behavesAsCurrent(search));
     // A short recovery can look like a lack of progress, so find out before any more is built on it.
     search.verify();
   } else {
     keepLastFaults(search, request);
     endAtViolation(search);
-    removeFaults(search, request, false);
+    removeFaults(search, request, { keepsTime });
     keepOneFault(search, request);
     keepLastFaults(search, request);
   }
   removeStalledLines(search);
-  search.spendOn('simplifying');
+  search.spendOn(request.scenario.input === undefined ? 'simplifying' : 'simplifyingInput');
   if (!keepsTime)
     return { didConverge: runPassesAndRoundTimes(search, passesFor(search, request), kept), kept };
   if (!shrinkFaultsKeepingTime(search, request)) return { didConverge: false, kept };
@@ -229,9 +229,9 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
  * violation. Returns whether each is needed. For a single fault, the control run has already shown that.
  */
 function confirmFaults(search: Search, request: RunRequest, kept: readonly KeptPart[]): boolean {
-  search.spendOn('simplifying');
+  search.spendOn('confirmingFaults');
   search.pass = 'faults';
-  removeFaults(search, request, kept.includes('time'));
+  removeFaults(search, request, { keepsTime: kept.includes('time'), firstSize: 1 });
   const { length } = groupsOf(search, request);
   return (
     !search.isOutOfBudget || length === 0 || (length === 1 && holdsWithoutFaults(search, search.current))

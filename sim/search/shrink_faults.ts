@@ -113,9 +113,13 @@ function onOtherCopies(runCase: RunCase, { targets }: FaultGroup, { scenario }: 
 
 /**
  * Removes as many fault groups as the violation allows. With `keepsTime`, the run keeps its length and all
- * repairs, because one may also end a part of another fault.
+ * repairs, because one may also end a part of another fault. `firstSize` is that of `removeChunks`.
  */
-export function removeFaults(search: Search, request: RunRequest, keepsTime: boolean): void {
+export function removeFaults(
+  search: Search,
+  request: RunRequest,
+  { keepsTime, firstSize }: { readonly keepsTime: boolean; readonly firstSize?: number },
+): void {
   let groups = groupsOf(search, request);
   const caseKeeping = (kept: readonly FaultGroup[]): RunCase => {
     const { current } = search;
@@ -125,11 +129,12 @@ export function removeFaults(search: Search, request: RunRequest, keepsTime: boo
     const faultSchedule = current.faultSchedule.filter((each) => !removed.has(each) && !isAnnotation(each));
     return { ...current, faultSchedule };
   };
-  removeChunks(groups, (subsets) => {
+  const tryKeeping: TrySubsets<FaultGroup> = (subsets) => {
     const position = search.attemptFirst(mapLazily(subsets, caseKeeping));
     // The accepted run also lacks the faults that no longer have an effect.
     return position === null ? null : { position, remaining: (groups = groupsOf(search, request)) };
-  });
+  };
+  removeChunks(groups, tryKeeping, firstSize);
 }
 
 /** Removes the repairs of faults that are gone, if `acceptsRun` confirms that they had no effect. */

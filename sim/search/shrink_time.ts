@@ -30,7 +30,9 @@ export function shortenRun(search: Search): void {
       const { bootMs = 0 } = search.current;
       const endMs = bootMs + Math.floor((faultPhaseEndMs(search.current) - bootMs) * fraction);
       const wouldBeEmpty = endMs <= bootMs;
-      if (wouldBeEmpty || !search.attempt(endingAt(search.current, endMs))) break;
+      // Other passes remove faults, so a cut before the first one would only repeat the control run.
+      const losesAllFaults = endMs * nsPerMs < (search.current.faultSchedule[0]?.atNs ?? 0);
+      if (wouldBeEmpty || losesAllFaults || !search.attempt(endingAt(search.current, endMs))) break;
     }
   }
 }
