@@ -22,7 +22,7 @@ import {
 } from '../shared/flags.ts';
 import { prepareRuns, scenarioRequest } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
-import { Progress, styleFor } from '../../sim/report/format.ts';
+import { seconds, styleFor } from '../../sim/report/format.ts';
 import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter, formatRow, printOpening, runJson } from '../shared/run_report.ts';
@@ -33,7 +33,7 @@ import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
-import { withExplainProgress } from '../shared/step_progress.ts';
+import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
 import { withLeakWarnings } from '../../sim/search/leaks.ts';
 
@@ -137,13 +137,16 @@ interface TimedRun {
   readonly buildMs: number;
 }
 
-/** Runs a scenario with a progress line on the terminal, and measures the wall time. */
+/** Runs a scenario with progress on stderr, and measures the wall time. */
 export function execute(request: RunRequest, showProgress: boolean): TimedRun {
   const buildStartMs = performance.now();
   prepareRuns([request.scenario], request.etcd);
-  const progress = new Progress(request.scenario.name, showProgress);
+  const progress = new StepProgress(request.scenario.name);
   const startMs = performance.now();
-  const file = runScenario(request, (nowNs, endNs) => progress.update(nowNs, endNs));
+  const file = runScenario(request, (nowNs, endNs) => {
+    if (showProgress)
+      progress.show(nowNs < endNs ? `${seconds(nowNs)} of ${seconds(endNs)} virtual` : 'recovery');
+  });
   progress.clear();
   return { file, wallMs: performance.now() - startMs, buildMs: startMs - buildStartMs };
 }

@@ -69,33 +69,6 @@ export function escapeHtml(text: string): string {
 
 const redrawMs = 80;
 
-/** A progress bar for one run, on stderr. It prints nothing if stderr is not a terminal. */
-export class Progress {
-  private readonly on: boolean;
-  private readonly label: string;
-  private drawnAtMs = 0;
-
-  constructor(label: string, on: boolean) {
-    this.label = label;
-    this.on = on && process.stderr.isTTY;
-  }
-
-  update(nowNs: number, endNs: number): void {
-    if (!this.on) return;
-    const nowMs = performance.now();
-    if (nowMs - this.drawnAtMs < redrawMs) return;
-    this.drawnAtMs = nowMs;
-    const width = 24;
-    const filled = Math.min(width, Math.round((nowNs / endNs) * width));
-    const bar = '█'.repeat(filled) + '░'.repeat(width - filled);
-    rewriteLine(`${this.label}  ${bar}  ${seconds(nowNs)} of ${seconds(endNs)} virtual `);
-  }
-
-  clear(): void {
-    if (this.on) rewriteLine('');
-  }
-}
-
 /**
  * A search's wall-time limit, with a progress line on stderr. It prints nothing if stderr is not a terminal.
  */

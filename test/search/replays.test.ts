@@ -45,15 +45,18 @@ function counted(intervalMs?: (isRestarted: boolean) => number) {
 }
 
 describe('sharing', () => {
-  it('simulates no case twice, except for the recording of the result', () => {
+  it('simulates no full run twice, except for the recording of the result', () => {
     const { request } = counted();
-    const original = runScenario(request);
-    const scheduleFaults = vi.spyOn(Run.prototype, 'scheduleFaults');
-    onTestFinished(() => scheduleFaults.mockRestore());
-    const shrunk = shrink(request, { attempts: Infinity, original, isExplained: true });
+    const replays = new Replays(request, runScenario(request));
+    const run = vi.spyOn(replays, 'run');
+    const shrunk = shrink(request, { attempts: Infinity, replays, isExplained: true });
     expect(explainedShrunk(request, shrunk).info.explanation?.passing).toBeDefined();
     // A failed `check` may be a lack of progress, so the cases differ only in their faults.
-    const schedules = scheduleFaults.mock.calls.map(([schedule]) => JSON.stringify(schedule));
+    const schedules = run.mock.calls
+      // A recording that is requested again is the same object.
+      .filter((_, i) => run.mock.results.findIndex(({ value }) => value === run.mock.results[i]?.value) === i)
+      .filter(([{ draftRecoveryMs }]) => draftRecoveryMs === undefined)
+      .map(([{ faultSchedule }]) => JSON.stringify(faultSchedule));
     expect(schedules).toContain('[]');
     const repeated = schedules.filter((each, i) => schedules.indexOf(each) < i);
     expect(repeated).toEqual([JSON.stringify(shrunk.after.faultSchedule)]);

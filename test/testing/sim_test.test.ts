@@ -106,11 +106,6 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 2 }, rare)).toBe('');
   });
 
-  it('reports that shrinking ran out of attempts', { tags: 'slow' }, async () => {
-    expect(await failureOf({ seeds: 3, shrinkAttempts: 0 })).toContain('`shrinkAttempts`');
-    expect(await failureOf({ seeds: 3, shrinkAttempts: Infinity })).not.toContain('`shrinkAttempts`');
-  });
-
   it('detects state that leaks from one run into the next', async () => {
     let boots = 0;
     const leaky = callback(({ log }) => {

@@ -109,33 +109,58 @@ afterEach(() => {
 });
 
 describe('a new failure', () => {
-  it(
-    'is stored as a few steps with names and anchors, whatever the budget of its report is',
-    { tags: 'slow' },
-    async () => {
-      const failing = runTest(billing(), { seeds: 20, from: 3, shrinkAttempts: 1 });
-      await expect(failing, 'its report has too many faults').rejects.toThrow(
-        /scenario\/check.*\([4-9] faults/s,
-      );
-      const [stored, ...others] = entries() as StoredFailure[];
-      expect(others).toEqual([]);
-      expect(stored).toMatchObject({
-        violation: 'scenario/check',
-        message: expect.stringContaining('duplicate'),
-      });
-      expect(stored?.steps.length).toBeLessThan(12);
-      expect(stored?.steps).toContainEqual({
-        inject: { kind: 'kill', member: expect.stringMatching(/^worker-/) },
-      });
-      expect(stored?.steps).toContainEqual({
-        until: expect.objectContaining({ machine: expect.any(String) }),
-      });
-      expect(readFileSync(failuresPathOf(testPath()), 'utf8')).toMatch(
-        /^ {8}\{ "inject": \{ "kind": "kill".* \},?$/m,
-      );
-      expect(replay(billing(), stored)).toMatchObject({ runs: 1, failing: { seed: stored?.seed } });
-    },
-  );
+  it('points to more shrinking only if a fault may be needless', { tags: 'slow' }, async () => {
+    const messageOf = (options: SimTestOptions) =>
+      runTest(billing(), { seeds: 20, from: 3, ...options }).catch(String);
+    expect(await messageOf({ shrinkAttempts: 0 })).toContain('`npx detcd shrink` may shrink it further');
+    expect(await messageOf({})).not.toContain('Shrinking stopped');
+  });
+
+  it('has its steps printed after one repetition, before it is shrunk', { tags: 'slow' }, async () => {
+    const given = billing();
+    const check = vi.fn(given.check);
+    const runsAtSteps: number[] = [];
+    vi.spyOn(process.stderr, 'write').mockImplementation((text) => {
+      if (/What led to it[^]*logs duplicate/.test(String(text))) runsAtSteps.push(check.mock.calls.length);
+      return true;
+    });
+    await expect(runTest({ ...given, check }, { seeds: 1, from: 3 })).rejects.toThrow('shrunk to 1');
+    expect(runsAtSteps).toEqual([2]);
+  });
+
+  it('shows progress while it is replayed later, also in the middle of a run', { tags: 'slow' }, async () => {
+    store(killAfterCharge);
+    const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+    let nowMs = 0;
+    vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 6000));
+    await outputOf(billing({ isFixed: true }));
+    const lines = write.mock.calls.map(([text]) => String(text));
+    expect(lines).toContain('RUNS    billing: seed 1\n');
+    expect(lines.filter((line) => line.includes('stored failure of seed 1, run 2')).length).toBeGreaterThan(
+      1,
+    );
+  });
+
+  it('is stored as a few steps with names and anchors', { tags: 'slow' }, async () => {
+    await expect(runTest(billing(), { seeds: 20, from: 3 })).rejects.toThrow(/shrunk to 1 of [4-9] faults/);
+    const [stored, ...others] = entries() as StoredFailure[];
+    expect(others).toEqual([]);
+    expect(stored).toMatchObject({
+      violation: 'scenario/check',
+      message: expect.stringContaining('duplicate'),
+    });
+    expect(stored?.steps.length).toBeLessThan(12);
+    expect(stored?.steps).toContainEqual({
+      inject: { kind: 'kill', member: expect.stringMatching(/^worker-/) },
+    });
+    expect(stored?.steps).toContainEqual({
+      until: expect.objectContaining({ machine: expect.any(String) }),
+    });
+    expect(readFileSync(failuresPathOf(testPath()), 'utf8')).toMatch(
+      /^ {8}\{ "inject": \{ "kind": "kill".* \},?$/m,
+    );
+    expect(replay(billing(), stored)).toMatchObject({ runs: 1, failing: { seed: stored?.seed } });
+  });
 
   it('is stored once, however often it recurs', { tags: 'slow' }, async () => {
     await expect(runTest(billing(), { seeds: 20, shrinkAttempts: 1 })).rejects.toThrow('scenario/check');
