@@ -27,9 +27,6 @@ import { sourceOf } from '../init/test_source.ts';
 import { type CliCommand, print } from '../shared/command.ts';
 import { StepProgress } from '../shared/step_progress.ts';
 
-/** With a slower boot, the shrinking of one failure takes more than ten minutes. */
-const slowBootMs = 4000;
-
 /** Defines `detcd init`. */
 export function defineInit(command: CliCommand): void {
   command
@@ -66,7 +63,7 @@ function writeTest(application: Application): number {
       checkTools(plan);
       return boot(plan, target);
     });
-    const { head, body } = sourceOf(attempt.plan, target, attempt.boot.cpuMs > slowBootMs);
+    const { head, body } = sourceOf(attempt.plan, target);
     writeNew(testPath, head + body);
     progress.clear();
     print(redactOutput(reportOf(attempt, target), application));

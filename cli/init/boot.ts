@@ -50,8 +50,6 @@ export interface Boot extends Responses {
   readonly calledDatabases: readonly string[];
   readonly obstacles: readonly Obstacle[];
   readonly violations: readonly Violation[];
-  /** The real CPU time of the run, without the setup of its databases. */
-  readonly cpuMs: number;
 }
 
 /** The virtual time after which a program without a port is taken for a worker. */
@@ -64,9 +62,7 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
   try {
     const scenario = completeScenario(evaluate(plan, target, path), path);
     run = openRun({ scenario, seed: '1' });
-    const opened = process.cpuUsage();
     const file = run.close();
-    const cpuMs = process.cpuUsage(opened).user / 1000;
     const { world } = run;
     const { verdict, obstacles = [], listeners = [], warnings = [], bootMs = 0 } = file.info;
     const own = listeners.filter(({ machine }) => machine === plan.machine);
@@ -91,7 +87,6 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
       ),
       hasIdleDatabases: warnings.some(({ topic }) => topic === 'idleDatabases'),
       calledDatabases: [...tcpOf(world).everCalled].map((machine) => world.lanes[machine]?.group ?? ''),
-      cpuMs,
       ...redactorOf(
         scenario,
         file,
@@ -119,7 +114,6 @@ export function boot(plan: TestPlan, target: TestTarget): Boot {
       calledDatabases: [],
       obstacles: error instanceof SetupError ? error.obstacles : [],
       violations: [],
-      cpuMs: 0,
     };
   }
 }

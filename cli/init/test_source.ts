@@ -20,8 +20,8 @@ const seeds = 20;
 const timeMs = 120_000;
 const dummy = new Expression('dummySecret');
 
-/** If `isSlow`, the test does not shrink its failures. */
-export function sourceOf(plan: TestPlan, target: TestTarget, isSlow = false): TestSource {
+/** Returns the source of the test for a plan. */
+export function sourceOf(plan: TestPlan, target: TestTarget): TestSource {
   const { application, machine, port, requests } = plan;
   const { runtime } = application;
   const folder = new Directory(application.directory.resolve(posix.dirname(target.path)));
@@ -120,10 +120,6 @@ export function sourceOf(plan: TestPlan, target: TestTarget, isSlow = false): Te
     ...fieldsOf({ primary: plan.databases.length > 0 ? machine : undefined }),
     ...(workload === false ? [] : [workload]),
     ...fieldsOf({ seeds, timeMs }),
-    ...commented(
-      'Each run takes many seconds. Remove this line to shrink a failure to the faults that matter.',
-      fieldsOf({ shrinkAttempts: isSlow ? 0 : undefined }),
-    ),
     "// Next, state a property of your own, such as: check: ({ logs }) => unique(logs('charged'), 'invoice')",
   ];
   const call = [

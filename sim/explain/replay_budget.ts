@@ -12,16 +12,11 @@ import { DeterminismError } from '../world/guard.ts';
 import type { Capture } from './action.ts';
 
 export interface ReplayBudgetOptions {
-  /** The most replays besides the first (default: enough for 200,000 events). explain.ts caps them too. */
+  /** The most replays besides the first (default: as budget.ts allows). explain.ts caps them too. */
   readonly replays?: number;
   /** Called before each replay, with its number from 1. */
   readonly onReplay?: (number: number) => void;
 }
-
-/** The number of optional replays is planned for this total of trace events. */
-const plannedTraceEvents = 200_000;
-/** If the optional replays are much longer than planned, none starts after this total of events. */
-const eventsMax = 750_000;
 
 export class ReplayBudget {
   /** The number of optional replays that may still start. */
@@ -35,7 +30,6 @@ export class ReplayBudget {
   constructor(replayer: Replays, failing: RunFile, options: ReplayBudgetOptions) {
     this.replayer = replayer;
     this.failing = failing;
-    // The `+ 1` avoids a division by zero.
     this.left = options.replays ?? Math.floor(budgetFor('explaining', replayer.original) / workOf(failing));
     this.onReplay = options.onReplay;
   }

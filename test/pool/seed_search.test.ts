@@ -228,7 +228,7 @@ describe('a test leaves the directory of the claims alone, and gets all cores,',
   });
 });
 
-it('a test is silent at first, and then prints its progress less and less often', () => {
+it('a test is silent at first, and then prints its progress every few seconds', () => {
   const lines: unknown[] = [];
   vi.spyOn(process.stderr, 'write').mockImplementation((text) => lines.push(text) > 0);
   let nowMs = 0;
@@ -239,7 +239,8 @@ it('a test is silent at first, and then prints its progress less and less often'
   }
   expect(lines).toEqual([
     'RUNS    test: 3 of 20 seeds, 2 jobs\n',
-    'RUNS    test: 6 of 20 seeds, 2 jobs, about 14 s left\n',
+    'RUNS    test: 7 of 20 seeds, 2 jobs, about 13 s left\n',
+    'RUNS    test: 11 of 20 seeds, 2 jobs, about 9 s left\n',
   ]);
 });
 

@@ -106,6 +106,7 @@ describe('a Node program', { tags: 'slow' }, () => {
       isSought: () => true,
       timeoutMs: 1,
       onRun: () => undefined,
+      onStep: () => undefined,
     }).run('1');
     for (const { passed, warnings } of [inSwarm, inTest])
       expect([passed, warnings]).toEqual([true, undefined]);

@@ -1,9 +1,9 @@
 /** The shrinker and the explanation share their runs, end them early, and bound their events. */
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { callback, type Nemesis, type Scenario, type Script } from '../../sim/api/library.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { describeShrinking, explained, explainedShrunk } from '../../sim/report/explained_run.ts';
-import { Run, runScenario } from '../../sim/run/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { candidateResultOf, type CandidateResult } from '../../sim/search/candidates.ts';
 import { eventsOf } from '../../sim/search/budget.ts';
 import { caseOf, Replays, simulate } from '../../sim/search/replays.ts';

@@ -96,6 +96,7 @@ function runnerOf(scenario: CompleteScenario, crashPoints: { faults: ['kill'] } 
     crashPoints,
     isSought: () => false,
     onRun: () => undefined,
+    onStep: () => undefined,
     coverage,
   });
   return { runner, coverage };

@@ -24,12 +24,13 @@ const worker = ({ hasBug = true, lagMs = 0 } = {}) =>
       const starts = Number(disk.readText('starts')) + 1;
       disk.write('starts', String(starts));
       disk.sync('starts', () => undefined);
+      let waitMs = starts > 1 ? lagMs : 0;
       const work = (): void => {
-        log('worked');
+        if ((waitMs -= 500) < 0) log('worked');
         after(500, work);
       };
       if (hasBug && starts > 2) log('broken');
-      else after(starts > 1 ? lagMs : 0, work);
+      else work();
       return {};
     },
     { count: 1 },
@@ -121,7 +122,7 @@ describe('a fault that only hands the work to another copy', () => {
       let beats = 0;
       const lead = (): void => {
         disk.write('active', 'x');
-        send(2, 'beat');
+        send(3 - number, 'beat');
         after(100, lead);
       };
       const watch = (seen: number): unknown => after(1000, () => (beats > seen ? watch(beats) : lead()));
