@@ -11,9 +11,10 @@ const failing = readdirSync(import.meta.dirname)
 export default {
   test: {
     projects: [
-      { test: { ...config.test, name: 'example', sequence: { groupOrder: 1 } } },
+      { plugins: config.plugins, test: { ...config.test, name: 'example', sequence: { groupOrder: 1 } } },
       {
         plugins: [
+          ...config.plugins,
           { name: 'shrinking', load: (id) => (id.endsWith('.test.ts') ? "import '../shrinking.ts';" : null) },
         ],
         test: { ...config.test, name: 'shrinking', include: failing, sequence: { groupOrder: 2 } },

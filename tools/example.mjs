@@ -19,7 +19,9 @@ const files = [
   ...[...blocks].map(([, text, name]) => /** @type {[string, string]} */ ([name, text])),
   [
     'vitest.config.js',
-    'export default { test: { server: { deps: { external: [/dist.program.(?!vitest)/] } } } };\n',
+    `import { detcd } from 'detcd/vitest-plugin';
+
+export default { plugins: [detcd()], test: { server: { deps: { external: [/dist.program.(?!vitest)/] } } } };\n`,
   ],
 ];
 mkdirSync(folder, { recursive: true });

@@ -30,6 +30,7 @@ const program = {
   extend: at('sim/api/extend.ts'),
   checkers: at('sim/api/checkers.ts'),
   vitest: at('sim/api/vitest.ts'),
+  vitest_plugin: at('sim/api/vitest_plugin.ts'),
   library: at('sim/api/library.ts'),
   internal: at('cli/internal.ts'),
 };

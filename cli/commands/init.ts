@@ -24,6 +24,7 @@ import { redactOutput } from '../init/redaction.ts';
 import { reportOf } from '../init/report.ts';
 import { chooseTarget } from '../init/runner.ts';
 import { sourceOf } from '../init/test_source.ts';
+import { setUpPlugin } from '../init/vitest_config.ts';
 import { type CliCommand, print } from '../shared/command.ts';
 import { StepProgress } from '../shared/step_progress.ts';
 
@@ -33,7 +34,8 @@ export function defineInit(command: CliCommand): void {
     .explain(
       `Writes a first test for the Node or Go service in DIR. It reads package.json or go.mod, env files, a compose
       file, the migrations and an OpenAPI document. It boots the service without faults, corrects the test, and
-      lists what cannot be simulated. It copies no secret, and never overwrites a file (docs/reference/init.md).`,
+      lists what cannot be simulated. It adds detcd's plugin to vitest's configuration. It copies no secret, and
+      never overwrites a test (docs/reference/init.md).`,
     )
     .argument('[DIR]', "the service's directory", '.')
     .exitCodes('0 written, 1 written, but the service does not work, 2 nothing written')
@@ -65,8 +67,9 @@ function writeTest(application: Application): number {
     });
     const { head, body } = sourceOf(attempt.plan, target);
     writeNew(testPath, head + body);
+    const setup = target.runner === 'vitest' ? setUpPlugin(application.directory) : [];
     progress.clear();
-    print(redactOutput(reportOf(attempt, target), application));
+    print(redactOutput(reportOf(attempt, target, setup), application));
     saveCodeCache();
     return isWorking(attempt) ? exitCodes.passed : exitCodes.failed;
   } finally {

@@ -13,7 +13,8 @@ import { dummySecret } from './secrets.ts';
 const linesShown = 15;
 const routesShown = 8;
 
-export function reportOf(attempt: Attempt, target: TestTarget): string {
+/** `setup` has the lines on the runner's configuration. */
+export function reportOf(attempt: Attempt, target: TestTarget, setup: readonly string[] = []): string {
   const { plan, boot, corrections } = attempt;
   const { directory } = plan.application;
   const lines = [
@@ -35,6 +36,7 @@ export function reportOf(attempt: Attempt, target: TestTarget): string {
         ]
       : []),
     '',
+    ...setup,
     `Wrote ${directory.shown(target.path)}, for ${target.runner}. ${isWorking(attempt) ? 'Run it' : 'Fix the problem in it or in the project, and run it'}:`,
     ...[
       ...(directory.shown() === '.' ? [] : [`cd ${shellQuote(directory.shown())}`]),

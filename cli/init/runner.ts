@@ -3,6 +3,7 @@ import { posix } from 'node:path';
 import { shellQuote } from '../../core/host/printing.ts';
 import { version } from '../../core/version.ts';
 import type { Application } from './application.ts';
+import { findVitestConfig } from './vitest_config.ts';
 
 /** The place of the test, and the way to run it. */
 export interface TestTarget {
@@ -85,11 +86,7 @@ function jestFindsTest({ directory, manifest }: Application): boolean {
 
 /** Returns a path that the first `include` pattern of the project's configuration matches, if it has one. */
 function pathForVitest({ directory }: Application): string | undefined {
-  const names = directory.names();
-  const config = [/^vitest\.config\./, /^vite\.config\./]
-    .map((pattern) => names.find((name) => pattern.test(name)))
-    .find((name) => name !== undefined);
-  const text = directory.text(config ?? '') ?? '';
+  const text = directory.text(findVitestConfig(directory) ?? '') ?? '';
   const [, pattern] =
     /\binclude\s*:\s*\[\s*["'`]([^"'`]*\*[^"'`]*(?:test|spec)[^"'`]*|tests?\/[^"'`]*)/.exec(text) ?? [];
   if (pattern === undefined) return undefined;

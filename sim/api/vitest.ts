@@ -4,6 +4,7 @@
  */
 import { it, vi } from 'vitest';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
+import { warnOfMissingPlugin } from '../testing/plugin_warning.ts';
 import { vitestCoverageReporter } from '../testing/vitest_coverage.ts';
 import { ScenarioLoader } from '../load/loader.ts';
 import { readVitestModules } from '../load/vitest_modules.ts';
@@ -31,7 +32,7 @@ export const simTest: SimTest = simTestOf(
     it(name, { timeout }, ({ task }) => {
       const names = [name];
       for (let { suite } = task; suite !== undefined; suite = suite.suite) names.unshift(suite.name);
-      return body(task.file.filepath, names.join(' > '));
+      return body(task.file.filepath, names.join(' > ')).finally(warnOfMissingPlugin);
     }),
   {
     importModule: (path) => vi.importActual(path),

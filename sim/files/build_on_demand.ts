@@ -5,6 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { withHeartbeat } from '../../core/host/heartbeat.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { UsageError } from '../base/usage_error.ts';
 
@@ -31,9 +32,11 @@ export function buildIfMissing(target: keyof typeof outputs): void {
   const isBuilt =
     available.has(target) || [`dist/stamps/${target}`, outputs[target]].map(at).every(existsSync);
   if (!isBuilt && existsSync(at('tools/build.mjs'))) {
-    const { status } = spawnSync(process.execPath, [at('tools/build.mjs'), target], {
-      stdio: ['ignore', 2, 2],
-    });
+    const { status } = withHeartbeat(`building the ${target}`, () =>
+      spawnSync(process.execPath, [at('tools/build.mjs'), target], {
+        stdio: ['ignore', 2, 2],
+      }),
+    );
     if (status !== 0)
       throw new UsageError(`can't build the ${target} in ${at('.')}: fix the error above, and try again.`);
   }

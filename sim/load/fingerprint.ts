@@ -23,6 +23,7 @@ import {
 } from '../runtimes/node/host/inputs.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { areInConflict, type Fingerprint, joinValues, ownBuildName } from '../trace/fingerprint.ts';
+import { reportReads } from './vitest_reads.ts';
 
 type Entry = readonly [name: string, value: string];
 
@@ -42,6 +43,9 @@ const shortHash = (text: string): string => contentHash(text).slice(0, hashDigit
 export function isWithin(path: string, folder: string): boolean {
   return path.startsWith(folder) && (folder.endsWith(sep) || (path[folder.length] ?? sep) === sep);
 }
+
+/** Whether a name in a fingerprint stands for the names in a directory. */
+export const isListingName = (name: string): boolean => /\/\*?$/.test(name);
 
 /** The parts of a scenario that are known when it is loaded. */
 export interface ScenarioParts {
@@ -82,9 +86,16 @@ export class TestedCode {
   /** Returns the fingerprint of a finished run, or undefined if it tested only detcd. */
   ofRun(world: object): Fingerprint | undefined {
     const inputs = inputsOf(world);
-    return this.parts === undefined && inputs.size === 0
-      ? undefined
-      : this.withInputs(inputs, this.fingerprint);
+    if (this.parts === undefined && inputs.size === 0) return undefined;
+    const fingerprint = this.withInputs(inputs, this.fingerprint);
+    reportReads(this, fingerprint);
+    return fingerprint;
+  }
+
+  /** Returns the absolute path that a name in a fingerprint describes, unless it is a build or an option. */
+  pathOf(name: string): string | undefined {
+    const subject = name.replace(/^<link> |\/\*$/, '');
+    return subject.startsWith('<') ? undefined : resolve(this.folder, subject);
   }
 
   /** Returns the names of an earlier fingerprint that a run would now find different. */
@@ -160,7 +171,7 @@ export class TestedCode {
     if (isBuildKind(kind)) return read(kind, /@v\d/.test(subject) ? subject : path);
     if (kind === 'link') return read(kind, path);
     if (kind !== undefined) return undefined;
-    if (/\/\*?$/.test(name)) return read('names', path);
+    if (isListingName(name)) return read('names', path);
     return read(['missing', 'directory', 'file'].includes(earlier) ? 'entry' : 'content', path);
   }
 

@@ -16,6 +16,7 @@ import type { Outcome, RunCase } from '../search/replays.ts';
 import type { SwarmResult, SwarmRun } from '../search/swarm.ts';
 import { createViolation, type Violation } from '../trace/violation.ts';
 import type { LoadedScenario, ScenarioReference } from '../load/loader.ts';
+import { reportReads } from '../load/vitest_reads.ts';
 import type { Coverage } from '../runtimes/node/code_coverage/counts.ts';
 import type { KnownFailure } from '../trace/known_failure.ts';
 
@@ -146,6 +147,8 @@ export class PoolThread implements Runner {
     return new Promise((resolve) => {
       connection.waiting.push((outcome) => {
         stopWaiting();
+        if ('result' in outcome && outcome.result.fingerprint !== undefined)
+          reportReads(scenario.origin.code, outcome.result.fingerprint);
         const wallMs = Math.round(performance.now() - startMs);
         resolve(
           'result' in outcome ? { kind: 'result', ...outcome } : { kind: 'lost', violation: outcome, wallMs },

@@ -40,6 +40,7 @@ import { resultsVersion } from '../search/swarm_results.ts';
 import type { RunSettings } from '../pool/worker_pool.ts';
 import type { TestOutcome } from '../report/suite_index.ts';
 import { findScenarioFile } from '../load/file_option.ts';
+import { reportLostReads } from '../load/vitest_reads.ts';
 import { suggestKnownFailure } from '../report/known_failures.ts';
 import { matchesFailure } from '../run/verdict/known_failures.ts';
 import { verdictOf } from '../run/verdict/verdict.ts';
@@ -221,6 +222,7 @@ class RunningTest {
       },
       onDecided: (seed) => this.coverage?.count(seed),
     });
+    if (failure?.file === null) reportLostReads();
     if (this.coverage !== undefined) await this.context.reportCoverage?.(this.coverage.total);
     const edited = new Set([...changed, ...this.local.searches.flatMap(({ tested }) => tested.conflicts)]);
     const gaps = edited.size > 0 ? [differentCode([...edited])] : [];

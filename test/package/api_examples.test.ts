@@ -10,6 +10,7 @@ const entryPoints = {
   'detcd/extend': 'defineFault',
   'detcd/lab': 'labStage',
   'detcd/vitest': 'simTest',
+  'detcd/vitest-plugin': 'detcd',
   'detcd/checkers': 'checkRecording checkStream checkAgainstModel checkIsolation calls streamedCalls',
   'detcd/etcd': 'findScenario registers etcdTraffic kubernetesTraffic multiKeyTxns v2Traffic',
 };

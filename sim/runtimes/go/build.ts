@@ -22,6 +22,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import { withHeartbeat } from '../../../core/host/heartbeat.ts';
 import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
 import { setV8Flags } from '../node/code_cache.ts';
@@ -137,7 +138,8 @@ export function isReleased(program: string): boolean {
 export function buildGo(program: string, patch?: GoPatch): GoBuild {
   requestedPrograms.add(program);
   lookAgain();
-  return builds.get(`${kindOf(patch)} ${program}`, () => withoutWatchdog(() => load(program, patch)));
+  const build = (): GoBuild => withHeartbeat(`building ${program}`, () => load(program, patch));
+  return builds.get(`${kindOf(patch)} ${program}`, () => withoutWatchdog(build));
 }
 
 /**
@@ -418,8 +420,12 @@ function contentsOf(each: GoPackage, { moduleCache }: Toolchain): unknown {
   const { ImportPath, Dir, Standard, Module, GoFiles = [], SFiles = [], EmbedFiles = [] } = each;
   if (Standard === true || Dir === undefined) return ImportPath;
   if (isInside(moduleCache, Dir)) return relative(moduleCache, Dir);
-  // A new file in the directory joins the package.
-  hostFiles.names(Dir);
+  // A new file joins the package, or may match a pattern of `go:embed`.
+  for (const folder of new Set(['.', ...EmbedFiles.flatMap(foldersAbove)]))
+    hostFiles.names(join(Dir, folder));
+  // The checksums do not change the module, but they decide whether it builds.
+  const checksums = join(Module?.Dir ?? Dir, 'go.sum');
+  if (hostFiles.entry(checksums) !== null) hostFiles.bytes(checksums);
   const hashOf = (path: string): string => contentHash(hostFiles.bytes(path));
   // Another variant of the package may use the files that Linux ignores.
   const ignored = (each.IgnoredGoFiles ?? []).filter((name) => !name.endsWith('_test.go'));
@@ -428,6 +434,12 @@ function contentsOf(each: GoPackage, { moduleCache }: Toolchain): unknown {
     hashOf(join(Dir, name)),
   ]);
   return [ImportPath, Module?.GoMod && hashOf(Module.GoMod), files];
+}
+
+/** Returns `a/b` and `a` for the relative path `a/b/c`. */
+function foldersAbove(path: string): string[] {
+  const folder = dirname(path);
+  return folder === '.' ? [] : [folder, ...foldersAbove(folder)];
 }
 
 /**

@@ -9,6 +9,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import { deflateSync, inflateSync } from 'node:zlib';
+import { withHeartbeat } from '../../../core/host/heartbeat.ts';
 import type { VirtualMachine } from '../../run/machines/machine.ts';
 import { type ProcessHost, withoutWatchdog } from '../../run/machines/process.ts';
 import { type FileEntry, inodeOf, lowerBytesOf, type LowerLayer, Tree } from '../../world/disk/inodes.ts';
@@ -143,9 +144,8 @@ export function cachedImage(
 ): FileImage {
   const allInputs = ['posix image', ownCodeHash(), engine.hash, ...inputs];
   const key = JSON.stringify(allInputs);
-  const image =
-    cachedImages.get(key) ??
-    withoutWatchdog(() => decodeImage(cachedOnDisk(allInputs, () => encodeImage(prepare()))));
+  const build = () => withHeartbeat("preparing a database's files", () => encodeImage(prepare()));
+  const image = cachedImages.get(key) ?? withoutWatchdog(() => decodeImage(cachedOnDisk(allInputs, build)));
   // The most recently used image is last.
   cachedImages.delete(key);
   cachedImages.set(key, image);
