@@ -49,8 +49,8 @@ export class TestSelection {
   private readonly project: TestProject;
   private readonly internals: VitestInternals;
   private readonly tests = new Map<string, KnownTest>();
-  /** The paths that have changed while tests are running. Null between runs. */
-  private deferred: Set<string> | null = null;
+  /** The paths that have changed while tests are running, with their first events. Null between runs. */
+  private deferred: Map<string, string> | null = null;
   /** The hash of each changed path when it was last handled. */
   private readonly handled = new Map<string, string>();
 
@@ -70,11 +70,12 @@ export class TestSelection {
     // The types allow only the keys that the user's project has declared.
     this.project.provide(pluginKey as never, true as never);
     vitest.config.reporters.push({
-      onTestRunStart: () => void (this.deferred ??= new Set()),
+      onTestRunStart: () => void (this.deferred ??= new Map()),
       onTestModuleEnd: (module) => this.record(module),
       onTestRunEnd: () => this.handleDeferred(),
     });
-    if (vitest.config.watch) vitest.vite.watcher.on('all', (_, path) => this.handleChange(resolve(path)));
+    if (vitest.config.watch)
+      vitest.vite.watcher.on('all', (event, path) => this.onFileEvent(event, resolve(path)));
   }
 
   // --- `--changed` and `related`
@@ -141,10 +142,14 @@ export class TestSelection {
 
   // --- `--watch`
 
-  private handleChange(path: string): void {
+  private onFileEvent(event: string, path: string): void {
     if (isOutput(path)) return;
     // A running test may have read the old or the new contents. Its inputs will tell which.
-    if (this.deferred !== null) return void this.deferred.add(path);
+    if (this.deferred === null) this.handleChange(path);
+    else if (!this.deferred.has(path)) this.deferred.set(path, event);
+  }
+
+  private handleChange(path: string): void {
     const affected = [...this.tests].filter(
       ([testPath, test]) => needsRerun(test, path) && existsSync(testPath),
     );
@@ -159,9 +164,14 @@ export class TestSelection {
   }
 
   private handleDeferred(): void {
-    const paths = this.deferred ?? [];
+    const events = this.deferred ?? [];
     this.deferred = null;
-    for (const path of paths) this.handleChange(path);
+    for (const [path, event] of events) {
+      const isTemporary = (event === 'add' || event === 'addDir') && !existsSync(path);
+      // The event of its deletion may still be on its way.
+      if (isTemporary) this.handled.set(path, 'missing');
+      else this.handleChange(path);
+    }
   }
 }
 

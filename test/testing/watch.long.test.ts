@@ -114,6 +114,18 @@ it('is right', () => {
   expect([await nextRun(), await nextRun()]).toEqual(['a passed', 'a failed']);
 });
 
+it("--watch ignores a test's own fixtures", async () => {
+  const test = `import { rmSync, writeFileSync } from 'node:fs';
+import { afterAll } from 'vitest';
+const program = './temporary' + process.pid + '.cjs';
+writeFileSync(program, 'console.log("right")');
+afterAll(() => rmSync(program));
+${testOf('node(program)')}`;
+  const { nextRun, after } = watch(project({ ...files, 'b.test.mjs': test }), 'a.test', 'b.test');
+  expect(await nextRun()).toBe('a passed, b passed');
+  expect(await after('word.json', '"fine"')).toBe('a passed');
+});
+
 it("--watch follows a scenario file's program outside the root", async () => {
   const folder = project({
     ...files,

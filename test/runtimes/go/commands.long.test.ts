@@ -47,7 +47,10 @@ describe.runIf(hasGo)('a Go program', () => {
     const files = readdirSync(join(cwd, 'cache/go')).map((name) => join(cwd, 'cache/go', name));
     expect(files).toEqual([expect.stringMatching(/\.wasm$/), `${files[0]}.json`]);
     for (const file of files) utimesSync(file, 0, 0);
-    expect(run()).toMatchObject({ status: 0, stderr: '' });
+    expect(run()).toMatchObject({
+      status: 0,
+      stderr: expect.stringMatching(/^(?:detcd: still building .*\n)*$/),
+    });
     expect(files.filter((file) => statSync(file).mtimeMs === 0)).toEqual([]);
     rmSync(files[1] as string);
     expect(run()).toMatchObject(compiled);
