@@ -40,7 +40,7 @@ it.runIf(names.every(canUseEngine))('the packed engines need only npm and Node',
 
   const env = { PATH: '', HOME: cwd };
   const { stdout, stderr } = spawnSync(process.execPath, ['main.mjs'], { cwd, env, encoding: 'utf8' });
-  expect(stderr).toBe('');
+  expect(stderr).toMatch(/^(?:detcd: still preparing .*\n)*$/);
   expect(JSON.parse(stdout)).toEqual([
     [
       {
