@@ -75,7 +75,7 @@ function prepend(text: string, list: Node, item: string): string {
   return `${text.slice(0, start)}${space}${item},${space === '' ? ' ' : ''}${text.slice(start)}`;
 }
 
-/** Finds the object literal in an expression such as `defineConfig(() => ({}))` or `mergeConfig(base, {})`. */
+/** Finds the object literal in code such as `defineConfig(() => ({}))` or `mergeConfig(base, {})`. */
 function findObject(node: Node | null | undefined, program: Program): ObjectExpression | undefined {
   switch (node?.type) {
     case 'ObjectExpression':

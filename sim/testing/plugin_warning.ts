@@ -1,9 +1,10 @@
 /** Warns if vitest may skip a test whose programs have changed, because the plugin is missing. */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 import { printUnbuffered } from '../../core/host/printing.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
+import { readOpened } from '../files/opened_file.ts';
 import { currentReads, hasPlugin, isWatching } from '../load/vitest_reads.ts';
 import { runsDirectory } from './running_test.ts';
 
@@ -21,7 +22,7 @@ export function warnOfMissingPlugin(): void {
   // Each test file has its own process or thread.
   const vitestPid = String(isMainThread ? process.ppid : process.pid);
   const marker = join(runsDirectory, '.warned');
-  if (ignoringErrors(() => readFileSync(marker, 'utf8')) === vitestPid) return;
+  if (ignoringErrors(() => readOpened(marker, String)) === vitestPid) return;
   ignoringErrors(() => writeFileSync(marker, vitestPid));
   printUnbuffered(warning);
 }

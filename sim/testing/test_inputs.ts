@@ -1,7 +1,8 @@
 /** The files on which the result of one test file depends, as they were when it last ran. */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { ignoringErrors } from '../files/leftovers.ts';
+import { readOpened } from '../files/opened_file.ts';
 import { isListingName, isWithin, TestedCode } from '../load/fingerprint.ts';
 import { readSources } from '../load/sources.ts';
 import type { TestReads } from '../load/vitest_reads.ts';
@@ -42,7 +43,7 @@ export class TestInputs {
 
   /** Returns undefined if the file is missing or damaged. */
   static load(file: string): TestInputs | undefined {
-    return ignoringErrors(() => new TestInputs(JSON.parse(readFileSync(file, 'utf8')) as Part[]));
+    return ignoringErrors(() => new TestInputs(JSON.parse(readOpened(file, String)) as Part[]));
   }
 
   save(file: string): void {

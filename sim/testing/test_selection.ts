@@ -191,7 +191,7 @@ function isCompletePass(module: TestModule): boolean {
   return hasAllSeeds && [...module.children.allTests()].every((test) => test.result().state === 'passed');
 }
 
-/** Whether a test file may import detcd, also through other modules. It asks Vite, which knows the aliases. */
+/** Whether a test file may import detcd, also indirectly. It asks Vite, which knows the aliases. */
 async function importsDetcd({ vite }: TestProject, testPath: string): Promise<boolean> {
   const files = new Set([testPath]);
   try {
