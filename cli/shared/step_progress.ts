@@ -2,7 +2,7 @@
 import { printError } from '../../core/host/printing.ts';
 import type { ExplainOptions } from '../../sim/explain/explain.ts';
 import { Budget } from '../../sim/report/format.ts';
-import { setHeartbeat } from '../../sim/world/heartbeat.ts';
+import { setProgressHook } from '../../sim/world/progress_hook.ts';
 
 /** The least time between two lines in a log. */
 const intervalMs = 5000;
@@ -24,7 +24,7 @@ export class StepProgress {
 
   /** Shows the text, also during the runs that follow, until the next call or `clear`. */
   show(text: string): void {
-    setHeartbeat(() => this.print(text));
+    setProgressHook(() => this.print(text));
     this.print(text);
   }
 
@@ -36,7 +36,7 @@ export class StepProgress {
   }
 
   clear(): void {
-    setHeartbeat(undefined);
+    setProgressHook(undefined);
     this.line.clear();
   }
 }

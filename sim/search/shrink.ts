@@ -557,7 +557,10 @@ function removeMembers(search: Search, numbering: Numbering): void {
   // Go below three members too. Such a cluster tolerates no failure, but the violation is still the same.
   for (let member = search.current.members; member >= 1 && search.current.members > 1; member--) {
     if (search.isOutOfBudget) return;
-    search.attempt(withoutMember(search.current, member, numbering));
+    const smaller = withoutMember(search.current, member, numbering);
+    // Another cluster elects its leader at another time, which a tightly cut run may not reach.
+    const durationMs = Math.min(2 * smaller.durationMs, search.replays.original.info.options.durationMs);
+    search.attemptFirst([smaller, { ...smaller, durationMs }]);
   }
 }
 

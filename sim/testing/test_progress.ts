@@ -5,7 +5,7 @@
 import { grouped } from '../base/format_values.ts';
 import { printUnbuffered } from '../../core/host/printing.ts';
 import { formatElapsed, plural } from '../report/format.ts';
-import { setHeartbeat } from '../world/heartbeat.ts';
+import { setProgressHook } from '../world/progress_hook.ts';
 
 export interface TestProgressOptions {
   readonly name: string;
@@ -76,13 +76,13 @@ export class TestProgress {
 
   /** Names the current work. It is printed only if its runs would otherwise keep the test silent. */
   startStep(step: string): void {
-    setHeartbeat(() => {
+    setProgressHook(() => {
       if (this.isDue(midRunDelayMs)) this.print(step);
     });
   }
 
   close(): void {
-    setHeartbeat(undefined);
+    setProgressHook(undefined);
   }
 
   print(text: string): void {

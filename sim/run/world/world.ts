@@ -8,7 +8,7 @@
  *
  * Only (time, sequence) decides which event is next, and every event is handled synchronously.
  */
-import { beat } from '../../world/heartbeat.ts';
+import { callProgressHook } from '../../world/progress_hook.ts';
 import type { Obstacle } from '../../trace/obstacle.ts';
 import type { LoggedError, RunWarning } from '../../trace/run_info.ts';
 import { nsPerMs } from '../../../core/limits.ts';
@@ -46,7 +46,7 @@ import { toExactJson } from '../../trace/literals.ts';
 import type { ViolationMessage } from '../../trace/subject.ts';
 import type { ResourceGauge } from './resources.ts';
 
-const eventsPerBeat = 64;
+const eventsPerProgressCall = 64;
 
 /** The scheduler's event kinds. A service with its own fast path numbers its kinds from `ownEvents`. */
 export const WorldEvent = {
@@ -382,7 +382,7 @@ export class World implements Topology {
     this.boundaries.endTurn();
     for (let i = 0; i < observers.length; i++) (observers[i] as () => void)();
     if (!isNemesis && this.isOverBudget) this.stop();
-    if (scheduler.processed % eventsPerBeat === 0) beat();
+    if (scheduler.processed % eventsPerProgressCall === 0) callProgressHook();
   }
 
   /** Handles events up to and including `untilNs`, or until `stop` returns true after one. */

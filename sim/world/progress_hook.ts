@@ -3,12 +3,12 @@ import { withoutGuard } from './guard.ts';
 
 let listener: (() => void) | undefined;
 
-/** Makes the runs of this thread call `onBeat` often. It may read the real clock, but not touch a run. */
-export function setHeartbeat(onBeat: (() => void) | undefined): void {
-  listener = onBeat;
+/** Makes the runs of this thread call `onProgress` often. It may read the real clock, but not touch a run. */
+export function setProgressHook(onProgress: (() => void) | undefined): void {
+  listener = onProgress;
 }
 
 /** Calls the listener, if there is one. */
-export function beat(): void {
+export function callProgressHook(): void {
   if (listener !== undefined) withoutGuard(listener);
 }
