@@ -10,7 +10,7 @@ import type { MessageFate, Payload, SourceExcerpt } from './explanation.ts';
 export interface CapturedDetail {
   /** By event id. A call's detail belongs to its `invoke`, and a datagram's to its `send`. */
   readonly events: Readonly<Record<number, EventDetail>>;
-  /** The lines that `EventDetail.source` refers to. */
+  /** The lines that `EventDetail.source` and `EventDetail.stack` refer to. */
   readonly sources: readonly SourceExcerpt[];
   /** The events that the services reported, in time order. */
   readonly serviceEvents: readonly ServiceEvent[];
@@ -20,6 +20,8 @@ export interface CapturedDetail {
 export interface EventDetail {
   /** The user's code that performed it, as an index into `CapturedDetail.sources`. */
   readonly source?: number;
+  /** The frames of `StepBase.stack`, as indexes into `CapturedDetail.sources`. */
+  readonly stack?: readonly number[];
   /** The lane that a message was sent to. */
   readonly to?: number;
   /** The request or datagram. */

@@ -94,8 +94,10 @@ export interface StepBase {
   readonly events: readonly number[];
   /** Whether the violation cites it, or a service reports that it breaks the service's protocol. */
   readonly isEvidence?: boolean;
-  /** The user's code that performed it. */
+  /** The user's code that performed it: the first frame of `stack` that tells it from other steps. */
   readonly source?: SourceExcerpt;
+  /** The user's frames, innermost first, across `await`s. Absent if `source` is the only one. */
+  readonly stack?: readonly SourceExcerpt[];
 }
 
 /** A request, a response or a datagram. */

@@ -122,6 +122,7 @@ const stepBase = z.object({
   events: arrayOf(integer),
   isEvidence: flag.optional(),
   source: excerpt.optional(),
+  stack: arrayOf(excerpt).optional(),
 });
 const step = z.discriminatedUnion('kind', [
   stepBase.extend({
@@ -216,6 +217,7 @@ const detail = z.object({
     z
       .object({
         source: count,
+        stack: arrayOf(count),
         to: count,
         request: payload,
         requestFate: fate,
