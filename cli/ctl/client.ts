@@ -23,7 +23,7 @@ import { type EtcdClient, etcdClient, type Outcome, type Task } from '../../core
 import type { ClientObserver, ClientPorts, WaitId } from '../../core/client/calls.ts';
 import { Client } from '../../core/client/client.ts';
 import type { StreamId } from '../../core/ports.ts';
-import { codeNames } from '../../core/serve/endpoints/grpc_server.ts';
+import { codeNames } from '../../core/base/grpc_codes.ts';
 import { RealClock, systemRandom } from '../../core/serve/host/ports.ts';
 import {
   Channel,

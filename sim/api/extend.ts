@@ -47,7 +47,7 @@ export type {
   WithInput,
   WorkloadRecord,
 } from '../run/scenario/scenario.ts';
-export type { CallDescription, MessageDescription } from '../run/scenario/service.ts';
+export type { CallDescription, MessageDescription } from '../protocols/grpc.ts';
 export type { RecoveryGoal, RecoveryScript } from '../run/recovery/goals.ts';
 export type { RecoveryStep } from '../run/recovery/steps.ts';
 export type {

@@ -29,11 +29,8 @@ try {
   const { installFs } = await import('../runtimes/node/fs/module.ts');
   installFs();
   const { serveTurns } = await import('../runtimes/node/worker/thread.ts');
-  const { describeEtcdCall, startEtcdGateway } = await import('../services/etcd/gateway/endpoints.ts');
-  await serveTurns({
-    builtIn: { etcdGateway: startEtcdGateway },
-    describeGrpc: describeEtcdCall,
-  });
+  const { startEtcdGateway } = await import('../services/etcd/gateway/endpoints.ts');
+  await serveTurns({ builtIn: { etcdGateway: startEtcdGateway } });
 } catch (error) {
   // The simulation's thread is blocked in its first call, so it would not receive an 'error' event.
   new Channel(workerData).fail(error);

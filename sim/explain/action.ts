@@ -8,13 +8,13 @@
 import { type ByteString, printable, toText } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { StructuredMessage } from '../base/message.ts';
+import type { CallSite } from '../run/world/location.ts';
 import type { ByteStream, Moment, Recorder } from '../run/world/recorder.ts';
 import type { Run } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { LocalStep, Payload } from '../trace/explanation.ts';
 import type { LockWait, SqlFacts } from '../trace/sql.ts';
 import type { Trace } from '../trace/trace.ts';
-import type { SourceLine } from '../trace/violation.ts';
 
 /** A finished replay, with what it captured. */
 export interface Capture extends RunFile, Pick<Run, 'services' | 'world'> {
@@ -33,7 +33,7 @@ export interface Leg extends Moment {
   readonly label?: StructuredMessage;
   readonly payload?: Payload;
   /** The line that sent it. */
-  readonly source?: SourceLine | undefined;
+  readonly source?: CallSite | undefined;
   /** When the receiving process got it. Absent if it never did. */
   readonly arrival?: Moment | undefined;
   /** The trace events with which the receiving process was given it, or parts of it. */
@@ -52,7 +52,7 @@ interface ActionBase extends Moment {
   readonly lane: number;
   /** Its trace events, the main one first. */
   readonly events: readonly number[];
-  readonly source?: SourceLine | undefined;
+  readonly source?: CallSite | undefined;
   /** The id of the client operation that it is. */
   readonly operation?: number | undefined;
   /** Set if it is a SQL statement. */
@@ -77,7 +77,7 @@ export interface MessageAction extends ActionBase {
   readonly attempts?: readonly { readonly to: number; readonly request: Leg }[];
   /** Whether it only sets up or probes a connection, which client libraries do of their own accord. */
   readonly isSetup?: boolean | undefined;
-  /** Whether its protocol is not decoded, so that no response is paired with it. */
+  /** Whether no response is paired with it, because it needs none or its protocol is not decoded. */
   readonly isUnpaired?: boolean;
 }
 

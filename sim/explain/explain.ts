@@ -53,6 +53,7 @@ import { RunActions } from './run_actions.ts';
 import { select, type Selection } from './select.ts';
 import type { Difference, Failure, Passing } from './failure.ts';
 import { serviceAccountsOf } from './service_accounts.ts';
+import { StackLabels } from './stacks.ts';
 import { Columns, fateOf, type Layout, layOut, type PlacedStep, shownEndOf } from './steps.ts';
 import { findWindow, type TrialResult } from './window.ts';
 
@@ -99,7 +100,8 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const failure = { ...analysis, passing: findPassing(analysis, schedule, budget) };
   const window = findFaultWindow(failure, schedule, budget);
   const selection = select(failure);
-  const excerptOf = cachedExcerpts(options.readSource);
+  // A crash may have kept the failing run from reaching a wrapper's other callers.
+  const code = codeReaderOf([...failure.run.all, ...(failure.passing?.run.all ?? [])], options.readSource);
   const { diagnosis, accounts, faultGroups } = failure;
   const explanation: Explanation = {
     test: options.test ?? info.scenario,
@@ -108,12 +110,12 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     guarantee: info.verdict.checks.find(({ id }) => id === violation.id)?.guarantee ?? '',
     faults: faultGroups.map(explainedFaultOf),
     ...(options.shrunk && { shrunk: options.shrunk }),
-    ...(diagnosis && { diagnosis: completeDiagnosis(diagnosis, excerptOf) }),
-    ...drawDiagram(failure, selection, excerptOf),
+    ...(diagnosis && { diagnosis: completeDiagnosis(diagnosis, code.excerptOf) }),
+    ...drawDiagram(failure, selection, code),
     ...(accounts.figures.length > 0 && { figures: accounts.figures }),
     ...(window && { window }),
   };
-  const detail = detailOf(failure.run, selection.endNs, excerptOf);
+  const detail = detailOf(failure.run, selection.endNs, code);
   return { ...file, info: { ...info, explanation, detail } };
 }
 
@@ -209,12 +211,12 @@ function trialResultOf(
 function drawDiagram(
   failure: Failure,
   selection: Selection,
-  excerptOf: Layout['excerptOf'],
+  code: CodeReader,
 ): Pick<Explanation, 'columns' | 'steps' | 'passing'> {
   const { run, faultGroups, passing, isExplainedByService } = failure;
   const passingActions =
     passing && !isExplainedByService ? counterparts(selection, run, passing.run, passing.difference) : [];
-  const settings = sharedSettingsOf(failure, selection, passingActions, excerptOf);
+  const settings = sharedSettingsOf(failure, selection, passingActions, code);
   const steps = [
     ...layOut(settings, selection.actions, selection.faultGroups),
     violationStep(settings, failure),
@@ -233,14 +235,14 @@ function sharedSettingsOf(
   failure: Failure,
   selection: Selection,
   passingActions: Action[],
-  excerptOf: Layout['excerptOf'],
+  code: CodeReader,
 ): Layout {
   const draft = {
     capture: failure.run.capture,
     columns: columnsOf(failure, selection, passingActions),
     endNs: selection.endNs,
     evidence: selection.evidence,
-    excerptOf,
+    ...code,
     firings: failure.accounts.firings, // The failpoints that fired.
     faultGroups: failure.faultGroups,
   };
@@ -370,11 +372,26 @@ function violationStep({ columns, endNs, excerptOf }: Layout, { run, violation }
 
 // --- Source lines, and the detail of the viewer's timeline
 
+type CodeReader = Pick<Layout, 'excerptOf' | 'codeOf'>;
+
+/** Returns the functions that read the source lines and the stacks of these actions. */
+function codeReaderOf(actions: readonly Action[], readSource: ExplainOptions['readSource']): CodeReader {
+  const excerptOf = cachedExcerpts(readSource);
+  const labels = new StackLabels(actions);
+  return {
+    excerptOf,
+    codeOf: (site) => ({
+      source: excerptOf(labels.frameOf(site)),
+      ...(site.stack && { stack: site.stack.map(excerptOf) }),
+    }),
+  };
+}
+
 /** Returns a function that reads the excerpt of a line, and gives the same object for the same line. */
 function cachedExcerpts(readSource: ExplainOptions['readSource']): Layout['excerptOf'] {
   const cache = new Map<string, SourceExcerpt>();
   return (source) => {
-    const key = `${source.package} ${source.file}:${source.line}`;
+    const key = `${source.package} ${source.file}:${source.line} ${source.function}`;
     if (!cache.has(key)) cache.set(key, excerptAround(source, readSource?.(source)));
     return cache.get(key) as SourceExcerpt;
   };
@@ -382,26 +399,37 @@ function cachedExcerpts(readSource: ExplainOptions['readSource']): Layout['excer
 
 /** Returns the lines around a line of code, or none if its file's text is unknown. */
 function excerptAround(
-  { file, package: name, line }: SourceLine,
+  { file, package: name, line, function: caller }: SourceLine,
   fileText: string | undefined,
 ): SourceExcerpt {
   const firstLine = Math.max(1, line - excerptRadius);
   const all = fileText?.trimEnd().split(/\r?\n/) ?? [];
   const lines = all.slice(firstLine - 1, line + excerptRadius).map((text) => text.slice(0, excerptLineMax));
-  return { file, ...(name !== undefined && { package: name }), line, firstLine, lines };
+  return {
+    file,
+    ...(name !== undefined && { package: name }),
+    line,
+    ...(caller !== undefined && { function: caller }),
+    firstLine,
+    lines,
+  };
 }
 
 /** Returns the source lines, payloads and service events that the viewer shows for the events of a trace. */
-function detailOf(run: RunActions, endNs: number, excerptOf: Layout['excerptOf']): CapturedDetail {
+function detailOf(run: RunActions, endNs: number, { codeOf }: CodeReader): CapturedDetail {
   const detailed = detailedActions(run, endNs);
-  const lines = [...detailed.values()].map(({ source }) => source).filter((line) => line !== undefined);
   // Each excerpt is stored once, and events refer to it by index. `excerptOf` returns one object per line.
-  const excerpts = [...new Set(lines.map(excerptOf))];
+  const indexes = new Map<SourceExcerpt, number>();
+  const indexOf = (excerpt: SourceExcerpt): number => {
+    if (!indexes.has(excerpt)) indexes.set(excerpt, indexes.size);
+    return indexes.get(excerpt) as number;
+  };
   const events: Record<number, EventDetail> = {};
   for (const [event, action] of detailed) {
-    const excerptIndex = action.source && excerpts.indexOf(excerptOf(action.source));
+    const { source, stack } = action.source === undefined ? {} : codeOf(action.source);
     events[event] = {
-      ...(excerptIndex !== undefined && { source: excerptIndex }),
+      ...(source && { source: indexOf(source) }),
+      ...(stack && { stack: stack.map(indexOf) }),
       ...(action.kind === 'message' && payloadDetailOf(action)),
     };
   }
@@ -412,7 +440,7 @@ function detailOf(run: RunActions, endNs: number, excerptOf: Layout['excerptOf']
     event: lastEventAt(order),
     label,
   }));
-  return { events, sources: excerpts, serviceEvents };
+  return { events, sources: [...indexes.keys()], serviceEvents };
 }
 
 /**

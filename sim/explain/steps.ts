@@ -18,6 +18,7 @@ import type {
   Step,
 } from '../trace/explanation.ts';
 import type { LockWait } from '../trace/sql.ts';
+import type { CallSite } from '../run/world/location.ts';
 import type { SourceLine } from '../trace/violation.ts';
 import {
   abridge,
@@ -90,6 +91,8 @@ export interface Layout {
   readonly endNs: number;
   readonly evidence: ReadonlySet<Action>;
   readonly excerptOf: (line: SourceLine) => SourceExcerpt;
+  /** Returns the line that labels a call site, and its stack. */
+  readonly codeOf: (site: CallSite) => Pick<Step, 'source' | 'stack'>;
   readonly firings: ServiceAccount['firings'];
   /** All faults of the run. A step refers to one by its index. */
   readonly faultGroups: readonly FaultGroup[];
@@ -222,13 +225,13 @@ function stepsOf(layout: Layout, action: Action, separatorOrders: readonly numbe
   ];
 }
 
-function commonFields({ evidence, excerptOf }: Layout, action: Action) {
+function commonFields({ evidence, codeOf }: Layout, action: Action) {
   const { atNs, events, source } = action;
   return {
     atNs,
     events,
     ...(evidence.has(action) && { isEvidence: true }),
-    ...(source && { source: excerptOf(source) }),
+    ...(source && codeOf(source)),
   };
 }
 
@@ -325,8 +328,8 @@ function labelAndFate({ summaries, endNs }: Layout, leg: Leg): Pick<MessageStep,
 
 /** Returns the separate row of a response: its request's arrow reversed, with the server's source line. */
 function responseStep(layout: Layout, action: MessageAction, response: Leg, arrow: MessageStep): PlacedStep {
-  const { source: _, from, to, ...shared } = arrow;
-  const source = response.source && { source: layout.excerptOf(response.source) };
+  const { source: _, stack: __, from, to, ...shared } = arrow;
+  const source = response.source && layout.codeOf(response.source);
   const step = {
     ...shared,
     ...source,

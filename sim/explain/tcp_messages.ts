@@ -10,9 +10,11 @@
  * An action is an exchange as an explanation shows it. A message's title is its first line, such as `201
  * Created`. `capture` is the recorded replay, and `deliveries` finds what lost or delayed a message.
  */
-import { type ByteString, toBytes, toText } from '../../core/base/bytes.ts';
+import { type ByteString, toText } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
-import type { ByteStream, CallFacts, HeaderList, RecordedCall, Transfer } from '../run/world/recorder.ts';
+import type { CallDescriber } from '../protocols/grpc.ts';
+import { describeGrpc } from '../run/machines/traced_call.ts';
+import type { ByteStream, RecordedCall, Transfer } from '../run/world/recorder.ts';
 import type { Payload } from '../trace/explanation.ts';
 import { argument, Kind, statusNames } from '../trace/kinds.ts';
 import { eventsOfKind, type Trace } from '../trace/trace.ts';
@@ -35,12 +37,11 @@ import {
 import { decodeConnection, type Exchange, sqlExchanges, type WireInput, type WireMessage } from './wire.ts';
 
 const utf8BytesMax = 4;
-const grpcOk = '0';
 
 /** The two directions of a connection, by their writers. */
 type Streams = Readonly<{ client: ByteStream; server: ByteStream }>;
 
-/** An exchange with the runtime's report of its call. A gRPC stream is one call with many exchanges. */
+/** An exchange with the runtime's report of its call. */
 type CallExchange = Exchange & Streams & { readonly call: RecordedCall | undefined };
 
 /** The readable content of a message. `text` stands for it in one line (default: its title and its body). */
@@ -56,8 +57,7 @@ export function tcpMessages(capture: Capture, deliveries: Deliveries): MessageAc
   for (const exchange of exchangesOf(capture)) {
     const message = actionOfExchange(capture, deliveries, exchange);
     const { call, request } = exchange;
-    // A streaming call has many exchanges. Only the first gets the call's start and its error.
-    const startsCall = call !== undefined && request !== undefined && !seenCalls.has(call);
+    const startsCall = call !== undefined && request !== undefined;
     messages.push(startsCall ? withCall(trace, message, call, timeoutsByInvoke.get(call.event)) : message);
     // Even a message from the server alone shows that the call got a connection.
     if (call !== undefined) seenCalls.add(call);
@@ -83,14 +83,15 @@ function timeoutsOf(trace: Trace): Map<number, MessageAction['failure']> {
 }
 
 /** Decodes the connections that `pairStreams` selects, and matches their exchanges with the calls. */
-function exchangesOf({ recorder }: Capture): CallExchange[] {
+function exchangesOf({ recorder, world }: Capture): CallExchange[] {
+  const describe: CallDescriber = (...messages) => describeGrpc(world, ...messages);
   // A call is sent when it gets its connection (`linked`), which can be long after it started. Calls without
   // a connection match no socket, so their place does not matter.
   const inSendOrder = recorder.calls.toSorted((a, b) => (a.linked?.order ?? 0) - (b.linked?.order ?? 0));
   const callsBySocket = groupBy(inSendOrder, ({ lane, facts }) => `${lane}:${facts.port}`);
   return pairStreams(recorder).flatMap((streams) => {
     const { from } = streams.client;
-    return exchangesOn(streams, callsBySocket.get(`${from.machine}:${from.port}`) ?? []);
+    return exchangesOn(streams, callsBySocket.get(`${from.machine}:${from.port}`) ?? [], describe);
   });
 }
 
@@ -118,25 +119,25 @@ function pairStreams(recorder: Capture['recorder']): Streams[] {
  * Splits one connection into exchanges, and gives each the call that sent it. A SQL connection needs no
  * decoding, because its calls already have the byte ranges of their statements.
  */
-function exchangesOn({ client, server }: Streams, calls: readonly RecordedCall[]): CallExchange[] {
+function exchangesOn(
+  { client, server }: Streams,
+  calls: readonly RecordedCall[],
+  describe: CallDescriber,
+): CallExchange[] {
   // The `stream` field of a call or an exchange is an HTTP/2 stream id, not a direction.
-  const callsByHttp2Id = new Map(calls.map((call) => [call.facts.stream, call]));
-  const isGrpc = (http2StreamId: number): boolean =>
-    headerOf(callsByHttp2Id.get(http2StreamId)?.facts.requestHeaders, 'content-type')?.includes('grpc') ===
-    true;
+  const unmatched = groupBy(calls.toReversed(), ({ facts }) => facts.stream);
   const statements = calls.map(({ facts }) => facts.sql).filter((sql) => sql !== undefined);
   // A SQL response that the client never read has no range. It is taken to end at the server's last byte.
   const serverBytes = server.writes.at(-1)?.end ?? 0;
   const exchanges =
     statements.length > 0
       ? sqlExchanges(statements, serverBytes)
-      : decodeConnection(wireInputOf(client), wireInputOf(server), isGrpc);
-  return exchanges.map((exchange, index) => {
+      : decodeConnection(wireInputOf(client), wireInputOf(server), describe);
+  return exchanges.map((exchange) => {
     // In an unknown protocol an exchange is just one write, which need not be one call.
-    if (exchange.protocol === 'other') return { ...exchange, client, server, call: undefined };
-    // HTTP/2 interleaves calls, and gives each an id. The other protocols send them in order.
-    const http2StreamId = exchange.stream;
-    const call = http2StreamId === undefined ? calls[index] : callsByHttp2Id.get(http2StreamId);
+    const isCall = exchange.protocol !== 'other' && !exchange.isOneWay;
+    // Calls are sent in order on each HTTP/2 stream, and in the other protocols on the whole connection.
+    const call = isCall ? unmatched.get(exchange.stream)?.pop() : undefined;
     return { ...exchange, client, server, call };
   });
 }
@@ -150,8 +151,8 @@ function wireInputOf({ chunks, writes }: ByteStream): WireInput {
 
 /** Returns the action of an exchange. A response without a request is a one-way message from the server. */
 function actionOfExchange(capture: Capture, deliveries: Deliveries, exchange: CallExchange): MessageAction {
-  const { client, server, isSetup } = exchange;
-  const contents = contentsOf(capture, exchange);
+  const { client, server, isSetup, isOneWay = false } = exchange;
+  const contents = contentsOf(exchange);
   // In an unknown protocol, a message may have a response that cannot be paired with it.
   const isUnpaired = exchange.protocol === 'other';
   const legOf = (stream: ByteStream, message: WireMessage, content: Content, summaryMax: number): Leg => {
@@ -176,7 +177,11 @@ function actionOfExchange(capture: Capture, deliveries: Deliveries, exchange: Ca
   const response =
     exchange.response && legOf(server, exchange.response, contents.response, responseSummaryMax);
   // `isSetup` marks a client library's own handshake or ping, so it applies only to a client's request.
-  return { ...actionOfLegs(capture.trace, client, request, response), isUnpaired, isSetup };
+  return {
+    ...actionOfLegs(capture.trace, client, request, response),
+    isUnpaired: isUnpaired || isOneWay,
+    isSetup,
+  };
 }
 
 /** Returns the action of a request that was written to a stream, and of its response. */
@@ -255,16 +260,10 @@ function unsentAction(trace: Trace, call: RecordedCall): MessageAction | undefin
 
 // --- Contents
 
-const headerOf = (headers: HeaderList | undefined, name: string): string | undefined =>
-  headers?.find(([each]) => each === name)?.[1];
-
 /** Returns the readable contents of an exchange's request and response. */
-function contentsOf(capture: Capture, exchange: CallExchange): Contents {
-  if (exchange.protocol === 'grpc') return grpcContents(capture, exchange);
+function contentsOf(exchange: CallExchange): Contents {
   const request = decodeContent(exchange.request);
   const response = decodeContent(exchange.response);
-  if (exchange.protocol === 'http2')
-    return withHttp2Headers({ request, response }, exchange.call?.facts ?? {});
   // A SQL result's body is formatted rows, not bytes, so keep the original. The title alone summarizes it.
   if (exchange.protocol === 'sql')
     return { request, response: { ...response, body: exchange.response?.body ?? '', text: response.title } };
@@ -277,70 +276,11 @@ function contentsOf(capture: Capture, exchange: CallExchange): Contents {
 }
 
 /** Returns a message with the start of its body as text, or with the body's size if it is binary. */
-function decodeContent({ title = '', headers = [], body = '' }: Partial<WireMessage> = {}): Content {
+function decodeContent({ title = '', headers = [], body = '', label }: Partial<WireMessage> = {}): Content {
+  if (label !== undefined) return { title, headers, body, text: label };
   // Decode enough bytes for one character more than is stored, so that the body is later marked as cut.
   const start = body.slice(0, utf8BytesMax * (bodyLengthMax + 1));
   return { title, headers, body: isText(start) ? toText(start as ByteString) : `(${body.length} bytes)` };
-}
-
-/**
- * Adds the titles and the headers that the runtime reported, because on the wire HTTP/2 compresses them.
- * Without a report, the titles are just `request` and `response`.
- */
-function withHttp2Headers({ request, response }: Contents, facts: CallFacts): Contents {
-  const { requestHeaders = [], responseHeaders = [] } = facts;
-  const title = `${headerOf(requestHeaders, ':method') ?? 'request'} ${headerOf(requestHeaders, ':path') ?? ''}`;
-  const status = headerOf(responseHeaders, ':status') ?? 'response';
-  return {
-    request: { ...request, title, headers: requestHeaders },
-    response: { ...response, title: status, headers: responseHeaders },
-  };
-}
-
-/**
- * Returns the contents of a gRPC exchange. Only a built-in service can decode its protobuf messages. For any
- * other server the bodies stay empty, and the labels have only the method's path and any error.
- */
-function grpcContents(capture: Capture, exchange: CallExchange): Contents {
-  const { requestHeaders = [], responseHeaders = [] } = exchange.call?.facts ?? {};
-  const path = headerOf(requestHeaders, ':path') ?? '';
-  const outcome = grpcOutcomeOf(exchange.response, responseHeaders);
-  const described = describeByService(capture, exchange, path, outcome.status === 'ok');
-  const method = described.request?.label ?? path.slice('/'.length);
-  const label = grpcResponseLabel(outcome, described.response?.label);
-  return {
-    request: { title: path, headers: requestHeaders, body: described.request?.body ?? '', text: method },
-    response: { title: label, headers: responseHeaders, body: described.response?.body ?? '', text: label },
-  };
-}
-
-/** Labels a success with its decoded content, an error with its message, and anything unknown `response`. */
-function grpcResponseLabel({ status, errorMessage }: GrpcOutcome, decoded: string | undefined): string {
-  if (status === 'ok' && decoded !== undefined) return decoded;
-  if (status === 'error' && errorMessage !== undefined) return errorMessage;
-  return 'response';
-}
-
-/** Has the built-in service that got a gRPC call decode it. Other servers' schemas are unknown: `{}`. */
-function describeByService({ services }: Capture, exchange: CallExchange, path: string, isOk: boolean) {
-  const bytesOf = (message?: WireMessage) => message && toBytes(message.body as ByteString);
-  // An error has no protobuf message to decode.
-  const responseBytes = isOk ? bytesOf(exchange.response) : undefined;
-  const service = services.find(({ machines }) => machines.includes(exchange.server.from.machine))?.instance;
-  return service?.describeCall?.(path, bytesOf(exchange.request), responseBytes) ?? {};
-}
-
-type GrpcOutcome = Readonly<{ status: 'ok' | 'error' | 'unknown'; errorMessage?: string | undefined }>;
-
-/** Classifies a gRPC response. An exchange without one has no error to show, so it counts as `ok`. */
-function grpcOutcomeOf(response: WireMessage | undefined, headers: HeaderList): GrpcOutcome {
-  // An error has no body.
-  if (response === undefined || response.body !== '') return { status: 'ok' };
-  // Only the headers tell an error from an empty success, and they may never have arrived.
-  if (headers.length === 0) return { status: 'unknown' };
-  const code = headerOf(headers, 'grpc-status') ?? grpcOk;
-  if (code === grpcOk) return { status: 'ok' };
-  return { status: 'error', errorMessage: headerOf(headers, 'grpc-message')?.replaceAll('%20', ' ') };
 }
 
 // --- Writes and reads

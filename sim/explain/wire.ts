@@ -16,11 +16,11 @@
  */
 import { type ByteString, fromBytes, toBytes } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
-import { GrpcDecoder } from '../protocols/grpc.ts';
+import { type CallDescriber, GrpcDecoder, grpcPathOf, grpcStatusOf } from '../protocols/grpc.ts';
+import { type HeaderList, headerOf } from '../protocols/hpack.ts';
 import { HttpDecoder } from '../protocols/http1.ts';
-import { FrameType, Http2Decoder, type Http2Frame, http2Preface } from '../protocols/http2.ts';
+import { http2Preface, Http2Streams, type StreamPart } from '../protocols/http2.ts';
 import { RespDecoder, type RespFrame, RespPairing } from '../protocols/resp.ts';
-import type { HeaderList } from '../run/world/recorder.ts';
 import { describeCommand, describeResp } from './resp.ts';
 import { formatSqlBody, formatSqlResult, type SqlFacts } from '../trace/sql.ts';
 
@@ -32,8 +32,10 @@ export interface WireMessage {
   end: number;
   /** Further offsets at which the receiver may act on it, such as the end of its headers or trailers. */
   readonly marks: number[];
-  /** Its first line. Empty if only the runtime knows it. */
+  /** Its first line. Empty in an unknown protocol. */
   readonly title: string;
+  /** Set for gRPC: the line that stands for it. `body` is then its decoded content, and not bytes. */
+  readonly label?: string;
   readonly headers?: HeaderList;
   body: string;
   /** Whether its end was never written. */
@@ -50,6 +52,8 @@ export interface Exchange {
   readonly stream?: number;
   /** Whether it only sets up or probes the connection. */
   readonly isSetup?: boolean;
+  /** Whether it is a gRPC message that stands alone, such as a watch's event or its cancellation. */
+  readonly isOneWay?: boolean;
 }
 
 /** One direction of a connection. `bytes` has one byte per character. */
@@ -61,14 +65,10 @@ export interface WireInput {
 const httpRequestLine = /^[A-Z-]+ \S+ HTTP\/1\.[01]\r\n/;
 const respCommandStart = /^\*\d+\r\n\$/;
 
-/** Decodes a connection. `isGrpc` tells which HTTP/2 streams carry gRPC. */
-export function decodeConnection(
-  client: WireInput,
-  server: WireInput,
-  isGrpc: (stream: number) => boolean,
-): Exchange[] {
+/** Decodes a connection. `describe` decodes the gRPC messages of the methods that it knows. */
+export function decodeConnection(client: WireInput, server: WireInput, describe: CallDescriber): Exchange[] {
   const first = client.bytes.slice(handshakeLength(client.bytes));
-  if (first.startsWith(http2Preface)) return decodeHttp2(client.bytes, server.bytes, isGrpc);
+  if (first.startsWith(http2Preface)) return decodeHttp2(client.bytes, server.bytes, describe);
   if (httpRequestLine.test(first)) return decodeHttp(client, server);
   if (respCommandStart.test(first)) return decodeResp(client.bytes, server.bytes);
   return decodeWrites(client, handshakeLength(client.bytes), server, handshakeLength(server.bytes));
@@ -199,59 +199,105 @@ function readHttp(decoder: HttpDecoder, inputEnd: number): WireMessage | undefin
 
 // --- HTTP/2 and gRPC
 
-const hasData = ({ type, content }: Http2Frame): boolean => type === FrameType.data && content.length > 0;
-
-/** Groups one direction's headers and data by HTTP/2 stream. Other frames, such as pings, are no messages. */
-function framesByStream(sender: 'client' | 'server', bytes: string): Map<number, Http2Frame[]> {
-  const frames = [...new Http2Decoder(sender, handshakeLength(bytes)).push(afterHandshake(bytes))];
-  const ofMessages = frames.filter(({ type }) => type === FrameType.data || type === FrameType.headers);
+/** Groups one direction's headers and data by HTTP/2 stream. */
+function partsByStream(sender: 'client' | 'server', bytes: string): Map<number, StreamPart[]> {
+  const parts = new Http2Streams(sender, handshakeLength(bytes)).push(afterHandshake(bytes));
+  const ofMessages = parts.filter(({ kind }) => kind !== 'reset');
   return groupBy(ofMessages, ({ stream }) => stream);
 }
 
-/** Joins the frames of an HTTP/2 stream into one message. Returns none if there are no frames. */
-function asOneMessage(frames: readonly Http2Frame[]): WireMessage[] {
-  const [first, last] = [frames[0], frames.at(-1)];
+/** Returns the headers and the trailers among the parts of a message. */
+const headersIn = (parts: readonly StreamPart[]): HeaderList =>
+  parts.flatMap((part) => (part.kind === 'headers' ? part.headers : []));
+
+/** Joins the parts of an HTTP/2 stream into one message. Returns none if there are no parts. */
+function asOneMessage(parts: readonly StreamPart[]): WireMessage[] {
+  const [first, last] = [parts[0], parts.at(-1)];
   if (first === undefined || last === undefined) return [];
-  const body = frames
-    .filter(hasData)
-    .map(({ content }) => fromBytes(content))
-    .join('');
-  return [{ start: first.start, end: last.end, marks: frames.map(({ end }) => end), title: '', body }];
+  const headers = headersIn(parts);
+  // The last status is the final one, which follows any interim response.
+  const status = headerOf(headers.toReversed(), ':status');
+  const title = status ?? `${headerOf(headers, ':method') ?? ''} ${headerOf(headers, ':path') ?? ''}`;
+  const body = parts.map((part) => (part.kind === 'data' ? fromBytes(part.bytes) : '')).join('');
+  return [{ start: first.start, end: last.end, marks: parts.map(({ end }) => end), title, headers, body }];
 }
 
+/** A gRPC message with its protobuf. A call's status has none. */
+type GrpcMessage = WireMessage & { readonly bytes?: Uint8Array };
+
 /** Splits an HTTP/2 stream into its gRPC messages. Each spans the frames that hold a part of it. */
-function grpcMessages(frames: readonly Http2Frame[]): WireMessage[] {
-  const messages: WireMessage[] = [];
+function grpcMessages(parts: readonly StreamPart[], title: string): GrpcMessage[] {
+  const messages: GrpcMessage[] = [];
   const decoder = new GrpcDecoder();
+  const headers = headersIn(parts);
   // The offset of the frame in which the next message begins.
   let start = 0;
-  for (const frame of frames) {
+  for (const part of parts) {
+    const { end } = part;
     const continuesMessage = decoder.unreadBytes > 0;
-    if (!continuesMessage) start = frame.start;
-    if (hasData(frame)) decoder.push(frame.content);
-    else {
-      // This frame may be the trailers. A unary caller gets its response only then, so mark their end.
-      messages.at(-1)?.marks.push(frame.end);
-    }
-    for (const message of decoder) {
-      messages.push({ start, end: frame.end, marks: [], title: '', body: fromBytes(message) });
+    if (!continuesMessage) start = part.start;
+    if (part.kind === 'data') decoder.push(part.bytes);
+    const status = part.kind === 'headers' ? grpcStatusOf(part.headers) : undefined;
+    // A status is a message of its own if it is an error or the only response.
+    if (status !== undefined && (status.code !== 0 || messages.length === 0))
+      messages.push({ start, end, marks: [], title: status.text, headers, body: '' });
+    // A unary call's message is acted on only at the trailers, or at the empty frame that ends the stream.
+    else if (part.kind !== 'data' || part.bytes.length === 0) messages.at(-1)?.marks.push(end);
+    for (const bytes of decoder) {
+      messages.push({ start, end, marks: [], title, headers, body: '', bytes });
       // Any bytes that are left in this frame begin the next message.
-      start = frame.start;
+      start = part.start;
     }
   }
   return messages;
 }
 
+/**
+ * Pairs the messages of a gRPC stream in order, except for those that stand alone. If `describe` does not
+ * know the method, the bodies stay empty, and the labels have only the method and the status.
+ */
+function grpcExchanges(
+  path: string,
+  sent: readonly StreamPart[],
+  received: readonly StreamPart[],
+  describe: CallDescriber,
+): Exchange[] {
+  const exchangeOf = (request?: GrpcMessage, response?: GrpcMessage): Exchange => {
+    const described = describe(path, request?.bytes, response?.bytes);
+    const asked = request && described?.request;
+    const answered = response?.bytes && described?.response;
+    const result = answered?.label ?? response?.title ?? '';
+    return {
+      protocol: 'grpc',
+      request: request && { ...request, label: asked?.label ?? path.slice(1), body: asked?.body ?? '' },
+      response: response && { ...response, title: result, label: result, body: answered?.body ?? '' },
+      isOneWay: (asked ?? answered)?.isOneWay === true,
+    };
+  };
+  const singles = [
+    ...grpcMessages(sent, path).map((request) => exchangeOf(request)),
+    ...grpcMessages(received, 'ok').map((response) => exchangeOf(undefined, response)),
+  ];
+  const halves = singles.filter(({ isOneWay }) => !isOneWay);
+  const requests = halves.flatMap(({ request }) => request ?? []);
+  const responses = halves.flatMap(({ response }) => response ?? []);
+  // A response is described again, because its meaning depends on its request.
+  const pairs = pairInOrder('grpc', requests, responses).map((each) =>
+    exchangeOf(each.request, each.response),
+  );
+  return [...pairs, ...singles.filter(({ isOneWay }) => isOneWay)];
+}
+
 /** Decodes HTTP/2. A plain stream is one exchange, and a gRPC stream has one for each message. */
-function decodeHttp2(client: string, server: string, isGrpc: (stream: number) => boolean): Exchange[] {
-  const responses = framesByStream('server', server);
-  return [...framesByStream('client', client)].flatMap(([stream, frames]) => {
-    const response = responses.get(stream) ?? [];
-    // A gRPC error has only headers and no message, so those frames stand for the response.
-    const decodeGrpcResponse = response.some(hasData) ? grpcMessages : asOneMessage;
-    const exchanges = isGrpc(stream)
-      ? pairInOrder('grpc', grpcMessages(frames), decodeGrpcResponse(response))
-      : pairInOrder('http2', asOneMessage(frames), asOneMessage(response));
+function decodeHttp2(client: string, server: string, describe: CallDescriber): Exchange[] {
+  const responses = partsByStream('server', server);
+  return [...partsByStream('client', client)].flatMap(([stream, sent]) => {
+    const received = responses.get(stream) ?? [];
+    const path = grpcPathOf(headersIn(sent));
+    const exchanges =
+      path === undefined
+        ? pairInOrder('http2', asOneMessage(sent), asOneMessage(received))
+        : grpcExchanges(path, sent, received, describe);
     return exchanges.map((exchange) => ({ ...exchange, stream }));
   });
 }

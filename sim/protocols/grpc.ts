@@ -7,7 +7,10 @@
  * The length field limits a message to 4 GiB. No input is malformed, and a compressed message stays
  * compressed.
  */
+import { type ByteString, toText } from '../../core/base/bytes.ts';
+import { codeNames } from '../../core/base/grpc_codes.ts';
 import { Decoder, readBigEndian } from './decoder.ts';
+import { type HeaderList, headerOf } from './hpack.ts';
 
 const prefixBytes = 5;
 
@@ -20,3 +23,51 @@ export class GrpcDecoder extends Decoder<Uint8Array> {
     }
   }
 }
+
+/** Returns the path of the method that a request calls, or undefined if the request is not gRPC. */
+export function grpcPathOf(headers: HeaderList): string | undefined {
+  const isGrpc = headerOf(headers, 'content-type')?.startsWith('application/grpc') === true;
+  return isGrpc ? headerOf(headers, ':path') : undefined;
+}
+
+/** Returns the status in a server's headers, if they have one, with a text such as `NotFound: no user`. */
+export function grpcStatusOf(headers: HeaderList): Readonly<{ code: number; text: string }> | undefined {
+  const given = headerOf(headers, 'grpc-status');
+  if (given === undefined) {
+    // A proxy may respond in plain HTTP.
+    const status = headerOf(headers, ':status') ?? '200';
+    return status === '200' ? undefined : { code: codeNames.indexOf('Unknown'), text: status };
+  }
+  const code = Number(given);
+  if (code === 0) return { code, text: 'ok' };
+  const name = codeNames[code] ?? `status ${given}`;
+  const message = (headerOf(headers, 'grpc-message') ?? '').replaceAll(/%([\da-f]{2})/gi, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+  return { code, text: message === '' ? name : `${name}: ${toText(message as ByteString)}` };
+}
+
+/** A message, as an explanation shows it. */
+export interface MessageDescription {
+  /** One short line, such as `put x = 5`. */
+  readonly label: string;
+  /** The content as text (default: none). Credentials in it are redacted if it is JSON. */
+  readonly body?: string;
+  /** Whether it is no part of a request and its response, like a watch's event (default false). */
+  readonly isOneWay?: boolean;
+}
+
+/** The result of `ServiceInstance.describeCall`. */
+export interface CallDescription {
+  /** The request, if one was given. */
+  readonly request?: MessageDescription;
+  /** The response, if one was given. */
+  readonly response?: MessageDescription;
+}
+
+/** See `ServiceInstance.describeCall`. */
+export type CallDescriber = (
+  path: string,
+  request?: Uint8Array,
+  response?: Uint8Array,
+) => CallDescription | null;

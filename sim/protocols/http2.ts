@@ -3,10 +3,12 @@
  *
  *     length, 3 bytes | type | flags | stream, 4 bytes | payload
  *
- * The length field limits a frame to 16 MiB. The decoder keeps no state of streams, settings or header
+ * The length field limits a frame to 16 MiB. `Http2Decoder` keeps no state of streams, settings or header
  * compression, and skips the preface unchecked. So no input is malformed.
  */
+import { type ByteString, fromBytes, toBytes } from '../../core/base/bytes.ts';
 import { Decoder, readBigEndian } from './decoder.ts';
+import { type HeaderList, HpackDecoder } from './hpack.ts';
 
 /** The client's first bytes (section 3.4). */
 export const http2Preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
@@ -18,6 +20,7 @@ export const FrameType = {
   headers: 1,
   reset: 3,
   settings: 4,
+  pushPromise: 5,
   ping: 6,
   goAway: 7,
   window: 8,
@@ -27,13 +30,14 @@ export const FrameType = {
 export const FrameFlag = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, priority: 32 } as const;
 
 const priorityBytes = 5;
+const streamIdBytes = 4;
 
 /** A frame, from the offset `start` up to `end`. */
 export interface Http2Frame {
   readonly type: number;
   readonly flags: number;
   readonly stream: number;
-  /** The payload without the padding and priority of DATA and HEADERS. Empty if those do not fit in it. */
+  /** The payload without padding, a priority or a promised stream. Empty if those do not fit in it. */
   readonly content: Uint8Array;
   /** The size of the whole payload, which is what flow control counts. */
   readonly payloadBytes: number;
@@ -42,11 +46,13 @@ export interface Http2Frame {
 }
 
 function contentOf(type: number, flags: number, payload: Uint8Array): Uint8Array {
-  if (type !== FrameType.data && type !== FrameType.headers) return payload;
+  const isPromise = type === FrameType.pushPromise;
+  if (type !== FrameType.data && type !== FrameType.headers && !isPromise) return payload;
   const isPadded = (flags & FrameFlag.padded) !== 0;
   const hasPriority = type === FrameType.headers && (flags & FrameFlag.priority) !== 0;
   const end = payload.length - (isPadded ? (payload[0] ?? 0) : 0);
-  return payload.subarray((isPadded ? 1 : 0) + (hasPriority ? priorityBytes : 0), Math.max(0, end));
+  const start = (isPadded ? 1 : 0) + (hasPriority ? priorityBytes : 0) + (isPromise ? streamIdBytes : 0);
+  return payload.subarray(start, Math.max(0, end));
 }
 
 /** Decodes the frames that one side of a connection sends. */
@@ -70,5 +76,54 @@ export class Http2Decoder extends Decoder<Http2Frame> {
       const content = contentOf(type, flags, payload);
       yield { type, flags, stream, content, payloadBytes: payload.length, start, end: this.offset };
     }
+  }
+}
+
+/** A part of a request or a response, or the reset of its stream. */
+export type StreamPart = Pick<Http2Frame, 'stream' | 'start' | 'end'> &
+  Readonly<
+    | { kind: 'headers'; headers: HeaderList; endsStream: boolean }
+    | { kind: 'data'; bytes: Uint8Array }
+    | { kind: 'reset' }
+  >;
+
+const headerFrames = new Set<number>([FrameType.headers, FrameType.pushPromise, FrameType.continuation]);
+
+/** Decodes what one side sends on its streams. Frames about the connection, such as pings, are skipped. */
+export class Http2Streams {
+  /** Whether headers could not be decompressed. All later ones depend on them, so decoding has ended. */
+  isMalformed = false;
+  private readonly frames: Http2Decoder;
+  private readonly hpack = new HpackDecoder();
+  /** The frames of the header block that is in progress. */
+  private readonly block: Http2Frame[] = [];
+
+  constructor(sender: 'client' | 'server', offset = 0) {
+    this.frames = new Http2Decoder(sender, offset);
+  }
+
+  /** Adds the next bytes, and returns the parts that they complete. */
+  push(bytes: Uint8Array): StreamPart[] {
+    return this.isMalformed ? [] : [...this.frames.push(bytes)].flatMap((frame) => this.partOf(frame) ?? []);
+  }
+
+  private partOf(frame: Http2Frame): StreamPart | undefined {
+    const { type, flags, stream, content, start, end } = frame;
+    if (this.isMalformed) return undefined;
+    if (type === FrameType.data) return { kind: 'data', bytes: content, stream, start, end };
+    if (type === FrameType.reset) return { kind: 'reset', stream, start, end };
+    if (!headerFrames.has(type)) return undefined;
+    this.block.push(frame);
+    return (flags & FrameFlag.endHeaders) === 0 ? undefined : this.endBlock(end);
+  }
+
+  private endBlock(end: number): StreamPart | undefined {
+    const { type, flags, stream, start } = this.block[0] as Http2Frame;
+    const fragments = this.block.splice(0).map(({ content }) => fromBytes(content));
+    const headers = this.hpack.decode(toBytes(fragments.join('') as ByteString));
+    this.isMalformed = headers === null;
+    // A promise is no part of the response. It is decompressed because later blocks may refer to its headers.
+    if (headers === null || type !== FrameType.headers) return undefined;
+    return { kind: 'headers', headers, endsStream: (flags & FrameFlag.endStream) !== 0, stream, start, end };
   }
 }

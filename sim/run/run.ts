@@ -237,6 +237,8 @@ export class Run {
       checkInput(instanceSchema, Object.fromEntries(fields), `machines.${group.name}.create()`);
       injector.register(group, group.service.faults ?? [], instance);
       if (instance.appendOnly !== undefined) this.reads.setAppendOnly(group.name, instance.appendOnly);
+      if (instance.describeCall !== undefined)
+        world.callDescribers.push(instance.describeCall.bind(instance));
       return { ...group, instance };
     });
     const addedFailures = entriesBesides(request.knownFailures, scenario.knownFailures);

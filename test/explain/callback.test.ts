@@ -160,7 +160,7 @@ describe('decoding a connection', () => {
     decodeConnection(
       { bytes: client, writeEnds: [client.length] },
       { bytes: server, writeEnds: [server.length] },
-      () => false,
+      () => null,
     ).map(({ request, response }) => [request?.title, request?.body, response?.title, response?.body]);
 
   it('pairs pipelined HTTP requests with chunked, interim and empty responses', () => {

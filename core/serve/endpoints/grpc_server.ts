@@ -89,11 +89,6 @@ export function serviceName(grpcPath: string): string {
   return grpcPath.slice(1, grpcPath.lastIndexOf('/'));
 }
 
-/** Go's names for the gRPC status codes, indexed by code: `NotFound` is 5. */
-export const codeNames: readonly string[] =
-  `OK Canceled Unknown InvalidArgument DeadlineExceeded NotFound AlreadyExists PermissionDenied ResourceExhausted FailedPrecondition Aborted
-  OutOfRange Unimplemented Internal Unavailable DataLoss Unauthenticated`.split(/\s+/);
-
 /** Counts one method's calls and messages. */
 export interface CallMetrics {
   /** Records the start of a call. Returns a callback to invoke with the call's final status code. */
@@ -107,7 +102,7 @@ export interface CallMetrics {
 type Status = Pick<ErrorResponse, 'code' | 'message'>;
 
 /** The size of a message's prefix: a compression flag and the length. */
-export const prefixBytes = 5;
+const prefixBytes = 5;
 /**
  * The largest accepted gRPC message: the request size limit plus 512 KiB of overhead (etcd:
  * grpcOverheadBytes).

@@ -8,7 +8,8 @@ import { noNode } from '../../base/ids.ts';
 import { dbPath, walDirectory } from '../../server/boot.ts';
 import { etcdVersion } from '../../version.ts';
 import { type ServedMember, RequestMetrics } from '../host/member_host.ts';
-import { type CallMetrics, codeNames, methodName, type ServedMethod, serviceName } from './grpc_server.ts';
+import { codeNames } from '../../base/grpc_codes.ts';
+import { type CallMetrics, methodName, type ServedMethod, serviceName } from './grpc_server.ts';
 import type { HttpHandler } from './reply.ts';
 
 /** Exponential buckets in seconds, starting at 1 ms. */

@@ -239,6 +239,11 @@ export class ProcessHost {
    */
   describeWaits: (() => RuntimeWaits) | undefined;
   /**
+   * Observes its connections to the ports that no service taps. A runtime may set it.
+   * @internal
+   */
+  defaultTap: TapFactory | undefined;
+  /**
    * Set on a supervised process that has a readiness condition. Its descendants use that of `root`.
    * @internal
    */
@@ -394,7 +399,8 @@ export class ProcessHost {
   onConnect(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined {
     this.lastPeer = remote.machine;
     this.root.io?.onConnect(local, remote, false);
-    return connectionTaps.get(this.world)?.get(`${remote.machine}:${remote.port}`)?.(this, local.port);
+    const serviceTap = connectionTaps.get(this.world)?.get(`${remote.machine}:${remote.port}`);
+    return (serviceTap ?? this.defaultTap)?.(this, local.port);
   }
 
   /** @internal */

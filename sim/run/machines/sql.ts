@@ -9,18 +9,15 @@
  * transactions behind a violation. Their text has the parameters in place of the placeholders.
  */
 import { msg } from '../../base/message.ts';
-import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
 import { formatSqlResult, type LockWait, type SqlFacts, type SqlResult } from '../../trace/sql.ts';
 import type { ProcessHost } from './process.ts';
-import type { RecordedCall } from '../world/recorder.ts';
+import { TracedCall } from './traced_call.ts';
 import type { World } from '../world/world.ts';
 
 /** A statement that has begun. */
 export interface PendingStatement {
   readonly facts: SqlFacts;
-  /** Its `invoke` event, or -1. */
-  readonly event: number;
-  readonly call: RecordedCall | undefined;
+  readonly call: TracedCall;
 }
 
 const descriptionLengthMax = 500;
@@ -49,56 +46,19 @@ export class SqlSession {
 
   /** Records that the program has issued a statement. Call it inside the program's system call. */
   begin(text: string, more: Pick<SqlFacts, 'request' | 'isSetup'> = {}): PendingStatement {
-    const { world, machine } = this.host;
-    const { trace, recorder } = world;
     const facts = { ...more, text, transaction: this.transaction };
-    const description = describe(text);
-    // The operations of a workload's client are its history, so its statements are only logged.
-    const event =
-      world.lanes[machine.number]?.kind === 'client'
-        ? -1
-        : trace.add(
-            Kind.invoke,
-            machine.number,
-            machine.cause,
-            world.nextOperationId(),
-            machine.number,
-            operationKindNames.indexOf('other'),
-            trace.string(JSON.stringify({ kind: 'other', description })),
-          );
-    const call = recorder?.beginCall(machine, event);
-    if (call !== undefined)
-      recorder?.addFacts(machine, call, { sql: facts, ...(this.port !== undefined && { port: this.port }) });
-    return { facts, event, call };
+    const link = this.port === undefined ? {} : { port: this.port };
+    return { facts, call: new TracedCall(this.host, describe(text), { sql: facts, ...link }) };
   }
 
   /** Records a statement's result. `undefined` means that the connection ended without one. */
-  end({ facts, event, call }: PendingStatement, result: SqlResult | undefined): void {
-    const { world, machine } = this.host;
-    const { trace } = world;
+  end({ facts, call }: PendingStatement, result: SqlResult | undefined): void {
     const { transaction } = this;
     const status = result === undefined ? 'unknown' : result.error === undefined ? 'ok' : 'fail';
     const description = result === undefined ? 'connection closed' : describe(formatSqlResult(result));
     // A pipelined statement is issued before it is known whether its predecessor ends the transaction.
     Object.assign(facts, { result, transaction });
-    if (event < 0) {
-      const text = trace.string(`${describe(facts.text)}: ${description}`);
-      trace.add(Kind.log, machine.number, machine.cause, logLevelNames.indexOf('debug'), text);
-    } else {
-      const text = trace.string(JSON.stringify({ description, transaction }));
-      world.counts.operations[status]++;
-      trace.add(
-        Kind.return,
-        machine.number,
-        event,
-        trace.arg(event, 0),
-        statusNames.indexOf(status),
-        0,
-        text,
-      );
-    }
-    if (call !== undefined)
-      world.recorder?.addFacts(machine, call, { outcome: { status, text: description } });
+    call.end(status, description, { transaction });
   }
 
   /** Call it after a statement that leaves no transaction open. The next statement starts a new one. */

@@ -3,6 +3,7 @@
  * each run it creates a `ServiceInstance`, whose optional methods the runner calls in the order of the
  * phases.
  */
+import type { CallDescription } from '../../protocols/grpc.ts';
 import * as z from 'zod';
 import { syncFunction } from '../../base/input.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
@@ -179,22 +180,6 @@ export interface CheckReport {
   readonly linearizations?: RunInfo['linearizations'];
 }
 
-/** A message, as an explanation shows it. */
-export interface MessageDescription {
-  /** One short line, such as `put x = 5`. */
-  readonly label: string;
-  /** The content as text (default: none). Credentials in it are redacted if it is JSON. */
-  readonly body?: string;
-}
-
-/** The result of `ServiceInstance.describeCall`. */
-export interface CallDescription {
-  /** The request, if one was given. */
-  readonly request?: MessageDescription;
-  /** The response, if one was given. */
-  readonly response?: MessageDescription;
-}
-
 /**
  * A step with which a service explains its own violation.
  * @internal
@@ -288,8 +273,9 @@ export interface ServiceInstance<
    */
   damage?(): Omit<DiskDamage, 'expected'> | null;
   /**
-   * Describes the gRPC messages of a call to one of its machines, for explanations. `path` names the method,
-   * and the messages are encoded as protobuf. Returns null if it does not know the method.
+   * Describes the messages of a program's gRPC call, for the trace and for explanations. `path` names the
+   * method, and the messages are encoded as protobuf. Returns null if it does not know the method. The labels
+   * are part of the digest, so they must depend only on the arguments.
    */
   describeCall?(path: string, request?: Uint8Array, response?: Uint8Array): CallDescription | null;
   /**

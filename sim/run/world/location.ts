@@ -101,6 +101,35 @@ export function formatUserFrames(stack = ''): string[] {
   });
 }
 
+/** The innermost line of the user's code behind an action. */
+export interface CallSite extends SourceLine {
+  /** That line and its callers, innermost first. Absent if it has no caller in the user's code. */
+  readonly stack?: readonly SourceLine[];
+}
+
+const callSiteFramesMax = 12;
+
+/** Returns only the file and the line of a frame or a call site. */
+export const lineOf = ({ function: _, stack: __, ...line }: CallSite): SourceLine => line;
+
+/** Returns the call site that has these frames, or undefined if there are none. */
+export function callSiteOf(frames: readonly SourceLine[]): CallSite | undefined {
+  if (frames[0] === undefined) return undefined;
+  const line = lineOf(frames[0]);
+  return frames.length === 1 ? line : { ...line, stack: frames.slice(0, callSiteFramesMax) };
+}
+
+/** Returns the user's own frames in a stack trace, or else the innermost line of a dependency. */
+export function parseCallSite(stack: string): CallSite | undefined {
+  const lines = stack.split('\n').filter((text) => !text.endsWith('(<anonymous>)'));
+  const start = lines.findIndex(isUserFrame);
+  // The frames beyond detcd's own are those of the test that runs the simulation.
+  const end = lines.findIndex((text, index) => index > start && !isUserFrame(text));
+  const frames = lines.slice(0, end < 0 ? undefined : end).flatMap((text) => parseUserFrame(text) ?? []);
+  const own = frames.filter(({ isDependency }) => !isDependency);
+  return callSiteOf((own.length > 0 ? own : frames.slice(0, 1)).map(({ source }) => source));
+}
+
 /** Enough to get past an error factory and nested assertion helpers. More would split one bug needlessly. */
 const callersMax = 4;
 

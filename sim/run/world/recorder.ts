@@ -13,7 +13,7 @@ import type { Trace } from '../../trace/trace.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import type { CrashOutcome } from '../../world/disk/disk.ts';
 import type { SocketState } from '../../world/tcp_segment.ts';
-import { framesOf, isInPool, locate } from './location.ts';
+import { type CallSite, framesOf, isInPool, parseCallSite } from './location.ts';
 import type { Moment, ProcessSnapshot, Snapshot } from './snapshot.ts';
 
 export type { Moment };
@@ -23,7 +23,7 @@ type OnLane<Facts> = Moment & Facts & { readonly lane: number };
 
 /** One end of a connection, from its creation. */
 export interface RecordedSocket extends Moment {
-  readonly source: SourceLine | undefined;
+  readonly source: CallSite | undefined;
   /** Whether a library's connection pool opened it. */
   readonly isPooled: boolean;
   /** Returns its state now, which is its final one after the run. */
@@ -34,7 +34,7 @@ export interface RecordedSocket extends Moment {
 export interface Transfer extends Moment {
   /** The number of bytes that were written, or read, up to and including this transfer. */
   readonly end: number;
-  readonly source?: SourceLine | undefined;
+  readonly source?: CallSite | undefined;
 }
 
 /** One end of a connection. */
@@ -53,9 +53,6 @@ export interface ByteStream {
   readonly reads: Transfer[];
 }
 
-/** Header names and values. */
-export type HeaderList = readonly (readonly [string, string])[];
-
 /**
  * The facts that a runtime knows about an HTTP or gRPC call of its process. It reports each fact as it learns
  * it.
@@ -64,10 +61,10 @@ export interface CallFacts {
   readonly description?: string;
   /** The local port of the connection that carries it. */
   readonly port?: number | string;
-  /** Its HTTP/2 stream. HTTP/2 compresses headers, so the runtime reports those too. */
+  /** Its HTTP/2 stream. */
   readonly stream?: number;
-  readonly requestHeaders?: HeaderList;
-  readonly responseHeaders?: HeaderList;
+  /** Set if it is a gRPC call: `/etcdserverpb.KV/Put`. */
+  readonly grpcPath?: string;
   /** Set if the call is a SQL statement. */
   readonly sql?: SqlFacts;
   /** The outcome that the caller saw. */
@@ -79,7 +76,7 @@ export interface RecordedCall extends Moment {
   readonly lane: number;
   /** Its `invoke` event, or -1. */
   readonly event: number;
-  readonly source: SourceLine | undefined;
+  source: CallSite | undefined;
   facts: CallFacts;
   /** When it was given its connection, and when it ended. */
   linked?: Moment;
@@ -114,7 +111,7 @@ const momentsPerEventMax = 1_048_576;
 /** The captured detail of one run. */
 export class Recorder {
   /** By trace event. */
-  readonly sources = new Map<number, SourceLine>();
+  readonly sources = new Map<number, CallSite>();
   /** The contents of datagrams, by `send` event. */
   readonly datagrams = new Map<number, unknown>();
   /** The first bytes of each write to a file, by `write` event. */
@@ -148,9 +145,9 @@ export class Recorder {
   /** Whether runtimes should report source lines, which is the expensive part. */
   readonly hasSources: boolean;
   /** The line that is making the current system call, if `at` was given one. */
-  source: SourceLine | undefined;
+  source: CallSite | undefined;
   private readonly trace: Trace;
-  private readonly linesByFrame = new Map<string, SourceLine | undefined>();
+  private readonly sitesByStack = new Map<string, CallSite | undefined>();
   private stack = '';
   private bytes = 0;
   private lastOrder = -1;
@@ -160,13 +157,10 @@ export class Recorder {
     this.hasSources = hasSources;
   }
 
-  /** Attributes all that `work` records to the innermost line of the user's code in a stack trace. */
+  /** Attributes all that `work` records to the user's code in a stack trace. */
   at<Result>(stack: string, work: () => Result): Result {
-    if (!this.linesByFrame.has(stack)) {
-      const { callers: _, function: __, ...line } = locate(stack).location ?? { file: '', line: 0 };
-      this.linesByFrame.set(stack, line.line > 0 ? line : undefined);
-    }
-    const [outer, first, source] = [this.source, this.trace.length, this.linesByFrame.get(stack)];
+    if (!this.sitesByStack.has(stack)) this.sitesByStack.set(stack, parseCallSite(stack));
+    const [outer, first, source] = [this.source, this.trace.length, this.sitesByStack.get(stack)];
     const { trace, stack: outerStack } = this;
     [this.source, this.stack] = [source, stack];
     try {
@@ -218,10 +212,9 @@ export class Recorder {
     return call;
   }
 
-  /** Adds to what is known about a call. Response headers accumulate, because trailers follow them. */
+  /** Adds to what is known about a call. */
   addFacts(actor: Actor, call: RecordedCall, facts: CallFacts): void {
-    const responseHeaders = [...(call.facts.responseHeaders ?? []), ...(facts.responseHeaders ?? [])];
-    call.facts = { ...call.facts, ...facts, responseHeaders };
+    call.facts = { ...call.facts, ...facts };
     if (facts.port !== undefined) call.linked = this.now(actor);
     if (facts.outcome !== undefined) call.ended = this.now(actor);
   }

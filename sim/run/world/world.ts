@@ -41,6 +41,7 @@ import { Timeouts } from '../../world/timeouts.ts';
 import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
 import { Loops } from './loops.ts';
+import type { CallDescriber } from '../../protocols/grpc.ts';
 import type { Recorder } from './recorder.ts';
 import { toExactJson } from '../../trace/literals.ts';
 import type { ViolationMessage } from '../../trace/subject.ts';
@@ -242,6 +243,11 @@ export class World implements Topology {
    * @internal
    */
   recorder: Recorder | null = null;
+  /**
+   * The `describeCall` of each service that has one.
+   * @internal
+   */
+  readonly callDescribers: CallDescriber[] = [];
   /**
    * See `RunInfo.stalledLines`.
    * @internal

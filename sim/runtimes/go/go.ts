@@ -10,6 +10,7 @@ import { msg, type StructuredMessage } from '../../base/message.ts';
 import { targetsOf } from '../../faults/default_nemesis.ts';
 import { graceMsMax } from '../../faults/process.ts';
 import { defaultOpenFilesMax, openFilesRange } from '../../world/descriptors.ts';
+import { tapHttp } from '../../run/machines/http_tap.ts';
 import { ProcessHost } from '../../run/machines/process.ts';
 import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import { type ReadyCondition, readyConditionSchema } from '../../run/machines/readiness.ts';
@@ -187,7 +188,10 @@ function createInstance(
       if (failure !== undefined) supervision.countError(host, failure);
       if (!mayFail) supervision.exits.check(host, code, failure);
     },
-    onStart: (host) => supervision.exits.watch(host),
+    onStart(host) {
+      host.defaultTap = tapHttp;
+      supervision.exits.watch(host);
+    },
     onError(host, error, handling) {
       const failure = describeCrash(host, error);
       if (handling === undefined || handling.loggedTo !== undefined) supervision.countError(host, failure);

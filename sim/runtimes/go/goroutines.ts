@@ -97,22 +97,27 @@ export class Goroutines {
    * goroutine of its own, while the caller waits. So the parent's stack counts too.
    */
   callerOf(sp: number): SourceLine | undefined {
+    return ownLineOf([sp, ...this.parentStack()].flatMap((each) => this.symbols.sitesOnStack(each)));
+  }
+
+  /** Returns the stack pointer of the goroutine that started the running one, or none unless it waits. */
+  parentStack(): number[] {
     const { memory } = this;
     const all = this.descriptors();
     const running = all.find((g) => memory.uint32(g + G.status) === Status.running);
     const parentId = running === undefined ? undefined : memory.uint64(running + G.parentId);
-    const parent = all.find((g) => memory.uint64(g + G.id) === parentId);
-    return ownLineOf([
-      ...this.symbols.sitesOnStack(sp),
-      ...(parent === undefined ? [] : this.stackOf(parent)),
-    ]);
+    return this.waitingStacks(all.filter((g) => memory.uint64(g + G.id) === parentId));
   }
 
-  /** Only a waiting goroutine is sure to have saved its stack pointer. */
-  private stackOf(g: number): Site[] {
+  /** Returns the stack pointers of the goroutines that wait. Only those are sure to have saved theirs. */
+  waitingStacks(among = this.descriptors()): number[] {
     const { memory } = this;
-    if (memory.uint32(g + G.status) !== Status.waiting) return [];
-    return this.symbols.sitesOnStack(memory.uint64(g + G.sp));
+    const waiting = among.filter((g) => memory.uint32(g + G.status) === Status.waiting);
+    return waiting.map((g) => memory.uint64(g + G.sp));
+  }
+
+  private stackOf(g: number): Site[] {
+    return this.waitingStacks([g]).flatMap((sp) => this.symbols.sitesOnStack(sp));
   }
 
   /** Returns the descriptors of the goroutines that have not ended, in ascending order. */

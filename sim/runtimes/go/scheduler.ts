@@ -19,6 +19,7 @@ import { drawLatenessNs } from '../../world/time.ts';
 import { formatShortDuration } from '../../faults/fault.ts';
 import type { Moment, RuntimeWaits } from '../../run/world/snapshot.ts';
 import { isInSdk } from './antithesis_sdk.ts';
+import { ownCallSite, requesterOf } from './call_sites.ts';
 import { Goroutines } from './goroutines.ts';
 import { SharedState, uptimeNs } from './shared_state.ts';
 import type { Site, Symbols } from './symbols.ts';
@@ -252,17 +253,21 @@ export class GoScheduler {
     });
   }
 
-  /** Tells the recorder which line made the last system call, unless it blocked. */
+  /** Tells the recorder which lines made the last system call, unless it blocked. */
   private attributeEvents(sp: number): void {
     const { recorder, trace } = this.host.world;
-    if (recorder?.hasSources !== true || this.nextEvent === trace.length) return;
-    const site = this.symbols.siteOnStack(sp);
-    const first = this.nextEvent;
+    const { symbols, goroutines, nextEvent: first } = this;
+    if (recorder === null || goroutines === null || first === trace.length) return;
     this.nextEvent = trace.length;
+    const firstCall = recorder.calls.findLastIndex(({ event }) => event < first) + 1;
+    for (const call of recorder.calls.slice(firstCall))
+      call.source = requesterOf(symbols, goroutines, sp, call.facts.grpcPath);
+    const site = symbols.siteOnStack(sp);
     if (site === null) return;
+    const source = ownCallSite(symbols, sp) ?? { file: site.file, line: site.line };
     // What follows a fault is not the program's doing.
     for (let event = first; event < trace.length && trace.kinds[event] !== Kind.fault; event++)
-      recorder.sources.set(event, { file: site.file, line: site.line });
+      recorder.sources.set(event, source);
   }
 
   private drawStallNs(site: Site | null): number {

@@ -18,7 +18,17 @@ export interface Site extends SourceLine, PreemptionLine {
   readonly isDependency: boolean;
 }
 
+/** A function on a goroutine's stack. */
+export interface Activation {
+  /** With its package: `net/http.(*Client).Do`. */
+  readonly name: string;
+  /** Null in the standard library. */
+  readonly site: Site | null;
+}
+
 interface Frame {
+  /** The functions that are inlined at this point, innermost first, and then the frame's own. */
+  readonly activations: readonly Activation[];
   /** Null if the code is the standard library's, and so is everything that it is inlined into. */
   readonly site: Site | null;
   /** The size in bytes, or -1 for a goroutine's outermost frame. */
@@ -26,9 +36,18 @@ interface Frame {
 }
 
 /** The offsets of fields in `pcHeader`, `_func` and `inlinedCall`. */
-const Header = { count: 8, units: 40, files: 48, values: 56, functions: 64 } as const;
-const Func = { size: 16, file: 20, line: 24, tableCount: 28, unit: 32, flags: 41, tables: 44 } as const;
-const InlinedCall = { parent: 8, bytes: 16 } as const;
+const Header = { count: 8, names: 32, units: 40, files: 48, values: 56, functions: 64 } as const;
+const Func = {
+  name: 4,
+  size: 16,
+  file: 20,
+  line: 24,
+  tableCount: 28,
+  unit: 32,
+  flags: 41,
+  tables: 44,
+} as const;
+const InlinedCall = { name: 4, parent: 8, bytes: 16 } as const;
 /** PCDATA_InlTreeIndex, FUNCDATA_InlTree and FuncFlagTopFrame. */
 const inlineIndexTable = 2;
 const inlineTreeData = 3;
@@ -87,15 +106,21 @@ export class Symbols {
     }
   }
 
-  /** Like `siteOnStack`, but returns such a line for each frame that has one, innermost first. */
+  /** Like `siteOnStack`, but returns all such lines, innermost first. */
   sitesOnStack(sp: number): Site[] {
-    const sites: Site[] = [];
-    for (;;) {
-      const { site, size } = this.frameAt(this.memory.uint64(sp - 8) - 1);
-      if (site !== null) sites.push(site);
-      if (size < 0) return sites;
-      sp += size + 8;
-    }
+    return this.activationsOnStack(sp).flatMap(({ site }) => site ?? []);
+  }
+
+  /** Returns the functions on a stack, innermost first, including the inlined ones. */
+  activationsOnStack(sp: number): Activation[] {
+    return [...this.framesOnStack(sp)].flatMap(({ activations }) => activations);
+  }
+
+  /** Returns the pointer on which a method was called, if the method has a frame on the stack. */
+  receiverOnStack(sp: number, method: string): number | undefined {
+    for (const { activations, argumentsAt } of this.framesOnStack(sp))
+      if (activations.at(-1)?.name === method) return this.memory.uint64(argumentsAt);
+    return undefined;
   }
 
   /** Returns the line of the call with this return address, unless it is in the standard library. */
@@ -108,6 +133,16 @@ export class Symbols {
     return this.frameAt((firstFunction + index) * blocksPerFunction).site;
   }
 
+  /** On WebAssembly, a function's arguments are at the start of its caller's frame. */
+  private *framesOnStack(sp: number) {
+    for (;;) {
+      const { activations, size } = this.frameAt(this.memory.uint64(sp - 8) - 1);
+      sp += size + 8;
+      yield { activations, argumentsAt: sp };
+      if (size < 0) return;
+    }
+  }
+
   private frameAt(pc: number): Frame {
     const number = Math.floor(pc / blocksPerFunction);
     return ((this.frames[number] ??= [])[pc - number * blocksPerFunction] ??= this.readFrame(pc));
@@ -116,26 +151,34 @@ export class Symbols {
   private readFrame(pc: number): Frame {
     const { memory } = this;
     const func = this.findFunction(Math.floor(pc / blocksPerFunction) - this.text);
-    if (func === null) return { site: null, size: -1 };
+    if (func === null) return { activations: [], site: null, size: -1 };
     const block = pc % blocksPerFunction;
     const isTop = (memory.view.getUint8(func + Func.flags) & topFrameFlag) !== 0;
-    return { site: this.siteIn(func, block), size: isTop ? -1 : this.valueAt(func + Func.size, block) };
+    const activations = this.activationsIn(func, block);
+    const site = activations.find((each) => each.site !== null)?.site ?? null;
+    return { activations, site, size: isTop ? -1 : this.valueAt(func + Func.size, block) };
+  }
+
+  private activationsIn(func: number, block: number): Activation[] {
+    const { memory } = this;
+    const site = this.siteIn(func, block);
+    const nameAt = (field: number): string => memory.cString(this.table(Header.names) + memory.uint32(field));
+    const tableCount = memory.uint32(func + Func.tableCount);
+    const index =
+      tableCount > inlineIndexTable ? this.valueAt(func + Func.tables + 4 * inlineIndexTable, block) : -1;
+    if (index < 0) return [{ name: nameAt(func + Func.name), site }];
+    const tree = this.data + memory.uint32(func + Func.tables + 4 * (tableCount + inlineTreeData));
+    const call = tree + index * InlinedCall.bytes;
+    const callers = this.activationsIn(func, memory.uint32(call + InlinedCall.parent));
+    return [{ name: nameAt(call + InlinedCall.name), site }, ...callers];
   }
 
   private siteIn(func: number, block: number): Site | null {
-    const { memory } = this;
     const path = this.fileOf(func, this.valueAt(func + Func.file, block));
-    if (!isStandardFile(this.build, path)) {
-      const [file, line] = [withoutVersion(path), this.valueAt(func + Func.line, block)];
-      const name = `${file}:${line}`;
-      return { file, line, name, id: lineIdOf(name), isDependency: file !== path };
-    }
-    const tableCount = memory.uint32(func + Func.tableCount);
-    const call =
-      tableCount > inlineIndexTable ? this.valueAt(func + Func.tables + 4 * inlineIndexTable, block) : -1;
-    if (call < 0) return null;
-    const tree = this.data + memory.uint32(func + Func.tables + 4 * (tableCount + inlineTreeData));
-    return this.siteIn(func, memory.uint32(tree + call * InlinedCall.bytes + InlinedCall.parent));
+    if (isStandardFile(this.build, path)) return null;
+    const [file, line] = [withoutVersion(path), this.valueAt(func + Func.line, block)];
+    const name = `${file}:${line}`;
+    return { file, line, name, id: lineIdOf(name), isDependency: file !== path };
   }
 
   private table(field: number): number {

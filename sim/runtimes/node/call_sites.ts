@@ -1,5 +1,5 @@
 /**
- * Finds the line of the user's program behind a system call, in a replay that captures source lines.
+ * Finds the lines of the user's program behind a system call, in a replay that captures source lines.
  *
  * The current stack often has only a library's frames, because a client such as gRPC's sends a request
  * several promises after the program asked for it. So each asynchronous resource remembers the stack that
@@ -7,7 +7,8 @@
  *
  *     await etcd.put()  <-  promise in etcd3  <-  promise in grpc-js  <-  the current stack
  *
- * The nearest stack with a frame of the user's own code wins. Stacks are formatted only when they are needed.
+ * The nearest stack with a frame of the user's own code wins. V8 continues a stack with the functions that
+ * await it. Stacks are formatted only when they are needed.
  */
 import { createHook, executionAsyncResource } from 'node:async_hooks';
 import { framesOf, isInPool, userFrames } from '../../run/world/location.ts';
@@ -17,8 +18,8 @@ interface Origin {
   readonly error: Error;
   readonly parent: Origin | undefined;
   readonly depth: number;
-  /** The user's innermost frame in `error`, once it has been looked up. Null if there is none. */
-  frame?: string | null;
+  /** The frames of the user's own code in `error`, once they have been looked up. */
+  frames?: readonly string[];
 }
 
 /** A chain is dropped at this length, so that a library's endless loop does not retain all its stacks. */
@@ -81,13 +82,13 @@ export function keepOrigin<Args extends unknown[]>(
  * The system calls whose effects a report can show. Formatting a stack for the others would be wasted.
  */
 const shownCalls =
-  /^(?:log|print|note|write|file|fsync|beginOperation|beginStatement|beginCall|operation|connect|listen|bindUdp)$/;
+  /^(?:log|print|note|write|file|fsync|writeGrpc|beginStatement|beginCall|operation|connect|listen|bindUdp)$/;
 
 /** Adds its site to a system call. `stackOf` returns an error's stack with real paths. */
 export function withCallSite(call: NamedCall, stackOf: (error: Error) => string): NamedCall {
   const [name, args] = call;
   if (!shownCalls.test(name)) return call;
-  const frames = [...(name === 'connect' ? findPool(stackOf) : []), findCallSite(stackOf) ?? []].flat();
+  const frames = [...(name === 'connect' ? findPool(stackOf) : []), ...findOwnFrames(stackOf)];
   return [name, args, frames.length > 0 ? frames.join('\n') : undefined];
 }
 
@@ -101,13 +102,11 @@ function findPool(stackOf: (error: Error) => string): string[] {
   return [];
 }
 
-/** Returns the stack frame of the user's code on whose behalf the current code runs, if there is one. */
-function findCallSite(stackOf: (error: Error) => string): string | undefined {
+/** Returns the frames of the user's code on whose behalf the current code runs, innermost first. */
+function findOwnFrames(stackOf: (error: Error) => string): readonly string[] {
   for (let origin: Origin | undefined = originHere(); origin; origin = origin.parent) {
-    if (origin.frame === undefined)
-      origin.frame =
-        userFrames(stackOf(origin.error)).find((frame) => !frame.includes('node_modules')) ?? null;
-    if (origin.frame !== null) return `    ${origin.frame}`;
+    origin.frames ??= userFrames(stackOf(origin.error)).filter((frame) => !frame.includes('node_modules'));
+    if (origin.frames.length > 0) return origin.frames.map((frame) => `    ${frame}`);
   }
-  return undefined;
+  return [];
 }

@@ -4,86 +4,61 @@
  *
  * - HTTP/2 pings are timed with the virtual clock. net/bindings.ts has the other uses of time.
  * - Each process gets its own connection pools.
- * - Each outgoing call is recorded in the trace.
+ * - Each outgoing call is recorded in the trace. The wire alone would not show a call that gets no
+ *   connection, or the client's error. Decoding is left to the simulation's thread.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import http from 'node:http';
 import http2 from 'node:http2';
 import https from 'node:https';
 import type { Socket } from 'node:net';
-import type { statusNames } from '../../trace/kinds.ts';
-import { dispositionOf, isGrpcRejection } from '../../trace/served.ts';
+import { isUint8Array } from 'node:util/types';
+import { grpcPathOf } from '../../protocols/grpc.ts';
+import type { HeaderList } from '../../protocols/hpack.ts';
 import { requireInternal } from './internals.ts';
 import { type Callback, current, currentOrNone, replace } from './process.ts';
-import type { CallFacts, HeaderList } from '../../run/world/recorder.ts';
-
-/**
- * Describes a gRPC call for the timeline: its response if one is given, and otherwise its request. Returns
- * null if it cannot decode the message.
- */
-export type GrpcDescriber = (path: string, request: Buffer, response?: Buffer) => string | null;
+import type { CallOutcome } from './system_calls.ts';
 
 interface EndCall {
-  (status: (typeof statusNames)[number], description: string, isRejected?: boolean): void;
+  (outcome: CallOutcome): void;
+  /** Identifies the call in system calls. */
+  readonly key: number;
   /** Called when the call ends. */
   onEnd?: () => void;
-  /** Reports facts about the call to the run's recorder. Absent if there is none. */
-  addFacts?: (facts: CallFacts) => void;
 }
 
 let callCount = 0;
-const descriptionLengthMax = 200;
 
-/**
- * Records the start of an outgoing call in the trace. Returns a function that records the call's end, and
- * that ignores all but its first invocation.
- */
+/** Records the start of a call in the trace. Returns a function whose first invocation records its end. */
 function beginCall(description: string): EndCall {
-  const {
-    system: { send },
-    spec,
-  } = current();
+  const { send } = current().system;
   const key = ++callCount;
-  let isPending = true;
-  send.beginOperation(key, description.slice(0, descriptionLengthMax));
-  const end: EndCall = (status, result, isRejected = false) => {
-    if (!isPending) return;
-    isPending = false;
-    const text = result.slice(0, descriptionLengthMax);
-    send.endOperation(key, status, text, isRejected);
+  send.beginCall(key, description);
+  const finish = (outcome: CallOutcome): void => {
+    send.endCall(key, outcome);
     end.onEnd?.();
-    end.addFacts?.({ outcome: { status, text } });
   };
-  if (spec.capture === undefined) return end;
-  send.beginCall(key);
-  end.addFacts = (facts) => send.addCallFacts(key, facts);
-  end.addFacts({ description: description.slice(0, descriptionLengthMax) });
+  const end: EndCall = Object.assign(finish, { key });
   return end;
 }
 
 /** Tells the recorder which connection carries an HTTP/1 call. */
-function linkToSocket({ addFacts }: EndCall, socket: Socket | null): void {
-  if (addFacts === undefined) return;
-  const link = (): void => addFacts({ port: socket?.localPort ?? '' });
+function linkToSocket(key: number, socket: Socket | null): void {
+  const { system, spec } = current();
+  if (spec.capture === undefined) return;
+  const link = (): void => system.send.linkCall(key, { port: socket?.localPort ?? '' });
   if (socket?.connecting === true) socket.once('connect', link);
   else link();
 }
 
-/** Tells the recorder which stream carries an HTTP/2 call, and its headers. */
-function linkToStream({ addFacts }: EndCall, stream: http2.ClientHttp2Stream): void {
-  if (addFacts === undefined) return;
-  const listOf = (headers: object): HeaderList =>
-    Object.entries(headers).map(([name, value]) => [name, String(value)]);
+/** Tells the recorder which stream carries an HTTP/2 call. */
+function linkToStream(key: number, stream: http2.ClientHttp2Stream): void {
+  const { system, spec } = current();
+  if (spec.capture === undefined) return;
   const link = (): void =>
-    addFacts({
-      port: stream.session?.socket.localPort ?? '',
-      stream: stream.id ?? 0,
-      requestHeaders: listOf(stream.sentHeaders),
-    });
+    system.send.linkCall(key, { port: stream.session?.socket.localPort ?? '', stream: stream.id ?? 0 });
   if (stream.pending) stream.once('ready', link);
   else link();
-  const onHeaders = (headers: object): void => addFacts({ responseHeaders: listOf(headers) });
-  stream.on('response', onHeaders).on('trailers', onHeaders);
 }
 
 interface FetchMessage {
@@ -113,11 +88,6 @@ function observe<Name extends keyof Diagnostics>(
   subscribe(name, (message) => listener(message as Diagnostics[Name]));
 }
 
-function endByStatus(end: EndCall | undefined, status: number | undefined): void {
-  if (status === undefined) end?.('unknown', 'no response');
-  else end?.(status < 400 ? 'ok' : 'fail', String(status), dispositionOf(null, status) === 'rejected');
-}
-
 /** The signal of the `fetch` that is being called. undici creates its request before that call returns. */
 let fetchSignal: unknown;
 
@@ -135,7 +105,7 @@ export function withAbortTracing(original: typeof fetch): typeof fetch {
 
 function endOnAbort(end: EndCall, signal: AbortSignal): void {
   const onAbort = (): void =>
-    end('unknown', signal.reason instanceof Error ? signal.reason.message : 'aborted');
+    end({ status: 'unknown', text: signal.reason instanceof Error ? signal.reason.message : 'aborted' });
   signal.addEventListener('abort', onAbort);
   end.onEnd = () => signal.removeEventListener('abort', onAbort);
 }
@@ -145,27 +115,28 @@ function installHttp(): void {
     const end = beginCall(
       `${request.method} ${String(request.getHeader('host') ?? request.host)}${request.path}`,
     );
-    linkToSocket(end, request.socket);
-    request.once('close', () => endByStatus(end, request.res?.statusCode));
+    linkToSocket(end.key, request.socket);
+    request.once('close', () => end(request.res?.statusCode));
   });
   const fetches = new WeakMap<object, EndCall>();
   observe('undici:request:create', ({ request }) => {
     const end = beginCall(
       `${request.method} ${String(request.origin).replace(/^\w+:\/\//, '')}${request.path}`,
     );
-    if (request.upgrade) end('ok', 'upgrade requested');
+    if (request.upgrade) end({ status: 'ok', text: 'upgrade requested' });
     else if (fetchSignal instanceof AbortSignal) endOnAbort(end, fetchSignal);
     fetches.set(request, end);
   });
   observe('undici:client:sendHeaders', ({ request, socket }) => {
     const end = fetches.get(request);
-    if (end !== undefined) linkToSocket(end, socket);
+    if (end !== undefined) linkToSocket(end.key, socket);
   });
-  observe('undici:request:headers', ({ request, response }) =>
-    endByStatus(fetches.get(request), response.statusCode),
-  );
+  observe('undici:request:headers', ({ request, response }) => fetches.get(request)?.(response.statusCode));
   observe('undici:request:error', ({ request, error }) =>
-    fetches.get(request)?.(error?.code === 'ECONNREFUSED' ? 'fail' : 'unknown', String(error?.message)),
+    fetches.get(request)?.({
+      status: error?.code === 'ECONNREFUSED' ? 'fail' : 'unknown',
+      text: String(error?.message),
+    }),
   );
   // `http.globalAgent` forwards to `_http_agent`.
   installGlobalAgent(requireInternal('_http_agent') as object, http.Agent);
@@ -200,7 +171,7 @@ function adopt(session: http2.Http2Session): http2.Http2Session {
   return session;
 }
 
-function installHttp2(describe: GrpcDescriber): void {
+function installHttp2(): void {
   for (const name of ['createServer', 'createSecureServer'])
     replace(
       http2,
@@ -221,71 +192,54 @@ function installHttp2(describe: GrpcDescriber): void {
     adopt(session);
     replace(session, 'request', (request) => (...given: unknown[]) => {
       const stream = request.apply(session, given) as http2.ClientHttp2Stream;
-      if (String(stream.sentHeaders['content-type']).startsWith('application/grpc'))
-        followGrpc(stream, describe);
-      else {
-        const {
-          ':method': method,
-          ':authority': host,
-          ':path': path,
-        } = stream.sentHeaders as Record<string, string>;
-        const end = beginCall(`${method} ${host}${path}`);
-        linkToStream(end, stream);
-        stream.once('response', (headers) => endByStatus(end, headers[':status']));
-        stream.once('close', () => endByStatus(end, undefined));
-      }
+      const grpcPath = grpcPathOf(listOf(stream.sentHeaders));
+      if (grpcPath === undefined) followHttp2(stream);
+      else followGrpc(stream, grpcPath);
       return stream;
     });
     return session;
   });
 }
 
-/**
- * gRPC codes after which the call may have taken effect: Canceled, Unknown, DeadlineExceeded and Unavailable.
- */
-const indefiniteCodes = new Set(['1', '2', '4', '14']);
+const listOf = (headers: object): HeaderList =>
+  Object.entries(headers).map(([name, value]) => [name, String(value)]);
 
-/**
- * Records a gRPC call in the trace, from its first request message to its first response message. Recording a
- * long-lived stream until its end would fill the process's whole row on the timeline.
- */
-function followGrpc(stream: http2.ClientHttp2Stream, describe: GrpcDescriber): void {
-  const path = String(stream.sentHeaders[':path']);
-  let end: EndCall | undefined;
-  let requestBytes: Buffer;
-  const once = (name: 'write' | 'push', onBytes: (bytes: Buffer) => unknown): void => {
-    stream[name] = (...args: unknown[]): boolean => {
-      stream[name] = Object.getPrototypeOf(stream)[name];
-      if (args[0] !== null) onBytes(args[0] as Buffer);
-      return Reflect.apply(stream[name], stream, args) as boolean;
-    };
-  };
-  once('write', (bytes) => {
-    end = beginCall(describe(path, (requestBytes = bytes)) ?? path.replace(/^.*\.|^\//, ''));
-    linkToStream(end, stream);
-  });
-  once('push', (bytes) => end?.('ok', describe(path, requestBytes, bytes) ?? 'ok'));
-  const onStatus = ({
-    'grpc-status': code,
-    'grpc-message': message = '',
-  }: {
-    'grpc-status'?: string;
-    'grpc-message'?: string;
-  }): void => {
-    if (code !== undefined)
-      end?.(
-        code === '0' ? 'ok' : indefiniteCodes.has(code) ? 'unknown' : 'fail',
-        message.replaceAll('%20', ' '),
-        isGrpcRejection(Number(code)),
-      );
-  };
-  stream
-    .on('response', onStatus)
-    .on('trailers', onStatus)
-    .on('close', () => end?.('unknown', 'no response'));
+function followHttp2(stream: http2.ClientHttp2Stream): void {
+  const {
+    ':method': method,
+    ':authority': host,
+    ':path': path,
+  } = stream.sentHeaders as Record<string, string>;
+  const end = beginCall(`${method} ${host}${path}`);
+  linkToStream(end.key, stream);
+  stream.once('response', (headers) => end(headers[':status']));
+  stream.once('close', () => end(undefined));
 }
 
-export function installCalls(describeGrpc: GrpcDescriber): void {
+/** Passes a gRPC stream's bytes and headers to a `TracedGrpcStream`. */
+function followGrpc(stream: http2.ClientHttp2Stream, path: string): void {
+  const { send } = current().system;
+  const key = ++callCount;
+  send.openGrpc(key, path);
+  linkToStream(key, stream);
+  for (const name of ['write', 'end', 'push'] as const) {
+    const report = name === 'push' ? send.readGrpc : send.writeGrpc;
+    stream[name] = (...args: unknown[]) => {
+      const [data, encoding] = args;
+      const bytes = typeof data === 'string' ? Buffer.from(data, encoding as BufferEncoding) : data;
+      // The batch is sent later, and the program may reuse its buffer by then.
+      if (isUint8Array(bytes)) report(key, new Uint8Array(bytes));
+      return Object.getPrototypeOf(stream)[name].apply(stream, args);
+    };
+  }
+  const onHeaders = (headers: object): void => send.readGrpcHeaders(key, listOf(headers));
+  stream
+    .on('response', onHeaders)
+    .on('trailers', onHeaders)
+    .on('close', () => send.endCall(key, undefined));
+}
+
+export function installCalls(): void {
   installHttp();
-  installHttp2(describeGrpc);
+  installHttp2();
 }

@@ -3,6 +3,7 @@
  * executes the process's system calls (see protocol.ts).
  */
 import { nsPerMs } from '../../../core/limits.ts';
+import { lineOf } from '../../run/world/location.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { Moment, RuntimeWaits } from '../../run/world/snapshot.ts';
 import type { Executable } from './launch/executable.ts';
@@ -47,7 +48,8 @@ export class RemoteProcess implements WorldCalls {
     const { recorder } = this.host.world;
     this.calls = calls;
     if (recorder?.hasSources === true) this.host.describeWaits = () => this.describeWaits();
-    if (!('builtIn' in executable)) this.host.watchResources((report) => report(recorder?.source));
+    if (!('builtIn' in executable))
+      this.host.watchResources((report) => report(recorder?.source && lineOf(recorder.source)));
     this.turn('start', {
       session: this.session.id,
       name,

@@ -6,7 +6,7 @@ import type { LogLevel } from '../../../core/ports.ts';
 import { reportObstacle } from '../../run/machines/obstacles.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { Obstacle } from '../../trace/obstacle.ts';
-import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
+import { Kind, logLevelNames } from '../../trace/kinds.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import type { SourceLine, SourceLocation } from '../../trace/violation.ts';
 import { FileError } from '../../world/disk/inodes.ts';
@@ -16,7 +16,14 @@ import { Mounts } from './host/mounts.ts';
 import { inputsOf } from './host/inputs.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
-import type { CallFacts, RecordedCall } from '../../run/world/recorder.ts';
+import type { HeaderList } from '../../protocols/hpack.ts';
+import {
+  descriptionLengthMax,
+  type TracedCall,
+  TracedGrpcStream,
+  traceRequest,
+} from '../../run/machines/traced_call.ts';
+import type { CallFacts } from '../../run/world/recorder.ts';
 import { networkCalls } from './network_calls.ts';
 import { sqliteCalls } from './sqlite_calls.ts';
 
@@ -97,7 +104,7 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     ...fileCalls(process),
     ...sqliteCalls(host),
     ...logCalls(host, (text, options) => log(mounts.hideRealPaths(withoutForeignFrames(text)), options)),
-    ...operationCalls(host),
+    ...requestCalls(host),
     ...recorderCalls(process),
     mount: (path: string, folder: string): void => mounts.add(path, folder),
     /** Adds a warning to the run. Equal warnings are listed once. */
@@ -248,15 +255,9 @@ function logCalls(host: ProcessHost, log: ProcessHost['log']) {
   };
 }
 
-/** Creates the calls that pass detail to the run's recorder. `key` is as for `beginOperation`. */
+/** Creates the calls that pass detail to the run's recorder. */
 function recorderCalls({ host: { world, machine }, moments }: RemoteProcess) {
-  const calls = new Map<number, RecordedCall | undefined>();
   return {
-    beginCall: (key: number): void => void calls.set(key, world.recorder?.beginCall(machine)),
-    addCallFacts(key: number, facts: CallFacts): void {
-      const call = calls.get(key);
-      if (call !== undefined) world.recorder?.addFacts(machine, call, facts);
-    },
     markMoment: (): void => void (world.recorder && moments.push(world.recorder.now(machine))),
     addIdleExit(awaited: SourceLine | undefined): void {
       world.recorder?.idleExits.push({ ...world.recorder.now(machine), lane: machine.number, awaited });
@@ -269,52 +270,35 @@ function recorderCalls({ host: { world, machine }, moments }: RemoteProcess) {
   };
 }
 
+/** An HTTP status, another outcome, or undefined if no response can arrive any more. */
+export type CallOutcome = number | CallFacts['outcome'];
+
 /**
  * Creates the calls that record a process's outgoing HTTP and gRPC requests in the trace. The process picks a
  * `key` for each request, to match its end with its start.
  */
-function operationCalls(host: ProcessHost) {
-  const { world, machine } = host;
-  const { trace } = world;
-  const pending = new Map<number, { readonly id: number; readonly event: number }>();
-  const endOperation = (
-    key: number,
-    status: (typeof statusNames)[number],
-    description: string,
-    isRejected = false,
-  ): void => {
-    const operation = pending.get(key);
-    if (operation === undefined) return;
-    pending.delete(key);
-    world.counts.operations[status]++;
-    trace.add(
-      Kind.return,
-      machine.number,
-      operation.event,
-      operation.id,
-      statusNames.indexOf(status),
-      0,
-      trace.string(JSON.stringify({ description, ...(isRejected && { isError: false }) })),
-    );
+function requestCalls(host: ProcessHost) {
+  const calls = new Map<number, TracedCall>();
+  const streams = new Map<number, TracedGrpcStream>();
+  const closeCall = (key: number): void => {
+    (calls.get(key) ?? streams.get(key))?.abandon();
+    calls.delete(key);
+    streams.delete(key);
   };
-  host.onEnd(() => pending.forEach((_, key) => endOperation(key, 'unknown', 'the process ended')));
+  host.onEnd(() => [...calls.keys(), ...streams.keys()].forEach(closeCall));
   return {
-    beginOperation(key: number, description: string): void {
-      const id = world.nextOperationId();
-      const text = trace.string(JSON.stringify({ kind: 'other', description }));
-      pending.set(key, {
-        id,
-        event: trace.add(
-          Kind.invoke,
-          machine.number,
-          machine.cause,
-          id,
-          machine.number,
-          operationKindNames.indexOf('other'),
-          text,
-        ),
-      });
+    beginCall: (key: number, request: string): void => void calls.set(key, traceRequest(host, request)),
+    /** Names the connection that carries a request, for the run's recorder. */
+    linkCall: (key: number, link: CallFacts): void => (calls.get(key) ?? streams.get(key))?.addFacts(link),
+    endCall(key: number, outcome: CallOutcome): void {
+      if (typeof outcome === 'number') calls.get(key)?.endWithHttpStatus(outcome);
+      else if (outcome) calls.get(key)?.end(outcome.status, outcome.text.slice(0, descriptionLengthMax));
+      // The request for an upgrade ends before it is linked to its connection.
+      if (host.world.recorder === null || outcome === undefined) closeCall(key);
     },
-    endOperation,
+    openGrpc: (key: number, path: string): void => void streams.set(key, new TracedGrpcStream(host, path)),
+    writeGrpc: (key: number, bytes: Uint8Array): void => streams.get(key)?.onWrite(bytes),
+    readGrpc: (key: number, bytes: Uint8Array): void => streams.get(key)?.onRead(bytes),
+    readGrpcHeaders: (key: number, headers: HeaderList): void => streams.get(key)?.onHeaders(headers),
   };
 }

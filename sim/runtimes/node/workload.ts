@@ -13,14 +13,12 @@ import type {
 } from '../../run/workload/clients.ts';
 import { fullySimulated, type ProcessHost } from '../../run/machines/process.ts';
 import type { ProgramClient, WorkloadProgram, WorkloadRuntime } from '../../run/workload/workload_program.ts';
-import { Kind, logLevelNames } from '../../trace/kinds.ts';
 import { HostPaths } from './host_paths.ts';
 import type { NodeOptions } from './node.ts';
 import type { CallbackId } from './protocol.ts';
 import type { RemoteProcess } from './remote_process.ts';
 import { sessionOf } from './session.ts';
 import { NodeRuntime } from './supervisor.ts';
-import type { SystemCalls } from './system_calls.ts';
 
 /** Options of `nodeWorkload`. They mean the same as for `node`. */
 export type NodeWorkloadOptions = Pick<NodeOptions, 'env' | 'absent' | 'replace' | 'openFilesMax'>;
@@ -122,7 +120,7 @@ class WorkloadProcess {
 
   constructor(runtime: NodeRuntime, host: ProcessHost) {
     this.host = host;
-    runtime.start(host, (process) => ({ ...this.createCalls(process), ...httpCallsAsLogs(host) }));
+    runtime.start(host, (process) => this.createCalls(process));
   }
 
   run(phase: WorkloadPhase, client: ProgramClient): void {
@@ -161,24 +159,4 @@ class WorkloadProcess {
       },
     };
   }
-}
-
-/**
- * Traces a client's HTTP and gRPC calls as log lines. For other programs, each such call is traced as an
- * operation. A client declares its operations itself, and its calls are only parts of them.
- */
-function httpCallsAsLogs({
-  world,
-  machine,
-}: ProcessHost): Pick<SystemCalls, 'beginOperation' | 'endOperation'> {
-  const { trace } = world;
-  const requests = new Map<number, string>();
-  return {
-    beginOperation: (key, description) => void requests.set(key, description),
-    endOperation(key, _, description) {
-      const text = trace.string(`${requests.get(key)}: ${description}`);
-      requests.delete(key);
-      trace.add(Kind.log, machine.number, machine.cause, logLevelNames.indexOf('debug'), text);
-    },
-  };
 }

@@ -5,7 +5,8 @@ import { gzipSync } from 'node:zlib';
 import * as fc from 'fast-check';
 import { Registry } from 'prom-client';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { type Call, codeNames, GrpcServer, served } from '../../../core/serve/endpoints/grpc_server.ts';
+import { codeNames } from '../../../core/base/grpc_codes.ts';
+import { type Call, GrpcServer, served } from '../../../core/serve/endpoints/grpc_server.ts';
 import { GrpcMetrics } from '../../../core/serve/endpoints/metrics.ts';
 
 type Texts = Call<string, string>;

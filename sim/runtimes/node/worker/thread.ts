@@ -6,7 +6,7 @@ import inspector from 'node:inspector';
 import thread from 'node:process';
 import { promiseHooks } from 'node:v8';
 import { workerData } from 'node:worker_threads';
-import { type GrpcDescriber, installCalls } from '../calls.ts';
+import { installCalls } from '../calls.ts';
 import { installDeterministicApis } from '../determinism/apis.ts';
 import { loopOf } from '../event_loop.ts';
 import { installAtomics } from '../children/atomics.ts';
@@ -44,7 +44,6 @@ import { startWorkload } from './workload_client.ts';
 export interface WorkerExtensions {
   /** The programs that `startBuiltIn` can start, by name. */
   readonly builtIn: Readonly<Record<string, (process: NodeProcess) => void>>;
-  readonly describeGrpc: GrpcDescriber;
 }
 
 /**
@@ -233,7 +232,7 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   thread.setSourceMapsEnabled(true);
   installDeterministicApis();
   installProcessObject();
-  installCalls(extensions.describeGrpc);
+  installCalls();
   installChildProcesses();
   installWorkerThreads();
   installAtomics(() => suspendTurn(channel));

@@ -1,4 +1,4 @@
-/** Describes the gRPC messages between a program and etcd for explanations. */
+/** Describes the gRPC messages between a program and etcd for the trace and for explanations. */
 import { requestKinds } from '../../../../core/api/rpcs.ts';
 import { watchRequest } from '../../../../core/api/watch.ts';
 import {
@@ -10,7 +10,7 @@ import {
   rpcOf,
 } from '../../../../core/api/wire.ts';
 import { type ByteString, toText } from '../../../../core/base/bytes.ts';
-import type { CallDescription, MessageDescription } from '../../../run/scenario/service.ts';
+import type { CallDescription, MessageDescription } from '../../../protocols/grpc.ts';
 import { commandText, requestText, responseText } from '../checkers/history/call_format.ts';
 import {
   type EtcdRequest,
@@ -55,7 +55,7 @@ export function describeCall(
 }
 
 /** Leaves out the fields with default values, as protobuf does. */
-function described(label: string, body: unknown): MessageDescription {
+function described(label: string, body: unknown, isOneWay = false): MessageDescription {
   const shown = (name: string, value: unknown): unknown => {
     const isDefault =
       value === '' ||
@@ -71,7 +71,14 @@ function described(label: string, body: unknown): MessageDescription {
         ? toText(value as ByteString)
         : value;
   };
-  return { label, body: JSON.stringify(body, shown) };
+  return {
+    label,
+    isOneWay,
+    // Every run needs the label, but only an explanation needs the body.
+    get body() {
+      return JSON.stringify(body, shown);
+    },
+  };
 }
 
 /**
@@ -107,6 +114,7 @@ function responseLabel(request: EtcdRequest, response: EtcdResponse): string {
   return responseText(request, response).slice(' = '.length) || 'ok';
 }
 
+/** Only the creation of a watch is sure to get a response. The stream's other messages stand alone. */
 function describeWatch(request: Uint8Array | undefined, response: Uint8Array | undefined): CallDescription {
   const asked = request && decodeMessage(watchRequest, request);
   const answered = response && decodeWatchResponse(response);
@@ -120,8 +128,11 @@ function describeWatch(request: Uint8Array | undefined, response: Uint8Array | u
       request: described(
         asked.kind === 'create' ? `watch ${toText(asked.create.key)}` : `watch: ${asked.kind}`,
         asked,
+        asked.kind !== 'create',
       ),
     }),
-    ...(answered && { response: described(`watch: ${changes?.join(', ') || state}`, answered) }),
+    ...(answered && {
+      response: described(`watch: ${changes?.join(', ') || state}`, answered, !answered.created),
+    }),
   };
 }

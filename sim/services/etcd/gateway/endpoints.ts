@@ -4,12 +4,10 @@
  */
 import http from 'node:http';
 import net from 'node:net';
-import { requestKinds } from '../../../../core/api/rpcs.ts';
-import { decodeRequest, decodeResponse, rpcOf } from '../../../../core/api/wire.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { RequestFailure } from '../../../../core/serve/config/errors.ts';
 import { Credentials, LeaderMonitor, memberMethods } from '../../../../core/serve/endpoints/grpc.ts';
-import { GrpcServer, prefixBytes } from '../../../../core/serve/endpoints/grpc_server.ts';
+import { GrpcServer } from '../../../../core/serve/endpoints/grpc_server.ts';
 import { Gateway, HttpRouter, OriginPolicy } from '../../../../core/serve/endpoints/http.ts';
 import { LockGateway, lockMethods } from '../../../../core/serve/endpoints/lock.ts';
 import { addHostMetrics, MemberMetrics } from '../../../../core/serve/endpoints/metrics.ts';
@@ -22,10 +20,7 @@ import {
 } from '../../../../core/serve/host/member_host.ts';
 import { ResponseScheduler, UnreadResponses } from '../../../../core/serve/host/responses.ts';
 import { V2Error } from '../../../../core/store/v2/event.ts';
-import type { GrpcDescriber } from '../../../runtimes/node/calls.ts';
 import type { NodeProcess } from '../../../runtimes/node/process.ts';
-import { commandText, responseText } from '../checkers/history/call_format.ts';
-import { type EtcdResponse, isCheckedRequest } from '../checkers/history/etcd_history.ts';
 import type { StreamFrame } from '../builtin/member/streams.ts';
 import type { MemberCalls, V2ResultData, V2ErrorData } from './member_calls.ts';
 
@@ -187,21 +182,3 @@ function createRemoteV2(process: NodeProcess): Pick<ServedMember, 'requestV2' | 
     },
   };
 }
-
-const kindsByPath = new Map(requestKinds.map((kind) => [rpcOf(kind).grpcPath, kind]));
-
-/** Describes a program's gRPC calls to etcd for the timeline. */
-export const describeEtcdCall: GrpcDescriber = (path, requestBytes, responseBytes) => {
-  const kind = kindsByPath.get(path);
-  if (kind === undefined) return null;
-  try {
-    const request = decodeRequest(kind, requestBytes.subarray(prefixBytes));
-    if (!isCheckedRequest(request)) return null;
-    if (responseBytes === undefined) return commandText(request);
-    return responseText(request, decodeResponse(kind, responseBytes.subarray(prefixBytes)) as EtcdResponse);
-  } catch {
-    // Give no description if the bytes cannot be decoded, for example because they hold only part of the
-    // message.
-    return null;
-  }
-};

@@ -6,15 +6,8 @@
  * A call ends without a status if its stream is reset, if GOAWAY excludes it, or if the connection dies. Its
  * observer then receives nothing more. Connections of other protocols are ignored.
  */
-import HPACK from 'hpack';
 import { GrpcDecoder } from '../../../protocols/grpc.ts';
-import {
-  FrameFlag,
-  FrameType,
-  Http2Decoder,
-  type Http2Frame,
-  http2Preface,
-} from '../../../protocols/http2.ts';
+import { http2Preface, Http2Streams, type StreamPart } from '../../../protocols/http2.ts';
 import type { ConnectionTap } from '../../../world/tcp_segment.ts';
 
 /** The value of each header. For a repeated header it is the first, which is the one that etcd reads. */
@@ -37,23 +30,10 @@ export interface ConnectionObserver {
 
 type Sender = 'client' | 'server';
 
-/** The state of one direction. */
-class Direction {
-  readonly frames: Http2Decoder;
-  readonly hpack = new HPACK();
-  /** The fragments of the header block that is in progress. */
-  readonly fragments: Uint8Array[] = [];
-  blockEndsStream = false;
-
-  constructor(sender: Sender) {
-    this.frames = new Http2Decoder(sender);
-  }
-}
-
 /** Decodes one connection that a server has accepted. */
 export class GrpcTap implements ConnectionTap {
   private readonly observer: ConnectionObserver;
-  private readonly directions = { client: new Direction('client'), server: new Direction('server') };
+  private readonly directions = { client: new Http2Streams('client'), server: new Http2Streams('server') };
   /** The observed calls, by stream id. */
   private readonly calls = new Map<
     number,
@@ -83,36 +63,26 @@ export class GrpcTap implements ConnectionTap {
 
   private push(sender: Sender, bytes: Uint8Array): void {
     if (this.isIgnored) return;
-    for (const frame of this.directions[sender].frames.push(bytes))
-      if (!this.isIgnored) this.onFrame(sender, frame);
+    const direction = this.directions[sender];
+    for (const part of direction.push(bytes)) this.onPart(sender, part);
+    this.isIgnored = direction.isMalformed;
+    if (direction.isMalformed) this.observer.onUndecodable();
   }
 
-  private onFrame(sender: Sender, { type, flags, stream, content }: Http2Frame): void {
-    const call = this.calls.get(stream);
-    const direction = this.directions[sender];
-    if (type === FrameType.reset) this.calls.delete(stream);
-    else if (type === FrameType.data && call !== undefined) {
-      for (const message of call[sender].push(content))
+  private onPart(sender: Sender, part: StreamPart): void {
+    const call = this.calls.get(part.stream);
+    if (part.kind === 'reset') this.calls.delete(part.stream);
+    else if (part.kind === 'headers')
+      this.onHeaders(sender, part.stream, new Map(part.headers.toReversed()), part.endsStream);
+    else if (call !== undefined) {
+      for (const message of call[sender].push(part.bytes))
         if (sender === 'client') call.observer.onRequest(message);
         else call.observer.onResponse?.(message);
-    } else if (type === FrameType.headers || type === FrameType.continuation) {
-      if (type === FrameType.headers) direction.blockEndsStream = (flags & FrameFlag.endStream) !== 0;
-      direction.fragments.push(content);
-      if ((flags & FrameFlag.endHeaders) !== 0) this.onHeaderBlock(sender, stream);
     }
   }
 
-  /** The headers of an ignored call must be decoded too, because they change the compression state. */
-  private onHeaderBlock(sender: Sender, stream: number): void {
-    const { hpack, fragments, blockEndsStream } = this.directions[sender];
-    let headers: GrpcHeaders;
-    try {
-      headers = new Map(hpack.decode(Buffer.concat(fragments.splice(0))).reverse());
-    } catch {
-      this.isIgnored = true;
-      return this.observer.onUndecodable();
-    }
-    if (sender === 'server' && blockEndsStream) {
+  private onHeaders(sender: Sender, stream: number, headers: GrpcHeaders, endsStream: boolean): void {
+    if (sender === 'server' && endsStream) {
       this.calls.get(stream)?.observer.onTrailers?.(headers);
       this.calls.delete(stream);
     } else if (sender === 'client' && stream > this.lastStream) {
