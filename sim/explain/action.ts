@@ -128,10 +128,19 @@ export function momentOf(trace: Trace, event: number): Moment {
 /** Returns the last trace event at or before an order. Something without an event of its own links to it. */
 export const lastEventAt = (order: number): number => Math.floor(order);
 
+/** Returns an event's cause, which only the recorder knows if a timer of Go lies between them. */
+export function causeOfEvent(
+  { trace, recorder }: Pick<Capture, 'trace' | 'recorder'>,
+  event: number,
+): number {
+  return recorder.causes.get(event) ?? (trace.causes[event] as number);
+}
+
 /** Returns the time, the lane and the source line of an action that consists of one trace event. */
 export function actionAt({ trace, recorder }: Capture, event: number): ActionBase {
   const lane = trace.lanes[event] as number;
-  return { ...momentOf(trace, event), lane, events: [event], source: recorder.sources.get(event) };
+  const cause = causeOfEvent({ trace, recorder }, event);
+  return { ...momentOf(trace, event), cause, lane, events: [event], source: recorder.sources.get(event) };
 }
 
 /** Creates the action for a row that has no trace event, such as a wait. `shownAs` is the row's style. */

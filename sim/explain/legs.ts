@@ -9,7 +9,7 @@ import type { ByteStream, Moment } from '../run/world/recorder.ts';
 import type { Payload } from '../trace/explanation.ts';
 import { argument, dropReasons, Kind } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
-import { abridge, type Capture, isSlow, type Leg, momentOf, slowNs } from './action.ts';
+import { abridge, type Capture, causeOfEvent, isSlow, type Leg, momentOf, slowNs } from './action.ts';
 
 export const bodyLengthMax = 2048;
 export const requestSummaryMax = 72;
@@ -97,7 +97,7 @@ export class Deliveries {
   private isDropOf(drop: number, write: Moment): boolean {
     const { causes } = this.capture.trace;
     const send = causes[drop] as number;
-    return send > write.order && causes[send] === write.cause;
+    return send > write.order && causeOfEvent(this.capture, send) === write.cause;
   }
 
   /** Names the reason of a `drop` or `requestDrop` event. */

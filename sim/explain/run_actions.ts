@@ -25,6 +25,7 @@ import {
   actionAt,
   byOrder,
   type Capture,
+  causeOfEvent,
   isHousekeeping,
   lastEventAt,
   type LocalAction,
@@ -129,14 +130,13 @@ export class RunActions {
    * which an action woke a process, such as the delivery of its request or its response.
    */
   causeOf({ cause, order }: Pick<Moment, 'cause' | 'order'>): Action | undefined {
-    const { trace } = this.capture;
     let event = cause;
     // The chain ends at a negative event, which stands for no cause.
     for (let hops = 0; event >= 0 && hops < hopsMax; hops++) {
       // One event can deliver several actions, as when a packet has two messages. The latest counts.
       const found = this.actionsDeliveredBy(event).findLast((each) => each.order < order);
       if (found !== undefined) return found;
-      event = trace.causes[event] as number;
+      event = causeOfEvent(this.capture, event);
     }
     return undefined;
   }

@@ -95,10 +95,7 @@ function exchangesOf({ recorder, world }: Capture): CallExchange[] {
   });
 }
 
-/**
- * Pairs the two directions of each connection. The recorder lists streams in the order of their first use,
- * so the first of a pair is the client's: in every protocol that wire.ts knows, the client writes first.
- */
+/** Pairs the two directions of each connection that was used. The recorder lists the client's first. */
 function pairStreams(recorder: Capture['recorder']): Streams[] {
   const pairs: Streams[] = [];
   const serverStreams = new Set<ByteStream>();
@@ -106,7 +103,7 @@ function pairStreams(recorder: Capture['recorder']): Streams[] {
     const { from, to } = stream;
     // The trace already has the calls of a `traced` client as operations, so its bytes add nothing.
     const isTraced = recorder.traced.has(from.machine) || recorder.traced.has(to.machine);
-    if (isTraced || serverStreams.has(stream)) continue;
+    if (isTraced || serverStreams.has(stream) || stream.writes.length === 0) continue;
     // The reverse direction, which is empty if the server never wrote.
     const server = recorder.streamOf(to, from);
     serverStreams.add(server);

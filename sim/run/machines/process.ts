@@ -399,6 +399,8 @@ export class ProcessHost {
   onConnect(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined {
     this.lastPeer = remote.machine;
     this.root.io?.onConnect(local, remote, false);
+    // The recorder lists the client's direction first, even if the server is the first to write.
+    this.world.recorder?.streamOf(local, remote);
     const serviceTap = connectionTaps.get(this.world)?.get(`${remote.machine}:${remote.port}`);
     return (serviceTap ?? this.defaultTap)?.(this, local.port);
   }

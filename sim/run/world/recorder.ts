@@ -112,6 +112,8 @@ const momentsPerEventMax = 1_048_576;
 export class Recorder {
   /** By trace event. */
   readonly sources = new Map<number, CallSite>();
+  /** By trace event: the causes that the trace lacks (see `causedBy`). */
+  readonly causes = new Map<number, number>();
   /** The contents of datagrams, by `send` event. */
   readonly datagrams = new Map<number, unknown>();
   /** The first bytes of each write to a file, by `write` event. */
@@ -149,6 +151,7 @@ export class Recorder {
   private readonly trace: Trace;
   private readonly sitesByStack = new Map<string, CallSite | undefined>();
   private stack = '';
+  private turnCause = -1;
   private bytes = 0;
   private lastOrder = -1;
 
@@ -173,6 +176,25 @@ export class Recorder {
     }
   }
 
+  /** Gives a cause to all that `work` records without one, as a turn does that a timer of Go starts. */
+  causedBy(cause: number, work: () => void): void {
+    const { trace } = this;
+    const first = trace.length;
+    this.turnCause = cause;
+    try {
+      work();
+    } finally {
+      this.turnCause = -1;
+      for (let event = first; event < trace.length && trace.kinds[event] !== Kind.fault; event++)
+        if (trace.causes[event] === -1) this.causes.set(event, cause);
+    }
+  }
+
+  /** Returns the cause of what a machine is doing now. */
+  causeOn({ cause }: Actor): number {
+    return cause < 0 ? this.turnCause : cause;
+  }
+
   /** Called when a process writes to a connection, before any segment is sent. */
   onWrite(actor: Actor, from: Address, to: Address, bytes: Uint8Array): void {
     const { chunks, writes } = this.streamOf(from, to);
@@ -184,7 +206,8 @@ export class Recorder {
   /** Called just before a process is given the next bytes of a connection. */
   onRead(actor: Actor, from: Address, to: Address, count: number): void {
     const { reads } = this.streamOf(from, to);
-    reads.push({ ...this.now(actor), end: (reads.at(-1)?.end ?? 0) + count });
+    // The event before a timer did not deliver these bytes.
+    reads.push({ ...this.now(actor), cause: actor.cause, end: (reads.at(-1)?.end ?? 0) + count });
   }
 
   /** Called when a process connects or accepts. */
@@ -244,8 +267,8 @@ export class Recorder {
   }
 
   /** Returns the present moment on a machine. */
-  now({ cause }: Actor): Moment {
+  now(actor: Actor): Moment {
     this.lastOrder = Math.max(this.lastOrder, this.trace.length - 1) + 1 / momentsPerEventMax;
-    return { atNs: this.trace.nowNs, order: this.lastOrder, cause };
+    return { atNs: this.trace.nowNs, order: this.lastOrder, cause: this.causeOn(actor) };
   }
 }

@@ -33,6 +33,7 @@ const pending = 0xffff;
 const billion = 1_000_000_000n;
 /** Deadlines this close count as the same. Each reading moves Go's clock, so they are never equal. */
 const deadlineSlackNs = 10_000;
+const slotOf = (deadlineNs: number): number => Math.floor(deadlineNs / deadlineSlackNs);
 
 /**
  * After this many preemption points in one turn, computing takes time. Otherwise a goroutine that spins until
@@ -64,6 +65,8 @@ export class GoScheduler {
   /** When Go's next timer is due, and the deadline that a timer of the machine is set for. */
   private deadlineNs = Infinity;
   private armedNs = Infinity;
+  /** In a run with a recorder: the cause of the code that set each timer, by the `slotOf` its deadline. */
+  private readonly timerCauses = new Map<number, number>();
   /** The first trace event that `attributeEvents` has not seen. */
   private nextEvent = 0;
   private onNextPoint: ((site: Site | null, sp: number) => void) | null = null;
@@ -147,8 +150,7 @@ export class GoScheduler {
         this.nextEvent = this.host.world.trace.length;
       },
       result: (goroutine: number) => this.results.get(goroutine),
-      timer: (whenNs: number, isPeriodic: number) =>
-        this.host.noteTimeout(whenNs - uptimeNs - this.shared.clockNs, isPeriodic !== 0),
+      timer: (whenNs: number, isPeriodic: number) => this.onTimerSet(whenNs - uptimeNs, isPeriodic !== 0),
     };
   }
 
@@ -197,10 +199,25 @@ export class GoScheduler {
     const fire = (): void => {
       if (this.armedNs !== deadlineNs) return;
       this.armedNs = Infinity;
-      if (this.deadlineNs <= host.nowNs()) this.runTurn();
+      if (this.deadlineNs <= host.nowNs()) this.runTimerTurn();
       else this.arm();
     };
     host.setTimer(Math.max(0, deadlineNs - host.nowNs()) + drawLatenessNs(this.lateness), fire, -1);
+  }
+
+  private onTimerSet(deadlineNs: number, isPeriodic: boolean): void {
+    const { host } = this;
+    host.noteTimeout(deadlineNs - this.shared.clockNs, isPeriodic);
+    const cause = host.world.recorder?.causeOn(host.machine);
+    if (cause !== undefined) this.timerCauses.set(slotOf(deadlineNs), cause);
+  }
+
+  /** Go's timers share one of the machine, which has no cause. A recorder learns that of the one that is due. */
+  private runTimerTurn(): void {
+    const { recorder } = this.host.world;
+    if (recorder === null) return this.runTurn();
+    const slot = slotOf(this.deadlineNs);
+    recorder.causedBy(this.timerCauses.get(slot) ?? this.timerCauses.get(slot - 1) ?? -1, this.runTurn);
   }
 
   private preempt(sp: number): boolean {

@@ -24,7 +24,8 @@ interface Origin {
 
 /** A chain is dropped at this length, so that a library's endless loop does not retain all its stacks. */
 const depthMax = 60;
-const framesMax = 40;
+/** The awaiting functions come last, after a library's frames and those of the simulated event loop. */
+const framesMax = 100;
 
 const origins = new WeakMap<object, Origin>();
 let users = 0;
