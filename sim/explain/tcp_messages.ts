@@ -65,7 +65,25 @@ export function tcpMessages(capture: Capture, deliveries: Deliveries): MessageAc
   const unsent = recorder.calls.filter((call) => !seenCalls.has(call));
   // A call yields no action if it has no description, or succeeded in a protocol that was not decoded.
   const unsentActions = unsent.map((call) => unsentAction(trace, call));
-  return [...messages, ...unsentActions.filter((action) => action !== undefined)];
+  return [...withPoolCallers(recorder, messages), ...unsentActions.filter((action) => action !== undefined)];
+}
+
+/**
+ * Gives a pooled connection's first call the stack that opened the connection, if it has none. The pool has
+ * connected for that call, and sends it from the handshake's callback, where the caller's frames are gone.
+ */
+function withPoolCallers(recorder: Capture['recorder'], messages: readonly MessageAction[]): MessageAction[] {
+  const openers = new Map<ByteStream | undefined, MessageAction['source']>();
+  for (const { inspect, source } of recorder.sockets.filter(({ isPooled }) => isPooled)) {
+    const { local, remote } = inspect();
+    openers.set(recorder.streamOf(local, remote), source);
+  }
+  return messages.map((message) => {
+    const opener = openers.get(message.stream);
+    if (opener === undefined || message.isSetup) return message;
+    openers.delete(message.stream);
+    return { ...message, source: message.source ?? opener };
+  });
 }
 
 /**

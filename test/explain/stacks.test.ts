@@ -63,3 +63,28 @@ it('saves the frames across awaits, without credentials', { tags: 'slow' }, () =
   const saved = detail?.events[calls[1]?.events[0] ?? -1]?.stack?.map((index) => detail.sources[index]);
   expect(saved).toEqual(calls[1]?.stack);
 });
+
+it('gives only the first call on a pooled connection the line that opened it', { tags: 'slow' }, () => {
+  const files = {
+    'db.cjs': `require('net').createServer((socket) => socket.on('data', () => socket.write('ok')).write('hello')).listen(1);`,
+    'node_modules/a-pool/index.js': `exports.query = (texts, done) => {
+      const socket = require('net').connect(1, 'db');
+      socket.on('data', () => (texts.length > 0 ? socket.write(texts.shift()) : done()));
+    };`,
+    'app.cjs': `setTimeout(() => require('a-pool').query(['first', 'second'], () => console.log('done')), 100);`,
+  };
+  const scenario = scenarioOf(files, (program) => ({
+    machines: { db: program('db.cjs'), app: program('app.cjs') },
+    durationMs: 500,
+    recoveryMs: 0,
+    check: ({ logs }) => none(logs('done')),
+  }));
+  const { detail } = explain({ scenario, faultSchedule: [] }).info;
+  const calls = ['first', 'second'].map((body) =>
+    Object.values(detail?.events ?? {}).find(({ request }) => request?.body === body),
+  );
+  expect(calls.map((call) => call && (detail?.sources[call.source ?? -1]?.file ?? 'none'))).toEqual([
+    'app.cjs',
+    'none',
+  ]);
+});
