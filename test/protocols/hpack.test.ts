@@ -1,5 +1,5 @@
 /** Header compression, against an independent encoder. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import HPACK from 'hpack';
 import { expect, it } from 'vitest';
 import { fromText } from '../../core/base/bytes.ts';

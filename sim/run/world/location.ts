@@ -110,7 +110,10 @@ export interface CallSite extends SourceLine {
 const callSiteFramesMax = 12;
 
 /** Returns only the file and the line of a frame or a call site. */
-export const lineOf = ({ function: _, stack: __, ...line }: CallSite): SourceLine => line;
+export function lineOf(site: CallSite): SourceLine {
+  const { function: _, stack: __, ...line } = site;
+  return line;
+}
 
 /** Returns the call site that has these frames, or undefined if there are none. */
 export function callSiteOf(frames: readonly SourceLine[]): CallSite | undefined {

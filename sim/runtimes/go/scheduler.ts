@@ -212,7 +212,7 @@ export class GoScheduler {
     if (cause !== undefined) this.timerCauses.set(slotOf(deadlineNs), cause);
   }
 
-  /** Go's timers share one of the machine, which has no cause. A recorder learns that of the one that is due. */
+  /** Go's timers share one of the machine, which has no cause. A recorder gets that of the due timer. */
   private runTimerTurn(): void {
     const { recorder } = this.host.world;
     if (recorder === null) return this.runTurn();
