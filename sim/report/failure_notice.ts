@@ -70,7 +70,9 @@ export function reportAtOnce(
   return command;
 }
 
-/** Prints the steps of a failing run before it is shrunk, and returns it with them. That takes one recording. */
+/**
+ * Prints the steps of a failing run before it is shrunk, and returns it with them. That takes one recording.
+ */
 export function printStepsAtOnce(
   request: RunRequest,
   original: RunFile,

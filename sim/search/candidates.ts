@@ -158,7 +158,9 @@ interface FailingCase {
   readonly file: RunFile;
 }
 
-/** Drafts are verified once they have cost this many full runs, so that an interrupted search has a result. */
+/**
+ * Drafts are verified once they have cost this many full runs, so that an interrupted search has a result.
+ */
 const runsPerVerification = 8;
 
 /** Holds the smallest failing run so far, and tries candidates to replace it. */

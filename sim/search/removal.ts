@@ -1,6 +1,7 @@
 /**
  * Searches for a small subset of a list. `removeChunks` and `removePairs` propose subsets to keep. Their
- * callback tries these in order, and returns the accepted one's position and the items from which to continue.
+ * callback tries these in order, and returns the accepted one's position and the items from which to
+ * continue.
  */
 
 /** The position of the first accepted candidate, and the items that remain. */

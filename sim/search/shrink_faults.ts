@@ -91,7 +91,9 @@ function lastFirstBootMs({ trace }: RunFile, untilNs: number): number {
   return (timesNs.findLast((atNs) => atNs <= untilNs) ?? 0) / nsPerMs;
 }
 
-/** Returns the case with the fault's target swapped for each machine that the nemesis treats in the same way. */
+/**
+ * Returns the case with the fault's target swapped for each machine that the nemesis treats in the same way.
+ */
 function onOtherCopies(runCase: RunCase, { targets }: FaultGroup, { scenario }: RunRequest): RunCase[] {
   const { nemesis = {} } = scenario;
   // A script may spare a machine on purpose.

@@ -8,7 +8,9 @@ import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 import { explain } from './support.ts';
 
-/** Takes actions such as `debit 6 8`: a content, and the lines of a stack. Returns the lines of the labels. */
+/**
+ * Takes actions such as `debit 6 8`: a content, and the lines of a stack. Returns the lines of the labels.
+ */
 function labelsOf(...given: string[]): number[] {
   const actions = given.map((each): Action => {
     const [summary = '', ...lines] = each.split(' ');

@@ -79,7 +79,8 @@ setInterval(() => {}, 1000);`,
     coverage.count('1');
     const kills = runner.searches[0]?.survey.runs ?? 0;
     expect(kills).toBeGreaterThan(0);
-    // The program starts once in the run without faults, once after the kill at its boot, and otherwise twice.
+    // The program starts once in the run without faults, once after the kill at its boot, and otherwise
+    // twice.
     expect(lcovCounts(formatLcov(coverage.total))).toMatchObject({
       ...expectedCounts(files),
       'app.cjs:9': 1 + 1 + 2 * (kills - 1),
