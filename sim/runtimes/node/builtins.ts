@@ -7,7 +7,7 @@ import type * as Crypto from 'node:crypto';
 import type * as Util from 'node:util';
 import { createRequire, isBuiltin as isPublicOrInternal } from 'node:module';
 import { requireInternal } from './internals.ts';
-import { isolateSetting, reach } from './isolation.ts';
+import { isolateSetting, reach, watchGroup } from './isolation.ts';
 import type { Callback, NodeProcess } from './process.ts';
 
 const requireReal = createRequire(import.meta.url);
@@ -37,12 +37,16 @@ export function isBuiltin(specifier: string): boolean {
 /** Returns a built-in module as this process sees it. */
 export function builtinOf(process: NodeProcess, specifier: string): object {
   const name = specifier.replace(/^node:/, '');
+  // A process's own exports may still contain shared classes.
+  if (!factories.has(name) || name in companions || name in settings) reachBuiltin(process, name);
+  return readOnlyBuiltinOf(process, name);
+}
+
+/** Like `builtinOf`, for code that is known not to patch the module. It saves the search for patches. */
+export function readOnlyBuiltinOf(process: NodeProcess, specifier: string): object {
+  const name = specifier.replace(/^node:/, '');
   const builtins = process.own(builtinsOf);
-  if (!builtins.has(name)) {
-    // A process's own exports may still contain shared classes.
-    if (name in companions || name in settings) reachBuiltin(process, name);
-    builtins.set(name, factories.get(name)?.(process) ?? sharedBuiltin(process, name));
-  }
+  if (!builtins.has(name)) builtins.set(name, factories.get(name)?.(process) ?? sharedBuiltin(process, name));
   return builtins.get(name) as object;
 }
 
@@ -95,19 +99,27 @@ const settings: Readonly<Record<string, (real: object) => Setting[]>> = {
 
 const reachedOf = () => new Set<string>();
 
-/** Returns the thread's instance of a module, and keeps this process's changes to it private. */
-export function reachBuiltin(process: NodeProcess, name: string): object {
-  const load = (): object => requireReal(`node:${name}`);
-  if (process.own(reachedOf).has(name)) return load();
+function realBuiltin(name: string): object {
+  return requireReal(`node:${name}`);
+}
+
+function rootsOf(name: string): unknown[] {
+  const real = realBuiltin(name);
+  return [real, ...(hiddenRoots[name]?.(real as never) ?? [])];
+}
+
+/** Keeps this process's changes to the thread's instance of a module private. */
+export function reachBuiltin(process: NodeProcess, name: string): void {
+  if (process.own(reachedOf).has(name)) return;
   process.own(reachedOf).add(name);
-  reach(process, name, () => [load(), ...(hiddenRoots[name]?.(load() as never) ?? [])]);
-  for (const [get, set] of settings[name]?.(load()) ?? []) isolateSetting(process, get, set);
+  reach(process, name, () => rootsOf(name));
+  for (const [get, set] of settings[name]?.(realBuiltin(name)) ?? []) isolateSetting(process, get, set);
   for (const each of companions[name] ?? []) reachBuiltin(process, each);
-  return load();
 }
 
 function sharedBuiltin(process: NodeProcess, name: string): object {
-  const real = reachBuiltin(process, name);
+  watchGroup(name, () => rootsOf(name));
+  const real = realBuiltin(name);
   const overrides = {};
   for (const make of overriders.get(name) ?? []) Object.assign(overrides, make(process, real));
   if (Object.keys(overrides).length === 0) return real;

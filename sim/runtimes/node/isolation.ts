@@ -12,6 +12,8 @@
  * what the process can reach: the language's core, the built-in modules that it has loaded, and the globals
  * that its code names. `Object.defineProperty` and its relatives are intercepted, and keep a shared object's
  * properties configurable, so that they can be undone.
+ *
+ * The code behind `fetch` uses most of Node but patches none of it, so its modules and globals do not count.
  */
 import { types } from 'node:util';
 import { runInNewContext } from 'node:vm';
@@ -293,19 +295,21 @@ function watchFrom(roots: readonly unknown[]): Watched[] {
 }
 
 /**
- * Includes a group of shared objects in a process's comparisons. `load` returns its roots, and is called once
- * for each `name` in a thread. Call this before the process gets hold of any of them.
+ * Returns a group of shared objects, which from now on are restored when a run ends. `load` returns its roots,
+ * and is called once for each `name` in a thread. Call this before a process gets hold of any of them.
  */
+export function watchGroup(name: string, load: () => readonly unknown[]): readonly Watched[] {
+  const group = groups.get(name) ?? loadPermanently(() => watchFrom(load()));
+  groups.set(name, group);
+  return group;
+}
+
+/** Like `watchGroup`, but also includes the group in a process's comparisons. */
 export function reach(process: NodeProcess, name: string, load: () => readonly unknown[]): void {
   const { reached, roots } = process.own(overlayOf);
   if (roots.has(name)) return;
-  if (!groups.has(name))
-    groups.set(
-      name,
-      loadPermanently(() => watchFrom(load())),
-    );
+  for (const each of watchGroup(name, load)) reached.add(each);
   roots.add(name);
-  for (const each of groups.get(name) ?? []) reached.add(each);
 }
 
 let globalNames = /$^/g;
@@ -322,10 +326,17 @@ export function reachGlobals(process: NodeProcess, names: readonly string[]): vo
   for (const name of names) {
     if (overlay.globals.has(name)) continue;
     overlay.globals.add(name);
-    reach(process, `global ${name}`, () =>
-      name === 'crypto' ? [crypto, crypto.subtle] : [Reflect.get(globalThis, name)],
-    );
+    reach(process, `global ${name}`, () => rootsOfGlobal(name));
   }
+}
+
+/** Like `reachGlobals`, for a module that is known to patch none of them. */
+export function watchGlobals(names: readonly string[]): void {
+  for (const name of names) watchGroup(`global ${name}`, () => rootsOfGlobal(name));
+}
+
+function rootsOfGlobal(name: string): unknown[] {
+  return name === 'crypto' ? [crypto, crypto.subtle] : [Reflect.get(globalThis, name)];
 }
 
 /** Calls `reach` for what a program can get hold of without naming it. */
@@ -337,14 +348,10 @@ export function reachLanguageCore(process: NodeProcess): void {
   });
   // A computed name or an instance leads to the rest of the language. Comparing it at every switch would be
   // too slow, so it is only restored when the run ends.
-  if (groups.has('intrinsics')) return;
-  const load = (): unknown[] =>
+  watchGroup('intrinsics', () =>
     (runInNewContext('Object.getOwnPropertyNames(this)') as string[])
       .filter((name) => !privateGlobals.has(name))
-      .map((name) => Reflect.get(globalThis, name));
-  groups.set(
-    'intrinsics',
-    loadPermanently(() => watchFrom(load())),
+      .map((name) => Reflect.get(globalThis, name)),
   );
 }
 

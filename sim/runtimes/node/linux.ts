@@ -8,7 +8,7 @@
 import { posix } from 'node:path';
 import thread from 'node:process';
 import url from 'node:url';
-import { defineBuiltin, overrideBuiltin, reachBuiltin } from './builtins.ts';
+import { builtinOf, defineBuiltin, overrideBuiltin } from './builtins.ts';
 import { instantiateBuiltin, internalBinding, requireInternal, substitutes } from './internals.ts';
 import { errnos, fileConstants, signals } from './linux_constants.ts';
 
@@ -67,7 +67,7 @@ function substitutePaths(): void {
   const toPathIfFileURL = (path: unknown): unknown => (isURL(path) ? simulatedPathOfUrl(path) : path);
   substitutes.modules.set('path', posix);
   substituteModule('internal/url', { ...conversions, toPathIfFileURL });
-  defineBuiltin('path', (process) => reachBuiltin(process, 'path/posix'));
+  defineBuiltin('path', (process) => builtinOf(process, 'path/posix'));
   overrideBuiltin('url', () => conversions);
 }
 

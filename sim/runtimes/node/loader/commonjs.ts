@@ -8,7 +8,7 @@
 import RealModule from 'node:module';
 import { posix } from 'node:path';
 import { msg } from '../../../base/message.ts';
-import { builtinOf, isBuiltin } from '../builtins.ts';
+import { isBuiltin } from '../builtins.ts';
 import { simulatedPathOfUrl } from '../linux.ts';
 import { type Callback, locationOf, type NodeProcess, unavailableError } from '../process.ts';
 import { simulatedAddOnOf } from '../add_ons.ts';
@@ -52,6 +52,7 @@ export interface CommonJsHost {
   readonly addOns: AddOnLoader;
   absolute(path: string): string;
   nodePath(): string[];
+  builtinFor(specifier: string, from: string | null | undefined): object;
   runAsRequired(module: CommonJsModule, text: string, filename: string): unknown;
   syncBuiltins(): void;
 }
@@ -177,7 +178,7 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
     },
     _load(request: string, parent?: Parent, isMain = false): unknown {
       if (request.startsWith('node:')) {
-        if (isBuiltin(request)) return builtinOf(process, request);
+        if (isBuiltin(request)) return loader.builtinFor(request, parent?.filename);
         throw codedError(Error, 'ERR_UNKNOWN_BUILTIN_MODULE', `No such built-in module: ${request}`);
       }
       // The package `bindings` searches for a compiled add-on, which a simulated one need not have.
@@ -193,7 +194,7 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
         if (parent?.children?.includes(cached) === false) parent.children.push(cached);
         return cached.exports;
       }
-      if (isBuiltin(filename)) return builtinOf(process, filename);
+      if (isBuiltin(filename)) return loader.builtinFor(filename, parent?.filename);
       const module = (Module._cache[filename] = new Module(filename, parent));
       if (isMain) Object.assign(process.api, { mainModule: Object.assign(module, { id: '.' }) });
       let hasLoaded = false;

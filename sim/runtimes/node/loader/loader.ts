@@ -3,11 +3,11 @@
  * one instance however it is loaded.
  */
 import { posix } from 'node:path';
-import { builtinOf, isBuiltin } from '../builtins.ts';
+import { builtinOf, isBuiltin, readOnlyBuiltinOf } from '../builtins.ts';
 import { AddOnLoader } from './add_on_loader.ts';
 import { coverageCollector } from './coverage_collector.ts';
-import type { Mounts } from '../host/mounts.ts';
-import { reachGlobals } from '../isolation.ts';
+import { isWithin, type Mounts } from '../host/mounts.ts';
+import { reachGlobals, watchGlobals } from '../isolation.ts';
 import { simulatedPathOfUrl, urlOfSimulatedPath } from '../linux.ts';
 import type { NodeProcess } from '../process.ts';
 import {
@@ -44,6 +44,8 @@ export class Loader implements CommonJsHost {
   readonly Module: ModuleClass;
   /** The simulated path of the entry module. */
   main = '';
+  /** The simulated directory of the package behind `fetch`, once it is used. It patches no shared object. */
+  fetchFolder: string | undefined;
   private readonly esModules = new Map<string, EsModule>();
   private readonly foreignModules = new Map<string, ForeignModule>();
 
@@ -73,8 +75,19 @@ export class Loader implements CommonJsHost {
     const { filename, realPath } = source;
     this.process.scripts.set(scriptNameOf(source), { filename, realPath, sourceMap: compiled.sourceMap });
     coverageCollector()?.track(compiled, source);
-    reachGlobals(this.process, compiled.globals);
+    if (this.implementsFetch(filename)) watchGlobals(compiled.globals);
+    else reachGlobals(this.process, compiled.globals);
     return compiled;
+  }
+
+  /** Returns a built-in module that the file `from` requires. */
+  builtinFor(specifier: string, from: string | null | undefined): object {
+    if (from && this.implementsFetch(from)) return readOnlyBuiltinOf(this.process, specifier);
+    return builtinOf(this.process, specifier);
+  }
+
+  private implementsFetch(filename: string): boolean {
+    return this.fetchFolder !== undefined && isWithin(filename, this.fetchFolder);
   }
 
   /** `Module.prototype._compile`: runs a module's text, and leaves its exports in `module`. */

@@ -246,6 +246,7 @@ const fetchGlobals = ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'We
 function undiciOf(process: NodeProcess): Readonly<Record<string, unknown>> {
   const loader = loaderOf(process);
   const filename = loader.mounts.simulatedPathOf(requireReal.resolve('undici/index-fetch.js'));
+  loader.fetchFolder = posix.dirname(filename);
   const undici = loader.Module._load(filename) as { fetch: typeof fetch };
   return { ...undici, fetch: withAbortTracing(undici.fetch) };
 }
