@@ -43,7 +43,8 @@ const startLines = {
   response: /^HTTP\/(?<version>1\.[01]) (?<title>(?<status>\d{3}).*)$/s,
 };
 
-function valuesOf(headers: HttpHead['headers'], name: string): string[] {
+/** Returns the values of a header, whose `name` must be in lower case. */
+export function headerValues(headers: HttpHead['headers'], name: string): string[] {
   return headers.filter((header) => header[0].toLowerCase() === name).map((header) => header[1]);
 }
 
@@ -52,10 +53,22 @@ export function allowsBody(status: number): boolean {
   return status >= 200 && status !== 204 && status !== 304;
 }
 
+/** Returns the text of a request. It adds no header. */
+export function encodeRequest(
+  method: string,
+  path: string,
+  headers: HttpHead['headers'],
+  body: string,
+): string {
+  return [`${method} ${path} HTTP/1.1`, ...headers.map((header) => header.join(': ')), '', body].join('\r\n');
+}
+
 /** Decodes the requests or the responses of a connection. */
 export class HttpDecoder extends Decoder<HttpPart> {
   /** Whether the next response is to a HEAD request, and so has no body. Set it before taking its head. */
   isResponseToHead = false;
+  /** Whether a body or a chunk is returned in pieces, as its bytes arrive. */
+  splitsBodies = false;
   private readonly type: 'request' | 'response';
   private isClosed = false;
 
@@ -94,14 +107,14 @@ export class HttpDecoder extends Decoder<HttpPart> {
       const colon = line.indexOf(':');
       return [line.slice(0, Math.max(0, colon)), line.slice(colon + 1).trim()] as const;
     });
-    const lengths = valuesOf(headers, 'content-length');
+    const lengths = headerValues(headers, 'content-length');
     return {
       kind: 'head',
       title,
       version,
       status: Number(status),
       headers,
-      isChunked: valuesOf(headers, 'transfer-encoding').some((value) => /chunked/i.test(value)),
+      isChunked: headerValues(headers, 'transfer-encoding').some((value) => /chunked/i.test(value)),
       isValid:
         headers.every(([name]) => name !== '') && (lengths.length === 0 || /^\d+$/.test(lengths.join())),
       start,
@@ -110,18 +123,21 @@ export class HttpDecoder extends Decoder<HttpPart> {
   }
 
   private lengthOf({ headers }: HttpHead): number | 'untilClose' {
-    const length = Number.parseInt(valuesOf(headers, 'content-length')[0] ?? '', 10);
+    const length = Number.parseInt(headerValues(headers, 'content-length')[0] ?? '', 10);
     if (length >= 0) return length;
     return this.type === 'request' ? 0 : 'untilClose';
   }
 
   private *readBody(length: number | 'untilClose'): BodyReading {
-    if (length === 0) return true;
-    const wanted = length === 'untilClose' ? Infinity : length;
-    while (this.unreadBytes < wanted && !this.isClosed) yield 'incomplete';
-    const bytes = yield* this.read(Math.min(wanted, this.unreadBytes));
-    yield { kind: 'body', bytes, end: this.offset };
-    return length === 'untilClose' || bytes.length === length;
+    let missing = length === 'untilClose' ? Infinity : length;
+    while (missing > 0) {
+      while (this.unreadBytes < (this.splitsBodies ? 1 : missing) && !this.isClosed) yield 'incomplete';
+      const bytes = yield* this.read(Math.min(missing, this.unreadBytes));
+      missing -= bytes.length;
+      yield { kind: 'body', bytes, end: this.offset };
+      if (this.isClosed && this.unreadBytes === 0) break;
+    }
+    return length === 'untilClose' || missing === 0;
   }
 
   private *readChunks(): BodyReading {

@@ -1,6 +1,6 @@
 /** One HTTP/1.1 request on a connection of its own, for detcd's own clients. */
 import { fromText, toBytes } from '../../../core/base/bytes.ts';
-import { HttpDecoder } from '../../protocols/http1.ts';
+import { encodeRequest, HttpDecoder } from '../../protocols/http1.ts';
 import type { SocketAddress } from '../../world/ports.ts';
 import { TcpStream } from '../../world/tcp_stream.ts';
 import type { ProcessHost } from './process.ts';
@@ -45,14 +45,8 @@ export function startExchange(
     host: `${name}:${port}`,
     ...headers,
     connection: 'close',
-    'content-length': fromText(body).length,
+    'content-length': String(fromText(body).length),
   };
-  const lines = [
-    `${method} ${path} HTTP/1.1`,
-    ...Object.entries(fields).map((field) => field.join(': ')),
-    '',
-    body,
-  ];
   const responses = new HttpDecoder('response');
   responses.isResponseToHead = method === 'HEAD';
   let receivedBytes = 0;
@@ -66,6 +60,6 @@ export function startExchange(
     },
     onError: (code, syscall) => handler.onError(syscall === 'connect' ? 'refused' : 'unknown', code),
   });
-  stream.write(toBytes(fromText(lines.join('\r\n'))));
+  stream.write(toBytes(fromText(encodeRequest(method, path, Object.entries(fields), body))));
   return stream;
 }

@@ -30,7 +30,7 @@ interface EndCall {
 let callCount = 0;
 
 /** Records the start of a call in the trace. Returns a function whose first invocation records its end. */
-function beginCall(description: string): EndCall {
+export function beginCall(description: string): EndCall {
   const { send } = current().system;
   const key = ++callCount;
   send.beginCall(key, description);
@@ -43,7 +43,7 @@ function beginCall(description: string): EndCall {
 }
 
 /** Tells the recorder which connection carries an HTTP/1 call. */
-function linkToSocket(key: number, socket: Socket | null): void {
+export function linkToSocket(key: number, socket: Socket | null): void {
   const { system, spec } = current();
   if (spec.capture === undefined) return;
   const link = (): void => system.send.linkCall(key, { port: socket?.localPort ?? '' });
@@ -88,6 +88,13 @@ function observe<Name extends keyof Diagnostics>(
   subscribe(name, (message) => listener(message as Diagnostics[Name]));
 }
 
+/** Returns the outcome of an HTTP call from its connection's error, or from the reason of an abort. */
+export function outcomeOfError(error: unknown): CallOutcome {
+  if (!(error instanceof Error)) return { status: 'unknown', text: 'aborted' };
+  const { code, message } = error as NodeJS.ErrnoException;
+  return { status: code === 'ECONNREFUSED' ? 'fail' : 'unknown', text: message };
+}
+
 /** The signal of the `fetch` that is being called. undici creates its request before that call returns. */
 let fetchSignal: unknown;
 
@@ -104,8 +111,7 @@ export function withAbortTracing(original: typeof fetch): typeof fetch {
 }
 
 function endOnAbort(end: EndCall, signal: AbortSignal): void {
-  const onAbort = (): void =>
-    end({ status: 'unknown', text: signal.reason instanceof Error ? signal.reason.message : 'aborted' });
+  const onAbort = (): void => end(outcomeOfError(signal.reason));
   signal.addEventListener('abort', onAbort);
   end.onEnd = () => signal.removeEventListener('abort', onAbort);
 }
@@ -132,12 +138,7 @@ function installHttp(): void {
     if (end !== undefined) linkToSocket(end.key, socket);
   });
   observe('undici:request:headers', ({ request, response }) => fetches.get(request)?.(response.statusCode));
-  observe('undici:request:error', ({ request, error }) =>
-    fetches.get(request)?.({
-      status: error?.code === 'ECONNREFUSED' ? 'fail' : 'unknown',
-      text: String(error?.message),
-    }),
-  );
+  observe('undici:request:error', ({ request, error }) => fetches.get(request)?.(outcomeOfError(error)));
   // `http.globalAgent` forwards to `_http_agent`.
   installGlobalAgent(requireInternal('_http_agent') as object, http.Agent);
   installGlobalAgent(https, https.Agent);

@@ -313,6 +313,13 @@ export function startSocketTimer(callback: () => unknown, delayMs: number): Node
   return timer;
 }
 
+/** Sets a timeout that is a default of detcd's own HTTP client, and so does not count as the program's. */
+export function startDefaultTimer(callback: () => unknown, delayMs: number): NodeJS.Timeout {
+  const timer = startTimer(callback, delayMs).unref();
+  defaultSocketTimers.add(timer);
+  return timer;
+}
+
 const timerFunctionNames = [
   'setTimeout',
   'setInterval',

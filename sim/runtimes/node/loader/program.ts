@@ -5,6 +5,7 @@
 import { createRequire } from 'node:module';
 import { posix } from 'node:path';
 import thread from 'node:process';
+import type { Dispatcher } from 'undici';
 import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import { withAbortTracing } from '../calls.ts';
@@ -243,12 +244,34 @@ function compileImports(
 /** The globals that undici implements. Node's own copy would share connection pools and timers. */
 const fetchGlobals = ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'WebSocket', 'EventSource'];
 
-function undiciOf(process: NodeProcess): Readonly<Record<string, unknown>> {
+/** A process's instance of undici. */
+export interface Undici extends Readonly<Record<string, unknown>> {
+  readonly fetch: typeof fetch;
+  readonly Response: typeof Response;
+  getGlobalDispatcher(): Dispatcher;
+  /** Whether the program has left the connections of `fetch` to this instance's own agent. */
+  hasDefaultAgent(): boolean;
+  /** Whether the Fetch standard forbids a port. */
+  blocksPort(port: string): boolean;
+}
+
+/** Loads undici. Use it through `process.own`. */
+export function undiciOf(process: NodeProcess): Undici {
   const loader = loaderOf(process);
   const filename = loader.mounts.simulatedPathOf(requireReal.resolve('undici/index-fetch.js'));
   loader.fetchFolder = posix.dirname(filename);
-  const undici = loader.Module._load(filename) as { fetch: typeof fetch };
-  return { ...undici, fetch: withAbortTracing(undici.fetch) };
+  const hadAgent = Reflect.get(globalThis, Symbol.for('undici.globalDispatcher.1')) !== undefined;
+  const undici = loader.Module._load(filename) as Undici;
+  const agent = undici.getGlobalDispatcher();
+  const { badPortsSet } = loader.Module._load(`${loader.fetchFolder}/lib/web/fetch/constants.js`) as {
+    readonly badPortsSet: ReadonlySet<string>;
+  };
+  return {
+    ...undici,
+    fetch: withAbortTracing(undici.fetch),
+    hasDefaultAgent: () => !hadAgent && undici.getGlobalDispatcher() === agent,
+    blocksPort: (port) => badPortsSet.has(port),
+  };
 }
 
 /** Replaces the members of `node:http` that lead to Node's own copy of undici. */

@@ -3,6 +3,7 @@
  * another returns its body, and a third catches every error. To the service they are all the same.
  */
 import { subscribe } from 'node:diagnostics_channel';
+import { current } from '../process.ts';
 
 /** The messages of undici and of `node:http`. */
 interface CallMessage {
@@ -13,24 +14,21 @@ interface CallMessage {
 /** The status of each call of one operation, in the order of their starts. It is 0 until a response. */
 type Calls = Map<object, number>;
 
+/** Returns a process's calls. Use it through `process.own`. */
+export const operationCallsOf = (): OperationCalls => new OperationCalls();
+
 /** The calls of one process. */
-export class OperationCalls {
+class OperationCalls {
   private readonly running = new Set<Calls>();
   /** The operation whose function is being called. A later call may belong to any that is running. */
   private starting: Calls | undefined;
 
-  constructor() {
-    const onStart = (message: unknown): void => {
-      const { request } = message as CallMessage;
-      if (!request.upgrade)
-        for (const calls of this.starting ? [this.starting] : this.running) calls.set(request, 0);
-    };
-    const onResponse = (message: unknown): void => {
-      const { request, response } = message as CallMessage;
-      for (const calls of this.running) if (calls.has(request)) calls.set(request, response.statusCode);
-    };
-    for (const name of ['undici:request:create', 'http.client.request.start']) subscribe(name, onStart);
-    for (const name of ['undici:request:headers', 'http.client.response.finish']) subscribe(name, onResponse);
+  onRequest(request: object): void {
+    for (const calls of this.starting ? [this.starting] : this.running) calls.set(request, 0);
+  }
+
+  onResponse(request: object, status: number): void {
+    for (const calls of this.running) if (calls.has(request)) calls.set(request, status);
   }
 
   /** Calls an operation's function, and adds its calls to `calls` until `end`. */
@@ -52,4 +50,18 @@ export class OperationCalls {
     const responses = [...calls.values()].filter((status) => status > 0);
     return hasFailed || responses.length === 0 ? [...calls.values()].at(-1) : Math.min(...responses);
   }
+}
+
+/** Subscribes once for the thread. A process's own subscribers would be swapped whenever another one runs. */
+export function installOperationCalls(): void {
+  const onStart = (message: unknown): void => {
+    const { request } = message as CallMessage;
+    if (!request.upgrade) current().own(operationCallsOf).onRequest(request);
+  };
+  const onResponse = (message: unknown): void => {
+    const { request, response } = message as CallMessage;
+    current().own(operationCallsOf).onResponse(request, response.statusCode);
+  };
+  for (const name of ['undici:request:create', 'http.client.request.start']) subscribe(name, onStart);
+  for (const name of ['undici:request:headers', 'http.client.response.finish']) subscribe(name, onResponse);
 }

@@ -38,6 +38,7 @@ import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from '../protocol.
 import { installBetterSqlite3 } from '../sqlite/better_sqlite3.ts';
 import { installNodeSqlite } from '../sqlite/node_sqlite.ts';
 import { trackWaits, waitTrackerOf } from '../waits.ts';
+import { installOperationCalls } from './operation_calls.ts';
 import { startWorkload } from './workload_client.ts';
 
 /** The code that services, such as etcd, add to the worker thread. */
@@ -233,6 +234,7 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installDeterministicApis();
   installProcessObject();
   installCalls();
+  installOperationCalls();
   installChildProcesses();
   installWorkerThreads();
   installAtomics(() => suspendTurn(channel));

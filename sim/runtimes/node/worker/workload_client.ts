@@ -11,14 +11,14 @@ import { startProgram } from '../loader/program.ts';
 import { asError, captureStack, Exit, locationOf, type NodeProcess } from '../process.ts';
 import type { ProgramOptions } from '../launch/executable.ts';
 import type { WorkloadCalls, WorkloadCommand } from '../workload.ts';
-import { OperationCalls } from './operation_calls.ts';
+import { operationCallsOf } from './operation_calls.ts';
+import { workloadFetch } from './workload_fetch.ts';
 
 type PhaseFunctions = Partial<Record<WorkloadPhase, (client: AsyncClient) => unknown>>;
 
 /** More overlapping operations than this come from a loop that never waits. */
 const pendingMax = 1000;
 const reasonLengthMax = 200;
-const observerOf = (): OperationCalls => new OperationCalls();
 
 /** Loads the module, and then runs each phase that the simulator's thread asks for. */
 export function startWorkload(process: NodeProcess, start: ProgramOptions): void {
@@ -27,6 +27,8 @@ export function startWorkload(process: NodeProcess, start: ProgramOptions): void
   const runs = new Map<WorkloadPhase, PhaseRun>();
   // Keep the process alive after a phase has returned, because later phases run in it too.
   process.activeHandles.add({ what: 'operation' });
+  // The variable is private to the process, and so must be the function, which a program can add properties to.
+  globalThis.fetch = (...args) => workloadFetch(...args);
   const module = startProgram(process, start);
   const functions = Promise.resolve(module.done).then(() =>
     functionsOf(module.exports, (problem) => rejectUsage(process, `${basename(start.program)}: ${problem}`)),
@@ -140,7 +142,7 @@ class PhaseRun {
       this.reject(`${pendingMax} operations are in progress at once: is an await missing?`);
     const copies = [this.copy(input, "an operation's input"), this.copy(options, 'the options')] as const;
     const abort = new AbortController();
-    const [observer, calls] = [process.own(observerOf), new Map<object, number>()];
+    const [observer, calls] = [process.own(operationCallsOf), new Map<object, number>()];
     let response: unknown;
     let hasSettled = false;
     const attempt = async (): Promise<void> => {
