@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { clientLogs } from '../../../scenarios/workloads/client_logs.ts';
 import { node, nodeWorkload, run, type Scenario } from '../../../sim/api/library.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
+import { openRun, runScenario } from '../../../sim/run/run.ts';
 import { project, simulated } from './project.ts';
 
 const casesFile = join(import.meta.dirname, 'testdata/fetch_cases.cjs');
@@ -19,27 +21,33 @@ const server = `let sent = 0;
     else if (url !== '/hang') response.end(String(socket.remotePort));
   }).listen(80);`;
 
-/** Runs the body of an async function as a workload, and returns its value. */
-function evaluate(body: string, fields: Scenario = {}): unknown {
+/** Returns a scenario whose workload is the body of an async function, and logs its value. */
+function scenarioWith(body: string): Scenario {
   const folder = project({
     'server.cjs': server,
     'cases.cjs': readFileSync(casesFile, 'utf8'),
     'clients.cjs': `module.exports = async (client) => client.log('result', { value: await (async () => { ${body} })() });`,
   });
-  let value: unknown;
-  run({
+  return {
     machines: { server: node(join(folder, 'server.cjs')) },
     workload: nodeWorkload(join(folder, 'clients.cjs')),
     clients: 1,
     durationMs: 400_000,
     nemesis: { faults: [] },
+  };
+}
+
+function evaluate(body: string, fields: Scenario = {}): unknown {
+  let value: unknown;
+  run({
+    ...scenarioWith(body),
     check: (state) => void (value = Object(clientLogs(state)[0]?.data).value),
     ...fields,
   });
   return value;
 }
 
-it('it sends and returns the same as the real fetch', { tags: 'slow' }, () => {
+it('it sends and returns the same as the real fetch', { tags: 'long' }, () => {
   // Node 24 has undici 7, whose details differ from the simulator's version.
   const hasSameVersion = process.versions['undici']?.startsWith('6.') === true;
   const script = `${hasSameVersion ? '' : `({ fetch, Response } = require('undici'));`}
@@ -90,6 +98,21 @@ describe.for([
   it('holds the server back while the body is not read', () => {
     const body = `await open('/flood'); await client.sleep(20000); return Number(await get('/sent'));`;
     expect(evaluate(prelude + body)).toBeLessThan(100);
+  });
+
+  it('is recorded with its connection, outcome and source line', () => {
+    const body = `await fetch('http://server/a?b', ${init});
+      await fetch('http://server:81', ${init}).catch(() => {});`;
+    const request = { scenario: completeScenario(scenarioWith(body), 'test.ts'), seed: '1' };
+    const replay = openRun({ ...request, capture: 'sources' });
+    expect(replay.close().info.digest).toBe(runScenario(request).info.digest);
+    expect(replay.world.recorder?.calls).toMatchObject([
+      {
+        source: { line: 1 },
+        facts: { description: 'GET server/a?b', port: expect.any(Number), outcome: { text: '200' } },
+      },
+      { source: { line: 2 }, facts: { outcome: { status: 'fail' } } },
+    ]);
   });
 
   it("fails with the caller's line in its stack", () => {

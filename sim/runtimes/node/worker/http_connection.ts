@@ -184,7 +184,7 @@ function isWellFormed(head: HttpHead): boolean {
   const isText = (text: string): boolean => /^[\t -~\x80-\xff]*$/.test(text);
   return (
     isText(head.title) &&
-    head.headers.every(([name, value]) => /^[\w!#-'*+.^`|~-]+$/.test(name) && isText(value))
+    head.headers.every(([name, value]) => /^[\w !#-'*+.^`|~-]+$/.test(name) && isText(value))
   );
 }
 

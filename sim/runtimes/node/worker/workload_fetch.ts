@@ -137,7 +137,9 @@ function idleConnectionTo(url: URL): HttpConnection {
 
 function isPlainResponse({ head: { status, headers }, isComplete }: IncomingResponse): boolean {
   const isCompressed = headerValues(headers, 'content-encoding').length > 0;
-  return isComplete && !isCompressed && status < 600 && !specialStatuses.includes(status);
+  // undici's parser accepts a name with a space, but `Headers` does not.
+  const hasInvalidName = headers.some(([name]) => name.includes(' '));
+  return isComplete && !isCompressed && !hasInvalidName && status < 600 && !specialStatuses.includes(status);
 }
 
 function statusTextOf({ title }: HttpHead): string {

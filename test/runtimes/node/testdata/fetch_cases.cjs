@@ -66,6 +66,7 @@ const cases = {
   'short last response': { steps: [whole('200 OK', 'ab', 'Connection: close').slice(0, -1), end] },
   'excess bytes': { steps: [`${ok}!`] },
   'not HTTP': { steps: ['-ERR unknown command\r\n'] },
+  'space in a name': { steps: [whole('200 OK', 'a', 'Content Type: b')] },
   'invalid length': { steps: [head('200 OK', 'Content-Length: NaN')] },
   'invalid chunk': { steps: [chunked, 'z\r\n'] },
   'long chunk': { steps: [chunked, '1\r\nabc\r\n0\r\n\r\n'] },
