@@ -58,7 +58,9 @@ export async function workloadFetch(...args: Parameters<typeof fetch>): Promise<
   const response = await send(request);
   if (isPlainResponse(response)) return createResponse(undici, request, response);
   const { url, ...init } = request;
-  return await undici.fetch(url, { ...init, dispatcher: dispatcherFor(undici, response) } as RequestInit);
+  // `fetch` uses no other method of a dispatcher.
+  const dispatcher = dispatcherFor(undici, response) as never;
+  return await undici.fetch(url, { ...init, dispatcher });
 }
 
 /** Returns null for any other request, which includes every invalid one. */
