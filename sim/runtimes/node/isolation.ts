@@ -295,7 +295,7 @@ function watchFrom(roots: readonly unknown[]): Watched[] {
 }
 
 /**
- * Returns a group of shared objects, which from now on are restored when a run ends. `load` returns its roots,
+ * Returns a group of shared objects, which are then restored when a run ends. `load` returns its roots,
  * and is called once for each `name` in a thread. Call this before a process gets hold of any of them.
  */
 export function watchGroup(name: string, load: () => readonly unknown[]): readonly Watched[] {

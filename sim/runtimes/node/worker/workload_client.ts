@@ -27,7 +27,7 @@ export function startWorkload(process: NodeProcess, start: ProgramOptions): void
   const runs = new Map<WorkloadPhase, PhaseRun>();
   // Keep the process alive after a phase has returned, because later phases run in it too.
   process.activeHandles.add({ what: 'operation' });
-  // The variable is private to the process, and so must be the function, which a program can add properties to.
+  // Each process needs a function of its own, because a program can add properties to it.
   globalThis.fetch = (...args) => workloadFetch(...args);
   const module = startProgram(process, start);
   const functions = Promise.resolve(module.done).then(() =>
