@@ -57,10 +57,10 @@ export async function workloadFetch(...args: Parameters<typeof fetch>): Promise<
   if (request === null || undici.blocksPort(request.url.port)) return await undici.fetch(...args);
   const response = await send(request);
   if (isPlainResponse(response)) return createResponse(undici, request, response);
-  const { url, ...init } = request;
+  const { url, signal = null, ...init } = request;
   // `fetch` uses no other method of a dispatcher.
   const dispatcher = dispatcherFor(undici, response) as never;
-  return await undici.fetch(url, { ...init, dispatcher });
+  return await undici.fetch(url, { ...init, signal, dispatcher });
 }
 
 /** Returns null for any other request, which includes every invalid one. */
