@@ -210,10 +210,14 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
     search.verify();
   } else {
     keepLastFaults(search, request);
-    endAtViolation(search);
-    removeFaults(search, request, { keepsTime });
-    keepOneFault(search, request);
-    keepLastFaults(search, request);
+    for (let before = Infinity; groupsOf(search, request).length < before;) {
+      before = groupsOf(search, request).length;
+      endAtViolation(search);
+      removeFaults(search, request, { keepsTime });
+      keepOneFault(search, request);
+      keepLastFaults(search, request);
+      if (groupsOf(search, request).length <= 1) break;
+    }
   }
   removeStalledLines(search);
   search.spendOn(request.scenario.input === undefined ? 'simplifying' : 'simplifyingInput');

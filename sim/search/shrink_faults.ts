@@ -33,36 +33,40 @@ function withOnly(runCase: RunCase, groups: readonly FaultGroup[]): RunCase {
   };
 }
 
-/** The numbers of faults that `keepLastFaults` tries. */
+/** The numbers of faults that `keepLastFaults` tries together. */
 const lastCounts = [1, 2, 4, 8];
+/** The most faults to try alone, and the most machines for each. */
+const aloneMax = { faults: 4, machines: 3 };
 
 /**
  * Tries short runs that start with the last few faults before the violation. Most failures need no more, and
- * every later candidate is then cheap.
+ * every later candidate is then cheap. It also tries each of them alone, and on other copies of its program:
+ * the earlier faults may only have handed a lock to the machine that it hits.
  */
 export function keepLastFaults(search: Search, request: RunRequest): void {
   const groups = groupsOf(search, request).filter(({ atNs }) => atNs <= firstSeenMs(search) * nsPerMs);
   if (groups.length === 0) return;
-  search.attemptFirst(lastCounts.map((count) => startingWith(search, groups.slice(-count))));
-}
-
-/** The most faults that `keepOneFault` tries, and the most machines for each. */
-const aloneMax = { faults: 4, machines: 3 };
-
-/**
- * Tries each of the last faults alone: at its time, at the start, and there on other copies of its program.
- * The other faults may only have shifted the run, or handed a lock to the machine that this one hits.
- */
-export function keepOneFault(search: Search, request: RunRequest): void {
-  const groups = groupsOf(search, request).slice(-aloneMax.faults).reverse();
-  if (groups.length < 2) return;
-  const inPlace = groups.map((group) => withTimeForLastTrigger(withOnly(search.current, [group])));
-  const moved = groups.flatMap((group) => {
+  const together = lastCounts.map((count) => startingWith(search, groups.slice(-count)));
+  const alone = latestOf(groups).flatMap((group) => {
     const early = startingWith(search, [group]);
     return [early, ...onOtherCopies(early, group, request)];
   });
-  search.attemptFirst([...inPlace, ...moved]);
+  // Merely moving all faults must not come before the chance to keep only one.
+  const fewer = together.slice(0, lastCounts.filter((count) => count < groups.length).length);
+  search.attemptFirst([...fewer, ...(groups.length > 1 ? alone : []), ...together]);
 }
+
+/**
+ * Tries each of the last faults alone, at its time. If a violation depends on random timing, the removal of
+ * any other fault may lose it. Removing them all at once takes that risk only once.
+ */
+export function keepOneFault(search: Search, request: RunRequest): void {
+  const groups = latestOf(groupsOf(search, request));
+  if (groups.length < 2) return;
+  search.attemptFirst(groups.map((group) => withTimeForLastTrigger(withOnly(search.current, [group]))));
+}
+
+const latestOf = (groups: readonly FaultGroup[]): FaultGroup[] => groups.slice(-aloneMax.faults).reverse();
 
 /** The time that the programs get between their first start and a fault that is moved there. */
 const warmUpMs = 1000;
