@@ -55,7 +55,7 @@ const benchmarks = {
     entry: 'tools/work_count/main.mjs',
   },
   verdict: {
-    purpose: 'time to a passing verdict, optionally against another commit',
+    purpose: 'CPU time to a pass and to an explained failure, optionally against another commit',
     targets: ['program', 'report'],
     entry: 'tools/verdict/main.mjs',
   },

@@ -30,7 +30,12 @@ import { rows } from '../scoreboard/rows.mjs';
  * @property {number} twinRuns
  * @property {FailedRun[]} falsePositives The twin's runs that did not pass.
  * @property {{ runs: number, failingRuns: number }} [rate] With `--rate`: all runs, and those that showed the bug.
- * @property {readonly string[]} [shrunkSteps] With `--shrink`.
+ * @property {ShrunkFailure} [shrunk] With `--shrink`.
+ *
+ * @typedef {object} ShrunkFailure
+ * @property {readonly string[]} steps
+ * @property {number} faults The faults that are left, as the explanation counts them.
+ * @property {boolean} [failsOnTwin] Whether its replay on the twin has a violation, if there was such a replay.
  *
  * @typedef {'missed' | 'not stored' | 'unseen' | 'no difference' | 'never reached'} MissOutcome
  * @typedef {{ seed: number, scenario?: string }} RunId `scenario` is set if it is a built-in one.

@@ -7,7 +7,11 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
 /** @typedef {Record<'cpuSeconds' | 'wallSeconds' | 'peakMegabytes', number>} Usage */
-/** @typedef {Usage & { code: number | null, output: string }} Measurement */
+/** @typedef {{ text: string, cpuSeconds: number }} OutputLine A line, and the CPU time until it appeared. */
+/** @typedef {Usage & { code: number | null, output: string, lines: OutputLine[] }} Measurement */
+
+/** Leaves a row without figures, because a tool is missing or the verdict is not the expected one. */
+export class SkippedError extends Error {}
 
 /** A temporary directory, which is deleted at exit. */
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'detcd-bench-')));
@@ -47,14 +51,21 @@ export function measure(cwd, args, env) {
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
   });
   endingAtExit(child);
-  const result = { cpuSeconds: 0, peakMegabytes: 0, output: '' };
-  for (const stream of [child.stdout, child.stderr]) stream?.on('data', (text) => (result.output += text));
-  createInterface({ input: /** @type {NodeJS.ReadableStream} */ (child.stdio[3]) }).on('line', (line) => {
+  const result = { cpuSeconds: 0, peakMegabytes: 0 };
+  /** @type {OutputLine[]} */
+  const lines = [];
+  /** @param {number} descriptor */
+  const linesOf = (descriptor) =>
+    createInterface({ input: /** @type {NodeJS.ReadableStream} */ (child.stdio[descriptor]) });
+  for (const descriptor of [1, 2])
+    linesOf(descriptor).on('line', (text) => lines.push({ text, cpuSeconds: result.cpuSeconds }));
+  linesOf(3).on('line', (line) => {
     [result.cpuSeconds = 0, result.peakMegabytes = 0] = line.split(' ').map(Number);
   });
   return new Promise((resolve) =>
     child.on('close', (code) => {
-      resolve({ ...result, code, wallSeconds: (performance.now() - startMs) / 1000 });
+      const output = lines.map(({ text }) => `${text}\n`).join('');
+      resolve({ ...result, code, lines, output, wallSeconds: (performance.now() - startMs) / 1000 });
     }),
   );
 }
@@ -71,13 +82,19 @@ function runsIn(out) {
 }
 
 /**
+ * Returns the path of a checkout's `detcd` command.
+ * @param {string} checkout
+ */
+export const executableOf = (checkout) =>
+  join(checkout, JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')).bin.detcd);
+
+/**
  * Measures `detcd swarm ARGS` of a checkout. The result also has its `runs`.
  * @param {string} checkout
  * @param {string[]} args
  */
-export async function measureSwarm(checkout, args, cwd = checkout) {
+export async function measureSwarm(checkout, args) {
   const out = newPath();
-  const { bin } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
-  const command = [join(checkout, bin.detcd), 'swarm', '--no-canary', '--out', out, ...args];
-  return { ...(await measure(cwd, command)), runs: runsIn(out) };
+  const command = [executableOf(checkout), 'swarm', '--no-canary', '--out', out, ...args];
+  return { ...(await measure(checkout, command)), runs: runsIn(out) };
 }

@@ -1,9 +1,14 @@
-// Writes a Node process's CPU time and peak memory to descriptor 3 at its exit. `measure` preloads this file.
+// Writes a Node process's CPU time and peak memory to descriptor 3, ten times a second while its main thread
+// is idle, and at its exit. `measure` preloads this file.
 import { writeSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
 
-if (isMainThread)
-  process.on('exit', () => {
-    const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage();
-    writeSync(3, `${(userCPUTime + systemCPUTime) / 1e6} ${maxRSS / 1024}\n`);
-  });
+function report() {
+  const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage();
+  writeSync(3, `${(userCPUTime + systemCPUTime) / 1e6} ${maxRSS / 1024}\n`);
+}
+
+if (isMainThread) {
+  setInterval(report, 100).unref();
+  process.on('exit', report);
+}

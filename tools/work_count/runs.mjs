@@ -7,12 +7,27 @@ import { root } from '../setup.mjs';
 /**
  * @typedef {object} FixedRun
  * @property {(detcd: Detcd) => Parameters<Detcd['run']>[0]} scenario
- * @property {number[]} seeds
+ * @property {number[] | number} seeds  The seeds of single runs, or the number of seeds of a whole `simTest`.
  * @property {number} durationMs
  * @property {'go' | 'postgres'} [needs]  An optional tool. The run is skipped without it.
  */
 
 const probe = join(root, 'test/runtimes/go/testdata/probe');
+const subscription = join(root, 'tools/bugs/classic/half-open/app.cjs');
+
+/**
+ * A busy program with a slow timer. A long outage has to outlast that timer, within its budget of events.
+ * @type {Parameters<Detcd['callback']>[0]}
+ */
+const sendHeartbeats = (machine) => {
+  const beat = () => {
+    machine.send((machine.number % 3) + 1, { type: 'heartbeat' });
+    machine.after(20, beat);
+  };
+  beat();
+  machine.after(60_000, () => {});
+  return { onMessage() {} };
+};
 
 /** @type {Record<string, FixedRun>} */
 export const fixedRuns = {
@@ -69,5 +84,25 @@ export const fixedRuns = {
     seeds: [3],
     durationMs: 10_000,
     needs: 'postgres',
+  },
+  // Only some seeds have the expensive faults of the default nemesis, such as a long outage.
+  'callback-test': {
+    scenario: ({ callback }) => ({
+      machines: { peer: callback(sendHeartbeats, { count: 3 }) },
+      recoveryMs: 1000,
+    }),
+    seeds: 12,
+    durationMs: 5000,
+  },
+  'node-test': {
+    scenario: ({ node }) => ({
+      machines: {
+        server: node(subscription, { args: ['server'] }),
+        client: node(subscription, { args: ['client'], env: { FIXED: '1' } }),
+      },
+      recoveryMs: 1000,
+    }),
+    seeds: 12,
+    durationMs: 5000,
   },
 };

@@ -17,13 +17,18 @@ const { scenario, seeds, durationMs } = fixedRuns[name] ?? {
   durationMs: 30_000,
 };
 
-/** Returns the CPU seconds that the runs took. */
+/** Returns the CPU seconds that the runs took. Of a whole test, it runs only the first seed. */
 function simulate(options = { durationMs }) {
   const before = process.cpuUsage();
-  for (const seed of seeds) detcd.run(scenario(detcd), { seed, ...options });
+  for (const seed of Array.isArray(seeds) ? seeds : [1]) detcd.run(scenario(detcd), { seed, ...options });
   const { user, system } = process.cpuUsage(before);
   return (user + system) / 1e6;
 }
 
 if (mode === 'time') process.stdout.write(`${Math.min(...Array.from({ length: 12 }, () => simulate()))}\n`);
-else simulate(mode === 'prepare' ? { durationMs: 1000 } : undefined);
+else if (mode === 'prepare') simulate({ durationMs: 1000 });
+else if (Array.isArray(seeds)) simulate();
+else {
+  const tested = /** @type {import('detcd').Scenario} */ (scenario(detcd));
+  detcd.simTest(name, { ...tested, name, seeds, durationMs, jobs: 1, timeoutMs: Infinity });
+}

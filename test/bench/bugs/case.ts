@@ -1,7 +1,7 @@
 /** The cases of `npm run bench -- bugs`. A set supplies cases, and search.ts searches each in the same way. */
 import type { RunOverrides } from '../../../sim/load/run_overrides.ts';
 import type { Violation } from '../../../sim/trace/violation.ts';
-import type { MissOutcome, RunFailure, RunId } from '../../../tools/records/bug_report.mjs';
+import type { MissOutcome, RunFailure, RunId, ShrunkFailure } from '../../../tools/records/bug_report.mjs';
 
 export interface BugSet {
   /** The set's line in the help. */
@@ -62,6 +62,8 @@ export interface Simulation extends RunOverrides {
   readonly mutant?: number;
   /** The path of a module whose default export is the scenario. Default: each run names a built-in one. */
   readonly file?: string;
+  /** The same for the twin, on which a shrunk failure is replayed. */
+  readonly twinFile?: string;
   /** The strategies to leave out of the default nemesis of the scenario in `file`. */
   readonly without?: readonly string[];
   /** The wall time after which a run counts as endless (default: ten minutes). */
@@ -77,8 +79,8 @@ export interface RunOutcome {
   readonly strategies?: readonly string[] | undefined;
   /** The data that the library's `run` returned, if it did. */
   readonly result?: unknown;
-  /** Saves or shrinks the run, and returns its shrunk steps. It must be called before the next run. */
-  readonly inspect?: (inspection: Inspection) => Promise<readonly string[] | undefined>;
+  /** Saves or shrinks the run. It must be called before the next run. */
+  readonly inspect?: (inspection: Inspection) => Promise<ShrunkFailure | undefined>;
 }
 
 export interface Inspection {

@@ -4,16 +4,18 @@
  */
 import { pathToFileURL } from 'node:url';
 import type * as Library from '../../../sim/api/library.ts';
+import type { ShrunkFailure } from '../../../tools/records/bug_report.mjs';
 import type { Inspection, PlannedRun, Simulation } from './case.ts';
 
 export type ChildRequest =
-  { readonly run: PlannedRun & Pick<Simulation, 'file' | 'without'> } | { readonly inspect: Inspection };
+  | { readonly run: PlannedRun & Pick<Simulation, 'file' | 'without'> }
+  | { readonly inspect: Inspection; readonly twinFile: string | undefined };
 
 export interface ChildResponse {
   /** The CPU time of all threads since the previous response. */
   readonly cpuSeconds: number;
   readonly result?: Pick<Library.Run, 'passed' | 'violations' | 'checks' | 'strategies'>;
-  readonly steps?: readonly string[];
+  readonly shrunk?: ShrunkFailure;
   readonly error?: { readonly name: string; readonly message: string };
 }
 
@@ -25,6 +27,18 @@ function leaveOut(scenario: Library.Scenario, strategies?: readonly string[]): L
   const { nemesis } = scenario;
   if (strategies === undefined || typeof nemesis === 'function') return scenario;
   return { ...scenario, nemesis: { ...nemesis, strategies: strategies.map((name) => `!${name}`) } };
+}
+
+async function shrinkLastRun(library: typeof Library, twinFile: string | undefined): Promise<ShrunkFailure> {
+  const shrunk = library.shrink(lastRun);
+  const explanation = shrunk.explain();
+  if (explanation === null) throw new Error('the shrunk run does not replay exactly');
+  const twin = twinFile === undefined ? undefined : library.replay(shrunk, (await load(twinFile)).default);
+  return {
+    steps: shrunk.steps,
+    faults: explanation.data.faults.filter(({ inRecovery }) => inRecovery !== true).length,
+    ...(twin && { failsOnTwin: twin.violations.length > 0 }),
+  };
 }
 
 async function handle(request: ChildRequest): Promise<Partial<ChildResponse>> {
@@ -39,7 +53,7 @@ async function handle(request: ChildRequest): Promise<Partial<ChildResponse>> {
   }
   const { save, shrink } = request.inspect;
   if (save !== undefined) lastRun.save(save);
-  return shrink === true ? { steps: library.shrink(lastRun, { attempts: 200 }).steps } : {};
+  return shrink === true ? { shrunk: await shrinkLastRun(library, request.twinFile) } : {};
 }
 
 async function respond(request: ChildRequest): Promise<void> {

@@ -73,7 +73,10 @@ const command = new CliCommand('npm run bench -- bugs')
     text.split(','),
   )
   .option('--strategies', 'list for each strategy the bugs whose first failing run used it')
-  .option('--shrink', 'shrink the first failure (not for mutants of core or stored failures)')
+  .option(
+    '--shrink',
+    'shrink the first failure, count its faults, and replay it on the twin of a program (not for mutants of core or stored failures)',
+  )
   .option('--save <DIR>', 'write its trace and its report to DIR/SET/NAME/FROM (likewise)')
   .option('--sample <N>', 'draw N cases of each set (default: all, or 150 random mutants)', integer(1))
   .option('--sample-seed <S>', 'the seed of the sample', '1')
@@ -206,9 +209,10 @@ async function main(args: readonly string[], flags: Flags): Promise<number> {
   if (flags.json) printJson(report);
   else if (ref !== undefined) print(`lost since ${ref}: ${lost.join(', ') || 'none'}`);
   const results = now.flatMap(({ cases }) => cases);
-  return results.some(({ outcome, falsePositives }) => outcome === 'error' || falsePositives.length > 0)
-    ? 1
-    : 0;
+  const hasTwinFailed = results.some(
+    ({ falsePositives, shrunk }) => falsePositives.length > 0 || shrunk?.failsOnTwin,
+  );
+  return hasTwinFailed || results.some(({ outcome }) => outcome === 'error') ? 1 : 0;
 }
 
 try {

@@ -1,5 +1,5 @@
 /** Summarizes and formats the results of searches. */
-import type { CaseResult, SetResult } from '../../../tools/records/bug_report.mjs';
+import type { CaseResult, SetResult, ShrunkFailure } from '../../../tools/records/bug_report.mjs';
 
 const isFound = ({ outcome }: CaseResult): boolean => outcome === 'found';
 const countSearched = (cases: readonly CaseResult[]): number =>
@@ -46,15 +46,23 @@ const formatRow = (label: string, outcome: string, ...cells: (string | number)[]
 export const formatHeading = (set: string): string =>
   formatRow(`case of ${set}`, 'outcome', 'from', 'runs', 'CPU s', 'twin ok');
 
+function formatShrunk(failures: readonly ShrunkFailure[]): string {
+  const faults = failures.reduce((sum, each) => sum + each.faults, 0);
+  const replayed = failures.filter(({ failsOnTwin }) => failsOnTwin !== undefined);
+  const failing = replayed.filter(({ failsOnTwin }) => failsOnTwin);
+  return `faults after shrinking: ${faults}; failing on the twin: ${failing.length} of ${replayed.length}`;
+}
+
 export function formatCase(label: string, result: CaseResult): string {
-  const { outcome, from, runs, cpuSeconds, twinRuns, failure, falsePositives, rate } = result;
+  const { outcome, from, runs, cpuSeconds, twinRuns, failure, falsePositives, rate, shrunk } = result;
   const kinds = { 'FALSE POSITIVE': falsePositives, 'not the expected bug': result.otherFailures };
   const details = [
     result.error,
     failure && `${failure.id} in ${failure.scenario ?? 'the run'} with seed ${failure.seed}`,
     failure?.strategies?.join(', '),
     rate && `${rate.failingRuns} of ${rate.runs} runs show the bug`,
-    ...(result.shrunkSteps ?? []),
+    shrunk && formatShrunk([shrunk]),
+    ...(shrunk?.steps ?? []),
     ...Object.entries(kinds).flatMap(([kind, failures]) =>
       failures.slice(0, 3).map(({ seed, id, message }) => `${kind}, seed ${seed}: ${id}: ${message}`),
     ),
@@ -76,5 +84,7 @@ export function formatTotals({ found, cases, medianCpuSeconds }: SetResult): str
   const falsePositives = cases.flatMap((each) => each.falsePositives).length;
   const searched = countSearched(cases);
   const skipped = searched < cases.length ? `; skipped: ${cases.length - searched}` : '';
-  return `found ${found} of ${searched}${median}; false positives: ${falsePositives}${skipped}`;
+  const shrunk = cases.flatMap((each) => each.shrunk ?? []);
+  const shrinking = shrunk.length > 0 ? `; ${formatShrunk(shrunk)}` : '';
+  return `found ${found} of ${searched}${median}; false positives: ${falsePositives}${skipped}${shrinking}`;
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Variant } from './case.ts';
-import { lostBugs, summarize } from './report.ts';
+import { formatTotals, lostBugs, summarize } from './report.ts';
 import { emptyResult, search, type SearchOptions } from './search.ts';
 import { SimulatorProcess } from './simulator_process.ts';
 
@@ -83,6 +83,17 @@ describe('a report', () => {
     });
     const cases = [found('a', 'flap', 'outage'), found('a', 'flap'), found('b', 'flap')];
     expect(summarize(setOf(), cases).bugsByStrategy).toEqual({ flap: ['a', 'b'], outage: ['a'] });
+  });
+
+  it('sums the faults of shrunk runs, and counts those that fail on their twin', () => {
+    const shrunk = [{ faults: 1, failsOnTwin: true }, { faults: 2, failsOnTwin: false }, { faults: 4 }];
+    const cases = shrunk.map((each) => ({
+      ...emptyResult(),
+      name: 'a',
+      from: 1,
+      shrunk: { ...each, steps: [] },
+    }));
+    expect(formatTotals(summarize(setOf(), cases))).toContain('shrinking: 7; failing on the twin: 1 of 2');
   });
 
   it('calls a bug lost if no first seed finds it any more', () => {

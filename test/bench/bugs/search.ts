@@ -54,8 +54,8 @@ export async function search(bug: Bug, options: SearchOptions): Promise<SearchRe
       ...failedRun(run, expected),
       ...(outcome.strategies && { strategies: outcome.strategies }),
     };
-    const steps = await outcome.inspect?.(options);
-    if (steps !== undefined) result.shrunkSteps = steps;
+    const shrunk = await outcome.inspect?.(options);
+    if (shrunk !== undefined) result.shrunk = shrunk;
     if (!rate) break;
   }
   result.outcome = result.failure === null ? (bug.explainMiss?.() ?? 'missed') : 'found';

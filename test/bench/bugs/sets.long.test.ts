@@ -22,7 +22,8 @@ it('each random mutant is found, or has a reason why not', () => {
 });
 
 it('a program is searched from each first seed, in both checkouts', () => {
-  const cases = [1, 101].map((from) => ({ from, outcome: 'found', shrunkSteps: expect.any(Array) }));
+  const shrunk = { steps: expect.any(Array), faults: 1, failsOnTwin: false };
+  const cases = [1, 101].map((from) => ({ from, outcome: 'found', shrunk }));
   expect(reportOf('wall-clock-ids', '--from=1,101', '--against=.', '--shrink', '--warm')).toMatchObject({
     sets: [{ name: 'programs', cases }],
     against: { sets: [{ cases }], lost: [] },

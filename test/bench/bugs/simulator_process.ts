@@ -18,6 +18,7 @@ export class SimulatorProcess {
     const {
       library = join(checkout, 'dist/program/library.js'),
       mutant,
+      twinFile,
       runMsMax = 600_000,
       ...options
     } = simulation;
@@ -30,9 +31,9 @@ export class SimulatorProcess {
       const { cpuSeconds, result, error } = response;
       if (error?.name === 'UsageError') throw new Error(error.message);
       const inspect = async (inspection: Inspection) => {
-        const inspected = await this.request(child, { inspect: inspection }, Infinity);
+        const inspected = await this.request(child, { inspect: inspection, twinFile }, Infinity);
         if (inspected.error !== undefined) throw new Error(inspected.error.message);
-        return inspected.steps;
+        return inspected.shrunk;
       };
       const canInspect = result !== undefined && !isMutated;
       return {

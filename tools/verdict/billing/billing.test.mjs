@@ -1,14 +1,19 @@
 import { etcd, node, unique } from 'detcd';
 import { simTest } from 'detcd/vitest';
 
-simTest('an invoice is charged once', {
+const billing = (program, faults) => ({
   machines: {
     etcd: etcd({ members: 3 }),
-    worker: node('./worker.mjs', { count: 3, env: { ETCD: 'etcd:2379' } }),
+    worker: node(program, { count: 3, env: { ETCD: 'etcd:2379' } }),
   },
-  nemesis: { faults: ['kill', 'pause', 'partition'], machines: ['worker'] },
+  nemesis: { faults, machines: ['worker'] },
   durationMs: 5000,
   recoveryMs: 3000,
-  seeds: Number(process.env.SEEDS ?? 200),
   check: ({ logs }) => unique(logs('charged'), 'invoice'),
 });
+
+simTest('an invoice is charged once', {
+  ...billing('./worker.mjs', ['kill', 'pause', 'partition']),
+  seeds: 12,
+});
+simTest('an invoice is charged twice', { ...billing('./buggy_worker.mjs', ['partition']), seeds: 50 });

@@ -14,7 +14,7 @@ async function chargeNext() {
     .commit();
   if (!succeeded) return;
   await sleep(500); // the payment provider
-  console.log('charged', { invoice }); // oxlint-disable-line no-console
+  console.log('charged', { invoice });
 }
 
 for (;;) {

@@ -6,9 +6,9 @@ import type { Service } from '../../../../sim/run/scenario/service.ts';
 import { hasGo } from '../../../../sim/runtimes/go/toolchain.ts';
 import { hasEngine } from '../../../../sim/runtimes/posix/engine.ts';
 import { caseNames, deepCaseNames } from '../../../../tools/bugs/cases.mjs';
-import { install } from '../../../../tools/setup.mjs';
+import { install, root } from '../../../../tools/setup.mjs';
 import { newPath } from '../../../../tools/verdict/measure.mjs';
-import { type BugCase, type BugSet, isViolation, MissingToolError, type Variant } from '../case.ts';
+import { type BugCase, type BugSet, isViolation, MissingToolError } from '../case.ts';
 
 /** Compiles the services' programs, so that the search finds them in the cache. */
 function prepareServices(services: readonly Service[]): void {
@@ -28,15 +28,21 @@ function caseOf(name: string, isScripted: boolean): BugCase {
       const { default: buggy, isExpected, script } = await import(url);
       if (isScripted && script === undefined) throw new Error(`${name}/buggy.mjs exports no \`script\`.`);
       prepareServices(Object.values(buggy.machines));
-      const variantOf = (isFixed: boolean): Variant => {
+      const writeScenario = (fields: string): string => {
         const file = `${newPath()}.mjs`;
-        const fields = `...bug.variant(${isFixed}), ${isScripted ? 'nemesis: bug.script' : ''}`;
-        writeFileSync(file, `import * as bug from "${url}";\nexport default { ${fields} };`);
-        return simulate({ file });
+        const nemesis = isScripted ? 'nemesis: bug.script' : '';
+        writeFileSync(file, `import * as bug from "${url}";\nexport default { ${fields}, ${nemesis} };`);
+        return file;
       };
+      // The name determines the random draws, which a replay must keep.
+      const twinFile = writeScenario('...bug.variant(true), name: bug.default.name');
       return {
-        buggy: variantOf(false),
-        fixed: variantOf(true),
+        // The `replay` of an earlier commit may ignore the twin.
+        buggy: simulate({
+          file: writeScenario('...bug.variant(false)'),
+          ...(checkout === root && { twinFile }),
+        }),
+        fixed: simulate({ file: writeScenario('...bug.variant(true)') }),
         isExpected: (failure, { result }) => isViolation(failure) && isExpected(failure, result),
       };
     },
