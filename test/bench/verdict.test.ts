@@ -1,5 +1,8 @@
 import { spawnSync } from 'node:child_process';
-import { expect, it } from 'vitest';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { root } from '../tidy/sources.ts';
 
 const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
@@ -12,11 +15,43 @@ console.log(JSON.stringify(await measure('.', ['-e', 'process.exit(3)'])));`;
 });
 
 it.each([
-  [['speed'], 'there is no part "speed"'],
+  [['speed'], 'there is no part or row "speed"'],
+  [['pass/bill'], 'there is no part or row "pass/bill"'],
   [['--against', 'no-such-commit'], '--against no-such-commit: expected a commit'],
 ])('the verdict benchmark refuses %j', { tags: 'slow' }, (args, problem) => {
   expect(node('tools/verdict/main.mjs', ...args)).toMatchObject({
     status: 2,
     stderr: expect.stringContaining(problem),
   });
+});
+
+/** Runs the benchmark, and returns its output and the figures of each row. */
+function runBenchmark(...args: string[]) {
+  const folder = mkdtempSync(join(tmpdir(), 'detcd-verdict-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const out = join(folder, 'results.json');
+  const { stdout } = node('tools/verdict/main.mjs', ...args, '--out', out);
+  const { results } = JSON.parse(readFileSync(out, 'utf8'));
+  return { stdout, rows: results.map(({ now }: { now: unknown }) => now) };
+}
+
+it('turmoil is skipped without cargo', { tags: 'slow' }, () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('PATH', '');
+  expect(runBenchmark('ring/turmoil-1ms')).toEqual({
+    stdout: expect.stringContaining('skipped: turmoil needs `cargo`'),
+    rows: [null],
+  });
+});
+
+it('a passing test is measured', { tags: 'long' }, () => {
+  const [row] = runBenchmark('pass/etcd', '--seeds=2').rows;
+  expect(row).toMatchObject({ seeds: 2, 'per seed': row['CPU s'] / 2 });
+});
+
+it('a failing test is timed at its FAILED line, at its first steps and at its end', { tags: 'long' }, () => {
+  const [row] = runBenchmark('failure/etcd').rows;
+  expect(row['to FAILED']).toBeGreaterThan(0);
+  expect(row['to steps']).toBeGreaterThanOrEqual(row['to FAILED']);
+  expect(row['CPU s']).toBeGreaterThan(row['to steps']);
 });

@@ -62,11 +62,9 @@ it.each(scraped)('%s is not published if its benchmark was skipped', (name) => {
 });
 
 it('a benchmark is not published if one of its rows was skipped', () => {
-  const record = readRecord('runtimes');
-  const output = (record.output ?? []).map((line) =>
-    line.replace(/^go .*/, 'go: skipped: Go is not installed'),
-  );
-  expect(() => formatRecord('runtimes', { ...record, output })).toThrow('is incomplete: go: skipped');
+  const record = readRecord('scaling');
+  const output = [...(record.output ?? []), 'go: skipped: Go is not installed'];
+  expect(() => formatRecord('scaling', { ...record, output })).toThrow('is incomplete: go: skipped');
 });
 
 // It needs git, which `npm test` must not.

@@ -88,6 +88,11 @@ describe('the work of a real run', () => {
     },
   );
 
+  it('shows long outages without a budget, in a whole test', { tags: 'long' }, () => {
+    const unbounded = countEdited('callback-test', 'eventBudget({ eventsPercent }) {', 'return 50000;');
+    expect(changed(unbounded.tokens, countEdited('callback-test').tokens)).toContain('total');
+  });
+
   it("includes the thread that runs Node's programs", { tags: 'long' }, () => {
     expect(countEdited('node').tokens.byFile).toHaveProperty(['sim/runtimes/node/isolation.ts']);
   });

@@ -36,15 +36,9 @@ export const measurements = {
     command: 'npm run bench -- bugs programs known --cpu 20 --twins 0 --jobs 2 --json',
     view: firstFailures,
   },
-  runtimes: {
-    command: 'npm run bench -- verdict runtimes scaling',
-    table: aligned(
-      'Runtime or jobs',
-      'Seeds/s',
-      'Seeds per CPU second',
-      'Virtual seconds per seed',
-      'Peak MB',
-    ),
+  scaling: {
+    command: 'npm run bench -- verdict scaling',
+    table: aligned('Jobs', 'Seeds/s', 'Seeds per CPU second', 'Virtual seconds per seed', 'Peak MB'),
   },
   cluster: {
     command: 'npm run bench -- cluster',

@@ -1,7 +1,7 @@
 // Measures the same small system in detcd and in turmoil, a simulator for Rust. The programs are in turmoil/.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { cacheDirectory, root } from '../setup.mjs';
+import { cacheDirectory, root, run } from '../setup.mjs';
 import { SkippedError } from './measure.mjs';
 
 const cwd = join(root, 'tools/verdict/turmoil');
@@ -34,6 +34,6 @@ export function measureTurmoilRing(tickMs, seeds = defaultSeeds) {
   if (spawnSync('cargo', ['--version']).status !== 0)
     throw new SkippedError('turmoil needs `cargo` on the PATH: install Rust');
   const target = join(cacheDirectory, 'turmoil');
-  execFileSync('cargo', ['build', '--quiet', '--release', '--locked', '--target-dir', target], { cwd });
+  run('cargo', ['build', '--quiet', '--release', '--locked', '--target-dir', target], { cwd });
   return measureRing(join(target, 'release/ring'), [`${seeds}`, `${tickMs}`], seeds);
 }

@@ -98,7 +98,8 @@ async function measureTest(checkout, subject, kind, seeds) {
     `${file}#${subject.passing}`,
     '--duration=1s',
   ]);
-  if (warmUp.code === 2) throw new SkippedError(warmUp.output.trim());
+  const usageErrorCode = 2;
+  if (warmUp.code === usageErrorCode) throw new SkippedError(warmUp.output.trim());
   const vitest = join(checkout, 'node_modules/vitest/vitest.mjs');
   // By default, the number of threads depends on the machine and its load, and each pays for its warm-up.
   const result = await measure(folder, [vitest, 'run', file, '-t', name], { DETCD_JOBS: '1' });
