@@ -19,11 +19,13 @@ import { formatRow, formatRunReport } from '../shared/run_report.ts';
 import { formatVerdict, runExitCode } from '../../sim/report/verdict.ts';
 import { execute } from './run.ts';
 import { readRun, runHelp, type SavedRun } from '../shared/saved_run.ts';
+import { replayControl } from '../replay/control.ts';
 import { type DiffFlags, diffRuns } from '../replay/diff.ts';
 import { type ForkFlags, forkOptions, runFork } from '../replay/fork.ts';
 
 interface ReplayFlags extends ForkFlags, DiffFlags {
   readonly at?: number | 'end';
+  readonly control?: true;
   readonly diff?: string;
   readonly inspect?: true;
 }
@@ -46,6 +48,13 @@ export function defineReplay(command: CliCommand): void {
         '--inspect',
         'for Node programs: wait for a debugger on port 9229 (or DETCD_INSPECT)',
       ).conflicts('at'),
+    )
+    .addOption(
+      new Option('--control', 'instead, repeat the run that has shown that a fault is not needed').conflicts([
+        'at',
+        'diff',
+        'inspect',
+      ]),
     )
     .verbose()
     .json()
@@ -71,6 +80,7 @@ export function defineReplay(command: CliCommand): void {
     .runs((name: string | undefined, flags: ReplayFlags) => {
       if (flags.diff !== undefined) return diffRuns(readRun(name), readRun(flags.diff), flags);
       if (flags.at !== undefined) return runFork(resolveRun(name, flags), flags.at, flags);
+      if (flags.control === true) return replayControl(readRun(name), flags);
       return replay(readRun(name), flags);
     });
 }

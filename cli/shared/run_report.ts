@@ -218,7 +218,8 @@ export function formatCauses(
 ): string[] {
   const time = violation.atNs > 0 ? [style(`  at ${seconds(violation.atNs)}`, 'dim')] : [];
   return [
-    ...detailsBesides(violation, explanation).map((line) => wrapped(line, '    ')),
+    // A line keeps its own indentation, without which a diff is misaligned.
+    ...detailsBesides(violation, explanation).map((line) => wrapped(line, `    ${/^ */.exec(line)?.[0]}`)),
     ...notes.map((line) => wrapped(line, '  ')),
     ...(explanation === undefined
       ? time

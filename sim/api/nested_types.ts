@@ -103,6 +103,7 @@ export type { RedisDirectives } from '../services/redis/config.ts';
 export type { RedisCommandOptions } from '../services/redis/queries.ts';
 export type {
   AlignedRow,
+  ControlRuns,
   Diagnosis,
   ExplainedFault,
   ExplanationColumn,

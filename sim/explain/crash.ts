@@ -4,56 +4,51 @@
  * A lane is the number of a machine or a client, and an order is a position among the trace's events.
  */
 import { nsPerMs } from '../../core/limits.ts';
+import { groupBy } from '../base/group_by.ts';
 import { messageOf, msg } from '../base/message.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import { noFailure } from '../run/machines/process.ts';
-import { argument, Kind, logLevelNames } from '../trace/kinds.ts';
-import type { Trace } from '../trace/trace.ts';
+import { Kind } from '../trace/kinds.ts';
 import type { Violation } from '../trace/violation.ts';
-import { abridge, type Action, byOrder, contentOf, isProcessChange, shapeOf } from './action.ts';
+import { type Action, byOrder, isProcessChange, shapeOf } from './action.ts';
 import { type Connection, connectionsOf, isOutgoing, openingOf } from './connections.ts';
 import { type DraftDiagnosis, type DraftFinding, placeOf, placeSuffix } from './diagnosis.ts';
-import { lastOfEach, sortByPreference } from './lists.ts';
+import { describeError, findLastingError, isWarning } from './first_error.ts';
 import type { RunActions } from './run_actions.ts';
 
-const changesMax = 3;
 const warningsMax = 3;
-const warningsExaminedMax = 20;
-const rightAfterNs = 20 * nsPerMs;
 /** A process handles a packet within this time, unless it is unusually late. */
 const wakeNs = 5 * nsPerMs;
-const warningLengthMax = 200;
-
-// These patterns match the program's own log lines.
-const continuationLine = /^[\s}\]]/;
-const debugLine = /^\W*(?:debug|info|trace)\b/i;
-/** Pino and Bunyan number their levels: 40 is a warning, 50 an error, and 60 fatal. */
-const warningLine = /^\W*warn|"level":(?:"(?:warn|error)|[456]0\b)/i;
-const timestampPrefix = /^\d{4}[-/]\d\d[-/]\d\d[T ][\d:.]+\S*\s+/;
 
 type Crash = Pick<Action, 'lane' | 'atNs' | 'order'>;
-
-/** A warning or an error in a program's log, with the changes to files right after it. */
-type Warning = Readonly<{ line: Action; changes: readonly Action[] }>;
 
 /** Returns the diagnosis of a crash, or undefined if the violation is no crash or nothing was found. */
 export function diagnoseCrash(run: RunActions, violation: Violation): DraftDiagnosis | undefined {
   const lane = run.failedLaneOf(violation);
   if (violation.id !== noFailure.id || lane === undefined) return undefined;
+  const own = run.all.filter((action) => action.lane === lane && action.atNs <= violation.atNs);
+  const exits = findEqualExits(run, own, violation);
+  const [firstError] = exits;
   // The last event that the violation cites marks the crash. Without one, the whole trace counts as earlier.
-  const crash = { lane, atNs: violation.atNs, order: violation.evidence.at(-1) ?? Infinity };
+  const crash = firstError ?? { lane, atNs: violation.atNs, order: violation.evidence.at(-1) ?? Infinity };
   const connection = findEndedConnection(run, crash);
   // The runtime has already described how the error got out, for example as an unhandled rejection.
   const crashKinds = violation.details.filter(({ role }) => role === 'crashKind');
   const findings = [
+    firstError && describeError(run, firstError, exits.length),
     ...crashKinds.map((detail) => ({ label: messageOf(detail) })),
     describeRejectedPromise(run, crash),
     connection && describeEndedConnection(run, connection, crash),
-    ...findWarnings(run, crash).map((warning) => describeWarning(warning, run.nameOf(lane))),
+    ...findWarnings(run, own, crash).map((line) => describeError(run, line)),
   ].filter((finding) => finding !== undefined);
   if (findings.length === 0) return undefined;
   // If a connection is to blame, `lanes` limits the diagram to its two ends.
-  return { kind: 'crash', findings, ...(connection && { lanes: new Set([lane, connection.peer]) }) };
+  return {
+    kind: 'crash',
+    findings,
+    firstError,
+    ...(connection && { lanes: new Set([lane, connection.peer]) }),
+  };
 }
 
 /** Whether a connection failed with an error in the instant of a crash. */
@@ -75,53 +70,25 @@ function findEndedConnection(run: RunActions, crash: Crash): Connection | undefi
   return own.findLast((each) => hasJustFailed(each, crash)) ?? own.findLast(isJustClosed);
 }
 
-/** Picks the few logged warnings and errors that most likely explain a crash, in time order. */
-function findWarnings({ all, capture: { trace } }: RunActions, crash: Crash): Warning[] {
-  const own = all.filter(({ lane, order }) => lane === crash.lane && order < crash.order);
-  const newestFirst = recentWarningLines(trace, own).reverse();
-  const [lastBeforeCrash] = newestFirst;
-  const preferred = sortByPreference(
-    newestFirst.map((line) => ({ line, changes: changesAfter(line, own) })),
-    ({ line }) => line === lastBeforeCrash,
-    // A warning that announces a change on the disk may matter long afterwards.
-    ({ changes }) => changes.length > 0,
-  );
-  return preferred.slice(0, warningsMax).sort((a, b) => byOrder(a.line, b.line));
+/** Returns, among a machine's actions, the exits of the crash loop behind a violation, or none. */
+function findEqualExits(run: RunActions, own: readonly Action[], { atNs, subject }: Violation): Action[] {
+  const last = own.findLast((action) => isProcessChange(action, 'failure'));
+  if (last === undefined || (last.atNs !== atNs && subject?.kind !== 'process:crashLoop')) return [];
+  const lastStart = own.findLast((action) => action.order < last.order && isProcessChange(action, 'restart'));
+  const errors = findLastingError(run, own, lastStart?.atNs ?? 0);
+  return errors.includes(last) ? errors : [];
 }
 
 /**
- * Returns the last warnings among a machine's actions, oldest first. Those of the process before the current
- * one count too, because it may have left damaged files behind.
+ * Returns the last few distinct warnings before a crash, each at its first occurrence. Those of the previous
+ * process count too, because it may have left damaged files behind.
  */
-function recentWarningLines(trace: Trace, actions: readonly Action[]): Action[] {
-  const starts = actions.filter((action) => isProcessChange(action, 'start', 'restart'));
-  // Without a previous process, all lines count.
+function findWarnings({ capture: { trace } }: RunActions, own: readonly Action[], crash: Crash): Action[] {
+  const before = own.filter(({ order }) => order < crash.order);
+  const starts = before.filter((action) => isProcessChange(action, 'start', 'restart'));
   const previousStartOrder = starts.at(-2)?.order ?? 0;
-  const lines = actions.filter((action) => action.order > previousStartOrder && isWarning(trace, action));
-  // Lines that differ only in numbers and ids have the same shape, and count once.
-  return lastOfEach(lines, shapeOf).sort(byOrder).slice(-warningsExaminedMax);
-}
-
-/** Whether an action is the first line of a warning or an error in a program's log. */
-function isWarning(trace: Trace, action: Action): boolean {
-  if (action.kind !== 'log') return false;
-  const event = action.events[0] as number;
-  // A line can also come from another kind of event, which has no level.
-  if (trace.kinds[event] !== Kind.log) return false;
-  const text = contentOf(action);
-  // The level alone would mislead, because programs also write their debug output to stderr.
-  if (continuationLine.test(text) || debugLine.test(text)) return false;
-  const level = logLevelNames[trace.arg(event, argument('log', 'level'))];
-  return level === 'warning' || level === 'error' || warningLine.test(text);
-}
-
-/** Returns, among a process's actions, its last change to each file right after a log line. */
-function changesAfter(line: Action, actions: readonly Action[]): Action[] {
-  const changes = actions
-    .filter(({ order, atNs }) => order > line.order && atNs < line.atNs + rightAfterNs)
-    .filter((action) => action.kind === 'file')
-    .filter(({ change }) => change.kind !== 'sync');
-  return lastOfEach(changes, ({ change }) => change.path).slice(-changesMax);
+  const lines = before.filter((action) => action.order > previousStartOrder && isWarning(trace, action));
+  return [...groupBy(lines, shapeOf).values()].map(([first]) => first).slice(-warningsMax);
 }
 
 // --- Rendering
@@ -166,12 +133,4 @@ function describeEndedConnection(run: RunActions, connection: Connection, crash:
   const isInjected = faultEvent !== undefined && run.capture.trace.kinds[faultEvent] === Kind.fault;
   const fault = isInjected ? faultEvent : undefined;
   return { label, fault, source: opened.source, actions: [openingOf(connection), lastMessage] };
-}
-
-/** Quotes a warning, without the logger's timestamp. */
-function describeWarning({ line, changes }: Warning, machine: string): DraftFinding {
-  const text = abridge(contentOf(line).replace(timestampPrefix, ''), warningLengthMax);
-  const fields = { time: formatShortTime(line.atNs), machine, text };
-  const label = msg('crash/warning', 'Before that, at {time}, {machine} logged: {text}', fields);
-  return { label, actions: [line, ...changes] };
 }

@@ -10,6 +10,8 @@ import { diagnoseRace } from './race.ts';
 /** Returns the diagnosis of a hang, a crash or a race. A race may be the cause of the other two. */
 export function diagnose(run: RunActions, violation: Violation): DraftDiagnosis | undefined {
   const effect = diagnoseHang(run, violation) ?? diagnoseCrash(run, violation);
+  // A hang has been traced to its cause if it has `lanes`. The last stall need not be related to that.
+  if (effect?.kind === 'hang' && effect.lanes !== undefined) return effect;
   const race = diagnoseRace(run, violation);
   if (effect === undefined || race === undefined) return effect ?? race;
   return { ...effect, findings: [...effect.findings, ...race.findings] };

@@ -23,6 +23,8 @@ export interface DraftDiagnosis extends Pick<Diagnosis, 'kind'> {
   readonly findings: readonly DraftFinding[];
   /** The lanes that take part. If set, the diagram leaves out the others. */
   readonly lanes?: ReadonlySet<number>;
+  /** The first error that lasts, if there is one. */
+  readonly firstError?: Action | undefined;
 }
 
 /** Formats a line of code as `app.js:7`. */

@@ -3,6 +3,7 @@
  *
  *     1 replay     with a recorder: source lines, headers, bodies and the services' events
  *     up to 3      each without one suspected fault, until one passes
+ *     up to 16     without that fault in other timings, until one fails alike (control.ts)
  *     up to 6      with that fault at other times
  *
  * A long run gets fewer of the optional replays, and each ends at the violation that decides it. The budget
@@ -44,6 +45,7 @@ import {
   type MessageAction,
 } from './action.ts';
 import { align, counterparts, describeDifference, firstDifference } from './compare.ts';
+import { runControls } from './control.ts';
 import { completeDiagnosis, diagnose } from './diagnose.ts';
 import { distinctSummaries } from './distinguish.ts';
 import { faultGroupsOf, withFaultGroupMoved, withoutFaultGroup } from '../search/fault_edits.ts';
@@ -97,7 +99,10 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const analysis = analyze(capture, violation, faultGroupsOf(file, faultTypes));
   // Each replay derives the faults of the final recovery phase again, so they are not part of its input.
   const schedule = withoutRecovery(info.faultSchedule);
-  const failure = { ...analysis, passing: findPassing(analysis, schedule, budget) };
+  const suspected = { ...analysis, passing: findPassing(analysis, schedule, budget) };
+  const control = runControls(suspected, schedule, budget);
+  // If the fault is not needed, the passing run was luck, and a comparison with it would mislead.
+  const failure = control?.failing === undefined ? suspected : analysis;
   const window = findFaultWindow(failure, schedule, budget);
   const selection = select(failure);
   // A crash may have kept the failing run from reaching a wrapper's other callers.
@@ -113,6 +118,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     ...(diagnosis && { diagnosis: completeDiagnosis(diagnosis, code.excerptOf) }),
     ...drawDiagram(failure, selection, code),
     ...(accounts.figures.length > 0 && { figures: accounts.figures }),
+    ...(control && { control }),
     ...(window && { window }),
   };
   const detail = detailOf(failure.run, selection.endNs, code);
@@ -149,9 +155,14 @@ function findPassing(
 ): Passing | undefined {
   const { faultGroups, actions, endNs } = select(failure);
   // `schedule` does not include the recovery phase, so a fault of that phase cannot be removed from it.
-  for (const faultGroup of faultGroups.filter(({ inRecovery }) => !inRecovery).slice(0, removalsMax)) {
+  const suspects = faultGroups.filter(({ inRecovery }) => !inRecovery);
+  for (const faultGroup of suspects.slice(0, removalsMax)) {
     const passingCapture = budget.recordIfPassing(withoutFaultGroup(schedule, faultGroup));
     if (passingCapture === undefined) continue;
+    // Without one fault, the trigger of another may never fire. The pass may then be due to either.
+    const wasInjected = ({ kind, atNs }: FaultGroup): boolean =>
+      passingCapture.info.faultSchedule.some((entry) => entry.kind === kind && entry.atNs >= atNs);
+    if (!suspects.every((other) => other === faultGroup || wasInjected(other))) continue;
     const run = new RunActions(passingCapture);
     // The clients' first difference says nothing about a failure inside a service.
     if (failure.isExplainedByService) return { run, faultGroup, difference: undefined };

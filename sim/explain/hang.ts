@@ -4,7 +4,7 @@
  *     c1 --connects--> app --awaits a response--> store
  *        nothing listens     the connection is half-open, and has no keep-alive
  *
- * For each process, the first of these that applies gives the findings:
+ * A process's findings start with its first error that lasts, followed by the first of these that applies:
  *
  *     dead connection    its request, what killed the connection, and what could notice that
  *     pending call       the chain through locks, pools and handlers (wait_graph.ts). A cycle is a deadlock
@@ -25,10 +25,11 @@ import { noFailure } from '../run/machines/process.ts';
 import { readSourceLines } from '../run/world/location.ts';
 import type { Snapshot } from '../run/world/snapshot.ts';
 import type { Violation } from '../trace/violation.ts';
-import { type Action, lanesOf, type MessageAction } from './action.ts';
+import { byOrder, lanesOf, type MessageAction } from './action.ts';
 import { HangState, type StuckTask, waitStartNs } from './blockers.ts';
 import { type Connection, findDeath, isDead, isOutgoing } from './connections.ts';
 import type { DraftDiagnosis } from './diagnosis.ts';
+import { findLastingError } from './first_error.ts';
 import {
   findConnectionProblems,
   findEnd,
@@ -45,7 +46,7 @@ import { lastOfEach } from './lists.ts';
 import type { RunActions } from './run_actions.ts';
 import type { Waiter } from './wait_graph.ts';
 
-const findingsMax = 7;
+const findingsMax = 8;
 /** The most waiting lines of code that are reported for one process. */
 const tasksMax = 2;
 const waitNsMin = 250 * nsPerMs;
@@ -67,11 +68,11 @@ export function diagnoseHang(run: RunActions, violation: Violation): DraftDiagno
   const { facts, lanes } = analyzeDeadlock(hang) ?? analyzeWaits(hang, violation);
   if (facts.length === 0) return undefined;
   const findings = facts.map((fact) => describeHangFact(fact, hang));
-  const hasDefiniteCause = lanes !== undefined;
-  if (!hasDefiniteCause) return { kind: 'hang', findings };
+  const firstError = facts.flatMap((fact) => (fact.kind === 'error' ? fact.first : [])).sort(byOrder)[0];
+  if (lanes === undefined) return { kind: 'hang', findings, firstError };
   const shown = findings.flatMap(({ actions = [] }) => actions).filter((action) => action !== undefined);
   // With a definite cause, the diagram is limited to its lanes and those of the findings' actions.
-  return { kind: 'hang', findings, lanes: new Set([...lanes, ...shown.flatMap(lanesOf)]) };
+  return { kind: 'hang', findings, firstError, lanes: new Set([...lanes, ...shown.flatMap(lanesOf)]) };
 }
 
 /** Whether the scenario's final `check` has reported the violation. */
@@ -202,6 +203,11 @@ class FactCollector {
     const { hang } = this;
     if (this.visited.has(lane) || hang.run.internalLanes.has(lane)) return;
     this.visited.add(lane);
+    const errors = findLastingError(hang.run, hang.actionsOf(lane), hang.cutoffNs);
+    const [first] = errors;
+    if (first !== undefined) this.add({ kind: 'error', lane, first, count: errors.length });
+    // In a crash loop, the state of the latest process adds nothing.
+    if (first?.kind === 'process') return;
     const processExit = findEnd(hang, lane);
     const blocker = hang.blockerOf(lane);
     // A process that has ended waits for nothing, but a lost connection may be why it ended.
@@ -335,29 +341,23 @@ class FactCollector {
     const loop = findLoop(hang, lane);
     const addedTasks = this.addTasks(lane);
     this.add(findFullBuffer(hang, lane), ...findConnectionProblems(hang, lane), loop);
-    // The timers show whether a wait has a timeout, which is irrelevant for a process that only loops.
-    if (addedTasks.length > 0 || loop === undefined) this.addTimers(lane);
-    // Suspect the server that the loop calls, or else that of the newest open connection.
-    const repeatedAction = loop?.first;
-    const server = this.suspectServerOf(lane, repeatedAction);
-    if (server !== undefined) this.visit(server);
+    // The timers show whether a wait has a timeout. A loop is no wait, and a mutex cannot have one.
+    const mayTimeOut = addedTasks.length > 0 ? addedTasks[0]?.reason !== 'lock' : loop === undefined;
+    if (mayTimeOut) this.addTimers(lane);
+    // Suspect the server that the loop calls, or else that of the newest open connection if it waits too.
+    if (loop?.first.kind === 'message') return this.visit(loop.first.to);
+    const server = hang.connectionsOf(lane).findLast((each) => each.isOpen && isOutgoing(each))?.peer;
+    if (server !== undefined && hang.blockerOf(server).kind !== 'none') this.visit(server);
   }
 
-  /**
-   * Returns the server that may hold up a process: the receiver of the action that it keeps repeating, or
-   * else the server of its newest open connection, if that server waits for something too.
-   */
-  private suspectServerOf(lane: number, repeated: Action | undefined): number | undefined {
-    if (repeated?.kind === 'message') return repeated.to;
-    const server = this.hang.connectionsOf(lane).findLast((each) => each.isOpen && isOutgoing(each))?.peer;
-    return server !== undefined && this.hang.blockerOf(server).kind !== 'none' ? server : undefined;
-  }
-
-  /** Adds a few of a lane's stuck tasks, and returns them. Two waits for mutexes suggest a deadlock. */
+  /** Adds a few of a lane's stuck tasks, and returns them. */
   private addTasks(lane: number, candidates = this.hang.stuckTasksOf(lane)): StuckTask[] {
     const tasks = this.selectTasks(candidates);
-    for (const task of tasks) this.add({ kind: 'stuckTask', lane, task });
-    if (tasks.filter(({ reason }) => reason === 'lock').length === 2) this.add({ kind: 'twoMutexes', lane });
+    for (const task of tasks)
+      this.add(
+        { kind: 'stuckTask', lane, task },
+        task.lastLock && { kind: 'lastLock', lane, ...task.lastLock },
+      );
     return tasks;
   }
 
@@ -371,6 +371,9 @@ class FactCollector {
       : candidates;
     // The candidates are sorted, and the likeliest cause decides between the user's code and libraries.
     const [likeliest] = tasks;
+    // The finding about a mutex also states where its holder waits. Any other kind of wait may well be idle.
+    if (likeliest?.lastLock?.hasEnded === true) return [likeliest];
+    if (likeliest?.lastLock) return tasks.filter(({ reason }) => reason === 'lock').slice(0, tasksMax);
     return tasks.filter(({ isInLibrary }) => isInLibrary === likeliest?.isInLibrary).slice(0, tasksMax);
   }
 

@@ -8,7 +8,7 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
-import type { ArmedTimer } from '../run/world/snapshot.ts';
+import type { ArmedTimer, LastLock } from '../run/world/snapshot.ts';
 import type { SourceLine } from '../trace/violation.ts';
 import { timeoutMsMax } from '../world/timeouts.ts';
 import {
@@ -24,6 +24,7 @@ import {
 } from './action.ts';
 import type { HangState, StuckTask } from './blockers.ts';
 import { type Connection, type Death, isOutgoing, unansweredOn } from './connections.ts';
+import { isWarning } from './first_error.ts';
 import type { WaitFact } from './wait_graph.ts';
 
 /** An armed timer. It `isPostponed` if the program keeps restarting it before it fires. */
@@ -32,14 +33,15 @@ export type Timer = ArmedTimer & { readonly isPostponed: boolean };
 /** A fact about the process on a lane. */
 export type ProcessFact = { readonly lane: number } & Readonly<
   | WaitFact
-  | { kind: 'idleHolder' | 'twoMutexes' }
+  | { kind: 'idleHolder' }
+  | { kind: 'error'; first: Action; count: number }
   | { kind: 'ended'; end: LocalAction; before: Action | undefined }
   | { kind: 'idleExit'; end: LocalAction; before: Action | undefined; awaited: SourceLine | undefined }
   | { kind: 'ignoredRequests'; first: MessageAction; count: number; lastAnswered: Action | undefined }
   | { kind: 'stuckTask'; task: StuckTask }
   | { kind: 'timers'; timers: readonly Timer[] }
   | { kind: 'loop'; first: Action; repetitions: readonly Action[] }
-  | { kind: 'lastLookup'; name: string; atNs: number }
+  | ({ kind: 'lastLock' } & LastLock)
 >;
 
 /** A fact about one end of a connection. */
@@ -49,10 +51,9 @@ export type ConnectionFact = { readonly connection: Connection } & Readonly<
   | { kind: 'silent'; sinceNs: number; lastDelivered: Action | undefined }
   | { kind: 'dead'; death: Death }
   | { kind: 'undetected'; timers: readonly Timer[] | undefined }
-  | { kind: 'reconnects'; count: number; sinceNs: number }
   | { kind: 'notReopened'; endedNs: number; nextLog: Action | undefined }
   | { kind: 'unfinishedResponse'; call: Action; response: Leg }
-  | { kind: 'omittedRequest' | 'quiet'; call: Action }
+  | { kind: 'omittedRequest'; call: Action }
 >;
 
 /** The content of one sentence of the diagnosis. */
@@ -112,9 +113,11 @@ export function findIgnoredRequests(hang: HangState, lane: number): FactOf<'igno
   };
 }
 
-/** Finds the action that a lane keeps repeating instead of making progress. */
+/** Finds the action that a lane keeps repeating instead of making progress, other than an error. */
 export function findLoop(hang: HangState, lane: number): FactOf<'loop'> | undefined {
-  const actions = hang.actionsOf(lane).filter((action) => !isHousekeeping(action));
+  const actions = hang
+    .actionsOf(lane)
+    .filter((action) => !isHousekeeping(action) && !isWarning(hang.run.capture.trace, action));
   const loops = [...groupBy(actions, shapeOf).values()].filter(
     (similar) => similar.filter(({ atNs }) => atNs > hang.cutoffNs).length >= repeatsMin,
   );
@@ -175,7 +178,7 @@ export function findFullBuffer(hang: HangState, lane: number): HangFact | undefi
   return connection && { kind: 'bufferFull', connection };
 }
 
-/** Finds, for each of a lane's newest servers, whether it keeps reconnecting, is quiet or is disconnected. */
+/** Finds, for each of a lane's newest servers, why it is quiet or how it was disconnected. */
 export function findConnectionProblems(hang: HangState, lane: number): HangFact[] {
   const byServer = groupBy(hang.connectionsOf(lane).filter(isOutgoing), ({ address }) => address);
   const facts: (HangFact | undefined)[] = [];
@@ -183,39 +186,26 @@ export function findConnectionProblems(hang: HangState, lane: number): HangFact[
   const toNewestServers = [...byServer.values()].slice(-serversMax);
   for (const toServer of toNewestServers) {
     const newest = toServer.at(-1) as Connection;
-    const hasConnectedRecently = newest.opened.atNs > hang.cutoffNs;
+    if (newest.opened.atNs > hang.cutoffNs) continue;
     // A process can still hold a socket open after its connection is over, as after a reset.
     const live = toServer.findLast(({ isOpen, state: socket }) => isOpen && socket.state !== 'over');
-    if (hasConnectedRecently) facts.push(findReconnects(hang, newest, toServer));
-    else if (live !== undefined) facts.push(findWhyQuiet(hang, live, toServer));
-    else if (!hasEndedNormally(hang, newest)) facts.push(...disconnectionFacts(hang, newest));
+    if (live !== undefined) facts.push(findWhyQuiet(live, toServer));
+    else if (!hasEndedNormally(hang, newest)) facts.push(findDisconnection(hang, newest));
   }
   return facts.filter((fact) => fact !== undefined);
 }
 
-/** Finds a loop of reconnects among a process's connections to one server. */
-function findReconnects(hang: HangState, newest: Connection, toServer: Connection[]): HangFact | undefined {
-  const count = toServer.filter(({ opened }) => opened.atNs > hang.cutoffNs).length;
-  // A reconnect must succeed and be used. Otherwise these are only attempts to connect.
-  const isConnected = toServer.some(({ isOpen }) => isOpen);
-  const newestHasTraffic = newest.received.length + newest.sent.length > 0;
-  if (count < repeatsMin || !isConnected || !newestHasTraffic) return undefined;
-  return { kind: 'reconnects', connection: newest, count, sinceNs: hang.cutoffNs };
-}
-
 /**
  * Finds why nothing happens on a healthy connection: the server has not finished a response, or the client
- * forgot a request after reconnecting, or it has just stopped sending. Returns undefined if none applies.
+ * forgot a request after reconnecting. Returns undefined if it is merely idle.
  * `toServer` is all of the client's connections to that server, including closed ones.
  */
-function findWhyQuiet(hang: HangState, connection: Connection, toServer: Connection[]): HangFact | undefined {
+function findWhyQuiet(connection: Connection, toServer: Connection[]): HangFact | undefined {
   const last = connection.sent.at(-1);
   if (last?.response?.isUnfinished === true)
     return { kind: 'unfinishedResponse', connection, call: last, response: last.response };
   const omitted = findOmittedRequest(connection, toServer);
-  if (omitted !== undefined) return { kind: 'omittedRequest', connection, call: omitted };
-  const hasGoneQuiet = last !== undefined && last.atNs <= hang.cutoffNs;
-  return hasGoneQuiet ? { kind: 'quiet', connection, call: last } : undefined;
+  return omitted && { kind: 'omittedRequest', connection, call: omitted };
 }
 
 /**
@@ -241,18 +231,12 @@ function hasEndedNormally(hang: HangState, { lane, sent, state }: Connection): b
   return hang.actionsOf(lane).some(({ kind, order }) => kind === 'message' && order > answered.order);
 }
 
-/** Returns the end of a connection that was never replaced, and a later DNS lookup that led to no new one. */
-function disconnectionFacts(hang: HangState, connection: Connection): HangFact[] {
+/** Returns the end of a connection that was never replaced. */
+function findDisconnection(hang: HangState, connection: Connection): HangFact {
   const { lane, state } = connection;
   // TCP may end a closed socket's connection only after the snapshot, or never (null).
   const endedNs = Math.min(state.endedNs ?? Infinity, hang.snapshot.atNs);
   // The next log line may show how the program reacted.
   const nextLog = hang.actionsOf(lane).find(({ atNs, kind }) => kind === 'log' && atNs >= endedNs);
-  const facts: HangFact[] = [{ kind: 'notReopened', connection, endedNs, nextLog }];
-  const { lookups } = hang.run.capture.recorder;
-  const lookup = lookups.findLast((each) => each.lane === lane && each.order < hang.snapshot.order);
-  // A recent lookup may still lead to a connection, so only an old one counts.
-  if (lookup !== undefined && lookup.atNs > endedNs && lookup.atNs <= hang.cutoffNs)
-    facts.push({ kind: 'lastLookup', ...lookup });
-  return facts;
+  return { kind: 'notReopened', connection, endedNs, nextLog };
 }

@@ -3,20 +3,20 @@
  * `actions` that the diagram shows for it, the most important first. An undefined action is skipped. A task
  * is a pending `await` or a blocked goroutine. Its `since` is the start of its wait, if that is known, and
  * `inside` is the line in a library to which its own line has led.
- * The snapshot is the state of all processes when the hang was detected. `noteAt(place, style, label)`
- * creates an action for a row of the diagram that has no trace event.
+ * The snapshot is the state of all processes when the hang was detected.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { formatShortDuration } from '../faults/fault.ts';
 import { formatShortTime } from '../faults/schedule.ts';
-import type { BlockedTask, Snapshot } from '../run/world/snapshot.ts';
-import { abridge, type Action, noteAt, outcomeOf } from './action.ts';
+import type { BlockedTask } from '../run/world/snapshot.ts';
+import { abridge, type Action, outcomeOf } from './action.ts';
 import { labelOf, quote } from './action_text.ts';
 import { type HangState, waitStartNs } from './blockers.ts';
 import { type Connection, type Death, openingOf } from './connections.ts';
 import { type DraftFinding, placeOf, placeSuffix, quoteWithPlace } from './diagnosis.ts';
 import type { ConnectionFact, FactOf, HangFact, ProcessFact, Timer } from './hang_facts.ts';
+import { describeError } from './first_error.ts';
 import { lastOfEach } from './lists.ts';
 
 const outcomeLengthMax = 48;
@@ -71,18 +71,23 @@ function describeProcessFact(fact: ProcessFact, hang: HangState): DraftFinding {
           { machine },
         ),
       };
-    case 'twoMutexes':
-      return {
-        label: msg(
-          'hang/mutexes',
-          'This is a deadlock if each of the two holds the lock that the other waits for. Go does not record the holders.',
-        ),
-      };
-    case 'lastLookup': {
-      const fields = { name: fact.name, time: formatShortTime(fact.atNs) };
-      return { label: msg('hang/last-lookup', 'Its last DNS lookup was that of {name} at {time}.', fields) };
-    }
+    case 'error':
+      return describeError(hang.run, fact.first, fact.count);
+    case 'lastLock':
+      return describeLastLock(fact);
   }
+}
+
+/** States where the mutex of the previous sentence was locked, and where that goroutine is now. */
+function describeLastLock({ source, waitsAt, hasEnded }: FactOf<'lastLock'>): DraftFinding {
+  const waits =
+    waitsAt && msg('hang/locker-waits', ' Its goroutine waits at {place}.', { place: placeOf(waitsAt) });
+  const now = hasEnded ? msg('hang/locker-ended', ' Its goroutine has ended.') : (waits ?? '');
+  const fields = { place: placeOf(source), now };
+  return {
+    source,
+    label: msg('hang/last-lock', 'The last Lock that acquired the mutex came from {place}.{now}', fields),
+  };
 }
 
 /** States how far a request without a response has got: it is unread, read, or waits for a database lock. */
@@ -112,8 +117,8 @@ function describePendingCall(
 }
 
 /** States where a process waits for a connection from its pool. */
-function describePoolWait({ lane, task, openCount }: FactOf<'poolWait'>, machine: string): DraftFinding {
-  const { source, since } = task;
+function describePoolWait({ task, openCount }: FactOf<'poolWait'>, machine: string): DraftFinding {
+  const { source } = task;
   // The pool is identified by its library's line, or by the caller's if that is unknown.
   const lineInPool = task.inside ?? source;
   const time = formatShortTime(waitStartNs(task));
@@ -122,10 +127,7 @@ function describePoolWait({ lane, task, openCount }: FactOf<'poolWait'>, machine
     '{machine} has waited at {place} since {time} for a connection from its pool ({pool}). Its pools have {count} open.',
     { machine, place: placeOf(source), pool: placeOf(lineInPool), time, count: openCount },
   );
-  const row = msg('explain/waits-for-pool', 'waits for a connection from its pool');
-  // Without a known start, the wait has no place in the diagram.
-  const start = since === undefined ? undefined : noteAt({ ...since, lane, source }, 'operation', row);
-  return { label, source, actions: [start] };
+  return { label, source };
 }
 
 /** States which SQL session holds the lock, or the pooled connection, of the previous sentence. */
@@ -204,11 +206,8 @@ function describeStuckTask(fact: FactOf<'stuckTask'>, machine: string, hang: Han
     '{machine} has waited at {place} for {what} since {time} ({duration}).{others}',
     { ...fields, time: formatShortTime(since.atNs), duration },
   );
-  const row = msg('explain/waits', 'starts to wait for {what}', { what });
-  const start = noteAt({ ...since, lane: fact.lane, source }, 'operation', row);
-  // Besides a time, `since` has the event that the process was handling.
-  const actionBeforeWait = hang.run.causeOf(since);
-  return { label, source, actions: [start, actionBeforeWait] };
+  // The action before the wait is only context, so there is no main one.
+  return { label, source, actions: [undefined, hang.run.causeOf(since)] };
 }
 
 /** Names the thing that a task waits for: `a mutex`, or `a promise in pg/client.js:7`. */
@@ -279,13 +278,13 @@ function describeRepeated(action: Action): StructuredMessage {
 // --- Connections
 
 /** Returns the finding for a fact about one end of a connection. `sent` is that end's messages, in order. */
-function describeConnectionFact(fact: ConnectionFact, { run, snapshot }: HangState): DraftFinding {
+function describeConnectionFact(fact: ConnectionFact, { run }: HangState): DraftFinding {
   const { lane, peer, address, opened, sent } = fact.connection;
   const machine = run.nameOf(lane);
   const connectAction = openingOf(fact.connection);
   switch (fact.kind) {
     case 'unanswered':
-      return describeUnanswered(fact, machine, snapshot);
+      return describeUnanswered(fact, machine);
     case 'silent':
       return describeSilence(fact, machine);
     case 'dead':
@@ -313,14 +312,6 @@ function describeConnectionFact(fact: ConnectionFact, { run, snapshot }: HangSta
       );
       return { label, actions: [sent.at(-1)] };
     }
-    case 'reconnects': {
-      const label = msg(
-        'hang/reconnects',
-        '{machine} has connected to {address} {count} times since {time}.',
-        { machine, address, count: fact.count, time: formatShortTime(fact.sinceNs) },
-      );
-      return { label, actions: [connectAction, sent.at(-1)] };
-    }
     case 'unfinishedResponse': {
       const label = msg(
         'hang/unfinished',
@@ -337,21 +328,13 @@ function describeConnectionFact(fact: ConnectionFact, { run, snapshot }: HangSta
       );
       return { label, source: fact.call.source, actions: [fact.call, connectAction, sent.at(-1)] };
     }
-    case 'quiet': {
-      const label = msg(
-        'hang/quiet',
-        "{machine}'s connection to {address} is open, but it has sent nothing on it since {call} at {time}.",
-        { machine, address, time: formatShortTime(fact.call.atNs), call: quote(fact.call) },
-      );
-      return { label, actions: [fact.call] };
-    }
   }
 }
 
 /** States which requests on a dead connection have had no response. */
-function describeUnanswered(fact: FactOf<'unanswered'>, machine: string, snapshot: Snapshot): DraftFinding {
+function describeUnanswered(fact: FactOf<'unanswered'>, machine: string): DraftFinding {
   const { connection, first, later, lastDelivered } = fact;
-  const { lane, address } = connection;
+  const { address } = connection;
   const fields = { machine, address, call: quote(first), time: formatShortTime(first.atNs) };
   const label =
     later.length === 0
@@ -361,12 +344,8 @@ function describeUnanswered(fact: FactOf<'unanswered'>, machine: string, snapsho
           '{machine} sent {call} to {address} at {time}, and {count} more on that connection, and has had no response.',
           { ...fields, count: later.length },
         );
-  // Without this row, a later call on another connection looks like the response.
-  const row = msg('explain/unanswered', 'still has no response to {call} of {time}', fields);
-  // The row is placed at the snapshot's time, and links to the request's events in the viewer.
-  const stillWaiting = noteAt({ ...snapshot, lane, events: first.events }, 'process', row);
   // `lastDelivered`, a message in either direction, shows when the connection last worked.
-  return { label, actions: [first, stillWaiting, openingOf(connection), lastDelivered, later.at(-1)] };
+  return { label, actions: [first, openingOf(connection), lastDelivered, later.at(-1)] };
 }
 
 /** States since when a connection that is still open has delivered nothing. */
@@ -376,18 +355,11 @@ function describeSilence(
 ): DraftFinding {
   const { address, opened } = connection;
   const fields = { machine, address, place: placeSuffix(opened.source), time: formatShortTime(sinceNs) };
-  const label =
-    lastDelivered === undefined
-      ? msg(
-          'hang/unused-connection',
-          '{machine} still holds a connection with {address}{place}, on which no message has been delivered since it was opened at {time}.',
-          fields,
-        )
-      : msg(
-          'hang/silent-connection',
-          '{machine} still holds a connection with {address}{place}, whose last message was delivered at {time}.',
-          fields,
-        );
+  const label = msg(
+    'hang/silent-connection',
+    '{machine} still holds a connection with {address}{place}, on which no message has been delivered since {time}.',
+    fields,
+  );
   return { label, source: opened.source, actions: [lastDelivered, openingOf(connection)] };
 }
 

@@ -46,21 +46,26 @@ export class ReplayBudget {
     return replay?.outcome.verdict?.passed === true ? captureOf(replay) : undefined;
   }
 
-  /** Returns the outcome of the run with other faults, or undefined if the budget is used up. */
+  /** Returns the outcome of the run with other faults or another seed, unless the budget is used up. */
   outcomeOf(
     faultSchedule: readonly ScheduledFault[],
     isDecided: (soFar: Outcome) => boolean,
+    seed?: string,
   ): Outcome | undefined {
-    return this.runOptional(faultSchedule, { isDecided })?.outcome;
+    return this.runOptional(faultSchedule, { isDecided }, seed)?.outcome;
   }
 
   /**
    * Spends one replay, if any is left, on the failing run's inputs with another schedule. A known outcome is
    * reused, unless it is a pass and `options.capture` asks for a recording of its messages.
    */
-  private runOptional(faultSchedule: readonly ScheduledFault[], options: ReplayOptions): Replay | undefined {
+  private runOptional(
+    faultSchedule: readonly ScheduledFault[],
+    options: ReplayOptions,
+    seed?: string,
+  ): Replay | undefined {
     if (this.left <= 0) return undefined;
-    const edited = { ...caseOf(this.failing.info), faultSchedule };
+    const edited = { ...caseOf(this.failing.info), faultSchedule, ...(seed !== undefined && { seed }) };
     const known = this.replayer.known(edited);
     // Only a passing run is compared with the failure, so a failing one needs no recording.
     const needsRecording = options.capture !== undefined && known?.verdict?.passed === true;

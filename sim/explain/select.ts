@@ -4,6 +4,7 @@
  *
  *     evidence      what the violation cites, or else what its property read
  *     diagnosis     the actions behind the findings about a hang, a crash or a race (diagnose.ts)
+ *     errors        each program's first error that lasts (first_error.ts)
  *     causes        the ancestors of the evidence, and what went wrong among its descendants
  *     faults        for each fault, what it interrupted, the first message that it disrupted, and the retry
  *     services      the services' events, above all those that mention an id from a selected action
@@ -26,9 +27,8 @@
  * `end` is the time and the order at which the violation is complete. An id is a word with a digit, such as
  * `order-17`. A `faultPenalty` lowers the scores of a fault's effects: the less likely the fault, the more.
  */
-import { nsPerMs } from '../../core/limits.ts';
-import { isMessage, type MessageField, msg } from '../base/message.ts';
-import { formatShortTime } from '../faults/schedule.ts';
+import { groupBy } from '../base/group_by.ts';
+import { isMessage, type MessageField } from '../base/message.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Violation } from '../trace/violation.ts';
@@ -43,11 +43,11 @@ import {
   lanesOf,
   lastEventAt,
   type MessageAction,
-  noteAt,
   outcomeOf,
   shapeOf,
 } from './action.ts';
 import type { Failure } from './failure.ts';
+import { findLastingError } from './first_error.ts';
 import { lastOfEach, sortByPreference } from './lists.ts';
 import type { RunActions } from './run_actions.ts';
 import { disrupts, interruptsProcess, suspectFaults } from './suspect_faults.ts';
@@ -75,10 +75,6 @@ const chainMax = 3;
 const examplesMax = 2;
 const effectsMax = 6;
 const effectDepthMax = 3;
-const lossesExaminedMax = 100;
-/** A change to a file is recent if it is among this many last actions, and within this time. */
-const recent = { actions: 4, ns: 100 * nsPerMs };
-const silenceNsMin = 2000 * nsPerMs;
 /** A value that more actions mention identifies at most the action that introduced it. */
 const rareMentionsMax = 8;
 /** A value that more actions mention identifies nothing. */
@@ -119,14 +115,12 @@ const Penalty = {
   /** Only keeps the order of a list. */
   tieBreak: 1,
   perFault: 3,
-  perOlderChange: 3,
   perRead: 5,
   /** For each step along a chain of causes or a sequence. */
   perStep: 7,
   consequence: 12,
   /** For an action that is only context: a cause, an earlier action, or a bare BEGIN. */
   context: 14,
-  recentChange: 30,
   ordinaryEffect: 32,
   ordinaryInSameTurn: 50,
 } as const;
@@ -146,6 +140,8 @@ class Selector {
   private readonly evidence: Set<Action>;
   private readonly cited: readonly Action[];
   private readonly end: ViolationEnd;
+  /** The time of the violation, or of the first exit of a crash loop. Nothing later can be the cause. */
+  private readonly failedNs: number;
   /** The actions up to the violation. */
   private readonly actions: readonly Action[];
 
@@ -156,6 +152,8 @@ class Selector {
     this.evidence = new Set(failure.accounts.flaws);
     this.cited = citedBy(failure.violation, this.run.all);
     this.end = endOfViolation(failure, this.cited);
+    const firstError = failure.diagnosis?.firstError;
+    this.failedNs = firstError?.kind === 'process' ? firstError.atNs : this.end.atNs;
     this.actions = this.run.all.filter((action) => this.canExplainViolation(action));
   }
 
@@ -167,6 +165,7 @@ class Selector {
     const citesNothing = this.cited.length === 0;
     for (const step of accounts.steps) this.nominate(step, Score.diagnosed);
     for (const action of this.cited) this.addEvidence(action, Score.cited);
+    if (needsGuesses) this.addLastingErrors();
     this.addDiagnosis();
     // The actions that the property read stand in for cited ones.
     if (citesNothing) this.addReads();
@@ -176,7 +175,7 @@ class Selector {
       this.nominateEach(mentions, Score.mentionsValue);
       this.addTransactions(mentions);
     }
-    const faultGroups = suspectFaults(this.failure, [...this.scores.keys()], this.end.atNs);
+    const faultGroups = suspectFaults(this.failure, [...this.scores.keys()], this.failedNs);
     if (needsGuesses) {
       faultGroups.forEach((fault, position) => this.addConsequences(fault, position * Penalty.perFault));
       // With no better lead, show where each program stopped.
@@ -197,6 +196,7 @@ class Selector {
 
   /** Rejects actions after the violation, a machine's first start, and a library's handshakes and pings. */
   private canExplainViolation(action: Action): boolean {
+    if (action.atNs > this.failedNs) return false;
     return this.startsByViolationEnd(action) && !isProcessChange(action, 'start') && !isHousekeeping(action);
   }
 
@@ -223,6 +223,18 @@ class Selector {
   /** Returns a lane's actions up to the violation. */
   private actionsOf(lane: number): Action[] {
     return this.actions.filter((action) => action.lane === lane);
+  }
+
+  /** Nominates each program's first error that lasts. The line of the diagnosed one is evidence. */
+  private addLastingErrors(): void {
+    for (const own of groupBy(this.actions, ({ lane }) => lane).values())
+      this.nominate(findLastingError(this.run, own, this.run.capture.world.healedNs)[0], Score.disrupted);
+    const error = this.failure.diagnosis?.firstError;
+    if (error === undefined) return;
+    const lines = this.actionsOf(error.lane).filter(
+      ({ kind, atNs }) => kind === 'log' && atNs === error.atNs,
+    );
+    this.addEvidence(error.kind === 'log' ? error : (lines.at(-1) ?? error), Score.diagnosed);
   }
 
   /** Nominates each finding's actions. The main one is sure of a row, unless it follows the violation. */
@@ -254,8 +266,6 @@ class Selector {
     this.nominate(action, score);
     // The cause of a client's operation is just its previous operation, which explains nothing.
     if (action.operation === undefined) this.addCauses(action, contextScore - Penalty.context);
-    // A log line reports the program's state, which its last changes to files may explain.
-    if (action.kind === 'log') this.addRecentChanges(action, contextScore - Penalty.recentChange);
     // The rest of this turn of the event loop. Each action's penalty depends on whether it is disrupted.
     this.addRestOfTurn(action, contextScore);
     this.addEffects(action, contextScore - Penalty.consequence, effectDepthMax);
@@ -266,18 +276,6 @@ class Selector {
     const sameTurn = this.actionsOf(lane).filter((each) => each.cause === cause && each.atNs === atNs);
     for (const next of sameTurn.filter((each) => each.order > order).slice(0, chainMax))
       this.nominate(next, score - (isDisrupted(next) ? Penalty.consequence : Penalty.ordinaryInSameTurn));
-  }
-
-  /**
-   * Nominates the file changes on an action's machine just before it, with lower scores for older ones. The
-   * trace does not record memory, so they are the best clue to the process's state.
-   */
-  private addRecentChanges({ lane, order, atNs }: Action, score: number): void {
-    const earlier = this.actionsOf(lane).filter((action) => action.order < order);
-    const newestFirst = earlier.slice(-recent.actions).reverse();
-    for (const [age, action] of newestFirst.entries())
-      if (action.kind === 'file' && atNs - action.atNs < recent.ns)
-        this.nominate(action, score - age * Penalty.perOlderChange);
   }
 
   /**
@@ -397,46 +395,17 @@ class Selector {
       if (!kept.includes(action)) this.scores.set(action, Math.min(score, Score.background));
   }
 
-  /**
-   * Nominates each program's last action and its causes, to show where it stopped. If a long silence follows,
-   * that gets a row too. A program is a bystander if some actions are nominated, but none involves it.
-   */
+  /** Nominates the last action and its causes for each program that is involved, or for all if none is. */
   private addLastActions(): void {
     const involved = this.involvedLanes();
     const programActions = this.actions.filter(
       ({ lane, kind }) => !this.run.internalLanes.has(lane) && kind !== 'service',
     );
     for (const last of lastOfEach(programActions, ({ lane }) => lane)) {
-      const isBystander = involved.size > 0 && !involved.has(last.lane);
-      // A bystander's action only fills a spare row. Its causes fall below `Score.min`, and get none.
-      const score = isBystander ? Score.min : Score.lastAction;
-      this.nominate(last, isDisrupted(last) ? score + disruptionBonus : score);
-      this.addCauses(last, score - Penalty.perStep);
-      if (this.fallsSilentAfter(last)) this.addSilence(last);
+      if (involved.size > 0 && !involved.has(last.lane)) continue;
+      this.nominate(last, Score.lastAction + (isDisrupted(last) ? disruptionBonus : 0));
+      this.addCauses(last, Score.lastAction - Penalty.perStep);
     }
-  }
-
-  /** Whether a program does nothing for a long time after this action, but goes on in the passing run. */
-  private fallsSilentAfter({ lane, atNs }: Action): boolean {
-    const { passing } = this.failure;
-    if (passing === undefined || this.end.atNs - atNs <= silenceNsMin) return false;
-    // Unlike `this.actions`, these include the pings of client libraries.
-    const messages = this.run.all
-      .filter((each) => each.kind === 'message')
-      .filter((each) => this.startsByViolationEnd(each));
-    const hasSent = messages.some((each) => each.lane === lane && each.atNs > atNs);
-    const hasResponded = messages.some(({ to, response }) => to === lane && response && response.atNs > atNs);
-    if (hasSent || hasResponded) return false;
-    // The two runs are identical up to the fault, so only an action after it counts.
-    const sinceNs = Math.max(atNs, passing.faultGroup.atNs);
-    return passing.run.all.some((each) => each.lane === lane && each.atNs > sinceNs);
-  }
-
-  /** Nominates a final row which says that a program has done nothing since this action. */
-  private addSilence({ lane, atNs, events, cause }: Action): void {
-    const since = formatShortTime(atNs);
-    const label = msg('explain/silent', 'has sent, logged and written nothing since {since}', { since });
-    this.nominate(noteAt({ ...this.end, lane, cause, events }, 'process', label), Score.disrupted);
   }
 
   // --- Faults and services
@@ -448,13 +417,23 @@ class Selector {
   private addConsequences(fault: FaultGroup, faultPenalty: number): void {
     const disrupted = this.actions.filter((action) => disrupts(fault, action));
     this.addDisruptedMessage(disrupted, faultPenalty);
-    const losses = disrupted.filter(({ kind }) => kind !== 'message').slice(-lossesExaminedMax);
-    const distinctLosses = lastOfEach(losses, shapeOf).sort(byOrder);
-    this.nominateEach(distinctLosses.slice(-chainMax), Score.disrupted - faultPenalty);
+    this.nominateEach(this.mainLosses(disrupted), Score.disrupted - faultPenalty);
     this.nominateEach(this.callsBeforeFailover(fault).slice(-examplesMax), Score.beforeFault - faultPenalty);
     const programs = fault.targets.filter((lane) => !this.run.internalLanes.has(lane));
     if (interruptsProcess(fault))
       for (const lane of programs) this.addInterruption(fault, lane, faultPenalty);
+  }
+
+  /** Returns the last lost or failed local work, once per file. Files that the evidence names come first. */
+  private mainLosses(disrupted: readonly Action[]): Action[] {
+    const keyOf = (action: Action): string => (action.kind === 'file' ? action.change.path : shapeOf(action));
+    const losses = lastOfEach(
+      disrupted.filter(({ kind }) => kind !== 'message'),
+      keyOf,
+    );
+    const evidence = [...valuesIn(this.failure.violation), ...[...this.evidence].map(contentOf)].join(' ');
+    const isNamed = (action: Action): boolean => evidence.includes(keyOf(action).replace(/.*\//, ''));
+    return sortByPreference(losses.sort(byOrder).reverse(), isNamed).slice(0, chainMax);
   }
 
   /** Nominates the most relevant `disrupted` message, its retry, and how the receiver acted on each. */

@@ -70,7 +70,9 @@ export function describeShrinking({ input, options, explanation }: RunInfo, shru
   const knobs = formatKnobs(options.knobs);
   // With one fault, the explanation's passing run is the control run.
   const removable = explanation?.faults.filter(({ inRecovery }) => inRecovery !== true);
-  const isKnown = removable?.length === (explanation?.passing === undefined ? 0 : 1);
+  const isKnown =
+    explanation?.control?.failing !== undefined ||
+    removable?.length === (explanation?.passing === undefined ? 0 : 1);
   return [
     ...(input === undefined ? [] : [`Input: ${input}`]),
     ...(knobs === '' ? [] : [`Knobs: ${knobs}`]),

@@ -6,6 +6,7 @@ import { printable } from '../../core/base/bytes.ts';
 import { abridge } from '../explain/action.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { Explanation, MessageFate, MessageStep, SourceExcerpt, Step } from '../trace/explanation.ts';
+import { describeControl } from '../trace/control_text.ts';
 import { formatFigure } from './figure_text.ts';
 import { formatViolation, plural } from './format.ts';
 import type { Violation, ViolationDetail } from '../trace/violation.ts';
@@ -47,16 +48,18 @@ function describeFaults({ faults, shrunk, steps }: Explanation): string {
   return `What led to it (shrunk to ${faults.length} of ${plural(shrunk.faultsBefore, 'fault')}${rest}):`;
 }
 
-/** The sentences about the passing run and the fault's window. */
-function describeComparison({ passing, faults, window }: Explanation): string[] {
+/** The sentences about the passing run, the control runs and the fault's window. */
+function describeComparison(explanation: Explanation): string[] {
+  const { passing, faults, window } = explanation;
   const fault = faults[passing?.withoutFault ?? -1];
-  if (fault === undefined) return [];
-  const difference = passing?.firstDifference?.label.message;
+  const difference = passing?.firstDifference?.label;
   return [
-    `Without the fault at ${formatShortTime(fault.atNs)} (${fault.label.message}), the same seed passes.`,
-    ...(difference === undefined ? [] : [`First difference: ${difference}.`]),
-    ...(window === undefined ? [] : [window.label.message]),
-  ];
+    fault &&
+      `Without the fault at ${formatShortTime(fault.atNs)} (${fault.label.message}), the same seed passes.`,
+    difference && `First difference: ${difference.message}.`,
+    describeControl(explanation)?.message,
+    window?.label.message,
+  ].filter((line) => line !== undefined);
 }
 
 /** Returns a violation's details, without those that its explanation shows as steps or as findings. */

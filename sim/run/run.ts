@@ -204,7 +204,7 @@ export class Run {
       recoverWithinMs: scenario.recoverWithinMs,
       isBusyWithoutFaults: (machines) => this.isBusyWithoutFaults(machines, request, reload),
     });
-    this.input = scenario.input && DrawnInput.draw(scenario.input, world.random, request.inputPath);
+    this.input = scenario.input && DrawnInput.draw(scenario.input, world.workloadRandom, request.inputPath);
     if (this.input !== undefined) world.addEvent('note', `input ${this.input.text}`);
     this.services = layout.groups.map((group) => {
       const instance = group.service.create({

@@ -194,7 +194,7 @@ export class Exits {
     if (fault === undefined || isFinal) {
       const hint =
         fault === undefined
-          ? msg('process/no-excuse', 'No fault explains this: it does not follow from a failed call.')
+          ? msg('process/no-excuse', 'No fault excuses this: it does not follow from a failed call.')
           : msg('process/not-restarted', 'A fault had reached it, but nothing restarts it.');
       return report(noFailure, message, ...(error?.hasEscaped === true ? [] : [hint]));
     }
@@ -348,10 +348,12 @@ function findExcuse(
   return faults.findLast(({ fault }) => fault.kind !== 'tcpSegmentation');
 }
 
-/** Describes an exit without a known error, with the machine's last lines. */
+/** Describes an exit without a known error, with the last lines since the process started. */
 function describeExit(host: ProcessHost, code: number): Pick<ProgramFailure, 'message' | 'context'> {
   const { world, name: machine } = host;
-  const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
+  const lines = world.logs.lines
+    .filter((line) => line.machine === machine && line.atNs >= host.root.startedAtNs)
+    .slice(-linesShown);
   // One handler may print every error and exit, so only that line tells its bugs apart.
   const last = lines.findLast((line) => line.atNs === world.scheduler.nowNs && /^[^\s}]/.test(line.text));
   const fields = { machine, code, ...(last && { text: last.text }) };

@@ -40,8 +40,9 @@ export function withoutFaultGroup(
   faultGroup: FaultGroup,
 ): ScheduledFault[] {
   const rest = schedule.filter((entry) => !faultGroup.entries.includes(entry));
-  // If only its repairs remain, drop them too: the shrinker has already run the empty schedule.
-  return rest.every((entry) => faultGroup.repairs.includes(entry)) ? [] : rest;
+  // If no fault remains, drop its repairs too: the shrinker has already run the empty schedule.
+  const others = rest.filter((entry) => !faultGroup.repairs.includes(entry));
+  return others.every((entry) => isAnnotation(entry) || isSetting(entry)) ? others : rest;
 }
 
 /**

@@ -10,7 +10,7 @@
  *   violations that a run reports as it goes, which are never withdrawn. `check` and the history checkers may
  *   accept a whole run although they would reject a prefix, so they are never called early.
  */
-import { type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
+import { isAnnotation, isSetting, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { FingerprintUnion } from '../trace/fingerprint.ts';
@@ -19,7 +19,7 @@ import type { ClientLoad, Knobs, RunInfo, Verdict } from '../trace/run_info.ts';
 import { DeterminismError } from '../world/guard.ts';
 import { eventsOf, workOf } from './budget.ts';
 
-/** The parts of a run that a replay may change. The scenario, the seed and the injected bugs are fixed. */
+/** The parts of a run that a replay may change. The scenario and the injected bugs are fixed. */
 export interface RunCase {
   readonly members: number;
   readonly clients: number;
@@ -35,6 +35,8 @@ export interface RunCase {
   readonly inputPath?: readonly number[];
   /** See `RunRequest.draftRecoveryMs`. */
   readonly draftRecoveryMs?: number;
+  /** Another timing of the run's seed: see `withTiming`. */
+  readonly seed?: string;
 }
 
 /**
@@ -74,6 +76,7 @@ export function caseKey(runCase: RunCase): string {
     knobs,
     inputPath = [],
     draftRecoveryMs,
+    seed,
   } = runCase;
   return JSON.stringify([
     members,
@@ -84,6 +87,7 @@ export function caseKey(runCase: RunCase): string {
     knobs,
     inputPath,
     draftRecoveryMs,
+    seed,
   ]);
 }
 
@@ -93,6 +97,8 @@ export interface Outcome {
   readonly verdict: Pick<Verdict, 'passed' | 'violations'> | null;
   /** The faults that were injected. */
   readonly faultSchedule: readonly ScheduledFault[];
+  /** When the first fault was injected, even if that was in the recovery phase. */
+  readonly firstFaultNs?: number | undefined;
   /** See `workOf`. */
   readonly work: number;
   /** Set if it was abandoned because it had too many events. */
@@ -216,6 +222,7 @@ function outcomeOf({ info, trace }: RunFile): Outcome {
   return {
     verdict: { passed, violations },
     faultSchedule: withoutRecovery(info.faultSchedule),
+    firstFaultNs: info.faultSchedule.find((each) => !isAnnotation(each) && !isSetting(each))?.atNs,
     work: workOf({ info, trace }),
   };
 }

@@ -42,9 +42,12 @@ export interface Explanation {
   /** Pictures of the object that the violation is about. Absent if there are none. */
   readonly figures?: readonly Figure[];
   /**
-   * The same run without the decisive fault. Absent if removing no single fault was found to make it pass.
+   * The same run without the decisive fault. Absent if removing no single fault was found to make it pass,
+   * or if a control run fails without it.
    */
   readonly passing?: PassingRun;
+  /** The test of whether the failure needs its faults. Absent if the run has no fault to remove. */
+  readonly control?: ControlRuns;
   /** The time window in which the decisive fault causes the failure. Absent if it was not moved. */
   readonly window?: FaultWindow;
 }
@@ -205,6 +208,18 @@ export interface PassingRun {
   readonly rows: readonly AlignedRow[];
   /** The first step in which a program behaves differently. Absent if no such step is shown. */
   readonly firstDifference?: { readonly row: number; readonly label: StructuredMessage };
+}
+
+/** Replays with the same workload and fewer faults, each in another timing. */
+export interface ControlRuns {
+  /** The one fault that they lack, as an index into `Explanation.faults`. Absent if they lack all. */
+  readonly withoutFault?: number;
+  /** Their number, which does not include the passing run. It is 0 if the budget allowed none. */
+  readonly tried: number;
+  /** The number of those that passed. */
+  readonly passed: number;
+  /** The last one, if it has the same violation: its seed, and whether any fault preceded that violation. */
+  readonly failing?: { readonly seed: string; readonly isAfterFault: boolean };
 }
 
 /** A row of the comparison. It has a step of at least one run. */

@@ -200,6 +200,14 @@ const explanation = z.object({
       firstDifference: z.object({ row: count, label: message }).optional(),
     })
     .optional(),
+  control: z
+    .object({
+      withoutFault: count.optional(),
+      tried: count,
+      passed: count,
+      failing: z.object({ seed: name, isAfterFault: flag }).optional(),
+    })
+    .optional(),
   window: z
     .object({
       fault: count,

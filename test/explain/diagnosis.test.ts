@@ -56,7 +56,10 @@ describe('a hang', () => {
       fields: { first: { messageId: 'hang/no-keep-alive' }, second: { messageId: 'hang/no-timer' } },
     });
     expect(outline(explanation)).toContainEqual('app > store delivered: hello');
-    expect(explanation.steps.map(({ label }) => label.messageId)).toContain('explain/unanswered');
+    expect(
+      explanation.steps.filter(({ source }) => source?.line === 4),
+      'a wait has no row',
+    ).toEqual([]);
     expect(decodeRunFile(encodeRunFile(file)).info.explanation?.diagnosis).toEqual(explanation.diagnosis);
   });
 
@@ -78,7 +81,7 @@ describe('a hang', () => {
     });
   });
 
-  it('names no last message of a dead connection that had none', () => {
+  it('counts the silence of a dead connection without messages from its opening', () => {
     const files = {
       'store.cjs': store,
       'app.cjs': `setTimeout(() => require('net').connect(7, 'store').resume(), 200);`,
@@ -90,7 +93,8 @@ describe('a hang', () => {
       },
       quickly,
     );
-    expect(findingsOf(explanation)[0]).toBe('hang/unused-connection app.cjs:1');
+    expect(findingsOf(explanation)[0]).toBe('hang/silent-connection app.cjs:1');
+    expect(explanation.diagnosis?.findings[0]?.label.fields['time']).toMatch(/^0\.2/);
   });
 
   it("leaves out a library's promise that is older than the dead connection", () => {
@@ -238,7 +242,7 @@ describe('a crash', () => {
     const { explanation } = explain({ scenario: scenarioOf({ 'app.cjs': source }) }, quickly);
     expect(explanation.diagnosis?.findings.map(({ label }) => label)).toMatchObject([
       { messageId: 'node/unhandled-event-at', fields: { emitter: 'Client', place: 'app.cjs:3' } },
-      { messageId: 'crash/warning', fields: { text: 'no spare connection' } },
+      { messageId: 'error/logged', fields: { text: 'no spare connection' } },
     ]);
   });
 

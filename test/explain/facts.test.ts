@@ -37,11 +37,10 @@ it.each([
   { id: 'hang/not-running', app: 'process.exit(0)', store: idle },
   { id: 'hang/idle-exit', app: 'await new Promise(() => {})', store: idle },
   { id: 'hang/loop', app: "setInterval(() => console.log('retrying'), 300)", store: idle },
-  { id: 'hang/quiet', app: `${connect}.write('hello')`, store: tcp('socket.resume()') },
   { id: 'hang/no-connection', app: `${idle} ${connect}`, store: tcp('socket.end()') },
   { id: 'hang/buffer-full', app: `${connect}.write(Buffer.alloc(8e6))`, store: tcp('socket.pause()') },
   {
-    id: 'hang/reconnects',
+    id: 'hang/loop',
     app: `setInterval(() => ${connect}.write(${request}), 450)`,
     store: http('response.end()'),
   },
@@ -52,6 +51,10 @@ it.each([
   },
 ])('a hang is diagnosed with $id', { tags: 'slow' }, ({ id, app, store }) => {
   expect(idsOf(explainHang(app, store))).toContain(id);
+});
+
+it('states nothing about an idle connection', { tags: 'slow' }, () => {
+  expect(idsOf(explainHang(`${connect}.write('hello')`, tcp('socket.resume()')))).toEqual(['hang/sentence']);
 });
 
 it('counts the requests on a dead connection', { tags: 'slow' }, () => {

@@ -166,18 +166,6 @@ class StepChecker {
     const { what } = step.label.fields;
     const label = typeof what === 'object' && what !== null && 'messageId' in what ? what : step.label;
     const expected = kindsByLabel[label.messageId];
-    if (label.messageId === 'explain/unanswered') {
-      const sent = step.events[0] ?? -1;
-      const isSent = lanes.includes(trace.lanes[sent] ?? -1) && this.timeOf(sent) < step.atNs;
-      return isSent ? undefined : 'its machine did not send the cited request before';
-    }
-    // A row at the time of the violation may state what a process has been doing since its last event.
-    if (
-      step.kind === 'process' &&
-      expected === undefined &&
-      step.atNs === this.explanation.steps.at(-1)?.atNs
-    )
-      return label.messageId === 'explain/silent' ? this.checkSilence(step) : undefined;
     const own = step.events.filter((event) => this.timeOf(event) === step.atNs);
     // Only the recorder has a socket's opening, some events of services, and some calls. They cite the event
     // before them.
@@ -185,10 +173,7 @@ class StepChecker {
     if (expected === undefined && (step.kind === 'service' || step.kind === 'operation' || isOpening)) {
       const isBetween = (event: number) =>
         this.timeOf(event) <= step.atNs && step.atNs <= this.timeOf(event + 1);
-      const isOfCall =
-        step.kind === 'operation' &&
-        label.messageId !== 'explain/waits' &&
-        trace.kinds[step.events[0] ?? -1] === Kind.invoke;
+      const isOfCall = step.kind === 'operation' && trace.kinds[step.events[0] ?? -1] === Kind.invoke;
       if (isOfCall && !lanes.includes(trace.lanes[step.events[0] ?? -1] ?? -1))
         return 'another client called it';
       if (step.events.some(isBetween)) return undefined;
@@ -215,13 +200,6 @@ class StepChecker {
     if (step.kind === 'log' && trace.kinds[event] !== Kind.log && trace.kinds[event] !== Kind.note)
       return 'it cites no log line';
     return undefined;
-  }
-
-  private checkSilence({ column, events, atNs }: LocalStep): string | undefined {
-    const later = this.eventsOn(this.lanesOf(column), 'log', 'write', 'requestSend').find(
-      (event) => this.timeOf(event) > this.timeOf(Math.max(...events)) && this.timeOf(event) < atNs,
-    );
-    return later === undefined ? undefined : `it logged, wrote or sent a request at ${this.timeOf(later)} ns`;
   }
 
   private checkReturn({ events, atNs, column }: LocalStep): string | undefined {

@@ -203,32 +203,6 @@ it('shows the half-open connection of a silent program when a liveness property 
   ]);
 });
 
-it.for([false, true])(
-  'calls a program silent only if it sends no pings either (pings: %s)',
-  { tags: 'slow' },
-  (pings) => {
-    const files = {
-      'cache.cjs': `require('net').createServer((socket) => socket.on('data', () => socket.write('+PONG\\r\\n'))).listen(7);`,
-      'app.cjs': `let socket;
-      const start = Date.now();
-      setInterval(() => {
-        if (Date.now() - start < 60_000) console.log('worked');
-        if (${pings}) (socket ??= require('net').connect(7, 'cache').resume()).write('*1\\r\\n$4\\r\\nPING\\r\\n');
-      }, 700);`,
-    };
-    const scenario = scenarioOf(files, {
-      durationMs: 5000,
-      recoveryMs: 0,
-      check: ({ logs }) => logs('worked').length > 3,
-    });
-    const { explanation } = explain(
-      { scenario, faultSchedule: [{ atNs: 1e9, kind: 'clockStep', member: 2, byNs: 60e9 }] },
-      { replays: 1 },
-    );
-    expect(explanation.steps.some(({ label }) => label.messageId === 'explain/silent')).toBe(!pings);
-  },
-);
-
 it('decodes HTTP/2 and TLS, and shows a kill inside a turn', { tags: 'long' }, () => {
   const files = {
     'api.cjs': `require('http2').createSecureServer().on('stream', (stream) => {

@@ -69,7 +69,12 @@ it('the documents and the start page show a replay of the stored run', () => {
   const report = /file:\S+report\.html/.exec(example.output)?.[0] ?? expect.unreachable(example.output);
   const { explanation } = readRunFile(traceAt(dirname(fileURLToPath(report)))).info;
   // The page has no room for the passing run, and its text speaks of one partition.
-  const { passing: _passing, window: _window, ...shown } = explanation ?? expect.unreachable();
+  const {
+    passing: _passing,
+    control: _control,
+    window: _window,
+    ...shown
+  } = explanation ?? expect.unreachable();
   expect(shown.faults.map(({ kind }) => kind)).toEqual(['partition']);
   const recording = { test: test.slice(test.indexOf('simTest(')).trimEnd(), explanation: shown };
   expectRecorded('viz/page/home_example.json', `${JSON.stringify(recording)}\n`);

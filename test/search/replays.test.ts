@@ -51,12 +51,12 @@ describe('sharing', () => {
     const run = vi.spyOn(replays, 'run');
     const shrunk = shrink(request, { attempts: Infinity, replays, isExplained: true });
     expect(explainedShrunk(request, shrunk).info.explanation?.passing).toBeDefined();
-    // A failed `check` may be a lack of progress, so the cases differ only in their faults.
+    // A failed `check` may be a lack of progress, so the cases differ only in their faults and timings.
     const schedules = run.mock.calls
       // A recording that is requested again is the same object.
       .filter((_, i) => run.mock.results.findIndex(({ value }) => value === run.mock.results[i]?.value) === i)
       .filter(([{ draftRecoveryMs }]) => draftRecoveryMs === undefined)
-      .map(([{ faultSchedule }]) => JSON.stringify(faultSchedule));
+      .map(([{ faultSchedule, seed = '' }]) => JSON.stringify(faultSchedule) + seed);
     expect(schedules).toContain('[]');
     const repeated = schedules.filter((each, i) => schedules.indexOf(each) < i);
     expect(repeated).toEqual([JSON.stringify(shrunk.after.faultSchedule)]);
@@ -79,10 +79,10 @@ describe('a replay of the fault window', () => {
     const request = requestOf({ ...neverRestarts, check: () => ++finished > 0 });
     const file = runScenario(request);
     finished = 0;
-    const { window } = explained(request, file).info.explanation ?? expect.unreachable();
+    const { window, control } = explained(request, file).info.explanation ?? expect.unreachable();
     expect(window?.trials.filter(({ fails }) => fails).length).toBeGreaterThan(4);
-    // Only the two recordings reach their end.
-    expect(finished).toBe(2);
+    // Only the two recordings and the control runs reach their end.
+    expect(finished).toBe(2 + (control?.passed ?? 0));
   });
 
   it('calls `check` only at the end', () => {

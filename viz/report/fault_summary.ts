@@ -1,5 +1,6 @@
 /** The report's list of faults, with what replays have shown about the decisive one. */
 import { extent, scaleLinear, select, symbol, symbolCircle, symbolTimes } from 'd3';
+import { describeControl } from '../../sim/trace/control_text.ts';
 import type { Explanation, FaultWindow } from '../../sim/trace/explanation.ts';
 import { h, svg } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
@@ -7,7 +8,7 @@ import { describeFaultDuration, formatStepTime, shortLabel } from './describe_st
 import { isCompared } from './rows.ts';
 
 /**
- * Unless all faults are necessary, the list has little more than those of the diagram. The timeline has all.
+ * Unless the run is minimal, the list has little more than those of the diagram. The timeline has all.
  */
 const listedMax = 6;
 
@@ -37,6 +38,7 @@ export function faultSummary(explanation: Explanation): HTMLElement {
       ),
     ),
   );
+  const control = describeControl(explanation);
   const more = faults.length - listed.length;
   return h(
     'section',
@@ -44,7 +46,7 @@ export function faultSummary(explanation: Explanation): HTMLElement {
     h(
       'h2',
       {},
-      shrunk?.isMinimal === true ? t`Necessary faults` : t`Faults`,
+      t`Faults`,
       shrunk === undefined || shrunk.faultsBefore <= faults.length
         ? null
         : h('span', { class: 'quiet' }, ' ', t`shrunk from ${shrunk.faultsBefore}`),
@@ -68,6 +70,7 @@ export function faultSummary(explanation: Explanation): HTMLElement {
           h('span', { class: 'quiet' }, t`First difference:`, ' '),
           shortLabel(passing.firstDifference.label),
         ),
+    control === undefined ? null : h('p', {}, translatedMessage(control)),
     window === undefined
       ? null
       : h('figure', { class: 'fault-window' }, windowCaption(window), windowChart(window)),

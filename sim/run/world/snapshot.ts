@@ -25,6 +25,15 @@ export interface BlockedTask<Time = Moment> {
   readonly inside?: SourceLine | undefined;
   /** A time since which it has been waiting. Undefined if the runtime knows none. */
   readonly since: Time | undefined;
+  /** Set if it waits for a mutex, and the runtime knows which call has acquired that. */
+  readonly lastLock?: LastLock | undefined;
+}
+
+/** The last call that has acquired a mutex, and the present state of the task that made it. */
+export interface LastLock {
+  readonly source: SourceLine;
+  readonly hasEnded: boolean;
+  readonly waitsAt: SourceLine | undefined;
 }
 
 /** A timer that has neither fired nor been cleared. */

@@ -4,17 +4,20 @@
  * Go's list of goroutines, `allgs`, has no symbol that the simulator knows. But a goroutine's descriptor (`g`
  * in `runtime/runtime2.go`) holds its own address, so one scan for each build finds the slice of them.
  */
-import type { BlockedTask, Moment } from '../../run/world/snapshot.ts';
+import type { BlockedTask, LastLock, Moment } from '../../run/world/snapshot.ts';
 import type { Resource } from '../../run/world/resources.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import type { GoBuild } from './build.ts';
+import { Mutexes } from './mutexes.ts';
 import type { Site, Symbols } from './symbols.ts';
 import type { Memory } from './wasm.ts';
 
 /** The offsets of `sched.sp`, `sched.g`, `atomicstatus`, `goid`, `waitreason`, `parentGoid` and `gopc`. */
 const G = { sp: 56, self: 72, status: 144, id: 152, waitReason: 176, parentId: 280, createdAt: 288 } as const;
+/** The offsets of `g.m`, a goroutine's thread, and of `m.curg`, the goroutine that the thread runs. */
+const Thread = { ofGoroutine: 48, running: 136 } as const;
 const Slice = { length: 8, capacity: 16 } as const;
-const Status = { running: 2, waiting: 4, dead: 6 } as const;
+const Status = { runnable: 1, running: 2, waiting: 4, dead: 6 } as const;
 const mainId = 1;
 /** By `waitReason`. The others are the runtime's own waits. */
 const reasons: Readonly<Record<number, BlockedTask['reason']>> = {
@@ -32,6 +35,12 @@ const reasons: Readonly<Record<number, BlockedTask['reason']>> = {
   24: 'lock',
   25: 'group',
 };
+/** The `waitReason` of a writer that waits for the readers of an RWMutex. */
+const awaitsReaders = 24;
+const mutexLock = 'sync.(*Mutex).Lock';
+/** An RWMutex starts with the Mutex that its writers lock, so the two have the same address. */
+const anyLock = [mutexLock, 'sync.(*RWMutex).Lock', 'sync.(*RWMutex).RLock'];
+const accept = 'internal/poll.(*FD).Accept';
 const listAddresses = new WeakMap<GoBuild, number>();
 const passesMax = 256;
 
@@ -40,6 +49,11 @@ export class Goroutines {
   private readonly memory: Memory;
   private readonly symbols: Symbols;
   private readonly passes = new Map<string, Moment[]>();
+  private readonly mutexes = new Mutexes(
+    ({ goroutine, mutex }) => this.receiverOf(goroutine, mutexLock) === mutex,
+  );
+  /** The address of the process's only thread. */
+  private thread: number | undefined;
 
   constructor(memory: Memory, symbols: Symbols) {
     this.memory = memory;
@@ -53,6 +67,20 @@ export class Goroutines {
     this.passes.set(name, passes);
   }
 
+  /** Records the call of `Lock` that the running goroutine starts at this preemption point, if any. */
+  trackLocks(sp: number, site: Site | null): void {
+    const { symbols } = this;
+    const mutex = symbols.functionAt(sp) === mutexLock ? symbols.receiverOnStack(sp, mutexLock) : undefined;
+    if (mutex === undefined && this.thread === undefined) return;
+    const goroutine = this.running();
+    if (goroutine === undefined) return;
+    const goroutineId = this.memory.uint64(goroutine + G.id);
+    this.mutexes.onPoint(
+      goroutine,
+      mutex === undefined ? undefined : { mutex, goroutine, goroutineId, site },
+    );
+  }
+
   /**
    * If n goroutines are blocked at a line, one has been there at least since the line's nth last pass. A
    * sleep is no preemption point, but has lasted at least since `lastTurn`.
@@ -60,9 +88,13 @@ export class Goroutines {
   blocked(lastTurn: Moment | undefined): BlockedTask[] {
     const { memory } = this;
     const counts = new Map<string, number>();
-    return this.descriptors().flatMap((g) => {
+    const all = this.descriptors();
+    const writers = all.filter((g) => memory.view.getUint8(g + G.waitReason) === awaitsReaders);
+    const heldByReaders = new Set(writers.map((g) => this.receiverOf(g, ...anyLock)));
+    return all.flatMap((g) => {
       const reason = reasons[memory.view.getUint8(g + G.waitReason)];
-      if (reason === undefined) return [];
+      // A listener that waits for a connection is idle.
+      if (reason === undefined || this.receiverOf(g, accept) !== undefined) return [];
       const sites = this.stackOf(g);
       const [top] = sites;
       if (top === undefined) return [];
@@ -70,12 +102,14 @@ export class Goroutines {
       const count = (counts.get(top.name) ?? 0) + 1;
       counts.set(top.name, count);
       const passes = this.passes.get(top.name) ?? [];
+      const mutex = reason === 'lock' ? this.receiverOf(g, ...anyLock) : undefined;
       return {
         reason,
         source: { file: own.file, line: own.line },
         isInLibrary: own.isDependency,
         inside: own === top ? undefined : { file: top.file, line: top.line },
         since: reason === 'sleep' ? lastTurn : (passes.at(-count) ?? passes[0]),
+        lastLock: mutex === undefined || heldByReaders.has(mutex) ? undefined : this.lastLockOf(mutex),
       };
     });
   }
@@ -104,9 +138,38 @@ export class Goroutines {
   parentStack(): number[] {
     const { memory } = this;
     const all = this.descriptors();
-    const running = all.find((g) => memory.uint32(g + G.status) === Status.running);
+    const running = this.running();
     const parentId = running === undefined ? undefined : memory.uint64(running + G.parentId);
     return this.waitingStacks(all.filter((g) => memory.uint64(g + G.id) === parentId));
+  }
+
+  private lastLockOf(mutex: number): LastLock | undefined {
+    const { memory } = this;
+    const call = this.mutexes.lastLockOf(mutex);
+    if (!call?.site) return undefined;
+    const { goroutine: g, goroutineId, site } = call;
+    const hasEnded = memory.uint32(g + G.status) === Status.dead || memory.uint64(g + G.id) !== goroutineId;
+    const waitsAt = hasEnded ? undefined : ownLineOf(this.stackOf(g).slice(0, 1));
+    return { source: { file: site.file, line: site.line }, hasEnded, waitsAt };
+  }
+
+  /** Returns the descriptor of the running goroutine. Only the first call has to search for it. */
+  private running(): number | undefined {
+    const { memory } = this;
+    if (this.thread !== undefined) return memory.uint64(this.thread + Thread.running);
+    const running = this.descriptors().find((g) => memory.uint32(g + G.status) === Status.running);
+    if (running !== undefined) this.thread = memory.uint64(running + Thread.ofGoroutine);
+    return running;
+  }
+
+  /** Returns the receiver of one of these methods, if a goroutine is suspended inside it. */
+  private receiverOf(g: number, ...methods: readonly string[]): number | undefined {
+    const status = this.memory.uint32(g + G.status);
+    if (status !== Status.waiting && status !== Status.runnable) return undefined;
+    const sp = this.memory.uint64(g + G.sp);
+    return methods
+      .map((method) => this.symbols.receiverOnStack(sp, method))
+      .find((each) => each !== undefined);
   }
 
   /** Returns the stack pointers of the goroutines that wait. Only those are sure to have saved theirs. */

@@ -255,6 +255,7 @@ export class GoScheduler {
       stall,
     } = this;
     const site = this.symbols.siteOnStack(sp);
+    goroutines.trackLocks(sp, site);
     if (site === null || recorder === null) return;
     // A turn may have millions of points, and moments between two events are limited.
     if (this.moment?.atNs !== trace.nowNs || this.moment.order < trace.length - 1)

@@ -116,6 +116,11 @@ export class Symbols {
     return [...this.framesOnStack(sp)].flatMap(({ activations }) => activations);
   }
 
+  /** Returns the name of the function that owns a stack's innermost frame. */
+  functionAt(sp: number): string | undefined {
+    return this.frameAt(this.memory.uint64(sp - 8) - 1).activations.at(-1)?.name;
+  }
+
   /** Returns the pointer on which a method was called, if the method has a frame on the stack. */
   receiverOnStack(sp: number, method: string): number | undefined {
     for (const { activations, argumentsAt } of this.framesOnStack(sp))

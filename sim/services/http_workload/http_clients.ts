@@ -85,7 +85,7 @@ export class HttpClients implements WorkloadRuntime {
 
   constructor({ world, recovery }: WorkloadContext, plan: HttpPlan) {
     this.world = world;
-    this.random = world.random.fork('http/repeats');
+    this.random = world.workloadRandom.fork('http/repeats');
     this.plan = plan;
     this.servers = world.dns.resolve(plan.target.name);
     this.verdict = new HttpVerdict(world, plan.target, recovery);

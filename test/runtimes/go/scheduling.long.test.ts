@@ -138,10 +138,17 @@ it.runIf(hasGo)('explains a hang by the lines at which goroutines are blocked', 
     eventually: { never: { withinMs: 2000, holds: () => false } },
   });
   const { explanation } = explain({ scenario }, { replays: 0 });
-  const waits = ['the second lock', 'the first lock'].map(
-    (each) => `hang/waits ${file}:${lineOf(each).line}`,
-  );
-  expect(findingsOf(explanation)).toEqual(expect.arrayContaining([...waits, 'hang/mutexes']));
+  const [wait, lock] = explanation.diagnosis?.findings ?? [];
+  // Each goroutine has locked the other's mutex two lines before it waits.
+  const lines = ['the second lock', 'the first lock'].map((each) => lineOf(each).line);
+  const [own = 0, other = 0] = lines[0] === wait?.source?.line ? lines : lines.toReversed();
+  expect(findingsOf(explanation)).toEqual([
+    `hang/waits ${file}:${own}`,
+    `hang/last-lock ${file}:${other - 2}`,
+    `hang/waits ${file}:${other}`,
+    `hang/last-lock ${file}:${own - 2}`,
+  ]);
+  expect(lock?.label.fields['now']).toMatchObject({ fields: { place: `${file}:${other}` } });
   expect(explanation.diagnosis?.findings[0]?.label.fields).toMatchObject({
     what: { messageId: 'hang/for-lock' },
     time: expect.stringMatching(/^1\./),
