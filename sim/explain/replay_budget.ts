@@ -25,12 +25,13 @@ export class ReplayBudget {
   private readonly failing: RunFile;
   private readonly onReplay: ReplayBudgetOptions['onReplay'];
   private count = 0;
-  private events = 0;
+  private workLeft: number;
 
   constructor(replayer: Replays, failing: RunFile, options: ReplayBudgetOptions) {
     this.replayer = replayer;
     this.failing = failing;
-    this.left = options.replays ?? Math.floor(budgetFor('explaining', replayer.original) / workOf(failing));
+    this.workLeft = options.replays === undefined ? budgetFor('explaining', replayer.original) : Infinity;
+    this.left = options.replays ?? Math.floor(this.workLeft / workOf(failing));
     this.onReplay = options.onReplay;
   }
 
@@ -71,9 +72,9 @@ export class ReplayBudget {
     const needsRecording = options.capture !== undefined && known?.verdict?.passed === true;
     const needsRun = known === undefined || needsRecording;
     const replay = needsRun ? this.attempt(() => this.replayer.run(edited, options)) : { outcome: known };
-    this.events += replay?.outcome.work ?? 0;
+    this.workLeft -= replay?.outcome.work ?? 0;
     // Replays that are much longer than planned use up the whole budget early.
-    this.left = this.events < budgetFor('explaining', this.replayer.original) ? this.left - 1 : 0;
+    this.left = this.workLeft > 0 ? this.left - 1 : 0;
     return replay;
   }
 

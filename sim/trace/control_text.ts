@@ -3,6 +3,8 @@ import { msg, type StructuredMessage } from '../base/message.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { Explanation } from './explanation.ts';
 
+const timingsToBlame = 3;
+
 /** Returns the sentence about the control runs, or undefined if there is nothing to state. */
 export function describeControl({ control, faults }: Explanation): StructuredMessage | undefined {
   if (control === undefined) return undefined;
@@ -25,8 +27,10 @@ export function describeControl({ control, faults }: Explanation): StructuredMes
     return (
       fault && msg('control/untried', 'No other timing was tried, so the failure may not need that fault.')
     );
-  const rest =
-    passed === tried ? '' : msg('control/rest', ' The rest failed in another way or had no verdict.');
+  let rest: StructuredMessage | string = '';
+  if (passed < tried) rest = msg('control/rest', ' The rest failed in another way or had no verdict.');
+  else if (passed < timingsToBlame)
+    rest = msg('control/too-few', ' That is too few to tell whether the failure needs a fault.');
   const fields = { passed, tried, rest };
   return fault === undefined
     ? msg(

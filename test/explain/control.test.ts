@@ -72,6 +72,17 @@ it.each([
   expect([explanation.control?.tried, explanation.window]).toEqual([tried, undefined]);
 });
 
+it.each([
+  { replays: 3, rest: { messageId: 'control/too-few' } },
+  { replays: 4, rest: '' },
+])('says whether $replays replays are too few to blame the fault', ({ replays, rest }) => {
+  const { explanation } = explain(
+    requestOf((restarts) => restarts > 0),
+    { replays },
+  );
+  expect(describeControl(explanation)?.fields).toMatchObject({ rest });
+});
+
 it('does not blame a fault whose removal also keeps another from firing', () => {
   const trigger = { machine: 1, kind: 'log', text: 'bad' };
   const drift = { atNs: 150e6, kind: 'clockDrift', member: 1, ppm: 1, trigger } as const;

@@ -13,9 +13,10 @@ import { explain, findingsOf, lostResponse, outline } from './support.ts';
 
 const takenOnce: Scenario['check'] = ({ logs }) => unique(logs('taken').map(({ item }) => item));
 const quickly = { replays: 0 };
+const withWindow = { replays: Infinity };
 
 it('shows a lost response, the timeout and the retry, next to the passing run', { tags: 'slow' }, () => {
-  const file = explain(lostResponse(takenOnce));
+  const file = explain(lostResponse(takenOnce), withWindow);
   const { explanation } = file;
   const { steps, faults, passing, window } = explanation;
   expect(outline(explanation).slice(-8)).toEqual([
@@ -223,10 +224,13 @@ it('decodes HTTP/2 and TLS, and shows a kill inside a turn', { tags: 'long' }, (
     check: ({ logs }) => none(logs('torn')),
   });
   const trigger = { machine: 2, kind: 'write', target: '/data/begun' };
-  const { explanation } = explain({
-    scenario,
-    faultSchedule: [{ atNs: 0, kind: 'kill', member: 2, trigger }],
-  });
+  const { explanation } = explain(
+    {
+      scenario,
+      faultSchedule: [{ atNs: 0, kind: 'kill', member: 2, trigger }],
+    },
+    withWindow,
+  );
   expect(outline(explanation)).toEqual([
     'user > api delivered: PUT /x body => 201 made',
     ...outline(explanation).slice(1, -5),
@@ -237,7 +241,7 @@ it('decodes HTTP/2 and TLS, and shows a kill inside a turn', { tags: 'long' }, (
     'violation',
   ]);
   expect(explanation.passing?.firstDifference?.label.messageId).toBe('explain/interrupted');
-  expect(explanation.window?.fromNs).toBe(explanation.window?.toNs);
+  expect(explanation.window?.fromNs).toBe(explanation.window?.toNs ?? expect.unreachable());
 });
 
 it('shows the SQLite statement behind a log line, and leaves out the WAL index', { tags: 'long' }, () => {

@@ -137,7 +137,12 @@ it.runIf(hasGo)('explains a hang by the lines at which goroutines are blocked', 
     machines: { app: probe('locks') },
     eventually: { never: { withinMs: 2000, holds: () => false } },
   });
-  const { explanation } = explain({ scenario }, { replays: 0 });
+  // The stalls have nothing to do with the deadlock, so they must not be among its findings.
+  const stalled = ['the second lock', 'the first lock'].map((each) => `${file}:${lineOf(each).line}`);
+  const faultSchedule = [
+    { atNs: 1e8, kind: 'preempt', member: 1, seed: 1, oneIn: 1, lines: stalled, stallNs: 5e7, forNs: 2e9 },
+  ] as const;
+  const { explanation } = explain({ scenario, faultSchedule }, { replays: 0 });
   const [wait, lock] = explanation.diagnosis?.findings ?? [];
   // Each goroutine has locked the other's mutex two lines before it waits.
   const lines = ['the second lock', 'the first lock'].map((each) => lineOf(each).line);
