@@ -23,6 +23,8 @@ export interface DraftDiagnosis extends Pick<Diagnosis, 'kind'> {
   readonly findings: readonly DraftFinding[];
   /** The lanes that take part. If set, the diagram leaves out the others. */
   readonly lanes?: ReadonlySet<number>;
+  /** Whether a hang was traced to goroutines that wait for each other. */
+  readonly isInsideProcess?: boolean;
   /** The first error that lasts, if there is one. */
   readonly firstError?: Action | undefined;
 }

@@ -97,6 +97,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   if (capture?.info.digest !== info.digest) return file;
   const faultTypes = faultsOf(request.scenario);
   const analysis = analyze(capture, violation, faultGroupsOf(file, faultTypes));
+  if (analysis.diagnosis?.isInsideProcess === true) budget.allowForDeadlock();
   // Each replay derives the faults of the final recovery phase again, so they are not part of its input.
   const schedule = withoutRecovery(info.faultSchedule);
   const suspected = { ...analysis, passing: findPassing(analysis, schedule, budget) };

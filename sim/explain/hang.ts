@@ -71,8 +71,15 @@ export function diagnoseHang(run: RunActions, violation: Violation): DraftDiagno
   const firstError = facts.flatMap((fact) => (fact.kind === 'error' ? fact.first : [])).sort(byOrder)[0];
   if (lanes === undefined) return { kind: 'hang', findings, firstError };
   const shown = findings.flatMap(({ actions = [] }) => actions).filter((action) => action !== undefined);
+  const isInsideProcess = lanes.some((lane) => hang.blockerOf(lane).kind === 'blockedGoroutine');
   // With a definite cause, the diagram is limited to its lanes and those of the findings' actions.
-  return { kind: 'hang', findings, firstError, lanes: new Set([...lanes, ...shown.flatMap(lanesOf)]) };
+  return {
+    kind: 'hang',
+    findings,
+    firstError,
+    isInsideProcess,
+    lanes: new Set([...lanes, ...shown.flatMap(lanesOf)]),
+  };
 }
 
 /** Whether the scenario's final `check` has reported the violation. */

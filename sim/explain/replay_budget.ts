@@ -35,6 +35,13 @@ export class ReplayBudget {
     this.onReplay = options.onReplay;
   }
 
+  /** Raises the budget to that for a deadlock, unless the caller has set the number of replays. */
+  allowForDeadlock(): void {
+    if (this.workLeft === Infinity) return;
+    this.workLeft = budgetFor('explainingDeadlock', this.replayer.original);
+    this.left = Math.floor(this.workLeft / workOf(this.failing));
+  }
+
   /** Records the failing run. This replay is not optional. */
   recordFailing(): Capture | undefined {
     return captureOf(this.attempt(() => this.replayer.record(this.failing)));

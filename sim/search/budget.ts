@@ -20,6 +20,8 @@ const unitsFor = {
   /** Removing each remaining fault once more, in a full run. */
   confirmingFaults: 4,
   explaining: 2,
+  /** The same for a deadlock inside one process. It is often a race, which few timings without faults hit. */
+  explainingDeadlock: 16,
   /** One of the attempts that the user has asked for: a candidate and its control run. */
   attempt: 3,
 };

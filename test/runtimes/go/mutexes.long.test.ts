@@ -17,6 +17,9 @@ func main() {
 	case "writer":
 		at(40, func() { mutex.Lock() }) // writer
 		at(50, func() { mutex.RLock() }) // blocked reader
+	case "restarted":
+		if os.Mkdir("/mark", 0o755) != nil { at(40, func() { mutex.Lock(); mutex.Lock() }) }
+		go func() { for range time.Tick(10 * time.Millisecond) { mutex.Lock(); println("ok"); mutex.Unlock() } }()
 	case "reader":
 		at(40, func() { mutex.RLock() })
 		at(50, func() { mutex.Lock() }) // blocked writer
@@ -43,4 +46,17 @@ it.runIf(hasGo)('names the Lock that returned last, but neither a reader nor an 
     [`hang/waits ${placeOf('blocked reader')}`, `hang/last-lock ${placeOf('writer')}`],
     [`hang/waits ${placeOf('blocked writer')}`],
   ]);
+});
+
+it.runIf(hasGo)('tries many timings before it blames a fault for a deadlock', () => {
+  const folder = folderWith({ 'go.mod': 'module example.com/locks\ngo 1.26\n', 'main.go': source });
+  const scenario = scenarioOf({
+    machines: { app: go(folder, { args: ['restarted'] }) },
+    durationMs: 8000,
+    eventually: {
+      works: { withinMs: 2000, holds: ({ logs }) => logs('ok').some(({ atMs }) => atMs > 8500) },
+    },
+  });
+  const { explanation } = explain({ scenario, faultSchedule: [{ atNs: 7e9, kind: 'kill', member: 1 }] });
+  expect(explanation.control?.passed).toBeGreaterThan(8);
 });
