@@ -2,6 +2,7 @@
  * Tests whether a failure needs its faults. Removing a fault also shifts everything after it, so one passing
  * replay may only have missed a race. The control runs lack the fault too, and have other timings.
  */
+import { movesMax } from './window.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import { withTiming } from '../run/world/world.ts';
 import { withoutFaultGroup } from '../search/fault_edits.ts';
@@ -11,8 +12,8 @@ import { violationKey } from '../trace/violation.ts';
 import type { Failure } from './failure.ts';
 import type { ReplayBudget } from './replay_budget.ts';
 
-/** The most other timings, if the budget allows them. Fewer suffice if no fault would be blamed. */
-const timingsMax = { withSuspect: 16, withoutSuspect: 3 };
+/** The number of other timings. Only a suspected fault gets more than the least. */
+const timings = { min: 3, max: 16 };
 
 /** Tries the run without the suspected fault. Unless that one is to blame, tries it without any fault. */
 export function runControls(
@@ -34,12 +35,14 @@ export function runControls(
 
 /** Replays the run with this schedule, in one timing after another, until one has the same violation. */
 function tryTimings(
-  { run, violation, passing }: Failure,
+  { run, violation, passing, diagnosis }: Failure,
   schedule: readonly ScheduledFault[],
   budget: ReplayBudget,
 ): ControlRuns {
   const { info } = run.capture;
-  const count = passing === undefined ? timingsMax.withoutSuspect : timingsMax.withSuspect;
+  // Some replays are left for the fault's window, except for a deadlock, which is often a rare race.
+  const spare = diagnosis?.isInsideProcess === true ? budget.left : budget.left - movesMax;
+  const count = passing === undefined ? timings.min : Math.min(Math.max(spare, timings.min), timings.max);
   const sameViolationIn = ({ verdict }: Outcome) =>
     verdict?.violations.find((each) => violationKey(each) === violationKey(violation));
   const result = { tried: 0, passed: 0 };

@@ -57,7 +57,7 @@ import type { Difference, Failure, Passing } from './failure.ts';
 import { serviceAccountsOf } from './service_accounts.ts';
 import { StackLabels } from './stacks.ts';
 import { Columns, fateOf, type Layout, layOut, type PlacedStep, shownEndOf } from './steps.ts';
-import { findWindow, type TrialResult } from './window.ts';
+import { findWindow, movesMax, type TrialResult } from './window.ts';
 
 /** Options of `explainRun`. */
 export interface ExplainOptions extends Pick<Explanation, 'shrunk'>, ReplayBudgetOptions {
@@ -70,7 +70,6 @@ export interface ExplainOptions extends Pick<Explanation, 'shrunk'>, ReplayBudge
 }
 
 const removalsMax = 3;
-const movesMax = 6;
 /** The analysis takes several times as long as the run, and keeps an object for each message. */
 const explainedEventsMax = 2_000_000;
 /** A fault on more machines than this does not give each of them a column. */

@@ -30,8 +30,10 @@ export class ReplayBudget {
   constructor(replayer: Replays, failing: RunFile, options: ReplayBudgetOptions) {
     this.replayer = replayer;
     this.failing = failing;
-    this.workLeft = options.replays === undefined ? budgetFor('explaining', replayer.original) : Infinity;
+    this.workLeft = options.replays === undefined ? budgetFor('explaining', failing) : Infinity;
     this.left = options.replays ?? Math.floor(this.workLeft / workOf(failing));
+    // A run without its fault often does more work, because nothing is down.
+    this.workLeft *= 3;
     this.onReplay = options.onReplay;
   }
 

@@ -77,10 +77,14 @@ function scoreOf(
   // A fault without a recorded end counts as an instant.
   const lastsIntoActions = (fault.endNs ?? fault.atNs) >= startNs;
   const targetsTheirMachine = actions.flatMap(lanesOf).some((lane) => fault.targets.includes(lane));
+  const interruptsAction = actions.some(
+    ({ atNs, lane }) => atNs === fault.atNs && fault.targets.includes(lane),
+  );
   const count = (...signs: boolean[]): number => signs.filter(Boolean).length;
   return (
     Weight.decisive * count(passesWithoutIt, isBlamed(failure, fault)) +
-    Weight.strong * count(disruptsAction, causesServiceStep, firesDuringActions, isDefaultSuspect) +
+    Weight.strong *
+      count(disruptsAction, interruptsAction, causesServiceStep, firesDuringActions, isDefaultSuspect) +
     Weight.sameTime * count(lastsIntoActions) +
     Weight.samePlace * count(targetsTheirMachine)
   );

@@ -13,6 +13,9 @@ import { msg, type StructuredMessage } from '../base/message.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { FaultWindow } from '../trace/explanation.ts';
 
+/** The most replays for one window. */
+export const movesMax = 6;
+
 const offsetsMs = [1, 20, 100, 250, 500, 1000, 3000];
 
 /** The result of a replay. It is `unknown` if the fault was not injected, or the run fails in another way. */

@@ -39,7 +39,13 @@ export const triggerSchema = z.strictObject({
 const textLengthMax = 60;
 
 /** Returns the trigger that selects this boundary, for a fault whose `atNs` is the boundary's time. */
-export function triggerAt({ machine, kind, target, text, ordinal }: PassedBoundary): FaultTrigger {
+export function triggerAt({
+  machine,
+  kind,
+  target,
+  text,
+  ordinal,
+}: Omit<PassedBoundary, 'site'>): FaultTrigger {
   // The first word belongs to the site, so it must stay whole.
   const word = firstWordOf(text);
   return {

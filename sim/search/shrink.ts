@@ -60,6 +60,7 @@ import { type AcceptedRemoval, bisect, mapLazily, removeChunks } from './removal
 import {
   type EntryFilter,
   groupsOf,
+  keepFaultAtEvidence,
   keepLastFaults,
   keepOneFault,
   removeEntries,
@@ -209,15 +210,13 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
     // A short recovery can look like a lack of progress, so find out before any more is built on it.
     search.verify();
   } else {
+    keepFaultAtEvidence(search, request);
     keepLastFaults(search, request);
-    for (let before = Infinity; groupsOf(search, request).length < before;) {
-      before = groupsOf(search, request).length;
-      endAtViolation(search);
-      removeFaults(search, request, { keepsTime });
-      keepOneFault(search, request);
-      keepLastFaults(search, request);
-      if (groupsOf(search, request).length <= 1) break;
-    }
+    endAtViolation(search);
+    removeFaults(search, request, { keepsTime });
+    keepOneFault(search, request);
+    keepFaultAtEvidence(search, request);
+    keepLastFaults(search, request);
   }
   removeStalledLines(search);
   search.spendOn(request.scenario.input === undefined ? 'simplifying' : 'simplifyingInput');

@@ -6,11 +6,12 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from '../faults/schedule.ts';
+import { triggerAt } from '../faults/trigger.ts';
 import type { RunRequest } from '../run/run.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
-import { argument } from '../trace/kinds.ts';
+import { argument, Kind } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import { stallsAt } from '../world/preemption.ts';
 import type { Search } from './candidates.ts';
@@ -40,33 +41,60 @@ const aloneMax = { faults: 4, machines: 3 };
 
 /**
  * Tries short runs that start with the last few faults before the violation. Most failures need no more, and
- * every later candidate is then cheap. It also tries each of them alone, and on other copies of its program:
- * the earlier faults may only have handed a lock to the machine that it hits.
+ * every later candidate is then cheap.
  */
 export function keepLastFaults(search: Search, request: RunRequest): void {
   const groups = groupsOf(search, request).filter(({ atNs }) => atNs <= firstSeenMs(search) * nsPerMs);
   if (groups.length === 0) return;
-  const together = lastCounts.map((count) => startingWith(search, groups.slice(-count)));
-  const alone = latestOf(groups).flatMap((group) => {
-    const early = startingWith(search, [group]);
-    return [early, ...onOtherCopies(early, group, request)];
-  });
-  // Merely moving all faults must not come before the chance to keep only one.
-  const fewer = together.slice(0, lastCounts.filter((count) => count < groups.length).length);
-  search.attemptFirst([...fewer, ...(groups.length > 1 ? alone : []), ...together]);
+  const { current } = search;
+  const isWorthRun = (each: RunCase): boolean =>
+    each.faultSchedule.length < current.faultSchedule.length ||
+    faultPhaseEndMs(each) < faultPhaseEndMs(current) - triggerSlackMs;
+  search.attemptFirst(
+    lastCounts.map((count) => startingWith(search, groups.slice(-count))).filter(isWorthRun),
+  );
 }
 
 /**
- * Tries each of the last faults alone, at its time. If a violation depends on random timing, the removal of
- * any other fault may lose it. Removing them all at once takes that risk only once.
+ * Tries each of the last faults alone: at its time, at the start, and there on other copies of its program.
+ * The other faults may only have shifted the run, or handed a lock to the machine that this one hits.
  */
 export function keepOneFault(search: Search, request: RunRequest): void {
-  const groups = latestOf(groupsOf(search, request));
+  const groups = groupsOf(search, request).slice(-aloneMax.faults).reverse();
   if (groups.length < 2) return;
-  search.attemptFirst(groups.map((group) => withTimeForLastTrigger(withOnly(search.current, [group]))));
+  const inPlace = groups.map((group) => withTimeForLastTrigger(withOnly(search.current, [group])));
+  const moved = groups.flatMap((group) => onEachCopy(startingWith(search, [group]), group.targets, request));
+  search.attemptFirst([...inPlace, ...moved]);
 }
 
-const latestOf = (groups: readonly FaultGroup[]): FaultGroup[] => groups.slice(-aloneMax.faults).reverse();
+/**
+ * A violation may cite an earlier log line, such as the first of two charges. This tries the faults that hit
+ * its machine closest to that line, each alone and triggered by such a line. A fault that landed there by
+ * luck would otherwise need all the faults that led to that luck.
+ */
+export function keepFaultAtEvidence(search: Search, request: RunRequest): void {
+  const { trace } = search.file;
+  const [line = -1] = search.violation.evidence;
+  const [lineNs, machine] = [trace.timesNs[line] as number, trace.lanes[line] as number];
+  const seenMs = firstSeenMs(search);
+  const groups = groupsOf(search, request).filter(({ atNs }) => atNs <= seenMs * nsPerMs);
+  if (groups.length < 2 || trace.kinds[line] !== Kind.log || Math.ceil(lineNs / nsPerMs) >= seenMs) return;
+  const text = trace.text(line, argument('log', 'text'));
+  const trigger = triggerAt({ machine, kind: 'log', target: '', text, ordinal: 0 });
+  const triggered = (group: FaultGroup): RunCase => {
+    const early = startingWith(search, [group]);
+    const first = early.faultSchedule.find(({ kind }) => kind === group.kind);
+    const isOfGroup = ({ kind, atNs }: ScheduledFault): boolean =>
+      kind === first?.kind && atNs === first.atNs;
+    const faultSchedule = early.faultSchedule.map((each) => (isOfGroup(each) ? { ...each, trigger } : each));
+    return { ...early, faultSchedule };
+  };
+  const closest = groups
+    .filter(({ targets }) => targets.includes(machine))
+    .sort((a, b) => Math.abs(a.atNs - lineNs) - Math.abs(b.atNs - lineNs))
+    .slice(0, aloneMax.faults / 2);
+  search.attemptFirst(closest.flatMap((group) => onEachCopy(triggered(group), [machine], request)));
+}
 
 /** The time that the programs get between their first start and a fault that is moved there. */
 const warmUpMs = 1000;
@@ -95,13 +123,11 @@ function lastFirstBootMs({ trace }: RunFile, untilNs: number): number {
   return (timesNs.findLast((atNs) => atNs <= untilNs) ?? 0) / nsPerMs;
 }
 
-/**
- * Returns the case with the fault's target swapped for each machine that the nemesis treats in the same way.
- */
-function onOtherCopies(runCase: RunCase, { targets }: FaultGroup, { scenario }: RunRequest): RunCase[] {
+/** Returns the case, and its variants on the machines that the nemesis treats like one of `targets`. */
+function onEachCopy(runCase: RunCase, targets: readonly number[], { scenario }: RunRequest): RunCase[] {
   const { nemesis = {} } = scenario;
   // A script may spare a machine on purpose.
-  if (typeof nemesis === 'function') return [];
+  if (typeof nemesis === 'function') return [runCase];
   const { groups, lanes } = layoutOf(scenario, runCase);
   const alike = groups.filter(
     ({ name, service }) => service.hasRoles !== true && nemesis.machines?.includes(name) !== false,
@@ -110,11 +136,12 @@ function onOtherCopies(runCase: RunCase, { targets }: FaultGroup, { scenario }: 
     const numbers = new Map(lanes.map(({ id }) => [id, id])).set(one, other).set(other, one);
     return { ...runCase, faultSchedule: faultsOf(scenario).renumbered(runCase.faultSchedule, numbers) };
   };
-  return alike.flatMap(({ members }) => {
+  const variants = alike.flatMap(({ members }) => {
     const target = targets.find((each) => members.includes(each));
     const others = members.filter((each) => !targets.includes(each)).slice(0, aloneMax.machines - 1);
     return target === undefined ? [] : others.map((other) => swapped(target, other));
   });
+  return [runCase, ...variants];
 }
 
 /**

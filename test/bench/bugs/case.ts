@@ -1,4 +1,6 @@
-/** The cases of `npm run bench -- bugs`. A set supplies cases, and search.ts searches each in the same way. */
+/**
+ * The cases of `npm run bench -- bugs`. A set supplies cases, and search.ts searches each in the same way.
+ */
 import type { RunOverrides } from '../../../sim/load/run_overrides.ts';
 import type { Violation } from '../../../sim/trace/violation.ts';
 import type { MissOutcome, RunFailure, RunId, ShrunkFailure } from '../../../tools/records/bug_report.mjs';

@@ -1,4 +1,6 @@
-/** `npm run bench -- bugs`: measures how soon a search finds each bug of a set (docs/concepts/bug-finding.md). */
+/**
+ * `npm run bench -- bugs`: measures how soon a search finds each bug of a set (docs/concepts/bug-finding.md).
+ */
 import { resolve } from 'node:path';
 import { CliCommand, print, printJson } from '../../../cli/shared/command.ts';
 import { integer } from '../../../cli/shared/flags.ts';

@@ -8,6 +8,7 @@ import {
   run,
   type Scenario,
   type Script,
+  unique,
 } from '../../../sim/api/library.ts';
 import type { ScheduledFault } from '../../../sim/faults/schedule.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
@@ -148,6 +149,33 @@ describe('a fault that only hands the work to another copy', () => {
   it('stays under a script, which may spare that copy', () => {
     expect(shrunk({ ...neverBroken, machines }, schedule).kinds).toContain('pause');
   });
+});
+
+it('triggers a fault by the cited line, instead of keeping the fault that made it land there', () => {
+  const app = callback(
+    ({ disk, after, log }) => {
+      const charge = (): void => {
+        const invoice = Number(disk.readText('charged')) + 1;
+        log('charged', { invoice });
+        after(2, () => disk.write('charged', String(invoice)));
+        after(700, charge);
+      };
+      charge();
+      return {};
+    },
+    { count: 1 },
+  );
+  const { after, kinds } = shrunk(
+    { machines: { app }, check: ({ logs }) => unique(logs('charged'), 'invoice') },
+    [
+      { atNs: 3e9, kind: 'pause', member: 1 },
+      { atNs: 5.3e9, kind: 'resume', member: 1 },
+      { atNs: 5.301e9, kind: 'kill', member: 1 },
+      { atNs: 5.5e9, kind: 'restart', member: 1 },
+    ],
+  );
+  expect(kinds).not.toContain('pause');
+  expect(after.faultSchedule[0]).toMatchObject({ kind: 'kill', trigger: { kind: 'log' } });
 });
 
 it('spends little on simplifying an expensive run, once its faults are minimal', { tags: 'slow' }, () => {
