@@ -1,0 +1,117 @@
+/**
+ * Compares a replay with its recording. A log line takes no virtual time and draws no random number, so a
+ * program with an added one repeats all other events. Only their ids shift:
+ *
+ *     recorded   0 deliver           1 write   2 send
+ *     replayed   0 deliver   1 log   2 write   3 send
+ *     position   1           1       2         3          <- the events so far, without log lines
+ */
+import type { RunFile } from './codec.ts';
+import { FingerprintUnion } from './fingerprint.ts';
+import { argument, Kind, kindSchemas, logLevelNames, textArguments } from './kinds.ts';
+import type { Trace } from './trace.ts';
+
+/** The first events that differ. An id is the trace's length if the trace ends there. */
+export interface Divergence {
+  readonly recorded: number;
+  readonly replayed: number;
+}
+
+/** How a replay relates to its recording. */
+export type ReplayMatch = 'identical' | 'otherLogs' | 'diverged';
+
+/**
+ * Compares a finished replay with its recording. Both must be redacted alike. Other log lines count as a
+ * divergence if no code has changed, or if they change the verdict.
+ */
+export function matchReplay(recorded: RunFile, replayed: RunFile): ReplayMatch {
+  if (recorded.info.digest === replayed.info.digest) return 'identical';
+  const { conflicts } = new FingerprintUnion([recorded.info.fingerprint, replayed.info.fingerprint]);
+  if (conflicts.length === 0 || violatedIdsOf(recorded) !== violatedIdsOf(replayed)) return 'diverged';
+  return divergenceBesidesLogs(recorded.trace, replayed.trace) === undefined ? 'otherLogs' : 'diverged';
+}
+
+function violatedIdsOf({ info }: RunFile): string {
+  const ids = info.verdict.violations.map(({ id }) => id);
+  return ids.sort((a, b) => Number(a > b) - Number(a < b)).join();
+}
+
+/**
+ * Returns the first difference that is not a log line, if there is one. A replay that has stopped early, and
+ * has matched so far, diverges at its own length.
+ */
+export function divergenceBesidesLogs(recorded: Trace, replayed: Trace): Divergence | undefined {
+  const [before, after] = [new TraceWithoutLogs(recorded), new TraceWithoutLogs(replayed)];
+  for (let at = 0; at < Math.max(before.events.length, after.events.length); at++)
+    if (before.keyAt(at) !== after.keyAt(at))
+      return {
+        recorded: before.events[at] ?? recorded.length,
+        replayed: after.events[at] ?? replayed.length,
+      };
+  return undefined;
+}
+
+/**
+ * Returns the id that a recorded event has in a replay with other log lines. For a log line that the replay
+ * lacks, it is that of the preceding event.
+ */
+export function eventInReplay(recorded: Trace, replayed: Trace, event: number): number {
+  const [before, after] = [new TraceWithoutLogs(recorded), new TraceWithoutLogs(replayed)];
+  const position = before.positions[event] ?? 0;
+  const preceding = after.events[position - 1] ?? 0;
+  const twins = before.eventsLike(position, before.keyOf(event));
+  return after.eventsLike(position, before.keyOf(event))[twins.indexOf(event)] ?? preceding;
+}
+
+/** The simulator describes datagrams and statements at the level `debug`, and `client.log` adds a note. */
+function isLogLine(trace: Trace, event: number): boolean {
+  if (trace.kinds[event] === Kind.note) return /^c\d+ /.test(trace.text(event, argument('note', 'text')));
+  if (trace.kinds[event] !== Kind.log) return false;
+  return logLevelNames[trace.arg(event, argument('log', 'level'))] !== 'debug';
+}
+
+class TraceWithoutLogs {
+  /** The ids of the events that are not log lines. */
+  readonly events: number[] = [];
+  /** By event id. */
+  readonly positions: number[] = [];
+  private readonly trace: Trace;
+
+  constructor(trace: Trace) {
+    this.trace = trace;
+    for (let event = 0; event < trace.length; event++) {
+      if (!isLogLine(trace, event)) this.events.push(event);
+      this.positions.push(this.events.length);
+    }
+  }
+
+  keyAt(index: number): string | undefined {
+    const event = this.events[index];
+    return event === undefined ? undefined : this.keyOf(event);
+  }
+
+  /** Describes an event without the ids of events and strings, which log lines shift. */
+  keyOf(event: number): string {
+    const { trace } = this;
+    const kind = trace.kinds[event] as number;
+    const values = kindSchemas[kind]?.args.map((name, at) =>
+      textArguments.has(name) ? trace.text(event, at) : trace.arg(event, at),
+    );
+    const cause = this.positions[trace.causes[event] as number];
+    const content = kind === Kind.fault ? withoutLoggedText(String(values?.[0])) : values;
+    return JSON.stringify([kind, trace.timesNs[event], trace.lanes[event], cause, content]);
+  }
+
+  eventsLike(position: number, key: string): number[] {
+    return [...this.positions.keys()].filter(
+      (event) => this.positions[event] === position && this.keyOf(event) === key,
+    );
+  }
+}
+
+/** A fault that a log line has triggered quotes that line, which may contain a line number. */
+function withoutLoggedText(faultJson: string): unknown {
+  return JSON.parse(faultJson, (key, value: { readonly kind?: string } | null) =>
+    key === 'trigger' && value?.kind === 'log' ? { ...value, text: '' } : value,
+  );
+}
