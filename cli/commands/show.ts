@@ -1,4 +1,5 @@
-/** `detcd show`: summarizes a run or a swarm from its files, without simulating anything. */
+/** `detcd show`: summarizes a run or a swarm from its files. Its questions about a run are in cli/ask. */
+import { existsSync } from 'node:fs';
 import { replayCommand } from '../../sim/report/command_lines.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { styleFor } from '../../sim/report/format.ts';
@@ -6,27 +7,70 @@ import { formatSwarmReport, reportJson } from '../../sim/report/swarm_report.ts'
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
+import { hintFor } from '../../sim/base/near_name.ts';
+import {
+  type QuestionFlags,
+  questionForms,
+  type QuestionName,
+  questionOptions,
+  showQuestion,
+} from '../ask/show_question.ts';
+import { type CliCommand, print, printJson } from '../shared/command.ts';
 import type { VerboseFlags } from '../shared/flags.ts';
 import { formatFooter, formatRow, formatRunReport, runJson } from '../shared/run_report.ts';
 import { namesSwarm, readRun, readSwarm, runHelp, type SavedRun } from '../shared/saved_run.ts';
 
-type ShowFlags = JsonFlags & VerboseFlags;
+type ShowFlags = QuestionFlags & VerboseFlags;
 
 /** Defines `detcd show`. */
 export function defineShow(command: CliCommand): void {
+  const options = questionOptions();
+  const forms = Object.values(questionForms).map(({ usage }) => usage);
   command
     .explain(
       `Prints the report of a run or a swarm from its files, without a replay. For a swarm's folder, it merges
-      all shards and checks the goals across them.`,
+      all shards and checks the goals across them.
+
+      With a QUESTION, prints a run's logs or calls, or replays it to read a file, a database, a variable each
+      time that a line runs, or Go's stacks (docs/how-to/debug-a-failure.md).`,
     )
     .argument('[RUN|SWARM]', `${runHelp}, or a swarm's folder or results file`)
+    .argument('[QUESTION...]', forms.join('\n'))
+    .addOptions(options)
     .verbose()
     .json()
-    .exitCodes('the recorded verdict: 0 PASSED, 1 FAILED, 2 usage error or invalid file, 3 INCONCLUSIVE')
-    .runs((name: string | undefined, flags: ShowFlags) =>
-      name !== undefined && namesSwarm(name) ? showSwarm(name, flags) : showRun(readRun(name), flags),
-    );
+    .exitCodes(
+      'the recorded verdict: 0 PASSED, 1 FAILED, 2 usage error or invalid file, 3 INCONCLUSIVE. With a QUESTION: 0 answered, 2 no answer',
+    )
+    .runs((first: string | undefined, rest: readonly string[], flags: ShowFlags) => {
+      const name = isQuestion(first) ? undefined : first;
+      const [question, ...words] = isQuestion(first) ? [first, ...rest] : rest;
+      if (question === undefined) {
+        command.rejectFlags(options, 'applies only to a question, such as `logs`');
+        return name !== undefined && namesSwarm(name)
+          ? showSwarm(name, flags)
+          : showRun(readRun(name), flags);
+      }
+      if (!isQuestion(question))
+        throw unknownQuestion(name === undefined || existsSync(name) ? question : name);
+      const allowed = [...questionForms[question].flags, 'json'];
+      command.rejectFlags(
+        command.options.filter((option) => !allowed.includes(option.name())),
+        `does not apply to \`${question}\`, which takes --${allowed.join(', --')}`,
+      );
+      return showQuestion(name, question, words, flags).then(() => exitCodes.passed);
+    });
+}
+
+function isQuestion(word: string | undefined): word is QuestionName {
+  return word !== undefined && Object.hasOwn(questionForms, word);
+}
+
+function unknownQuestion(word: string): UsageError {
+  const names = Object.keys(questionForms);
+  return new UsageError(
+    `"${word}" is not a question. ${hintFor(word, names, `Ask for ${names.join(', ')}.`)}`,
+  );
 }
 
 function showRun({ path, file: { info }, scenario }: SavedRun, { json, verbose }: ShowFlags): number {

@@ -83,6 +83,13 @@ export class TestedCode {
     }));
   }
 
+  /** The paths of the files that define the scenario. */
+  get sourcePaths(): string[] {
+    return [...(this.parts?.sources ?? [])].flatMap(({ kind, subject }) =>
+      kind === 'content' ? subject : [],
+    );
+  }
+
   /** Returns the fingerprint of a finished run, or undefined if it tested only detcd. */
   ofRun(world: object): Fingerprint | undefined {
     const inputs = inputsOf(world);

@@ -40,8 +40,13 @@ function violatedIdsOf({ info }: RunFile): string {
  * Returns the first difference that is not a log line, if there is one. A replay that has stopped early, and
  * has matched so far, diverges at its own length.
  */
-export function divergenceBesidesLogs(recorded: Trace, replayed: Trace): Divergence | undefined {
-  const [before, after] = [new TraceWithoutLogs(recorded), new TraceWithoutLogs(replayed)];
+export function divergenceBesidesLogs(
+  recorded: Trace,
+  replayed: Trace,
+  { ignoresText = false } = {},
+): Divergence | undefined {
+  const before = new TraceWithoutLogs(recorded, ignoresText);
+  const after = new TraceWithoutLogs(replayed, ignoresText);
   for (let at = 0; at < Math.max(before.events.length, after.events.length); at++)
     if (before.keyAt(at) !== after.keyAt(at))
       return {
@@ -64,7 +69,7 @@ export function eventInReplay(recorded: Trace, replayed: Trace, event: number): 
 }
 
 /** The simulator describes datagrams and statements at the level `debug`, and `client.log` adds a note. */
-function isLogLine(trace: Trace, event: number): boolean {
+export function isLogLine(trace: Trace, event: number): boolean {
   if (trace.kinds[event] === Kind.note) return /^c\d+ /.test(trace.text(event, argument('note', 'text')));
   if (trace.kinds[event] !== Kind.log) return false;
   return logLevelNames[trace.arg(event, argument('log', 'level'))] !== 'debug';
@@ -76,8 +81,10 @@ class TraceWithoutLogs {
   /** By event id. */
   readonly positions: number[] = [];
   private readonly trace: Trace;
+  private readonly ignoresText: boolean;
 
-  constructor(trace: Trace) {
+  constructor(trace: Trace, ignoresText = false) {
+    this.ignoresText = ignoresText;
     this.trace = trace;
     for (let event = 0; event < trace.length; event++) {
       if (!isLogLine(trace, event)) this.events.push(event);
@@ -95,7 +102,7 @@ class TraceWithoutLogs {
     const { trace } = this;
     const kind = trace.kinds[event] as number;
     const values = kindSchemas[kind]?.args.map((name, at) =>
-      textArguments.has(name) ? trace.text(event, at) : trace.arg(event, at),
+      textArguments.has(name) ? !this.ignoresText && trace.text(event, at) : trace.arg(event, at),
     );
     const cause = this.positions[trace.causes[event] as number];
     const content = kind === Kind.fault ? withoutLoggedText(String(values?.[0])) : values;

@@ -685,6 +685,8 @@ export class ProcessHost {
     if (this.hasEnded) return;
     if (this.isPaused) return void this.backlog.push({ cause, callback, isTimer: false });
     this.machine.cause = cause;
+    const outer = this.world.runningMachine;
+    this.world.runningMachine = this.machine.number;
     try {
       if (discardPromise(watched('callback', callback)))
         throw new ProgramError(name + ' returned a Promise: it must be synchronous');
@@ -697,6 +699,8 @@ export class ProcessHost {
       if (this.wasInterrupted) return;
       this.reportUncaught(error instanceof Error ? error : { name: typeof error, message: dataText(error) });
       this.exit(1);
+    } finally {
+      this.world.runningMachine = outer;
     }
   }
 }

@@ -163,6 +163,7 @@ const combinable = new Set([
   'strategies',
   'recoveryGoals',
   'finalReads',
+  'query',
   'dispose',
 ] satisfies (keyof ServiceInstance)[]) as ReadonlySet<string>;
 
@@ -203,9 +204,28 @@ function createParts<Of extends Parts>(context: ServiceContext, parts: Of, as: '
       for (const each of instances) yield* each.recoveryGoals?.(...step) ?? [];
     },
     finalReads: () => instances.forEach((each) => each.finalReads?.()),
+    ...combinedQuery(context.name, Object.keys(parts), instances),
     dispose: () => instances.forEach((each) => each.dispose?.()),
   };
   return { instance, spawned };
+}
+
+/** Returns the hook that passes a query to the part that it names, or to the only one that takes queries. */
+function combinedQuery(
+  group: string,
+  names: readonly string[],
+  instances: readonly Pick<ServiceInstance, 'query'>[],
+): Pick<ServiceInstance, 'query'> {
+  const databases = names.filter((_, index) => instances[index]?.query !== undefined);
+  if (databases.length === 0) return {};
+  return {
+    query(text, target) {
+      const [name, other] = databases.filter((each) => each === (target.process ?? each));
+      if (name === undefined || other !== undefined)
+        throw new UsageError(`name ${databases.map((each) => `${group}/${each}`).join(' or ')}.`);
+      return instances[names.indexOf(name)]?.query?.(text, target);
+    },
+  };
 }
 
 type RolloutStep = readonly [machine: number, version: string];

@@ -288,6 +288,15 @@ export interface ServiceInstance<
    * @internal
    */
   identify?(violation: Violation): Violation;
+  /**
+   * Answers a query of `detcd show` or the viewer with JSON data, or throws. A list of objects is shown as a
+   * table. The run has ended for good and only its own machines still run, so it may call `world.run` and
+   * change anything. `target` has the machine, and the part of `processes()`, if the user named them.
+   */
+  query?(
+    text: string,
+    target: { readonly machine: string | undefined; readonly process: string | undefined },
+  ): unknown;
   /** Adds what it counts itself to the run's summary. */
   summarize?(summary: RunSummary): RunSummary;
   /**
@@ -330,6 +339,7 @@ export const instanceSchema: z.ZodType = z
     describeCall: syncFunction,
     explain: syncFunction,
     identify: syncFunction,
+    query: syncFunction,
     summarize: syncFunction,
     shareWith: syncFunction,
     dispose: syncFunction,

@@ -305,6 +305,11 @@ export class World implements Topology {
    * @internal
    */
   isStopped = false;
+  /**
+   * The machine whose process is running its code, or 0.
+   * @internal
+   */
+  runningMachine = 0;
   private nemesisEvents = 0;
   private readonly observers: (() => void)[] = [];
   private readonly bootRandom: RandomStream;
@@ -439,6 +444,18 @@ export class World implements Topology {
       for (const [kind, a, b, payload, target] of deferred)
         scheduler.schedule(scheduler.nowNs, kind, target, a, b, payload);
     };
+  }
+
+  /**
+   * Ends the run for good, so that `servers` can be queried at this instant. Unlike `end`, it also discards
+   * the pending faults and the messages in flight.
+   * @internal
+   */
+  freeze(servers: readonly number[]): void {
+    this.stopNemesis();
+    this.scheduler.takeOut((kind) => kind === WorldEvent.task);
+    this.end(servers);
+    this.isStopped = false;
   }
 
   /** Calls `observer` after every event, once even if it is added again. */

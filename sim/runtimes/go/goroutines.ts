@@ -6,6 +6,8 @@
  */
 import type { BlockedTask, LastLock, Moment } from '../../run/world/snapshot.ts';
 import type { Resource } from '../../run/world/resources.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
+import type { Goroutine } from '../../trace/question.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import type { GoBuild } from './build.ts';
 import { Mutexes } from './mutexes.ts';
@@ -43,6 +45,13 @@ const anyLock = [mutexLock, 'sync.(*RWMutex).Lock', 'sync.(*RWMutex).RLock'];
 const accept = 'internal/poll.(*FD).Accept';
 const listAddresses = new WeakMap<GoBuild, number>();
 const passesMax = 256;
+/** The running processes of each machine. */
+const processesOn = new WeakMap<object, Set<Goroutines>>();
+
+/** Describes the goroutines of a machine's Go programs. Call it only between two events. */
+export function goroutinesOn(machine: object): Omit<Goroutine, 'machine'>[] {
+  return [...(processesOn.get(machine) ?? [])].flatMap((each) => each.describe());
+}
 
 /** The goroutines of one process. The times at which they passed each line show how long they are blocked. */
 export class Goroutines {
@@ -58,6 +67,30 @@ export class Goroutines {
   constructor(memory: Memory, symbols: Symbols) {
     this.memory = memory;
     this.symbols = symbols;
+  }
+
+  /** Includes them in `goroutinesOn` until their process ends. */
+  register(host: ProcessHost): void {
+    const processes = processesOn.get(host.machine) ?? new Set();
+    processesOn.set(host.machine, processes.add(this));
+    host.onEnd(() => processes.delete(this));
+  }
+
+  /** Describes them by ascending id, except for those that belong entirely to the standard library. */
+  describe(): Omit<Goroutine, 'machine'>[] {
+    const { memory, symbols } = this;
+    const lineOf = ({ file, line }: Site): SourceLine => ({ file, line });
+    const all = this.descriptors().map((g) => {
+      const isWaiting = memory.uint32(g + G.status) === Status.waiting;
+      const statement = symbols.siteOfCall(memory.uint64(g + G.createdAt));
+      return {
+        id: memory.uint64(g + G.id),
+        state: isWaiting ? (reasons[memory.view.getUint8(g + G.waitReason)] ?? 'waiting') : 'runnable',
+        stack: this.stackOf(g).map(lineOf),
+        ...(statement && { createdAt: lineOf(statement) }),
+      };
+    });
+    return all.filter(({ stack, createdAt }) => stack.length > 0 || createdAt).sort((a, b) => a.id - b.id);
   }
 
   /** Records that a goroutine has reached a preemption point, which precedes most ways to block. */

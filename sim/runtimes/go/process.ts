@@ -147,6 +147,7 @@ export class GoProcess implements Process, Kernel {
 
   private watchResources(): void {
     const goroutines = new Goroutines(this.memory, this.symbols);
+    goroutines.register(this.host);
     this.host.watchResources(
       (report) => this.scheduler.locateCall((_site, sp) => report(goroutines.callerOf(sp))),
       () => goroutines.started(),

@@ -10,6 +10,7 @@
  * the simulation still sees all calls in program order.
  */
 
+import type { TurnBreakpoint } from './breakpoint/hit_collector.ts';
 import type { Coverage } from './code_coverage/counts.ts';
 import type { RuntimeWaits } from '../../run/world/snapshot.ts';
 import type { HostInput } from './host/inputs.ts';
@@ -94,7 +95,7 @@ export interface WorkerCalls {
   /**
    * Runs a process until its event loop is idle. Returns the queued system calls that it has not sent yet.
    */
-  turn(process: number, clocks: TurnClocks, event: TurnEvent): NamedCall[];
+  turn(process: number, clocks: TurnClocks, event: TurnEvent, breakpoint?: TurnBreakpoint): NamedCall[];
   /** Returns what a process is waiting for, without running it. Undefined unless it captures sources. */
   describeWaits(process: number): (RuntimeWaits<number> & { readonly paths: string[] }) | undefined;
   /** Frees the resources that Node still holds for processes that have ended. */

@@ -6,6 +6,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { lineOf } from '../../run/world/location.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { Moment, RuntimeWaits } from '../../run/world/snapshot.ts';
+import { hitCollectors } from './breakpoint/hit_collector.ts';
 import type { Executable } from './launch/executable.ts';
 import {
   type CallbackId,
@@ -85,7 +86,8 @@ export class RemoteProcess implements WorldCalls {
     if (this.isBlocked) return this.whenUnblocked(() => this.turn(...event));
     const { host } = this;
     const clocks = [host.nowNs(), Number(host.wallNs() / BigInt(nsPerMs))] as const;
-    this.apply(this.session.turn(this, this.id, clocks, event));
+    const breakpoint = hitCollectors.get(host.world)?.breakpointFor(host.machine.number);
+    this.apply(this.session.turn(this, this.id, clocks, event, breakpoint));
   }
 
   private describeWaits(): RuntimeWaits {

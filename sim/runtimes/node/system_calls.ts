@@ -12,6 +12,8 @@ import type { SourceLine, SourceLocation } from '../../trace/violation.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import type { SocketAddress } from '../../world/ports.ts';
 import type { Handling, ProgramFailure } from '../exits.ts';
+import type { LoadedSource, RawHit } from './breakpoint/breakpoint.ts';
+import { hitCollectors } from './breakpoint/hit_collector.ts';
 import { Mounts } from './host/mounts.ts';
 import { inputsOf } from './host/inputs.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
@@ -106,6 +108,10 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     ...logCalls(host, (text, options) => log(mounts.hideRealPaths(withoutForeignFrames(text)), options)),
     ...requestCalls(host),
     ...recorderCalls(process),
+    addSources: (sources: readonly LoadedSource[]): void =>
+      hitCollectors.get(host.world)?.addSources(sources),
+    addHit: (hit: RawHit): boolean =>
+      hitCollectors.get(host.world)?.addHit(host.machine.number, hit) === true,
     mount: (path: string, folder: string): void => mounts.add(path, folder),
     /** Adds a warning to the run. Equal warnings are listed once. */
     warn: (message: StructuredMessage, where: Located = {}): void => host.world.warn(message, where),

@@ -279,6 +279,8 @@ export function clusterOf(run: Pick<Run, 'world'>): Cluster {
   return cluster;
 }
 
+const allKeys = { kind: 'span', low: emptyByteString, high: null } as const;
+
 function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
   return {
     ...createInstance(cluster, triggeredFaults, {
@@ -288,8 +290,9 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
         const [newest] = cluster.processes
           .flatMap(({ member }) => member ?? [])
           .sort((a, b) => b.appliedIndex - a.appliedIndex);
-        return newest?.state?.store.range({ kind: 'span', low: emptyByteString, high: null }).kvs ?? [];
+        return newest?.state?.store.range(allKeys).kvs ?? [];
       },
+      readKeysOf: (member) => cluster.processes[member - 1]?.member?.state?.store.range(allKeys).kvs ?? [],
     }),
     // The cluster is ready once every member knows the cluster version, which is the first thing that a new
     // leader commits.

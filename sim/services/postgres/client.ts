@@ -89,6 +89,8 @@ export class Client {
       const message = frame === 'incomplete' ? null : new Message(frame);
       if (message === null) {
         const bytes = connection.read();
+        if (bytes === null && connection.error === 'ETIMEDOUT')
+          throw new Error('the statement blocks: the server has not responded');
         if (bytes === null) throw new StatementError(error);
         responses.push(bytes);
       } else if (message.type === 'T') columns = message.columns();

@@ -104,6 +104,14 @@ export class Queries {
     }
   }
 
+  /** See `ServiceInstance.query`. */
+  answer(sql: string, machine: string | undefined): SqlRow[] {
+    const { world, servers, primary, options } = this.cluster;
+    const server = servers.find(({ spawned }) => world.nameOf(spawned.number) === machine) ?? primary;
+    if (server.spawned.machine.incarnation === 0) throw new UsageError('the server has not started yet.');
+    return this.queryServer(server, options.database, sql, []);
+  }
+
   dispose(): void {
     for (const { copy } of this.targets.values()) copy?.close();
     this.targets.clear();
@@ -112,7 +120,8 @@ export class Queries {
   private queryServer(server: Server, database: string, sql: string, parameters: readonly SqlParameter[]) {
     const { host, machine } = server.spawned;
     const sharesMachine = host?.processName !== undefined;
-    if (this.cluster.world.isOver && acceptsConnections(server) && !sharesMachine) {
+    const isResponsive = acceptsConnections(server) && !machine.paused && !machine.disk.stalled;
+    if (this.cluster.world.isOver && isResponsive && !sharesMachine) {
       try {
         return this.clientOf(this.targetOf(server, 'live'), database).query(sql, parameters);
       } catch (error) {

@@ -133,6 +133,7 @@ export function postgres(
           query: (...args) => queries.query(...args) as never,
         },
         ...(replicas > 0 && { faultContext: cluster, nemesisMethods: replicationNemesisMethods }),
+        query: (sql, { machine }) => queries.answer(sql, machine),
         isReady: () => cluster.isReady,
         recoveryGoals: (step) => cluster.recoveryGoals(step),
         dispose() {

@@ -36,8 +36,7 @@ const argumentsSchema = z.object({
 
 /** Returns the state of the service `name`. */
 export function stateOf(name: string, deployment: Deployment, password: string | undefined): RedisState {
-  const { world, servers } = deployment;
-  const names = servers.map(({ spawned }) => world.nameOf(spawned.number));
+  const { world } = deployment;
   const api = `services.${name}.command()`;
   return {
     get primary() {
@@ -48,20 +47,39 @@ export function stateOf(name: string, deployment: Deployment, password: string |
       checkInput(argumentsSchema, { words, options }, api);
       const { machine } = options;
       if (!world.isOver) throw new UsageError(`${api} works only in \`check\`: use \`logs\` during the run.`);
-      if (machine !== undefined && !names.includes(machine))
-        throw new UsageError(`${api}: "${machine}" is not one of ${names.join(', ')}.`);
-      const server = machine === undefined ? deployment.primary : servers[names.indexOf(machine)];
-      if (server === undefined || !isServing(server))
-        throw new Error(`${api}: ${machine ?? 'the primary'} is down`);
-      const connection = new BlockingConnection(world, server.spawned.machine, serverPort);
-      try {
-        if (password !== undefined) send(api, connection, ['AUTH', password]);
-        return send(api, connection, words);
-      } finally {
-        connection.close();
-      }
+      return sendCommand(deployment, words, { api, password, machine });
     },
   };
+}
+
+interface CommandContext {
+  /** The start of an error's message. */
+  readonly api: string;
+  readonly password: string | undefined;
+  readonly machine: string | undefined;
+}
+
+/** Sends a command, in a run that has ended. See `RedisState.command`. */
+export function sendCommand(
+  deployment: Deployment,
+  words: readonly (string | number)[],
+  { api, password, machine }: CommandContext,
+): RedisReply {
+  const { world, servers } = deployment;
+  const names = servers.map(({ spawned }) => world.nameOf(spawned.number));
+  if (machine !== undefined && !names.includes(machine))
+    throw new UsageError(`${api}: "${machine}" is not one of ${names.join(', ')}.`);
+  const server = machine === undefined ? deployment.primary : servers[names.indexOf(machine)];
+  if (server === undefined || !isServing(server))
+    throw new Error(`${api}: ${machine ?? 'the primary'} is down`);
+  if (server.spawned.machine.paused) throw new Error(`${api}: ${machine ?? 'the primary'} is paused`);
+  const connection = new BlockingConnection(world, server.spawned.machine, serverPort);
+  try {
+    if (password !== undefined) send(api, connection, ['AUTH', password]);
+    return send(api, connection, words);
+  } finally {
+    connection.close();
+  }
 }
 
 function send(api: string, connection: BlockingConnection, words: readonly (string | number)[]): RedisReply {
@@ -70,7 +88,8 @@ function send(api: string, connection: BlockingConnection, words: readonly (stri
   const replies = new RespDecoder();
   for (;;) {
     const bytes = connection.read();
-    if (bytes === null) throw new Error(`${api}: ${words[0]} got no reply`);
+    if (bytes === null)
+      throw new Error(`${api}: ${words[0]} got no reply: it blocks, or the server has stopped`);
     const [reply] = replies.push(bytes);
     if (reply !== undefined) return decode(api, reply.value);
   }

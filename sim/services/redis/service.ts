@@ -6,11 +6,12 @@
  *     commands.ts      traces the commands of the programs under test
  *     queries.ts       sends the commands of a check
  */
+import { splitWords } from '../../base/split_words.ts';
 import type { Service } from '../../run/scenario/service.ts';
 import { loadEngine } from '../../runtimes/posix/engine.ts';
 import { type RedisOptions, settingsOf } from './config.ts';
 import { Deployment } from './deployment.ts';
-import { type RedisState, stateOf } from './queries.ts';
+import { type RedisState, sendCommand, stateOf } from './queries.ts';
 
 /** After a failover, the Sentinels wait 8 s before they demote the former primary. */
 const failoverRecoveryMs = 15_000;
@@ -45,6 +46,8 @@ export function redis(options: RedisOptions = {}): Service<RedisState> {
       const deployment = new Deployment(context, settings);
       return {
         state: stateOf(context.name, deployment, password),
+        query: (text, { machine }) =>
+          sendCommand(deployment, splitWords(text), { api: 'Redis', password, machine }),
         isReady: () => deployment.isReady,
         recoveryGoals: (step) => deployment.recoveryGoals(step),
         dispose: () => deployment.dispose(),

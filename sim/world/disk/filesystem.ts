@@ -30,6 +30,7 @@ import {
   type FileType,
   type FileWatcher,
   inodeOf,
+  lastMounts,
   type Location,
   lowerBytesOf,
   type LowerLayer,
@@ -159,6 +160,7 @@ export class FileSystem {
   /** @internal */
   mount(lower: LowerLayer): void {
     this.tree.lower = lower;
+    lastMounts.set(this.disk, lower);
   }
 
   /** Creates a durable file and the directories above it, as if they had existed before the run. */

@@ -153,6 +153,9 @@ const inodes = new WeakMap<Node, Inode>();
 /** The last inode number of each tree that has its standard directories, by the tree's root. */
 const inodeCounts = new WeakMap<VirtualDirectory, number>();
 
+/** The lower layer that was last mounted on each disk. It lets a tool read a machine that is down. */
+export const lastMounts = new WeakMap<VirtualDisk, LowerLayer>();
+
 /** Returns a node's metadata. A node that no `FileSystem` created gets the defaults. */
 export function inodeOf(node: Node): Inode {
   let inode = inodes.get(node);

@@ -7,8 +7,9 @@
  * which enters `catch` and `finally` blocks that a real SIGKILL or `process.exit` would never reach.
  */
 import { readFileSync } from 'node:fs';
-import { type Profiler, type Runtime, Session } from 'node:inspector';
+import type { Profiler } from 'node:inspector';
 import { pathToFileURL } from 'node:url';
+import { OwnInspector } from '../breakpoint/own_inspector.ts';
 import { outsideProcesses } from '../isolation.ts';
 import type { CompiledModule, Source } from './compile.ts';
 import type { NodeProcess } from '../process.ts';
@@ -33,17 +34,16 @@ export function coverageCollector(): CoverageCollector | undefined {
 }
 
 export class CoverageCollector {
-  private readonly inspector = new Session();
+  private readonly inspector = new OwnInspector();
   private readonly seen = new WeakSet<CompiledModule>();
-  /** By V8's script id. A script's name is ambiguous, because every project is mounted at /app. */
+  /** By V8's script id. */
   private readonly scripts = new Map<string, CountedScript>();
   private readonly bySession = new Map<number, Coverage>();
   private session: number | null = null;
 
   constructor() {
-    this.inspector.connect();
-    this.post('Profiler.enable');
-    this.post('Profiler.startPreciseCoverage', { callCount: true, detailed: true });
+    this.inspector.call('Profiler.enable');
+    this.inspector.call('Profiler.startPreciseCoverage', { callCount: true, detailed: true });
   }
 
   /** Notes a module that is about to run. It counts if it has the exact text of a file of the project. */
@@ -53,7 +53,7 @@ export class CoverageCollector {
     if (/[\\/]node_modules[\\/]/.test(realPath)) return;
     outsideProcesses(() => {
       if (hasText(realPath, text))
-        this.scripts.set(this.scriptIdOf(module.run), {
+        this.scripts.set(this.inspector.scriptIdOf(module.run), {
           url: pathToFileURL(realPath).href,
           toSource: sourceRangesOf(module, text),
         });
@@ -73,7 +73,9 @@ export class CoverageCollector {
     if (session === previous) return;
     this.session = session;
     outsideProcesses(() => {
-      const { result } = this.post('Profiler.takePreciseCoverage') as Profiler.TakePreciseCoverageReturnType;
+      const { result } = this.inspector.call<Profiler.TakePreciseCoverageReturnType>(
+        'Profiler.takePreciseCoverage',
+      );
       if (previous === null) return;
       const coverage = this.bySession.get(previous) ?? [];
       this.bySession.set(previous, coverage);
@@ -90,30 +92,6 @@ export class CoverageCollector {
     const coverage = this.bySession.get(session) ?? [];
     this.bySession.delete(session);
     return coverage;
-  }
-
-  /** The inspector can reach a value only through an expression. */
-  private scriptIdOf(run: object): string {
-    const name = '__detcdModule';
-    Reflect.set(globalThis, name, run);
-    const { result } = this.post('Runtime.evaluate', { expression: name }) as Runtime.EvaluateReturnType;
-    Reflect.deleteProperty(globalThis, name);
-    const { objectId } = result;
-    const { internalProperties = [] } = this.post('Runtime.getProperties', {
-      objectId,
-      ownProperties: true,
-    }) as Runtime.GetPropertiesReturnType;
-    const location = internalProperties.find((each) => each.name === '[[FunctionLocation]]');
-    const { scriptId } = (location?.value?.value ?? {}) as { readonly scriptId: string };
-    return scriptId;
-  }
-
-  /** The inspector of a thread's own session responds synchronously. */
-  private post(method: string, parameters: object = {}): unknown {
-    let [failure, response]: [Error | null, unknown] = [null, undefined];
-    this.inspector.post(method, parameters, (error, result) => ([failure, response] = [error, result]));
-    if (failure !== null) throw failure;
-    return response;
   }
 }
 

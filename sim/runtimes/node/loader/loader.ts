@@ -19,6 +19,7 @@ import {
 } from './commonjs.ts';
 import { type CompiledModule, compileModule, scriptNameOf, type Source } from './compile.ts';
 import { EsModule, ForeignModule } from './esm.ts';
+import { trackForBreakpoint } from './program_breakpoint.ts';
 import type { Resolver } from './resolve.ts';
 
 /** The extensions that an import may omit, as in a bundler. */
@@ -75,6 +76,7 @@ export class Loader implements CommonJsHost {
     const { filename, realPath } = source;
     this.process.scripts.set(scriptNameOf(source), { filename, realPath, sourceMap: compiled.sourceMap });
     coverageCollector()?.track(compiled, source);
+    trackForBreakpoint(this.process, compiled, source);
     if (this.implementsFetch(filename)) watchGlobals(compiled.globals);
     else reachGlobals(this.process, compiled.globals);
     return compiled;

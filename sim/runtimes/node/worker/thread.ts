@@ -16,6 +16,7 @@ import { Channel } from '../channel.ts';
 import { saveCodeCache } from '../code_cache.ts';
 import { coverageCollector, startCoverage } from '../loader/coverage_collector.ts';
 import { checkProgram, installModules, startProgram } from '../loader/program.ts';
+import { setTurnBreakpoint } from '../loader/program_breakpoint.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from '../isolation.ts';
 import { installHostAccess } from '../host_access.ts';
 import { type HostInput, type InputLog, lookAgain, recording } from '../host/inputs.ts';
@@ -87,7 +88,8 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
     waitForDebugger,
     startCoverage,
     takeCoverage: (session) => coverageCollector()?.take(session) ?? [],
-    turn(id, clocks, event) {
+    turn(id, clocks, event, breakpoint) {
+      setTurnBreakpoint(breakpoint);
       if (event[0] === 'start') {
         switchTo(null);
         const started = new NodeProcess(event[1], clocks[0], channel.other);
@@ -180,12 +182,13 @@ function suspendTurn(channel: Channel<WorldCalls>): 'ok' | 'timed-out' {
   const process = current();
   if (process.isOver) throw new Exit();
   const [name, args] = channel.suspend(process.takeBatch());
-  const [, clocks, event] = args as Parameters<WorkerCalls['turn']>;
+  const [, clocks, event, breakpoint] = args as Parameters<WorkerCalls['turn']>;
   if (name !== 'turn' || event[0] !== 'wake') {
     process.markOver();
     throw new Exit();
   }
   [process.nowNs, process.wallMs] = clocks;
+  setTurnBreakpoint(breakpoint);
   return event[1];
 }
 

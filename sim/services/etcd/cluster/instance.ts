@@ -12,6 +12,7 @@ import { withPrefix } from '../clients/client_actor.ts';
 import { explainViolation } from '../explain/violation.ts';
 import { checkClusterHistory } from './history_checks.ts';
 import { type EtcdNemesisMethods, faultHooksOf } from './nemesis.ts';
+import { memberToQuery, queryKeys } from './query.ts';
 import { heal, Recovery, type RecoveryChecks, waitForPendingCalls } from './recovery.ts';
 import { reportProperties } from './report.ts';
 import type { RunFacts, WorkloadClient } from '../workload/scenario.ts';
@@ -41,6 +42,8 @@ export type EtcdInstance = ServiceInstance<EtcdState, WorkloadClient, EtcdNemesi
 export interface ClusterInspector extends RecoveryChecks {
   /** Returns all keys of the running member that is furthest ahead. */
   readKeys(): readonly KeyValue[];
+  /** Returns all keys of a running member, in a run that has ended. Throws UsageError if it cannot. */
+  readKeysOf(member: number): readonly KeyValue[];
 }
 
 /** The cluster of each world. Keeping it out of `EtcdInstance` keeps its types out of the public API. */
@@ -73,6 +76,8 @@ export function createInstance(
     checkHistory: () => checkClusterHistory(cluster, copies.safetyLostNs),
     report: () => reportProperties(cluster, recovery.result),
     explain: (violation) => explainViolation(cluster, violation),
+    query: (text, { machine }) =>
+      queryKeys(text, () => inspector.readKeysOf(memberToQuery(cluster, machine))),
     damage: () => copies.damageReport(),
     summarize: (summary) => summarize(cluster, summary),
   };

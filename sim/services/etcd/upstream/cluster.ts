@@ -40,7 +40,7 @@ import type { Subject } from './subject.ts';
 import { buildEtcd, findVersion } from './versions.ts';
 
 /** Longer than etcd's own request timeout of 7 s, so that the member reports why a request failed. */
-const adminTimeoutNs = 8 * nsPerSecond;
+export const adminTimeoutNs = 8 * nsPerSecond;
 
 /** Whether the member rejected a request only because the simulator has no credentials. */
 export function needsCredentials(response: ClientResponse | null): boolean {

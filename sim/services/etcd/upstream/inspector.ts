@@ -24,7 +24,8 @@ import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
 import type { ClusterInspector } from '../cluster/instance.ts';
 import { type CatchUpGoal, describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
 import type { InvariantName } from '../invariants/invariants.ts';
-import { needsCredentials, type UpstreamCluster } from './cluster.ts';
+import { Channel } from './channel.ts';
+import { adminTimeoutNs, needsCredentials, type UpstreamCluster } from './cluster.ts';
 import type { IssueFilter } from './issue_filter.ts';
 import type { UpstreamMachine } from './machine.ts';
 import type { RecoveryScript } from '../../../run/recovery/goals.ts';
@@ -106,6 +107,19 @@ export class UpstreamInspector implements ClusterInspector {
     throw new UsageError(
       "keys() is not applicable here: upstream etcd's keys can be read only if auth is disabled or root has a password, and without programs only in `check`. Read them with a client.",
     );
+  }
+
+  readKeysOf(member: number): readonly KeyValue[] {
+    const { cluster } = this;
+    const { scheduler, shared } = cluster.world;
+    let response = undefined as ClientResponse | null | undefined;
+    // The member's usual connection may have had a segment in flight when the run ended.
+    (cluster.processes[member - 1] as UpstreamMachine).channel = new Channel(shared, member);
+    cluster.request(member, readAll, -1, (received) => (response = received));
+    cluster.run(scheduler.nowNs + adminTimeoutNs, () => response !== undefined);
+    if (response?.kind === 'range') return response.range.kvs;
+    const problem = response?.kind === 'error' ? response.message : 'it is paused, or does not serve clients';
+    throw new UsageError(`${shared.nameOf(member)}: ${problem}.`);
   }
 
   private setMirror(revision: number, kvs: readonly KeyValue[]): void {

@@ -25,7 +25,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   readonly failpoints = new ArmedFailpoints();
   readonly plannedBugs = [];
   /** Carries the simulator's own requests over the loopback interface, so that no partition affects them. */
-  readonly channel: Channel;
+  channel: Channel;
   /** Known only from the final checks. */
   appliedRevision = 0;
   /** The state of its latest process, which may have ended. */

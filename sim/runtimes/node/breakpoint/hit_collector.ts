@@ -1,0 +1,19 @@
+/** The interface through which a run's Node processes get a breakpoint and report its hits. */
+import type { World } from '../../../run/world/world.ts';
+import type { BreakpointSpec, LoadedSource, RawHit } from './breakpoint.ts';
+
+/** The breakpoint during one turn. A thread keeps the first line that it is given. */
+export interface TurnBreakpoint extends BreakpointSpec {
+  readonly isActive: boolean;
+}
+
+export interface HitCollector {
+  /** Returns the breakpoint for a turn that starts now, or undefined if the machine is of no interest. */
+  breakpointFor(machine: number): TurnBreakpoint | undefined;
+  addSources(sources: readonly LoadedSource[]): void;
+  /** Returns whether it wants more hits. */
+  addHit(machine: number, hit: RawHit): boolean;
+}
+
+/** A world has one only in a replay that answers a question about a line. */
+export const hitCollectors = new WeakMap<World, HitCollector>();

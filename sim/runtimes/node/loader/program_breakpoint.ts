@@ -1,0 +1,69 @@
+/**
+ * Sets a breakpoint in the modules that programs load. A hit is reported by a system call. So it gets its
+ * exact place among the trace's events, and it is dropped if a fault has ended the process before it.
+ */
+import { Breakpoint, type LoadedSource, type RawHit } from '../breakpoint/breakpoint.ts';
+import type { TurnBreakpoint } from '../breakpoint/hit_collector.ts';
+import { linkedSources, mappedSources, plainSources, type ScriptSources } from '../breakpoint/sources.ts';
+import { outsideProcesses } from '../isolation.ts';
+import {
+  captureStack,
+  currentOrNone,
+  type NodeProcess,
+  realStackOf,
+  Exit,
+  stackPosition,
+} from '../process.ts';
+import { type CompiledModule, scriptNameOf, type Source } from './compile.ts';
+
+let breakpoint: Breakpoint | undefined;
+let wanted: TurnBreakpoint | undefined;
+const tracked = new WeakMap<CompiledModule, LoadedSource[]>();
+/** The source maps of the files that a build has compiled, by real path. */
+const linked = new Map<string, ScriptSources>();
+
+/** Sets the breakpoint for the turn that starts now. */
+export function setTurnBreakpoint(next: TurnBreakpoint | undefined): void {
+  wanted = next;
+  if (next !== undefined) breakpoint ??= outsideProcesses(() => new Breakpoint(next, onHit));
+  breakpoint?.setActive(next?.isActive === true);
+}
+
+/** Notes a module that is about to run. */
+export function trackForBreakpoint(process: NodeProcess, module: CompiledModule, source: Source): void {
+  if (wanted === undefined) return;
+  const { file } = wanted;
+  const loaded =
+    tracked.get(module) ??
+    outsideProcesses(() =>
+      sourcesOf(module, source, file).flatMap((sources) => breakpoint?.add(module.run, sources) ?? []),
+    );
+  tracked.set(module, loaded);
+  process.system.send.addSources(loaded);
+}
+
+function sourcesOf({ sourceMap }: CompiledModule, source: Source, wantedFile: string): ScriptSources[] {
+  const path = source.realPath ?? source.filename;
+  if (sourceMap !== undefined) return [mappedSources(new Map([[scriptNameOf(source), path]]), sourceMap)];
+  // Reading the maps of all dependencies would take longer than the replay.
+  const dependency = /.*\/node_modules\/([^/]+)/.exec(source.filename)?.[1] ?? '';
+  const mapped = wantedFile.includes(dependency) ? linkedSources(path, source.text) : undefined;
+  if (mapped === undefined) return [plainSources(path)];
+  linked.set(path, mapped);
+  return [plainSources(path), mapped];
+}
+
+function onHit(path: string, evaluation: RawHit['evaluation']): boolean {
+  const process = currentOrNone();
+  if (process === null) return true;
+  const stack = realStackOf(captureStack()).replace(stackPosition, (position, file: string, line, column) => {
+    const origin = file === path ? undefined : linked.get(file)?.originOf(line - 1, column - 1);
+    return origin === undefined ? position : `${origin.path}:${origin.line + 1}:1`;
+  });
+  try {
+    return process.system.call.addHit({ path, stack, evaluation });
+  } catch (error) {
+    if (error instanceof Exit) return false;
+    throw error;
+  }
+}
