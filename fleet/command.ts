@@ -91,7 +91,7 @@ export function defineFleet(command: CliCommand): void {
     return subcommand.runs(() => runSession(handler, subcommand.args, subcommand.optsWithGlobals()));
   };
   add('submit [SCENARIOS...]', 'start a campaign of catalogue scenarios or scenario files', submitCampaign)
-    .addOptions([sharedOption('seeds', 'all scenarios together'), sharedOption('from')])
+    .addOptions([sharedOption('seeds', 'all scenarios together'), sharedOption('from', 'the first seed')])
     .option('--forever', 'run untried seeds until the same campaign is submitted for a newer build')
     .option(
       '--build <REF>',

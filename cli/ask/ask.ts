@@ -1,5 +1,5 @@
 /**
- * Answers a question about a saved run, by replaying it up to the moment in question.
+ * Answers questions about saved runs, for a caller that lives on, such as the viewer's server.
  *
  * Each question gets a replay of its own, in a process of its own (main.ts), which ends with the answer. So
  * no question can change a later answer, and no loop, exit or output of the user's code reaches the caller.

@@ -13,8 +13,8 @@ import type { Answer, Question } from '../../sim/trace/question.ts';
 import { print, printJson } from '../shared/command.ts';
 import { etcdOption, parseTimeNs, sharedOption, type TraceFlags, traceOptions } from '../shared/flags.ts';
 import { readRun, type SavedRun } from '../shared/saved_run.ts';
+import { answerHere } from './answer.ts';
 import { answerLines, type ShownAnswer } from './answer_text.ts';
-import { ask } from './ask.ts';
 import { checkMoments } from './moments.ts';
 
 /** The values of `questionOptions`. */
@@ -47,8 +47,8 @@ export function questionOptions(): Option[] {
   return [
     new Option('--machine <NAME>', 'only this machine, client or group'),
     sharedOption('at', "or an event's number; default: the end").argParser(parseMoment),
-    new Option('--from <T>', 'only from this time or event on').argParser(parseMoment),
-    new Option('--to <T>', 'only up to this time or event').argParser(parseMoment),
+    sharedOption('from', 'a time or an event').argParser(parseMoment),
+    new Option('--to <LAST>', 'the end of the range (a time or an event)').argParser(parseMoment),
     new Option('--failed', 'only the calls that got an error or no response'),
     new Option('--durable', 'only the data that would survive any power loss'),
     sharedOption('limit', 'the hits of a line; default: 100'),
@@ -72,12 +72,12 @@ function inclusive(moment: RunMoment | 'end' = 'end'): RunMoment | undefined {
 }
 
 /** Prints the answer to a question with the arguments `words`. Throws UsageError. */
-export async function showQuestion(
+export function showQuestion(
   run: string | undefined,
   name: QuestionName,
   words: readonly string[],
   flags: QuestionFlags,
-): Promise<void> {
+): void {
   const question = parseQuestion(name, words, flags);
   if (question === undefined)
     throw new UsageError(`expected ${questionForms[name].usage}, got "${[name, ...words].join(' ')}".`);
@@ -87,8 +87,8 @@ export async function showQuestion(
   if (question.kind === 'calls') {
     const calls = callsOf(saved.file, question).filter(({ isServed }) => !(flags.failed && isServed));
     answer = { kind: 'calls', calls };
-  } else if (question.kind === 'logs') answer = await currentLogs(saved, question, flags);
-  else answer = await ask(saved.path, question, flags);
+  } else if (question.kind === 'logs') answer = currentLogs(saved, question, flags);
+  else answer = answerHere(saved, question, flags);
   if (flags.json) return printJson(answer);
   const lines = answerLines(answer);
   if (lines.length > 0) print(lines.join('\n'));
@@ -128,11 +128,11 @@ function parseQuestion(
 }
 
 /** Returns the saved lines, unless an edit may have added some. */
-async function currentLogs(saved: SavedRun, period: Period, flags: TraceFlags): Promise<Answer> {
+function currentLogs(saved: SavedRun, period: Period, flags: TraceFlags): Answer {
   const recorded: Answer = { kind: 'logs', logs: logsOf(saved.file, period) };
-  if (!(await hasEditedFiles(saved, flags))) return recorded;
+  if (!hasEditedFiles(saved, flags)) return recorded;
   try {
-    return await ask(saved.path, { ...period, kind: 'logs' }, flags);
+    return answerHere(saved, { ...period, kind: 'logs' }, flags);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     printError(`These are the saved lines, without your edits: ${error.message}\n`);
@@ -141,13 +141,11 @@ async function currentLogs(saved: SavedRun, period: Period, flags: TraceFlags): 
 }
 
 /** Compares the files that the run used, without running any of them. */
-async function hasEditedFiles(saved: SavedRun, { scenario = saved.scenario }: TraceFlags): Promise<boolean> {
+function hasEditedFiles(saved: SavedRun, { scenario = saved.scenario }: TraceFlags): boolean {
   if (scenario === undefined) return false;
   const entries = Object.entries(saved.file.info.fingerprint ?? {});
-  const goBuilds = entries.filter(([name]) => name.startsWith('<go> '));
-  // That module registers how a Go program's sources are compared.
-  if (goBuilds.length > 0) await import('../../sim/runtimes/go/build.ts');
-  const files = Object.fromEntries([...goBuilds, ...entries.filter(([name]) => !/^<|\/\*?$/.test(name))]);
+  // The other entries are options, builds and the listings of directories.
+  const files = Object.fromEntries(entries.filter(([name]) => !/^<|\/\*?$/.test(name)));
   return codeOfFile(parseTestPath(scenario).file, {}).changesSince(files, {}).length > 0;
 }
 

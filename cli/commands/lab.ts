@@ -46,7 +46,7 @@ const stageList = stageNames.map((name) => `${stageNumber(name)} ${name}`).join(
 function seedOptions(): Option[] {
   return [
     sharedOption('seeds', 'for each stage').default(50),
-    sharedOption('from').default(1),
+    sharedOption('from', 'the first seed').default(1),
     sharedOption('jobs', 'it does not change the result').default(usableCores()),
   ];
 }

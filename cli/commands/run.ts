@@ -7,6 +7,7 @@ import { wholeHistoryOf } from '../../sim/services/etcd/cluster/history_checks.t
 import { withVacuityCheck } from '../../sim/run/verdict/verdict.ts';
 import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
+import { dirname } from 'node:path';
 import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
@@ -26,7 +27,7 @@ import { seconds, styleFor } from '../../sim/report/format.ts';
 import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter, formatRow, printOpening, runJson } from '../shared/run_report.ts';
-import { reproduceCommand } from '../../sim/report/command_lines.ts';
+import { reproduceCommand, showCommand } from '../../sim/report/command_lines.ts';
 import { explainModuleState } from '../../sim/pool/confirm.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
@@ -124,6 +125,8 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
       reproduce,
     });
   else for (const line of formatFooter(null, written)) print(line);
+  if (!json && written !== null && file.info.verdict.violations.length > 0)
+    print(formatRow('debug', showCommand(dirname(written.trace))));
   if (!json && flags.history !== undefined) print(formatRow('history', flags.history));
   saveCodeCache();
   return runExitCode(file.info.verdict);

@@ -58,7 +58,8 @@ export function defineShow(command: CliCommand): void {
         command.options.filter((option) => !allowed.includes(option.name())),
         `does not apply to \`${question}\`, which takes --${allowed.join(', --')}`,
       );
-      return showQuestion(name, question, words, flags).then(() => exitCodes.passed);
+      showQuestion(name, question, words, flags);
+      return exitCodes.passed;
     });
 }
 

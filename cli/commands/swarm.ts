@@ -117,7 +117,7 @@ export function defineSwarm(command: CliCommand): void {
         `all scenarios together; default: ${seedsDefault}, or unlimited with --time`,
       ).argParser(integer(1, seedsMax)),
       sharedOption('time', 'no run starts after it'),
-      sharedOption('from').default(1),
+      sharedOption('from', 'the first seed').default(1),
       sharedOption('jobs').default(availableParallelism()),
     ])
     .option('--shard <I/N>', 'run part I of N; `detcd show` joins the parts', parseShard)

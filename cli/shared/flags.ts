@@ -78,7 +78,11 @@ const seedsMax = 1e12;
 const sharedFlags = {
   at: { value: 'T', meaning: 'a virtual time in the run, such as 12.5s or 800ms', parse: parseTimeNs },
   bug: { value: 'IDS', meaning: 'inject these comma-separated bugs', parse: (ids: string) => ids.split(',') },
-  from: { value: 'S', meaning: 'the first seed', parse: integer(0, Number.MAX_SAFE_INTEGER - seedsMax) },
+  from: {
+    value: 'FIRST',
+    meaning: 'the start of the range',
+    parse: integer(0, Number.MAX_SAFE_INTEGER - seedsMax),
+  },
   html: { value: 'FILE', meaning: 'write the result as a self-contained page', parse: String },
   jobs: { value: 'J', meaning: 'the number of runs at a time', parse: integer(1, jobsMax) },
   limit: { value: 'N', meaning: 'the most records to print', parse: integer(0) },

@@ -72,6 +72,11 @@ export function replayCommand(
   return `${line}${scenario} --import ${directories.join(' ')}`;
 }
 
+/** Returns a first question about a saved run, with the others as a comment. */
+export function showCommand(directory: string): string {
+  return `npx detcd show ${shellQuote(directory)} logs  # or calls, file, query, value`;
+}
+
 /** Returns the flags that select one run of a search of crash points. */
 function crashPointFlags({ point, fault, machines, downMs }: CrashPointLabel): string {
   const flags = ['--crash-points'];

@@ -1,4 +1,5 @@
 /** Reports the failing seed of a `simTest` at once, then shrinks and explains it, and writes its report. */
+import { relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { UsageError } from '../base/usage_error.ts';
 import type { ExplainOptions } from '../explain/explain.ts';
@@ -6,6 +7,7 @@ import type { RunRequest } from '../run/run.ts';
 import { Replays } from '../search/replays.ts';
 import { shrink, ShrinkError, type ShrinkOptions, type ShrinkResult } from '../search/shrink.ts';
 import type { RunFile } from '../trace/codec.ts';
+import { showCommand } from './command_lines.ts';
 import { describeShrinking, explained, explainedShrunk, redacted } from './explained_run.ts';
 import { detailsBesides, formatExplanation } from './explanation_text.ts';
 import { printStepsAtOnce, reportAtOnce } from './failure_notice.ts';
@@ -66,6 +68,7 @@ export function explainFailure(request: RunRequest, file: RunFile, options: Fail
     ...(explanation === undefined ? [] : formatExplanation(explanation)),
     ...shrunk.lines,
     ...furtherViolationLines(verdict.violations),
+    `debug: ${showCommand(relative('.', directory))}`,
     writeTimeline(shrunk.file, directory),
   ];
 }

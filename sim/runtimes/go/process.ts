@@ -141,13 +141,13 @@ export class GoProcess implements Process, Kernel {
     this.instance = instance;
     memory.source = instance.memory;
     host.onEnd(() => this.release());
-    if (start.watchesLeaks) this.watchResources();
+    const goroutines = new Goroutines(this.memory, this.symbols);
+    goroutines.register(this.host);
+    if (start.watchesLeaks) this.watchResources(goroutines);
     this.runTurn(instance);
   }
 
-  private watchResources(): void {
-    const goroutines = new Goroutines(this.memory, this.symbols);
-    goroutines.register(this.host);
+  private watchResources(goroutines: Goroutines): void {
     this.host.watchResources(
       (report) => this.scheduler.locateCall((_site, sp) => report(goroutines.callerOf(sp))),
       () => goroutines.started(),

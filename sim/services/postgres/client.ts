@@ -8,6 +8,8 @@ import type { ServerError } from './server_error.ts';
 
 /** A connection on which reading runs the server until it has responded. */
 export interface Connection {
+  /** The code of the error that has ended it, if any. */
+  readonly error?: string | null;
   write(bytes: Uint8Array): void;
   /** Returns null once the server has closed the connection. */
   read(): Uint8Array | null;

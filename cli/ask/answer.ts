@@ -1,0 +1,107 @@
+/** Replays a saved run up to the moment that a question is about, and answers it there. */
+import * as z from 'zod';
+import { checkInput, UsageError } from '../../sim/base/input.ts';
+import { redactorOf } from '../../sim/report/redaction.ts';
+import { goroutinesOn } from '../../sim/runtimes/go/goroutines.ts';
+import { useProjectPaths } from '../../sim/runtimes/node/project_paths.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
+import { lanesNamed, logsOf, periodFilter } from '../../sim/trace/listings.ts';
+import type { Answer, GoroutinesQuestion, LogsQuestion, Question } from '../../sim/trace/question.ts';
+import { loadRecording, prepareRuns } from '../shared/run_selection.ts';
+import type { SavedRun } from '../shared/saved_run.ts';
+import type { TraceFlags } from '../shared/flags.ts';
+import { answerFile } from './files.ts';
+import { checkMoments } from './moments.ts';
+import { answerQuery } from './queries.ts';
+import { Replay } from './replay.ts';
+import { answerValue } from './values.ts';
+
+const text = z.string().min(1);
+const moment = z
+  .union([z.object({ event: z.int().min(0) }), z.object({ atNs: z.number().min(0) })])
+  .optional();
+const period = { machine: text.optional(), from: moment, to: moment };
+const questionSchema = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('file'), machine: text, path: text, at: moment }),
+  z.object({ kind: z.literal('query'), service: text, text, at: moment }),
+  z.object({ kind: z.literal('goroutines'), machine: text.optional(), at: moment }),
+  z.object({ kind: z.literal('logs'), ...period }),
+  z.object({
+    kind: z.literal('value'),
+    ...period,
+    file: text,
+    line: z.int().min(1),
+    expression: text.optional(),
+    limit: z.int().min(0).optional(),
+  }),
+]);
+
+/**
+ * Like `ask`, in this process. Call it only once, in a process that ends afterwards: it leaves breakpoints
+ * behind, and perhaps a server that was stopped in the middle of a query.
+ */
+export function answerHere(saved: SavedRun, question: Question, flags: TraceFlags): Answer {
+  checkInput(questionSchema, question, 'the question');
+  checkMoments(saved.file, question);
+  useProjectPaths();
+  const { request } = loadRecording(saved, flags);
+  prepareRuns([request.scenario], request.etcd);
+  const replay = new Replay(request, saved.file);
+  const redact = redactorOf(request.scenario, replay.file);
+  try {
+    const answer = redactAnswer(answerIn(replay, question), redact);
+    const changed = replay.close();
+    return changed.length === 0 ? answer : { ...answer, changed };
+  } catch (error) {
+    throw isUsageError(error) ? new UsageError(redact(error.message)) : error;
+  }
+}
+
+/** It also goes by the name, because a scenario may import another copy of detcd. */
+export function isUsageError(error: unknown): error is UsageError {
+  return error instanceof UsageError || (error instanceof Error && error.name === 'UsageError');
+}
+
+function answerIn(replay: Replay, question: Question): Answer {
+  switch (question.kind) {
+    case 'file':
+      return answerFile(replay, question);
+    case 'query':
+      return answerQuery(replay, question);
+    case 'value':
+      return answerValue(replay, question);
+    case 'goroutines':
+      return answerGoroutines(replay, question);
+    case 'logs':
+      return answerLogs(replay, question);
+  }
+}
+
+function answerGoroutines(replay: Replay, { machine, at }: GoroutinesQuestion): Answer {
+  const { lanes, endpoints } = replay.run.world;
+  const named = lanesNamed(lanes, machine);
+  replay.runTo(at);
+  const goroutines = named.flatMap(({ id, name }) =>
+    goroutinesOn(endpoints[id] ?? {}).map((each) => ({ machine: name, ...each })),
+  );
+  if (goroutines.length > 0) return { kind: 'goroutines', ...replay.position, goroutines };
+  throw new UsageError(
+    `no Go program is running on ${machine ?? 'any machine'} at ${formatVirtualTime(replay.run.nowNs)}. If it is down, choose another moment.`,
+  );
+}
+
+function answerLogs(replay: Replay, question: LogsQuestion): Answer {
+  const isInPeriod = periodFilter(replay.run.world.lanes, question);
+  replay.runThrough(question.to);
+  const logs = logsOf(replay.file).map((line) => ({ ...line, event: replay.recordedIdOf(line.event) }));
+  return { kind: 'logs', logs: logs.filter(isInPeriod) };
+}
+
+function redactAnswer(answer: Answer, redact: ReturnType<typeof redactorOf>): Answer {
+  // In JSON, the redactor also recognizes a credential by the name of its column or variable.
+  const redactNamed = <Data>(data: Data): Data =>
+    (JSON.parse(redact(JSON.stringify({ data }))) as { data: Data }).data;
+  if (answer.kind === 'query' || answer.kind === 'value') return redactNamed(answer);
+  if (answer.kind !== 'file' || answer.encoding === 'utf8') return redact(answer);
+  return { ...answer, content: btoa(redact(atob(answer.content))) };
+}
