@@ -163,6 +163,8 @@ function* remarksOn(answer: ShownAnswer, subject: string, flags: QuestionFlags):
   if (answer.kind === 'query' && answer.down.length > 0)
     yield `Down at that moment: ${answer.down.join(', ')}.`;
   if (answer.kind !== 'value') return;
+  if (answer.hits.length > 0 && answer.hits.every(({ value, error }) => error ?? value === 'undefined'))
+    yield 'Values are read before the line runs. Leave out the expression to list the variables there.';
   const times = plural(answer.hits.length, 'time');
   if (answer.isTruncated)
     yield `${subject} ran more than ${times}. For the others, use --from, --machine or --limit.`;

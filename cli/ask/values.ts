@@ -10,7 +10,7 @@ import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { nearName } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { isOwnFile } from '../../sim/load/user_code.ts';
-import { framesOf } from '../../sim/run/world/location.ts';
+import { framesOf, userFrames } from '../../sim/run/world/location.ts';
 import {
   Breakpoint,
   expressionMsMax,
@@ -161,15 +161,21 @@ class LineHits implements HitCollector {
 const listPaths = (paths: readonly string[]): string =>
   describeNames(paths.map((path) => relative('.', path)));
 
+/** Returns the current stack without its outermost dependencies, which are those of detcd's command line. */
+function stackOfScenario(): string {
+  Error.stackTraceLimit = 40;
+  const frames = userFrames(new Error().stack).map((frame) => `    ${frame}`);
+  return frames.slice(0, frames.findLastIndex((frame) => !frame.includes('node_modules')) + 1).join('\n');
+}
+
 function watchScenarioCode(replay: Replay, question: ValueQuestion, hits: LineHits): void {
   const { world } = replay.run;
   const paths = replay.request.scenario.origin.code.sourcePaths;
   hits.addSources(paths.map((path) => ({ path, hasBreakpoint: false })));
   // A debugger would slow down the simulator and the database engines.
   if (!paths.some((path) => namesPath(question.file, path))) return;
-  Error.stackTraceLimit = 40;
   const breakpoint = new Breakpoint(question, (path, evaluation) =>
-    hits.addHit(world.runningMachine, { path, stack: new Error().stack ?? '', evaluation }),
+    hits.addHit(world.runningMachine, { path, stack: stackOfScenario(), evaluation }),
   );
   breakpoint.onEachScript(({ scriptId, url }) => {
     const path = url.startsWith('file:') ? fileURLToPath(url) : url;

@@ -118,8 +118,8 @@ describe("the scenario's own code", () => {
         return {};
       }
       export default { machines: { n: callback(counter, { count: 2 }) }, durationMs: 1000, nemesis: { faults: [] },
-        check(state) {
-          return state.isFinal;
+        check({ isFinal }) {
+          return isFinal;
         } };`,
   });
 
@@ -131,6 +131,6 @@ describe("the scenario's own code", () => {
   });
 
   it('reads a check', () => {
-    expect(answer('value scenario.mjs:11 state.exits.length').hits).toMatchObject([{ value: '0' }]);
+    expect(answer('value scenario.mjs:11 isFinal').hits).toMatchObject([{ value: 'true' }]);
   });
 });
