@@ -68,8 +68,10 @@ describe('Node programs', () => {
     ]);
   });
 
-  it('reads a dependency, within a period', () => {
-    expect(valuesOf('twice/index.js:2 {n} --from 350ms --to 550ms')).toEqual(['{ n: 1 }']);
+  it('reads a dependency and the clock, within a period', () => {
+    expect(valuesOf('twice/index.js:2 {n,ms:Date.now()%1000} --from 350ms --to 550ms')).toEqual([
+      expect.stringMatching(/^\{ n: 1, ms: 4\d\d \}$/),
+    ]);
   });
 
   it('follows a source map', () => {

@@ -42,8 +42,9 @@ const variableLengthMax = 200;
 const loaderVariable = /^(?:\$detcd|__detcd|(?:exports|module|__filename|__dirname)$)/;
 
 export class Breakpoint {
+  /** Only its expression may be replaced. */
+  spec: BreakpointSpec;
   private readonly session = new OwnInspector();
-  private readonly spec: BreakpointSpec;
   private readonly onHit: HitListener;
   /** The source file of each of V8's breakpoints. */
   private readonly paths = new Map<string, string>();
@@ -155,7 +156,10 @@ export class Breakpoint {
     if (exceptionDetails === undefined)
       return { value: formatValue(this.session.realValueOf(result), valueLengthMax) };
     if (result.className === 'EvalError')
-      return { error: 'the expression may have a side effect, which would change the run: only read values' };
+      return {
+        error:
+          'the expression may have a side effect, which would change the run: read plain variables and fields',
+      };
     return { error: `the expression threw ${String(result.description ?? result.value).split('\n', 1)[0]}` };
   }
 

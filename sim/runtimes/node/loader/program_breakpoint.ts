@@ -14,6 +14,7 @@ import {
   Exit,
   stackPosition,
 } from '../process.ts';
+import type { TurnClocks } from '../protocol.ts';
 import { type CompiledModule, scriptNameOf, type Source } from './compile.ts';
 
 let breakpoint: Breakpoint | undefined;
@@ -23,9 +24,16 @@ const tracked = new WeakMap<CompiledModule, LoadedSource[]>();
 const linked = new Map<string, ScriptSources>();
 
 /** Sets the breakpoint for the turn that starts now. */
-export function setTurnBreakpoint(next: TurnBreakpoint | undefined): void {
+export function setTurnBreakpoint(next: TurnBreakpoint | undefined, [, wallMs]: TurnClocks): void {
   wanted = next;
-  if (next !== undefined) breakpoint ??= outsideProcesses(() => new Breakpoint(next, onHit));
+  if (next !== undefined) {
+    breakpoint ??= outsideProcesses(() => new Breakpoint(next, onHit));
+    // V8 would refuse the call of the simulated clock, which an expression about a deadline needs.
+    breakpoint.spec = {
+      ...next,
+      expression: next.expression?.replaceAll(/(?<![\w.$])Date\.now\(\)/g, `(${wallMs})`),
+    };
+  }
   breakpoint?.setActive(next?.isActive === true);
 }
 

@@ -89,7 +89,7 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
     startCoverage,
     takeCoverage: (session) => coverageCollector()?.take(session) ?? [],
     turn(id, clocks, event, breakpoint) {
-      setTurnBreakpoint(breakpoint);
+      setTurnBreakpoint(breakpoint, clocks);
       if (event[0] === 'start') {
         switchTo(null);
         const started = new NodeProcess(event[1], clocks[0], channel.other);
@@ -188,7 +188,7 @@ function suspendTurn(channel: Channel<WorldCalls>): 'ok' | 'timed-out' {
     throw new Exit();
   }
   [process.nowNs, process.wallMs] = clocks;
-  setTurnBreakpoint(breakpoint);
+  setTurnBreakpoint(breakpoint, clocks);
   return event[1];
 }
 
