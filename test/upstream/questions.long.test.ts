@@ -8,7 +8,7 @@ describe.skipIf(!hasGo)('upstream etcd', () => {
   const { answer } = testEtcdQueries('--etcd', '3.6');
   it('lists the goroutines of the members that are up', () => {
     const goroutines: Goroutine[] = answer('goroutines --at 6.5s').goroutines;
-    const raftLoops = goroutines.filter(({ stack }) => stack[0]?.file.endsWith('raft/v3/node.go'));
+    const raftLoops = goroutines.filter(({ stack }) => stack[0]?.function?.endsWith('(*node).run'));
     expect(raftLoops).toMatchObject([
       { machine: 'n1', state: 'select' },
       { machine: 'n3', state: 'select' },

@@ -81,12 +81,15 @@ export class Goroutines {
     const { memory, symbols } = this;
     const lineOf = ({ file, line }: Site): SourceLine => ({ file, line });
     const all = this.descriptors().map((g) => {
+      const activations = this.waitingStacks([g]).flatMap((sp) => symbols.activationsOnStack(sp));
       const isWaiting = memory.uint32(g + G.status) === Status.waiting;
       const statement = symbols.siteOfCall(memory.uint64(g + G.createdAt));
       return {
         id: memory.uint64(g + G.id),
         state: isWaiting ? (reasons[memory.view.getUint8(g + G.waitReason)] ?? 'waiting') : 'runnable',
-        stack: this.stackOf(g).map(lineOf),
+        stack: activations.flatMap(({ name, site }) =>
+          site === null ? [] : { ...lineOf(site), function: name.slice(name.lastIndexOf('/') + 1) },
+        ),
         ...(statement && { createdAt: lineOf(statement) }),
       };
     });
