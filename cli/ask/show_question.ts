@@ -63,7 +63,7 @@ function parseMoment(text: string): RunMoment | 'end' {
   return atNs === 'end' ? atNs : { atNs };
 }
 
-/** Times are printed to the millisecond or the microsecond. Such a time includes all that is printed as it. */
+/** Extends a whole millisecond or microsecond to its end, to include the events that are printed with it. */
 function inclusive(moment: RunMoment | 'end' = 'end'): RunMoment | undefined {
   if (moment === 'end') return undefined;
   if ('event' in moment) return moment;

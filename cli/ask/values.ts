@@ -2,13 +2,14 @@
  * Collects the hits of a line. Node programs report theirs from the worker thread. The scenario's own code,
  * which includes callback machines, runs in this thread and gets a breakpoint here.
  */
-import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { basename, isAbsolute, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Script } from 'node:vm';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { nearName } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
+import { readOpened } from '../../sim/files/opened_file.ts';
 import { isOwnFile } from '../../sim/load/user_code.ts';
 import { framesOf, userFrames } from '../../sim/run/world/location.ts';
 import {
@@ -180,9 +181,7 @@ function watchScenarioCode(replay: Replay, question: ValueQuestion, hits: LineHi
   breakpoint.onEachScript(({ scriptId, url }) => {
     const path = url.startsWith('file:') ? fileURLToPath(url) : url;
     if (!isAbsolute(path) || isOwnFile(path) || !existsSync(path)) return;
-    const sources = paths.includes(path)
-      ? plainSources(path)
-      : linkedSources(path, readFileSync(path, 'utf8'));
+    const sources = paths.includes(path) ? plainSources(path) : linkedSources(path, readOpened(path, String));
     if (sources !== undefined) hits.addSources(breakpoint.add(scriptId, sources));
   });
   world.observe(() => breakpoint.setActive(hits.wantsHitsAt(replay.run.nextNs)));

@@ -18,12 +18,12 @@ export function savedProject(files: Readonly<Record<string, string>>, ...flags: 
     /** Runs `detcd show run` with the words of `line`, and then `more`. */
     show: (line: string, ...more: string[]) =>
       detcdIn(project.folder, 'show', 'run', ...line.split(' '), ...more),
-    answer(line: string, ...more: string[]) {
+    answer(this: void, line: string, ...more: string[]) {
       const { code, out, err } = project.show(line, ...more, '--json');
       expect(code, err).toBe(0);
       return JSON.parse(out);
     },
-    problem(line: string, ...more: string[]): string {
+    problem(this: void, line: string, ...more: string[]): string {
       const { code, out, err } = project.show(line, ...more);
       expect(code, out + err).toBe(2);
       return err;

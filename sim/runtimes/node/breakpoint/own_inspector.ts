@@ -16,6 +16,7 @@ export class OwnInspector extends Session {
   }
 
   /** Calls a method of the inspector's protocol, and throws its error. */
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the method decides the type
   call<Result>(method: string, parameters: object = {}): Result {
     let [failure, response]: [Error | null, unknown] = [null, undefined];
     this.post(method, parameters, (error, result) => ([failure, response] = [error, result]));
