@@ -11,7 +11,7 @@ import { describeNames } from '../../sim/trace/fingerprint.ts';
 import { callsOf, logsOf, type Period, type RunMoment } from '../../sim/trace/listings.ts';
 import type { Answer, Question } from '../../sim/trace/question.ts';
 import { print, printJson } from '../shared/command.ts';
-import { etcdOption, parseTimeNs, sharedOption, type TraceFlags, traceOptions } from '../shared/flags.ts';
+import { etcdOption, parseMoment, sharedOption, type TraceFlags, traceOptions } from '../shared/flags.ts';
 import { readRun, type SavedRun } from '../shared/saved_run.ts';
 import { answerHere } from './answer.ts';
 import { answerLines, type ShownAnswer } from './answer_text.ts';
@@ -55,12 +55,6 @@ export function questionOptions(): Option[] {
     ...traceOptions(),
     etcdOption(),
   ];
-}
-
-function parseMoment(text: string): RunMoment | 'end' {
-  if (/^#?\d+$/.test(text)) return { event: Number(text.replace('#', '')) };
-  const atNs = parseTimeNs(text);
-  return atNs === 'end' ? atNs : { atNs };
 }
 
 /** Extends a whole millisecond or microsecond to its end, to include the events that are printed with it. */

@@ -167,7 +167,7 @@ function explain(code: string, stage: StageName, result: StageResult, progress: 
   // The command that reproduces the seed writes a report of its own.
   const name = [request.scenario.name, request.seed, 'shrunk'];
   try {
-    return explainFailure(request, runScenario(request), {
+    return explainFailure(request, runScenario({ ...request, console }), {
       directory: claimDirectory(join('runs', name.join('-')), [name, resolve(scenarioFileOf(stage))]),
       reproduce: commandFor('run', stage, result),
       shrinkFurther: `\`${commandFor('shrink', stage, result)}\``,

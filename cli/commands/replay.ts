@@ -6,35 +6,55 @@ import { describeNames } from '../../sim/trace/fingerprint.ts';
 import { asRecorded } from '../../sim/run/verdict/as_recorded.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import { etcdOption, integer, sharedOption, traceOptions, type VerboseFlags } from '../shared/flags.ts';
-import { loadRecording, resolveRun } from '../shared/run_selection.ts';
+import {
+  etcdOption,
+  integer,
+  parseMoment,
+  saveRun,
+  sharedOption,
+  traceOptions,
+  type VerboseFlags,
+} from '../shared/flags.ts';
+import { loadRecording, prepareRuns, resolveRun, type SelectedRun } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { differenceLines } from '../../sim/report/events_text.ts';
-import { redacted } from '../../sim/report/explained_run.ts';
+import { detailed, redacted } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
 import { styleFor } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { formatRow, formatRunReport } from '../shared/run_report.ts';
+import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
 import { formatVerdict, runExitCode } from '../../sim/report/verdict.ts';
 import { execute } from './run.ts';
 import { readRun, runHelp, type SavedRun } from '../shared/saved_run.ts';
 import { replayControl } from '../replay/control.ts';
 import { type DiffFlags, diffRuns } from '../replay/diff.ts';
 import { type ForkFlags, forkOptions, runFork } from '../replay/fork.ts';
+import { debugAt } from '../replay/inspect.ts';
+import { withExplainProgress } from '../shared/step_progress.ts';
+import { replayCommand } from '../../sim/report/command_lines.ts';
+import { formatOutput, outputBesides } from '../../sim/report/program_output.ts';
+import type { RunRequest } from '../../sim/run/run.ts';
+import { wantsDebugger, withDebugger } from '../../sim/runtimes/node/session.ts';
+import type { RunMoment } from '../../sim/trace/listings.ts';
+import { matchReplay } from '../../sim/trace/replay_match.ts';
 
 interface ReplayFlags extends ForkFlags, DiffFlags {
-  readonly at?: number | 'end';
+  readonly at?: RunMoment | 'end';
   readonly control?: true;
   readonly diff?: string;
   readonly inspect?: true;
 }
 
+const isDebugged = ({ inspect }: ReplayFlags): boolean => inspect === true || wantsDebugger();
+
 /** Defines `detcd replay`. */
 export function defineReplay(command: CliCommand): void {
+  const forkFlags = forkOptions();
   command
     .explain(
       `Repeats a run from its seed and fault schedule, and compares the result with its trace event by event.
+      If an edit has changed only log lines, prints the new ones and writes a new report.
 
       With --at, forks the run: it replays up to that time, and then injects the given faults. The result is an
       ordinary run. RUN may then also be a scenario with the flags of \`detcd run\`.
@@ -46,8 +66,8 @@ export function defineReplay(command: CliCommand): void {
     .addOption(
       new Option(
         '--inspect',
-        'for Node programs: wait for a debugger on port 9229 (or DETCD_INSPECT)',
-      ).conflicts('at'),
+        'for Node programs: wait for a debugger on port 9229 (or DETCD_INSPECT). With --at, wait at that step instead of forking',
+      ),
     )
     .addOption(
       new Option('--control', 'instead, repeat the run that has shown that a fault is not needed').conflicts([
@@ -58,7 +78,10 @@ export function defineReplay(command: CliCommand): void {
     )
     .verbose()
     .json()
-    .addMode(sharedOption('at', 'fork there'), forkOptions())
+    .addMode(
+      sharedOption('at', 'fork there; --inspect also takes an event').argParser(parseMoment),
+      forkFlags,
+    )
     .addMode(
       new Option('--diff <RUN>', 'the other run').conflicts([
         'at',
@@ -79,35 +102,72 @@ export function defineReplay(command: CliCommand): void {
     )
     .runs((name: string | undefined, flags: ReplayFlags) => {
       if (flags.diff !== undefined) return diffRuns(readRun(name), readRun(flags.diff), flags);
-      if (flags.at !== undefined) return runFork(resolveRun(name, flags), flags.at, flags);
       if (flags.control === true) return replayControl(readRun(name), flags);
-      return replay(readRun(name), flags);
+      const { at } = flags;
+      if (isDebugged(flags))
+        command.rejectFlags(forkFlags, 'cannot be used with a debugger. Fork first, and debug the fork');
+      if (at === undefined || isDebugged(flags)) return replay(readRun(name), flags);
+      return runFork(resolveRun(name, flags), at, flags);
     });
 }
 
 function replay(saved: SavedRun, flags: ReplayFlags): number {
   const { path, file: recorded } = saved;
   const { info } = recorded;
-  const { request } = loadRecording(saved, flags);
-  if (flags.inspect === true) {
-    if (!info.lanes.some(({ service }) => service === 'node'))
-      throw new UsageError(
-        `--inspect applies to Node programs, and ${path} has none. To debug detcd itself, use node --inspect-brk.`,
-      );
-    process.env['DETCD_INSPECT'] ??= '9229';
-  }
-  const json = flags.json === true;
-  const replayed = asRecorded(recorded, execute(request, !json).file);
+  const selected = loadRecording(saved, flags);
+  const { request } = selected;
+  const replayed = asRecorded(recorded, runReplay(request, recorded, flags));
   const same = replayed.info.digest === info.digest;
   // A difference is shown event by event, and the recorded events are redacted too.
   const file = same
     ? { ...replayed, info: redactedInfo(request.scenario, replayed) }
     : redacted(request, replayed);
+  const match = matchReplay(recorded, file);
   const changed = changesBetween(info, file.info);
-  if (json)
-    printJson({ same, changed, expected: info.digest, found: file.info.digest, verdict: file.info.verdict });
+  const { digest: found, verdict } = file.info;
+  const comparison = { same, changed, expected: info.digest, found, verdict };
+  if (match === 'otherLogs') reportOtherLogs(saved, selected, replayed, comparison, flags);
+  else if (flags.json === true) printJson(comparison);
   else printComparison(path, recorded, file, changed, flags);
-  return same ? runExitCode(file.info.verdict) : exitCodes.failed;
+  return match === 'diverged' ? exitCodes.failed : runExitCode(verdict);
+}
+
+function runReplay(request: RunRequest, recorded: RunFile, flags: ReplayFlags): RunFile {
+  const { at, json } = flags;
+  if (!isDebugged(flags)) return execute(request, json !== true).file;
+  if (at === undefined) return withDebugger('start', () => execute(request, false).file);
+  if (at === 'end')
+    throw new UsageError('--at: expected the time or the event of a step, such as 2.5s or 412.');
+  prepareRuns([request.scenario], request.etcd);
+  return debugAt(request, recorded, at);
+}
+
+/** Prints a replay's new log lines and its verdict. Saves it as a run of its own, except under a debugger. */
+function reportOtherLogs(
+  { path, file: recorded }: SavedRun,
+  { request, paths }: SelectedRun,
+  replayed: RunFile,
+  comparison: { readonly changed: readonly string[] },
+  flags: ReplayFlags,
+): void {
+  const reproduce = replayCommand(path, recorded.info, paths);
+  const file = isDebugged(flags)
+    ? redacted(request, replayed)
+    : withExplainProgress((explaining) => detailed(request, replayed, { ...explaining, reproduce }));
+  const name = [file.info.scenario, file.info.seed, 'replay'];
+  const files = isDebugged(flags) ? null : saveRun(file, {}, name, paths.scenario);
+  const [added, removed] = [outputBesides(file, recorded), outputBesides(recorded, file)];
+  if (flags.json === true) return printJson({ ...comparison, logs: { added, removed }, files });
+  if (added.length > 0) print(`New log lines:\n${formatOutput(added)}`);
+  const footer = [
+    formatRow('changed', describeNames(comparison.changed)),
+    formatRow(
+      'replay',
+      `differs from ${path} only in log lines: ${added.length} new, ${removed.length} gone`,
+    ),
+    ...formatFooter(null, files),
+  ];
+  print(formatRunReport(file.info, { verbose: flags.verbose, footer }, styleFor(process.stdout)));
 }
 
 function printComparison(
@@ -143,8 +203,16 @@ function printComparison(
             `${violation.id} did not recur. To test a fix, run more seeds, or a test that you exported before it.`,
           ),
         ]),
+    ...(recorded.info.stalledLines === undefined || changed.length === 0
+      ? []
+      : [
+          formatRow(
+            'note',
+            'this run stalls goroutines by line number, so an edit must not move any line of Go',
+          ),
+        ]),
     ...(build === version ? [] : [formatRow('build', `recorded by ${build}, replayed by ${version}`)]),
-    ...differenceLines(recorded, replayed).map((line) => `  ${line}`),
+    ...differenceLines(recorded, replayed, { skipsLogs: changed.length > 0 }).map((line) => `  ${line}`),
   ];
   const verdict = formatVerdict('failed', `the replay diverged from ${path}`, style);
   const footer = [formatRow('digest', `expected ${digest}, found ${replayed.info.digest}`)];

@@ -26,17 +26,19 @@ import { grouped } from '../../sim/base/format_values.ts';
 import { seconds, styleFor } from '../../sim/report/format.ts';
 import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { formatFooter, formatRow, printOpening, runJson } from '../shared/run_report.ts';
+import { formatFooter, formatRow, formatRunReport, printOpening, runJson } from '../shared/run_report.ts';
 import { reproduceCommand, showCommand } from '../../sim/report/command_lines.ts';
 import { explainModuleState } from '../../sim/pool/confirm.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
-import { explained } from '../../sim/report/explained_run.ts';
+import { detailed, explained } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
 import { withLeakWarnings } from '../../sim/search/leaks.ts';
+import { wantsDebugger, withDebugger } from '../../sim/runtimes/node/session.ts';
+import { programOutputOf } from '../../sim/report/program_output.ts';
 
 /** The flags of a command that runs a scenario once. */
 export interface SingleRunFlags extends RunFlags, OutputFlags, VerboseFlags {
@@ -83,6 +85,7 @@ interface RunLabels {
 
 /** Runs the scenario, prints the verdict, and writes the trace and report. Returns the exit code. */
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
+  if (wantsDebugger()) return debugRun(request, flags);
   const json = flags.json === true;
   const { file: executed, wallMs, buildMs } = execute(request, !json);
   const { scenario, seed, options } = executed.info;
@@ -111,7 +114,8 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
         styleFor(process.stdout),
       );
   const checked = explainModuleState(request, earned);
-  const file = withExplainProgress((explaining) => explained(request, checked, { ...explaining, reproduce }));
+  const complete = flags.out === false ? explained : detailed;
+  const file = withExplainProgress((explaining) => complete(request, checked, { ...explaining, reproduce }));
   // The verdict comes first, because writing the files can be slow, or can fail.
   printRest?.(file.info, formatFooter(reproduce, null));
   const written = saveRun(file, flags, name, labels.scenario);
@@ -125,11 +129,22 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
       reproduce,
     });
   else for (const line of formatFooter(null, written)) print(line);
-  if (!json && written !== null && file.info.verdict.violations.length > 0)
+  // The programs' output would bury the verdict, so only the command for it is printed.
+  const hasOutput = options.source !== undefined && programOutputOf(file).length > 0;
+  if (!json && written !== null && (hasOutput || file.info.verdict.violations.length > 0))
     print(formatRow('debug', showCommand(dirname(written.trace))));
   if (!json && flags.history !== undefined) print(formatRow('history', flags.history));
   saveCodeCache();
   return runExitCode(file.info.verdict);
+}
+
+/** Runs the scenario once under a debugger, and writes no file. */
+function debugRun(request: RunRequest, { json, verbose }: SingleRunFlags): number {
+  const { file } = withDebugger('start', () => execute(request, false));
+  const info = redactedInfo(request.scenario, withVacuityCheck(file));
+  if (json === true) printJson(runJson(info));
+  else print(formatRunReport(info, { verbose, footer: [] }, styleFor(process.stdout)));
+  return runExitCode(info.verdict);
 }
 
 interface TimedRun {
@@ -146,7 +161,7 @@ export function execute(request: RunRequest, showProgress: boolean): TimedRun {
   prepareRuns([request.scenario], request.etcd);
   const progress = new StepProgress(request.scenario.name);
   const startMs = performance.now();
-  const file = runScenario(request, (nowNs, endNs) => {
+  const file = runScenario({ ...request, console }, (nowNs, endNs) => {
     if (showProgress)
       progress.show(nowNs < endNs ? `${seconds(nowNs)} of ${seconds(endNs)} virtual` : 'recovery');
   });

@@ -88,6 +88,7 @@ import {
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
 import { recordLastFailure } from '../../sim/files/run_records.ts';
 import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
+import { wantsDebugger } from '../../sim/runtimes/node/session.ts';
 
 interface SwarmFlags extends RunFlags, CrashPointFlags {
   readonly seeds?: number;
@@ -143,7 +144,11 @@ export function defineSwarm(command: CliCommand): void {
     .exitCodes(
       '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, the code changed meanwhile, or the runs checked nothing)',
     )
-    .runs((names: string[], flags: SwarmFlags) => runSwarm(swarmOptions(names, flags), flags.json === true));
+    .runs((names: string[], flags: SwarmFlags) => {
+      if (wantsDebugger())
+        throw new UsageError('DETCD_INSPECT: a debugger gets one run. Use `detcd replay RUN --inspect`.');
+      return runSwarm(swarmOptions(names, flags), flags.json === true);
+    });
   const given = new Set<string>();
   for (const flag of ['canary', 'no-canary'])
     command.on(`option:${flag}`, () => {

@@ -37,6 +37,7 @@ import { type FaultRegistry, faultsOf } from '../../sim/faults/registry.ts';
 import { type Layout, layoutOf } from '../../sim/run/scenario/layout.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { nsPerSecond } from '../../core/limits.ts';
+import type { RunMoment } from '../../sim/trace/listings.ts';
 
 const rests: readonly ForkContinuation[] = ['recorded', 'nothing', 'nemesis'];
 
@@ -68,14 +69,15 @@ export function forkOptions(): Option[] {
   ];
 }
 
-/** Forks a run at `atNs`, prints the fork's report, and writes its files. Returns the exit code. */
+/** Forks a run at a time, prints the fork's report, and writes its files. Returns the exit code. */
 export function runFork(
   { request, paths, recorded }: SelectedRun,
-  atNs: number | 'end',
+  at: RunMoment | 'end',
   flags: ForkFlags,
 ): number {
-  if (atNs === 'end' || atNs === 0)
+  if (at === 'end' || 'event' in at || at.atNs === 0)
     throw new UsageError('--at: expected the virtual time of the fork, such as 12.5s or 800ms.');
+  const { atNs } = at;
   const { rest, label: name = `fork-${atNs / nsPerSecond}s`, inject = [] } = flags;
   const faultSchedule = parseFaults(inject, request, atNs);
   const original = runScenario(request);
@@ -229,7 +231,7 @@ function forked(request: RunRequest, original: RunInfo, fork: Fork): RunFile {
   // listed them.
   const recorded = withoutRecovery(original.faultSchedule);
   try {
-    return forkRun(request, recorded, fork);
+    return forkRun({ ...request, console }, recorded, fork);
   } catch (error) {
     if (error instanceof ForkError) throw new UsageError(`detcd replay: ${error.message}.`);
     throw error;

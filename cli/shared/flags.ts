@@ -26,6 +26,7 @@ import { writeError } from '../../sim/files/errors.ts';
 import { readOpened } from '../../sim/files/opened_file.ts';
 import { type KnownFailure, knownFailuresSchema } from '../../sim/trace/known_failure.ts';
 import { jobsMax } from '../../sim/testing/test_seeds.ts';
+import type { RunMoment } from '../../sim/trace/listings.ts';
 
 /** Returns a parser for whole numbers in an inclusive range. */
 export function integer(low: number, high = Number.MAX_SAFE_INTEGER): (text: string) => number {
@@ -69,6 +70,13 @@ export function parseTimeNs(given: string): number | 'end' {
     if (ns <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(ns);
   }
   throw new UsageError(`expected a virtual time such as 12.5s or 800ms, or end, got "${given}".`);
+}
+
+/** Like `parseTimeNs`, but a whole number is an event. */
+export function parseMoment(text: string): RunMoment | 'end' {
+  if (/^#?\d+$/.test(text)) return { event: Number(text.replace('#', '')) };
+  const atNs = parseTimeNs(text);
+  return atNs === 'end' ? atNs : { atNs };
 }
 
 /** The most seeds that one command runs. */

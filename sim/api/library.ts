@@ -197,7 +197,7 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
 ): Run {
   const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
   const request = { scenario: load(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
-  const file = withLeakWarnings(request, runScenario(request));
+  const file = withLeakWarnings(request, runScenario({ ...request, console }));
   return resultOf(withVacuityCheck(explainModuleState(request, file)), request, {});
 }
 
@@ -214,7 +214,7 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
  */
 export function replay(recorded: Run | string, scenario?: ScenarioInput): ReplayedRun {
   const { file, request } = recordingOf(recorded, scenario, callerOf(replay).file);
-  const replayed = asRecorded(file, runScenario(request));
+  const replayed = asRecorded(file, runScenario({ ...request, console }));
   const differences =
     replayed.info.digest === file.info.digest ? [] : redactedDifference(request.scenario, file, replayed);
   const changed = differences.length === 0 ? [] : changesBetween(file.info, replayed.info);

@@ -19,6 +19,7 @@ import type {
   SeedReply,
   SeedTask,
 } from '../pool/worker_pool.ts';
+import { consoleOfSeed } from '../pool/seed_console.ts';
 
 const { port, completed } = workerData as PoolThreadData;
 const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
@@ -54,8 +55,16 @@ parentPort?.on('message', (task: SeedTask | CandidateTask) => {
       const onFile = (file: RunFile): void => {
         if (task.keepsTrace) bytes = encodeRunFile(file);
       };
-      const result = runOne(task.run, scenario, task.settings, onFile, coverage, task.limitMs);
-      return { result, ...(bytes && { bytes }), ...(coverage && { coverage }) };
+      let output = '';
+      const console = consoleOfSeed(task.run.seed, (text) => (output += text));
+      const { settings, limitMs } = task;
+      const result = runOne(task.run, scenario, settings, { onFile, coverage, limitMs, console });
+      return {
+        result,
+        ...(bytes && { bytes }),
+        ...(coverage && { coverage }),
+        ...(output !== '' && { output }),
+      };
     };
     parentPort?.postMessage(task.limitMs === Infinity ? unwatched(run) : run());
   }

@@ -125,6 +125,20 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   return { ...file, info: { ...info, explanation, detail } };
 }
 
+/** Returns a run that needs no explanation with its `detail`, unless it has millions of events. */
+export function withDetail(
+  request: RunRequest,
+  file: RunFile,
+  readSource: ExplainOptions['readSource'],
+): RunFile {
+  if (eventsOf(file.info) > explainedEventsMax) return file;
+  const capture = new ReplayBudget(new Replays(request, file), file, {}).recordFailing();
+  if (capture?.info.digest !== file.info.digest) return file;
+  const run = new RunActions(capture);
+  const detail = detailOf(run, 0, codeReaderOf(run.all, readSource));
+  return { ...file, info: { ...file.info, detail } };
+}
+
 /** Collects the recorded run's actions and faults, and diagnoses the violation unless a service does. */
 function analyze(capture: Capture, violation: Violation, allFaults: readonly FaultGroup[]): Failure {
   const run = new RunActions(capture);

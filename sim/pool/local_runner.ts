@@ -12,7 +12,7 @@ import type { Verdict } from '../trace/run_info.ts';
 import { createViolation } from '../trace/violation.ts';
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { findDivergence } from './confirm.ts';
-import { isDebugging } from '../report/test_failure.ts';
+import { consoleOfSeed, type SeedOutput } from './seed_console.ts';
 import type { SeedCoverage } from './seed_coverage.ts';
 import { optionsFor, summarizeRun } from './swarm_runs.ts';
 import type { Runner, RunSettings } from './worker_pool.ts';
@@ -33,6 +33,10 @@ export interface LocalRunnerOptions {
   readonly isSought: (verdict: Verdict) => boolean;
   /** Gets the code coverage of each seed (default: it is not collected). */
   readonly coverage?: SeedCoverage | undefined;
+  /** Gets what the scenario's own code prints (default: it is dropped). */
+  readonly output?: SeedOutput;
+  /** Called with the run that decides a seed, unless it threw. */
+  readonly onFile?: (request: LoadedRequest, file: RunFile) => void;
   /** The wall time after which the test fails (default: none). */
   readonly timeoutMs?: number;
   /** Called with a description of each step that starts, such as `confirming seed 7`. */
@@ -67,7 +71,7 @@ export class LocalRunner {
   /** The crash point search of each seed so far. */
   readonly searches: CrashPointSearch[] = [];
   private readonly options: LocalRunnerOptions;
-  private readonly runChecked: (request: RunRequest, coverage?: Coverage) => CheckedRun;
+  private readonly runChecked: ReturnType<typeof checkedRunner>;
 
   constructor(options: LocalRunnerOptions) {
     this.options = options;
@@ -75,19 +79,24 @@ export class LocalRunner {
   }
 
   async run(seed: string): Promise<SeedOutcome> {
-    const { scenario, settings, replayStored, crashPoints } = this.options;
+    const { scenario, settings, replayStored, crashPoints, output, onFile } = this.options;
     const startMs = performance.now();
     const seeded = { ...settings, scenario, seed };
     this.options.onStep(`seed ${seed}`);
     const coverage = this.options.coverage && [];
     const search = crashPoints && (await this.searchCrashPoints(seeded, crashPoints, coverage));
     let request = search === null ? seeded : this.runToReport(search, seeded);
+    const print = output?.printerOf(seed) ?? (() => undefined);
     // A search has already counted the run that is reported.
-    let run = this.runChecked(request, search === null ? coverage : undefined);
+    let run = this.runChecked(request, consoleOfSeed(seed, print), search === null ? coverage : undefined);
     const hasPassed = search === null && run.problem === null && run.file.info.verdict.passed;
     const recurrence = hasPassed ? withCoverage(coverage, () => replayStored(seeded)) : undefined;
     this.options.coverage?.offer(seed, coverage);
-    if (recurrence !== undefined) run = this.runChecked((request = { ...recurrence, scenario }));
+    if (recurrence !== undefined) {
+      request = { ...recurrence, scenario };
+      run = this.runChecked(request, consoleOfSeed(`${seed}, stored failure`, print));
+    }
+    if (run.file !== null) onFile?.(request, run.file);
     const failure = { ...run, seed, request, search };
     const timing = { wallMs: Math.round(performance.now() - startMs), endedMs: 0 };
     saveCodeCache();
@@ -165,14 +174,14 @@ type CheckedRun =
  * Returns a function that runs one seed of a test. The scenario's closures cannot be copied, so state may
  * leak through them from one run to the next. To detect that, the function runs the first seed twice. When a
  * later seed fails, it repeats both that seed and the first one. `onRun` gets the wall time of the runs.
- * `coverage` gets that of the seed, without these repetitions.
+ * `console` and `coverage` get the seed's output and code coverage, without these repetitions.
  */
 function checkedRunner({
   onRun,
   onStep,
   isSought,
   timeoutMs = Infinity,
-}: LocalRunnerOptions): (request: RunRequest, coverage?: Coverage) => CheckedRun {
+}: LocalRunnerOptions): (request: RunRequest, console: object, coverage?: Coverage) => CheckedRun {
   const leakReplaysEndMs = performance.now() + timeoutMs / 3;
   let first: readonly [RunRequest, RunFile] | undefined;
   const timed = <Result>(run: () => Result): Result => {
@@ -181,11 +190,11 @@ function checkedRunner({
     onRun(performance.now() - startMs);
     return result;
   };
-  return (request, coverage) => {
+  return (request, console, coverage) => {
     try {
-      const finished = timed(() => withCoverage(coverage, () => runScenario(request)));
+      const finished = timed(() => withCoverage(coverage, () => runScenario({ ...request, console })));
       const file = withLeakWarnings(request, finished, () => performance.now() < leakReplaysEndMs);
-      if (isDebugging() || (first !== undefined && file.info.verdict.passed)) return { file, problem: null };
+      if (first !== undefined && file.info.verdict.passed) return { file, problem: null };
       const { verdict } = file.info;
       onStep(`repeating seed ${request.seed}${verdict.passed ? '' : ', which has failed'}`);
       const isExplained = verdict.violations.length > 0 && !isSought(verdict);

@@ -30,6 +30,7 @@ import {
 } from './worker_pool.ts';
 import { checkFaultLanded } from '../search/crash_points.ts';
 import { withLeakWarnings } from '../search/leaks.ts';
+import { printError } from '../../core/host/printing.ts';
 
 /** Called with a failure that has recurred, unless its run threw. */
 type OnConfirmed = (result: SwarmResult, file: RunFile) => void;
@@ -53,6 +54,7 @@ export class ConfirmingRunner implements Runner {
   async run(job: SeedJob, limitMs: number): Promise<RunOutcome> {
     const { run } = job;
     const first = await this.thread.run(job, limitMs);
+    if (first.kind === 'result' && first.output !== undefined) printError(first.output);
     if (first.kind === 'lost' || first.result.passed || run.canary) return first;
     const key = failureKey(first.result);
     if (this.confirmed.has(key)) return first;
@@ -89,24 +91,27 @@ export function failureKey({ scenario, failures }: SwarmResult): string {
   return `${scenario} ${failures[0]?.signature ?? ''}`;
 }
 
-/**
- * Executes one run. An exception becomes a failed result. The caller fills in `endedMs`. `onFile` is called
- * with the run if it finishes. `coverage` gets the run's code coverage. `limitMs` is the wall time after
- * which the caller gives the run up.
- */
+interface RunOneOptions extends Pick<RunRequest, 'console'> {
+  /** Called with the run if it finishes. */
+  readonly onFile?: (file: RunFile) => void;
+  /** Gets the run's code coverage. */
+  readonly coverage?: Coverage | undefined;
+  /** The wall time after which the caller gives the run up. */
+  readonly limitMs?: number;
+}
+
+/** Executes one run. An exception becomes a failed result. The caller fills in `endedMs`. */
 export function runOne(
   run: SwarmRun,
   scenario: CompleteScenario,
   settings: RunSettings,
-  onFile?: (file: RunFile) => void,
-  coverage?: Coverage,
-  limitMs = Infinity,
+  { onFile, coverage, limitMs = Infinity, console }: RunOneOptions = {},
 ): SwarmResult {
   const request = requestFor(run, scenario, settings);
   const startMs = performance.now();
   const timing = (): Timing => ({ wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
   try {
-    const finished = withCoverage(coverage, () => runScenario(request));
+    const finished = withCoverage(coverage, () => runScenario({ ...request, console }));
     const hasTime = (): boolean => timing().wallMs < limitMs / 3;
     const file = explainModuleState(request, withLeakWarnings(request, finished, hasTime));
     onFile?.(file);

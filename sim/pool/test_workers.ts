@@ -20,6 +20,7 @@ import type { SeedCoverage } from './seed_coverage.ts';
 import { ShrinkThreads } from './shrink_pool.ts';
 import { ownFileHint } from '../load/test_file.ts';
 import { PoolThread, type RunOutcome, type RunSettings } from './worker_pool.ts';
+import type { SeedOutput } from './seed_console.ts';
 
 export interface TestWorkersOptions {
   readonly scenario: LoadedScenario;
@@ -28,6 +29,8 @@ export interface TestWorkersOptions {
   readonly jobs: number | undefined;
   /** Gets the code coverage of the seeds that pass (default: it is not collected). */
   readonly coverage?: SeedCoverage | undefined;
+  /** Gets what the seeds that pass have printed (default: it is dropped). */
+  readonly output?: SeedOutput;
   /** Called once, with the reason, if the test must go on without workers. */
   readonly onUnusable: (reason: string) => void;
 }
@@ -102,7 +105,9 @@ export class TestWorkers {
     const outcome = await this.runOn(job, seed);
     if (outcome.kind === 'lost') job.state = 'new';
     if (outcome.kind === 'lost' || !this.isUsable) return null;
-    if (outcome.result.passed) this.options.coverage?.offer(seed, outcome.coverage);
+    if (!outcome.result.passed) return outcome.result;
+    this.options.coverage?.offer(seed, outcome.coverage);
+    if (outcome.output !== undefined) this.options.output?.printerOf(seed)(outcome.output);
     return outcome.result;
   }
 

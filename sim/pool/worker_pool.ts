@@ -66,6 +66,8 @@ export interface SeedReply {
   /** The encoded run, if it was asked for and has finished. */
   readonly bytes?: Uint8Array;
   readonly coverage?: Coverage;
+  /** The lines that the scenario's own code has printed, if there are any. */
+  readonly output?: string;
 }
 
 export interface CandidateTask {

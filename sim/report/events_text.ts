@@ -7,19 +7,25 @@ import { describeEvent, describeTimeAndLane } from '../trace/json_lines.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { builtInFaults } from '../services/etcd/faults/index.ts';
+import { divergenceBesidesLogs } from '../trace/replay_match.ts';
 
-/** Describes the first event at which two runs diverge, and lists the warnings, which may name the cause. */
-export function differenceLines(recorded: RunFile, replayed: RunFile): string[] {
+/**
+ * Describes the first event at which two runs diverge, and lists the warnings, which may name the cause. With
+ * `skipsLogs`, that is a log line only if nothing else differs.
+ */
+export function differenceLines(recorded: RunFile, replayed: RunFile, { skipsLogs = false } = {}): string[] {
   const eventAt = (file: RunFile, row: number): string =>
     row < file.trace.length ? describeEvent(file, row) : 'ends here';
   // Prefix digests cover only string ids, so the strings themselves may differ at an earlier event.
   const divergence = firstDifference(recorded.trace, replayed.trace);
   let at = 0;
   while (at < divergence && eventAt(recorded, at) === eventAt(replayed, at)) at++;
+  const besidesLogs = skipsLogs ? divergenceBesidesLogs(recorded.trace, replayed.trace) : undefined;
+  const first = besidesLogs ?? { recorded: at, replayed: at };
   return [
-    `first difference at event ${at}:`,
-    `  recorded  ${eventAt(recorded, at)}`,
-    `  replayed  ${eventAt(replayed, at)}`,
+    `first difference at event ${first.recorded}:`,
+    `  recorded  ${eventAt(recorded, first.recorded)}`,
+    `  replayed  ${eventAt(replayed, first.replayed)}`,
     ...warningLines(replayed.info),
   ];
 }

@@ -1,6 +1,6 @@
 /** Explains a failing run for its report, with excerpts from the user's files and without credentials. */
 import { dirname, sep } from 'node:path';
-import { explainRun, type ExplainOptions } from '../explain/explain.ts';
+import { explainRun, type ExplainOptions, withDetail } from '../explain/explain.ts';
 import type { RunRequest } from '../run/run.ts';
 import { readProjectFile } from '../runtimes/node/project_paths.ts';
 import type { ShrinkResult } from '../search/shrink.ts';
@@ -20,15 +20,11 @@ export interface ReportedRunOptions extends ExplainOptions {
   readonly reproduce?: string | null;
 }
 
-/**
- * Returns the run without credentials, and with its explanation if it has a violation. Under a debugger
- * nothing is replayed, so that a breakpoint is hit only once.
- */
+/** Returns the run without credentials, and with its explanation if it has a violation. */
 export function explained(request: RunRequest, file: RunFile, options: ReportedRunOptions = {}): RunFile {
   // Writing a trace redacts it too, but without the scenario's settings.
   if (!quotesProgram(file.info) && settingsOf(request.scenario).length === 0) return file;
-  if (file.info.verdict.violations.length === 0 || process.env['DETCD_INSPECT'] !== undefined)
-    return redacted(request, file);
+  if (file.info.verdict.violations.length === 0) return redacted(request, file);
   const { info, ...rest } = explainRun(request, file, { readSource: readProjectFile, ...options });
   // A report may be shared, so it must not reveal where the project is.
   const reproduce = options.reproduce?.replaceAll(projectPrefix(), '');
@@ -37,6 +33,14 @@ export function explained(request: RunRequest, file: RunFile, options: ReportedR
     ...(reproduce !== undefined && { reproduce }),
   };
   return redacted(request, { ...rest, info: { ...info, ...(explanation && { explanation }) } });
+}
+
+/** Like `explained`, but a run of the user's code gets its source lines and bodies even if it passes. */
+export function detailed(request: RunRequest, file: RunFile, options: ReportedRunOptions = {}): RunFile {
+  const { verdict, options: recorded } = file.info;
+  if (verdict.violations.length > 0 || recorded.source === undefined)
+    return explained(request, file, options);
+  return redacted(request, withDetail(request, file, readProjectFile));
 }
 
 /** The working directory with a final separator, or '' if that is the root, which every path starts with. */

@@ -17,9 +17,6 @@ import { furtherViolationLines, headlineLines, injectionLines, shrunkValueLines 
 import { failureObstacleLines } from './warnings.ts';
 import { writeRunFiles } from '../files/run_files.ts';
 
-/** Under a debugger each seed runs only once, so that a breakpoint is hit only once. */
-export const isDebugging = (): boolean => process.env['DETCD_INSPECT'] !== undefined;
-
 export interface FailureOptions {
   /** The directory for the trace and the report. */
   readonly directory: string;
@@ -47,11 +44,9 @@ export function explainFailure(request: RunRequest, file: RunFile, options: Fail
       writeTimeline(shown, directory),
     ];
   }
-  const isShrunk = !isDebugging() && options.shrinking.attempts !== 0;
+  const isShrunk = options.shrinking.attempts !== 0;
   reportAtOnce(request, file, { directory: () => directory, reproduce: () => reproduce, isShrunk });
-  const shrunk = isDebugging()
-    ? { file: redacted(request, file), lines: [] }
-    : shrinkFailure(request, file, options);
+  const shrunk = shrinkFailure(request, file, options);
   // The message describes the run that the report shows.
   const { explanation, verdict } = shrunk.file.info;
   const shown = verdict.violations[0] ?? violation;

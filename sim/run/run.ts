@@ -79,6 +79,7 @@ import { withoutCombinations } from './scenario/deployment.ts';
 import { Recorder } from './world/recorder.ts';
 import { entriesBesides } from '../trace/known_failure.ts';
 import { KnownFailures } from './verdict/known_failures.ts';
+import { withConsole } from './scenario/console.ts';
 
 /** Everything that a run is a function of, besides the build. */
 export interface RunRequest extends RunParameters {
@@ -92,6 +93,8 @@ export interface RunRequest extends RunParameters {
    * correct system can fail in a draft, so its verdict is never reported.
    */
   readonly draftRecoveryMs?: number;
+  /** The console to which the scenario's own code prints (default: none). It does not change the run. */
+  readonly console?: object | undefined;
 }
 
 /** Runs a scenario to its end. `onProgress` is called now and then with the virtual time. */
@@ -109,8 +112,9 @@ export function runScenario(
 /** Starts a run and stops at time 0. Throws UsageError if the request does not fit the scenario. */
 export function openRun(request: RunRequest): Run {
   const origin = originOf(request.scenario);
-  const scenario = origin?.reload?.() ?? request.scenario;
-  return deterministic(() => new Run({ ...request, scenario }, origin));
+  // The top level of the scenario's file has already printed when it was loaded.
+  const scenario = withConsole(undefined, () => origin?.reload?.()) ?? request.scenario;
+  return withConsole(request.console, () => deterministic(() => new Run({ ...request, scenario }, origin)));
 }
 
 /** The string from which all random streams of a run derive. */
@@ -582,7 +586,10 @@ export class Run {
       .filter((group) => group.machines.some((each) => machines.includes(each)))
       .flatMap((group) => group.machines);
     const scenario = reload === undefined ? request.scenario : withoutGuard(reload);
-    const control = new Run({ ...request, scenario, faultSchedule: [] }, reload && { reload });
+    const control = new Run(
+      { ...request, scenario, faultSchedule: [], console: undefined },
+      reload && { reload },
+    );
     const isBusy = (): boolean => peers.some((peer) => control.livelocks.busyMachines.has(peer));
     control.world.observe(() => {
       if (isBusy()) control.world.stop();
@@ -830,7 +837,11 @@ export class Run {
       exits: world.exits,
       shutdowns: world.shutdowns,
       clients: options.clients,
-      logs(topic = '') {
+      logs(topic: unknown = '') {
+        if (typeof topic !== 'string')
+          throw new UsageError(
+            `logs(${String(topic)}): expected a string, the start of a message. To match a pattern, use logs().filter(({ text }) => PATTERN.test(text)).`,
+          );
         world.recorder?.reads.push({ topic });
         return world.logs.find(topic);
       },
@@ -872,7 +883,7 @@ export class Run {
 
   private guarded<Result>(work: () => Result): Result {
     try {
-      return deterministic(work);
+      return withConsole(this.request.console, () => deterministic(work));
     } catch (error) {
       this.dispose();
       throw error;

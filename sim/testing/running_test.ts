@@ -28,7 +28,7 @@ import { overridesSchema } from '../load/run_overrides.ts';
 import type { CoverageReporter } from '../files/coverage_files.ts';
 import { SeedCoverage } from '../pool/seed_coverage.ts';
 import { searchSeeds } from '../pool/seed_search.ts';
-import { explainFailure, isDebugging } from '../report/test_failure.ts';
+import { explainFailure } from '../report/test_failure.ts';
 import { readTestModules, type TestModules } from '../load/test_modules.ts';
 import { describeNames, differentCode } from '../trace/fingerprint.ts';
 import { TestResults } from './test_results.ts';
@@ -47,6 +47,9 @@ import { verdictOf } from '../run/verdict/verdict.ts';
 import { describeReason, noteLines, runNoteLines } from '../report/verdict.ts';
 import { type StructuredMessage, verbatim } from '../base/message.ts';
 import { defaultSizes } from '../run/scenario/layout.ts';
+import { SeedOutput } from '../pool/seed_console.ts';
+import { wantsDebugger } from '../runtimes/node/session.ts';
+import { debugSingleSeed, reportSingleSeed } from './single_seed.ts';
 
 /**
  * Thrown when a seed fails, a goal is never reached, or the test is inconclusive. For a failed seed, the
@@ -167,22 +170,29 @@ class RunningTest {
         : loader.load(loadedFile);
     for (const service of withoutCombinations(this.scenario.machines)) service.prepare?.(this.settings);
     const jobs = jobsOfEnvironment() ?? options.jobs;
-    const isSingle = options.jobs === 1 || isDebugging();
+    const onlySeed = seedOfEnvironment();
     this.progress = new TestProgress({ name, seeds: this.seedCount, timeMs });
     // Reproducing one seed must not replace the results of all, and `detcd show` cannot expect a failure.
-    const hasResults = seedOfEnvironment() === undefined && finds === undefined;
+    const hasResults = onlySeed === undefined && finds === undefined && !wantsDebugger();
     this.results = hasResults ? this.createResults(jobs ?? 1) : undefined;
     this.finishedCount = this.results?.resumed.size ?? 0;
     this.coverage = context.reportCoverage && new SeedCoverage();
+    const output = new SeedOutput();
     this.workers = new TestWorkers({
+      output,
       coverage: this.coverage,
       scenario: this.scenario,
       settings: this.settings,
-      jobs: isSingle || crashPoints !== false ? 1 : jobs,
+      jobs: options.jobs === 1 || crashPoints !== false ? 1 : jobs,
       onUnusable: (reason) =>
         this.progress.print(textWithoutCredentials(`using one core, because ${reason}`)),
     });
     this.local = new LocalRunner({
+      ...(!wantsDebugger() && { output }),
+      onFile(request, run) {
+        if (onlySeed !== undefined && !wantsDebugger())
+          reportSingleSeed(request, run, preferredDirectory(testPath, name, onlySeed));
+      },
       coverage: this.coverage,
       scenario: this.scenario,
       settings: this.settings,
@@ -200,6 +210,7 @@ class RunningTest {
 
   async run(): Promise<TestOutcome> {
     const { name, seeds, options, workers } = this;
+    if (wantsDebugger()) return this.debug();
     if (this.seedCount === 0) {
       if (seeds.shard.count === 1 || (options.seeds === 0 && this.stored.seeds.length === 0))
         throw new SimTestError(
@@ -234,6 +245,18 @@ class RunningTest {
     if (failure.problem === null && isSought(failure.file.info.verdict, options))
       return { status: 'passed', summary: `Seed ${failure.seed} found the known bug.`, seed: failure.seed };
     throw this.errorFor(failure);
+  }
+
+  private async debug(): Promise<TestOutcome> {
+    const { scenario, settings, local } = this;
+    const seed = seedOfEnvironment();
+    if (seed === undefined)
+      throw new UsageError('DETCD_INSPECT: a debugger gets one run. Choose it with DETCD_SEED=N.');
+    const directory = preferredDirectory(this.testPath, this.name, seed);
+    const findFailure = async (): Promise<FailedSeed | undefined> => (await local.run(seed)).failure;
+    const problem = await debugSingleSeed({ ...settings, scenario, seed }, directory, findFailure);
+    if (problem !== undefined) throw new SimTestError(`${scenario.name} seed ${seed}: ${problem}`);
+    return { status: 'passed', summary: `Seed ${seed} passed under a debugger.` };
   }
 
   close(): void {
@@ -481,8 +504,11 @@ const failureCounts = new Map<string, number>();
 /** Claims the directory for a failing seed: `runs/TESTFILE/TEST-NAME-SEED`. */
 function directoryFor(testPath: string, name: string, seed: string): string {
   const key = JSON.stringify([testPath, name, seed]);
-  const preferred = join(runsDirectory, basename(testPath), `${slugOf(name)}-${inFileName(seed)}`);
-  return claimDirectory(preferred, [key, increment(failureCounts, key)]);
+  return claimDirectory(preferredDirectory(testPath, name, seed), [key, increment(failureCounts, key)]);
+}
+
+function preferredDirectory(testPath: string, name: string, seed: string): string {
+  return join(runsDirectory, basename(testPath), `${slugOf(name)}-${inFileName(seed)}`);
 }
 
 /** Increments a counter, and returns its new value. */

@@ -17,7 +17,7 @@ import type { Machines, Scenario } from '../run/scenario/scenario.ts';
 import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { scenarioSchema } from '../load/scenario_schema.ts';
 import { textWithoutCredentials } from '../files/run_files.ts';
-import { isDebugging } from '../report/test_failure.ts';
+import { wantsDebugger } from '../runtimes/node/session.ts';
 import { activeCollector } from '../load/test_file.ts';
 import { recordOutcome, type TestOutcome } from '../report/suite_index.ts';
 import { checkSameScenario, findScenarioFile, type ImportModule } from '../load/file_option.ts';
@@ -40,8 +40,8 @@ const overtimeMs = 600_000;
  * report is written to `runs/`, where `index.html` lists all tests. The test also fails if it is
  * inconclusive: a property read only empty data, a kind of operation never succeeded, or no fault was
  * injected. A pass prints one line, and a long test prints its progress. DETCD_SEED=N runs only that seed,
- * and DETCD_SHARD=I/N part I of N of the seeds. DETCD_RESUME=1 continues an interrupted test. Throws
- * UsageError if an option or the scenario is invalid.
+ * prints its programs' output, and always writes a report. DETCD_SHARD=I/N runs part I of N of the seeds.
+ * DETCD_RESUME=1 continues an interrupted test. Throws UsageError if an option or the scenario is invalid.
  *
  * Without the `file` option, a variable outside a `callback` program's function is shared by all machines and
  * survives their crashes, which can hide a bug. Declare a program's state inside its function.
@@ -112,18 +112,20 @@ export function simTestOf(
     if (collect !== undefined) return collect(name, options, scenario);
     noteDeclaredTest(name);
     const { frame, file } = callerOf(simTest);
-    const limitMs = isDebugging() ? neverMs : Math.min(timeoutMsOf(options, file), neverMs);
+    const limitMs = wantsDebugger() ? neverMs : Math.min(timeoutMsOf(options, file), neverMs);
     const occurrence = increment(declarationCounts, JSON.stringify([file, name]));
     const isJestWithoutFile = runner === 'jest' && options.file === undefined;
     // The files may be edited while earlier tests run.
     const modules = readModules === undefined ? readTestModules(file, { isJestWithoutFile }) : undefined;
     declare(name, limitMs, async (testPath = file, fullName = name) => {
-      const record = (outcome: TestOutcome): void =>
+      const record = (outcome: TestOutcome): void => {
+        if (wantsDebugger()) return;
         recordOutcome(
           runsDirectory,
           { path: testPath, name: fullName, occurrence },
           { ...outcome, summary: textWithoutCredentials(outcome.summary) },
         );
+      };
       const summary = 'The test is still running, or its process was stopped';
       record({ status: 'unfinished', summary: `${summary}.` });
       const onProgress = (progress: string): void =>

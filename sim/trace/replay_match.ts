@@ -1,5 +1,5 @@
 /**
- * Compares a replay with its recording. A log line takes no virtual time and draws no random number, so a
+ * Compares a replay with its recording. A log line waits for nothing and draws no random number, so a
  * program with an added one repeats all other events. Only their ids shift:
  *
  *     recorded   0 deliver           1 write   2 send
@@ -10,6 +10,9 @@ import type { RunFile } from './codec.ts';
 import { FingerprintUnion } from './fingerprint.ts';
 import { argument, Kind, kindSchemas, logLevelNames, textArguments } from './kinds.ts';
 import type { Trace } from './trace.ts';
+
+/** Each reading of Go's clock takes a nanosecond, and a logger reads it a few times for each line. */
+const nsPerLineMax = 4;
 
 /** The first events that differ. An id is the trace's length if the trace ends there. */
 export interface Divergence {
@@ -48,7 +51,7 @@ export function divergenceBesidesLogs(
   const before = new TraceWithoutLogs(recorded, ignoresText);
   const after = new TraceWithoutLogs(replayed, ignoresText);
   for (let at = 0; at < Math.max(before.events.length, after.events.length); at++)
-    if (before.keyAt(at) !== after.keyAt(at))
+    if (before.keyAt(at) !== after.keyAt(at) || !before.hasSameTime(after, at))
       return {
         recorded: before.events[at] ?? recorded.length,
         replayed: after.events[at] ?? replayed.length,
@@ -97,7 +100,15 @@ class TraceWithoutLogs {
     return event === undefined ? undefined : this.keyOf(event);
   }
 
-  /** Describes an event without the ids of events and strings, which log lines shift. */
+  /** Whether the log lines before an event of both traces can account for any difference in its time. */
+  hasSameTime(other: TraceWithoutLogs, index: number): boolean {
+    const [event = 0, otherEvent = 0] = [this.events[index], other.events[index]];
+    const lineCount = Math.max(event, otherEvent) - index;
+    const driftNs = (this.trace.timesNs[event] ?? 0) - (other.trace.timesNs[otherEvent] ?? 0);
+    return Math.abs(driftNs) <= nsPerLineMax * lineCount;
+  }
+
+  /** Describes an event without its time and the ids of events and strings, which log lines shift. */
   keyOf(event: number): string {
     const { trace } = this;
     const kind = trace.kinds[event] as number;
@@ -106,7 +117,7 @@ class TraceWithoutLogs {
     );
     const cause = this.positions[trace.causes[event] as number];
     const content = kind === Kind.fault ? withoutLoggedText(String(values?.[0])) : values;
-    return JSON.stringify([kind, trace.timesNs[event], trace.lanes[event], cause, content]);
+    return JSON.stringify([kind, trace.lanes[event], cause, content]);
   }
 
   eventsLike(position: number, key: string): number[] {

@@ -51,7 +51,7 @@ it.each([
   ['replay a --no-out', '--no-out applies only with --at'],
   ['replay a --rows 5', '--rows applies only with --diff'],
   ['replay a --diff b --at 1s', 'cannot be used with'],
-  ['replay a --at 1s --inspect', 'cannot be used with'],
+  ['replay a --at 1s --inspect --label b', 'cannot be used with'],
   ['run split-vote --json --verbose', 'cannot be used with'],
   ['shrink split-vote --scenario a.ts', '--scenario applies only to a trace'],
   ['export a --out a.md --seed 1', '--seed applies only to a test'],

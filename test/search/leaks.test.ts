@@ -97,7 +97,7 @@ describe('a Node program', { tags: 'slow' }, () => {
     expect([info.warnings, looks]).toEqual([undefined, 5]);
     const settings = { bugs: [] };
     const planned = { scenario: 'leaks', seed: '1', canary: false };
-    const inSwarm = runOne(planned, leaking(), settings, undefined, undefined, 1);
+    const inSwarm = runOne(planned, leaking(), settings, { limitMs: 1 });
     const { result: inTest } = await new LocalRunner({
       scenario: leaking() as LoadedScenario,
       settings,

@@ -7,6 +7,7 @@ import thread from 'node:process';
 import { withCoverage } from './code_coverage/counts.ts';
 import { cachedOnDisk, ownCodeHash } from './disk_cache.ts';
 import { findChanged, type HostInput, type InputLog, recordIn } from './host/inputs.ts';
+import { isUnderDebugger } from './session.ts';
 
 /** The result of a run, and what its programs read. */
 export interface RecordedResult<Result> {
@@ -32,7 +33,7 @@ export function hasSameInputs({ inputs }: RecordedResult<unknown>): boolean {
  */
 export function cachedRun<Result>(key: readonly unknown[], run: () => Result): RecordedResult<Result> {
   // A breakpoint in the program must be hit.
-  if (thread.env['DETCD_INSPECT'] !== undefined) return recordInputs(run);
+  if (isUnderDebugger()) return recordInputs(run);
   const { versions, platform, arch } = thread;
   return cachedOnDisk(
     ['run', ownCodeHash(), versions, platform, arch, ...key],

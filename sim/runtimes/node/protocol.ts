@@ -85,9 +85,9 @@ export interface WorkerCalls {
    */
   refresh(): boolean;
   compile(session: number, file: string, options: ProgramFiles): void;
-  /** Opens Node's inspector on this port, and returns the URL that a debugger can attach to. */
-  openInspector(port: number): string | undefined;
-  waitForDebugger(): void;
+  /** See debugger.ts. */
+  awaitDebugger(): void;
+  detachDebugger(): 'detached' | 'portInUse' | 'unused';
   /** Turns on V8's coverage counters. Call it before the thread compiles any program. */
   startCoverage(): void;
   /** Returns the code coverage of a session in this thread, and forgets it. */

@@ -43,13 +43,13 @@ class WorkerThread {
   private readonly inputs: HostInput[] = [];
   private readonly channel: Channel<WorkerCalls>;
   private readonly worker: Worker;
-  private readonly inspectPort = process.env['DETCD_INSPECT'];
+  private readonly inspectPort = debugging?.port;
   private timeoutMs = prepareMsMax;
   private inspector: InspectorSession | null = null;
   /** A port that closes if the worker, which holds its other end, ends. Null after the startup. */
   private startupPort: MessagePort | null;
 
-  constructor(hasCoverage: boolean, isDebugged = false) {
+  constructor(hasCoverage: boolean) {
     this.hasCoverage = hasCoverage;
     const { port1, port2 } = new MessageChannel();
     const shared = new Int32Array(new SharedArrayBuffer(12));
@@ -63,6 +63,7 @@ class WorkerThread {
       env: {
         NODE_V8_COVERAGE: '',
         NODE_DEBUG: '',
+        DETCD_INSPECT: this.inspectPort ?? '',
         // The thread cannot see that coverage is on, which turns the code cache off (code_cache.ts).
         ...(process.env['NODE_V8_COVERAGE'] && { NODE_DISABLE_COMPILE_CACHE: '1' }),
       },
@@ -79,10 +80,7 @@ class WorkerThread {
       this.onSilence(ms, Math.max(this.timeoutMs, isCompiling ? prepareMsMax : 0)),
     );
     this.awaitStartup();
-    this.call(prepareMsMax, (worker) => {
-      if (hasCoverage) worker.startCoverage();
-      if (isDebugged && this.inspectPort !== undefined) awaitDebugger(worker, this.inspectPort);
-    });
+    if (hasCoverage) this.call(prepareMsMax, (worker) => worker.startCoverage());
   }
 
   /**
@@ -209,14 +207,8 @@ class WorkerThread {
   }
 }
 
-function awaitDebugger(worker: WorkerCalls, port: string): void {
-  const url = /^\d+$/.test(port) && Number(port) < 65_536 ? worker.openInspector(Number(port)) : undefined;
-  if (url === undefined)
-    throw new UsageError(`DETCD_INSPECT: expected a free port such as 9229, got "${port}".`);
-  printError('Waiting for a debugger: attach your editor, or open chrome://inspect.\n');
-  worker.waitForDebugger();
-}
-
+/** Set inside `withDebugger`. */
+let debugging: { readonly port: string; readonly from: 'start' | 'lastHit' } | undefined;
 let sharedThread: WorkerThread | null = null;
 let sessionCount = 0;
 /** Real threads that no program's worker thread is using. They keep their compiled code. */
@@ -229,18 +221,52 @@ const borrowedThreadsMax = 64;
 function currentThread(needsCoverage: boolean): WorkerThread {
   if (sharedThread?.isTerminated === false && !sharedThread.refresh(needsCoverage)) retireWorker();
   return (sharedThread =
-    sharedThread?.isTerminated === false ? sharedThread : new WorkerThread(needsCoverage, true));
+    sharedThread?.isTerminated === false ? sharedThread : new WorkerThread(needsCoverage));
 }
 
 /**
  * Makes the next run start a new worker, in which no program has run. Open runs keep the old one until they
- * end. Does nothing under a debugger, which is attached to this worker.
+ * end.
  */
 export function retireWorker(): void {
   for (const thread of spareThreads.splice(0)) thread.retire();
-  if (process.env['DETCD_INSPECT'] !== undefined) return;
   if (sharedThread?.openSessions === 0) sharedThread.retire();
   sharedThread = null;
+}
+
+/** Whether `withDebugger` is running. */
+export const isUnderDebugger = (): boolean => debugging !== undefined;
+
+/** Whether DETCD_INSPECT asks for a debugger. */
+export const wantsDebugger = (): boolean => (process.env['DETCD_INSPECT'] ?? '') !== '';
+
+/**
+ * Runs `work`, whose Node programs wait for a debugger on the port in DETCD_INSPECT (default 9229). They wait
+ * before the first one starts, or at the last hit of a `TurnBreakpoint`. Throws UsageError if none could.
+ */
+export function withDebugger<Result>(from: 'start' | 'lastHit', work: () => Result): Result {
+  const port = process.env['DETCD_INSPECT'] || '9229';
+  const badPort = new UsageError(`DETCD_INSPECT: expected a free port such as 9229, got "${port}".`);
+  if (!/^\d+$/.test(port) || Number(port) > 65_535) throw badPort;
+  // A thread compiles its programs either for a debugger or not.
+  retireWorker();
+  debugging = { port, from };
+  let result: Result;
+  let outcomes: ReturnType<WorkerCalls['detachDebugger']>[];
+  try {
+    result = work();
+  } finally {
+    debugging = undefined;
+    outcomes = [sharedThread, ...spareThreads].flatMap((thread) =>
+      thread?.isTerminated === false ? thread.call(turnMsMax, (worker) => worker.detachDebugger()) : [],
+    );
+    retireWorker();
+  }
+  if (outcomes.includes('detached')) return result;
+  if (outcomes.includes('portInUse')) throw badPort;
+  throw new UsageError(
+    "--inspect and DETCD_INSPECT apply to Node programs, and this run has none. To debug the scenario's own code, use node --inspect-brk.",
+  );
 }
 
 function spareThread(needsCoverage: boolean): WorkerThread {
@@ -279,7 +305,10 @@ export class WorkerSession {
   /** Runs a process in the worker until its event loop is idle. See `WorkerCalls.turn`. */
   turn(served: WorldCalls, ...args: Parameters<WorkerCalls['turn']>): ReturnType<WorkerCalls['turn']> {
     if (this.isClosed) throw new UsageError('this run cannot continue: it is closed.');
-    const thread = this.borrowed.get(args[0]) ?? this.thread;
+    const [process, , event] = args;
+    if (debugging?.from === 'start' && event[0] === 'start' && !('builtIn' in event[1].executable))
+      this.thread.call(turnMsMax, (worker) => worker.awaitDebugger());
+    const thread = this.borrowed.get(process) ?? this.thread;
     return thread.call(turnMsMax, (worker) => worker.turn(...args), served);
   }
 

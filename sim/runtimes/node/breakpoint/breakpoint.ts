@@ -81,17 +81,21 @@ export class Breakpoint {
     this.session.post('Debugger.setBreakpointsActive', { active });
   }
 
-  /** Sets the breakpoint in a script, if it has the line. `script` is its id, or one of its functions. */
-  add(script: string | object, sources: ScriptSources): LoadedSource[] {
+  /**
+   * Sets the breakpoint in a script, if it has the line. `script` is its id, or one of its functions.
+   * `predicate` names a global function of the file's path. It replaces the listener, and decides on a pause.
+   */
+  add(script: string | object, sources: ScriptSources, predicate?: string): LoadedSource[] {
     return sources.paths.map((path) => {
       if (!namesPath(this.spec.file, path)) return { path, hasBreakpoint: false };
       this.enable();
       const scriptId = typeof script === 'string' ? script : this.session.scriptIdOf(script);
       const locations = this.locationsOfLine(scriptId, sources, path);
+      const condition = predicate === undefined ? '' : `${predicate}(${JSON.stringify(path)})`;
       // Two places can have the same position, and V8 then rejects the second.
       for (const location of locations)
-        this.session.post('Debugger.setBreakpoint', { location }, (error, result) => {
-          if (error === null) this.paths.set(result.breakpointId, path);
+        this.session.post('Debugger.setBreakpoint', { location, condition }, (error, result) => {
+          if (error === null && predicate === undefined) this.paths.set(result.breakpointId, path);
         });
       return { path, hasBreakpoint: locations.length > 0 };
     });

@@ -5,6 +5,11 @@ import type { BreakpointSpec, LoadedSource, RawHit } from './breakpoint.ts';
 /** The breakpoint during one turn. A thread keeps the first line that it is given. */
 export interface TurnBreakpoint extends BreakpointSpec {
   readonly isActive: boolean;
+  /**
+   * Whether only the last hit pauses, for an editor's debugger (default false). Each place on the line is
+   * then a hit, and has no stack or value.
+   */
+  readonly isForDebugger?: boolean;
 }
 
 export interface HitCollector {

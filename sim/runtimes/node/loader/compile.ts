@@ -66,7 +66,7 @@ const compiled = new BoundedMap<string, readonly Version[]>(cacheEntriesMax);
 const versionsMax = 16;
 const tsconfigs = new HostCache<{ readonly found: TsConfigResult | null; readonly key: string }>();
 /** A debugger finds a script by its real path. */
-const isDebugging = process.env['DETCD_INSPECT'] !== undefined;
+const isDebugging = Boolean(process.env['DETCD_INSPECT']);
 
 /** Whether a file is TypeScript or JSX. */
 export function needsSwc(filename: string): boolean {

@@ -74,7 +74,8 @@ export class Loader implements CommonJsHost {
   compile(source: Source): CompiledModule {
     const compiled = compileModule(source);
     const { filename, realPath } = source;
-    this.process.scripts.set(scriptNameOf(source), { filename, realPath, sourceMap: compiled.sourceMap });
+    for (const name of [filename, scriptNameOf(source)])
+      this.process.scripts.set(name, { filename, realPath, sourceMap: compiled.sourceMap });
     coverageCollector()?.track(compiled, source);
     trackForBreakpoint(this.process, compiled, source);
     if (this.implementsFetch(filename)) watchGlobals(compiled.globals);

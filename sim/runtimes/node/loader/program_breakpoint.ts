@@ -5,6 +5,7 @@
 import { Breakpoint, type LoadedSource, type RawHit } from '../breakpoint/breakpoint.ts';
 import type { TurnBreakpoint } from '../breakpoint/hit_collector.ts';
 import { linkedSources, mappedSources, plainSources, type ScriptSources } from '../breakpoint/sources.ts';
+import { awaitDebugger } from '../debugger.ts';
 import { outsideProcesses } from '../isolation.ts';
 import {
   captureStack,
@@ -40,11 +41,14 @@ export function setTurnBreakpoint(next: TurnBreakpoint | undefined, [, wallMs]: 
 /** Notes a module that is about to run. */
 export function trackForBreakpoint(process: NodeProcess, module: CompiledModule, source: Source): void {
   if (wanted === undefined) return;
-  const { file } = wanted;
+  const { file, isForDebugger = false } = wanted;
+  const predicate = isForDebugger ? '__detcdIsLastHit' : undefined;
   const loaded =
     tracked.get(module) ??
     outsideProcesses(() =>
-      sourcesOf(module, source, file).flatMap((sources) => breakpoint?.add(module.run, sources) ?? []),
+      sourcesOf(module, source, file).flatMap(
+        (sources) => breakpoint?.add(module.run, sources, predicate) ?? [],
+      ),
     );
   tracked.set(module, loaded);
   process.system.send.addSources(loaded);
@@ -60,6 +64,17 @@ function sourcesOf({ sourceMap }: CompiledModule, source: Source, wantedFile: st
   linked.set(path, mapped);
   return [plainSources(path), mapped];
 }
+
+/** The debugger must attach before the pause starts, or else Node could miss its command to resume. */
+function isLastHit(path: string): boolean {
+  if (wanted === undefined) return false;
+  if (currentOrNone()?.system.call.addHit({ path, stack: '', evaluation: {} }) !== false) return false;
+  wanted = undefined;
+  awaitDebugger();
+  return true;
+}
+
+Object.defineProperty(globalThis, '__detcdIsLastHit', { value: isLastHit, configurable: true });
 
 function onHit(path: string, evaluation: RawHit['evaluation']): boolean {
   const process = currentOrNone();

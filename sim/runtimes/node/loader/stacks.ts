@@ -12,10 +12,11 @@ function mapFrame(process: NodeProcess, frame: string): string {
     const script = process.scripts.get(path);
     if (script === undefined)
       return position.replaceAll(sep, '/').replace(/^.*\/dist\/program\//, '/detcd/dist/program/');
+    // Under a debugger, `path` is the real one.
     const entry = script.sourceMap?.().findEntry(Number(line) - 1, Number(column) - 1);
     return entry !== undefined && 'originalLine' in entry
-      ? `${path}:${entry.originalLine + 1}:${entry.originalColumn + 1}`
-      : position;
+      ? `${script.filename}:${entry.originalLine + 1}:${entry.originalColumn + 1}`
+      : `${script.filename}:${line}:${column}`;
   });
 }
 

@@ -2,11 +2,11 @@
  * The worker thread's side of protocol.ts. It holds the simulated processes of all open runs, and runs one of
  * them at a time.
  */
-import inspector from 'node:inspector';
 import thread from 'node:process';
 import { promiseHooks } from 'node:v8';
 import { workerData } from 'node:worker_threads';
 import { installCalls } from '../calls.ts';
+import { awaitDebugger, detachDebugger } from '../debugger.ts';
 import { installDeterministicApis } from '../determinism/apis.ts';
 import { loopOf } from '../event_loop.ts';
 import { installAtomics } from '../children/atomics.ts';
@@ -61,7 +61,6 @@ type Served = {
 function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions): Served {
   const processes = new Map<number, NodeProcess>();
   const heartbeat = channel.heartbeat.bind(channel);
-  const { open, url, waitForDebugger } = inspector;
   const logs = new Map<number, InputLog>();
   const recordFor = (session: number): void => {
     if (!logs.has(session)) logs.set(session, new Set());
@@ -84,8 +83,8 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
       recordFor(session);
       outsideProcesses(() => checkProgram(file, options));
     },
-    openInspector: (port) => url() ?? (open(port), url()),
-    waitForDebugger,
+    awaitDebugger,
+    detachDebugger,
     startCoverage,
     takeCoverage: (session) => coverageCollector()?.take(session) ?? [],
     turn(id, clocks, event, breakpoint) {
@@ -116,8 +115,6 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
       );
       restoreSharedObjects();
       outsideProcesses(saveCodeCache);
-      // Close the inspector. Otherwise Node would silently wait for the debugger to detach.
-      if (url() !== undefined) inspector.close();
       const inputs = [...(logs.get(session) ?? [])];
       logs.delete(session);
       recording.log = null;
