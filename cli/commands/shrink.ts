@@ -107,7 +107,10 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
           reproduce: (trace) => trace && replayCommand(trace, file.info, named),
           isShrunk: attempts > 0,
         });
-        if (attempts > 0) printStepsAtOnce(request, file, {});
+        if (attempts === 0) return;
+        progress.clear();
+        withExplainProgress((explaining) => printStepsAtOnce(request, file, explaining));
+        progress.show('attempt 1');
       },
       onShrunk: (file) => save(redacted(request, file)),
       onRun: ({ tried, pass, current }) =>

@@ -14,6 +14,8 @@ import type { FaultGroup } from '../trace/fault_groups.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import { stallsAt } from '../world/preemption.ts';
+import type { Lane } from '../trace/run_info.ts';
+import { findObstacle } from './neighbourhood.ts';
 import type { Search } from './candidates.ts';
 import { faultGroupsOf } from './fault_edits.ts';
 import { type AcceptedRemoval, mapLazily, removeChunks, removePairs, type TrySubsets } from './removal.ts';
@@ -67,49 +69,68 @@ export function keepOneFault(search: Search, request: RunRequest): void {
   search.attemptFirst([...inPlace, ...moved]);
 }
 
+/** The faults that keep a program from finishing what it has begun. */
+const interruptions = new Set(['kill', 'crash', 'pause', 'partition']);
+
 /**
- * A violation may cite an earlier log line, such as the first of two charges. This tries the faults that hit
- * its machine closest to that line, each alone and triggered by such a line. A fault that landed there by
- * luck would otherwise need all the faults that led to that luck.
+ * A violation may cite an earlier log line, such as the first of two charges. A fault that interrupted that
+ * work by luck needs all the faults that led to the luck. So this tries a single fault that such a line
+ * triggers: the one that was active on its machine, or else a kill, if the default nemesis may inject one.
  */
 export function keepFaultAtEvidence(search: Search, request: RunRequest): void {
-  const { trace } = search.file;
-  const [line = -1] = search.violation.evidence;
-  const [lineNs, machine] = [trace.timesNs[line] as number, trace.lanes[line] as number];
-  const seenMs = firstSeenMs(search);
-  const groups = groupsOf(search, request).filter(({ atNs }) => atNs <= seenMs * nsPerMs);
-  if (groups.length < 2 || trace.kinds[line] !== Kind.log || Math.ceil(lineNs / nsPerMs) >= seenMs) return;
+  const { current, file, violation } = search;
+  const { trace } = file;
+  const [line = -1] = violation.evidence;
+  const [atNs, machine] = [trace.timesNs[line] as number, trace.lanes[line] as number];
+  const groups = groupsOf(search, request);
+  const isEarlierLine = trace.kinds[line] === Kind.log && Math.ceil(atNs / nsPerMs) < firstSeenMs(search);
+  if (groups.length < 2 || !isEarlierLine) return;
   const text = trace.text(line, argument('log', 'text'));
   const trigger = triggerAt({ machine, kind: 'log', target: '', text, ordinal: 0 });
-  const triggered = (group: FaultGroup): RunCase => {
-    const early = startingWith(search, [group]);
-    const first = early.faultSchedule.find(({ kind }) => kind === group.kind);
-    const isOfGroup = ({ kind, atNs }: ScheduledFault): boolean =>
-      kind === first?.kind && atNs === first.atNs;
-    const faultSchedule = early.faultSchedule.map((each) => (isOfGroup(each) ? { ...each, trigger } : each));
-    return { ...early, faultSchedule };
-  };
-  const closest = groups
-    .filter(({ targets }) => targets.includes(machine))
-    .sort((a, b) => Math.abs(a.atNs - lineNs) - Math.abs(b.atNs - lineNs))
-    .slice(0, aloneMax.faults / 2);
-  search.attemptFirst(closest.flatMap((group) => onEachCopy(triggered(group), [machine], request)));
+  const active = groups
+    .filter(({ kind, targets }) => interruptions.has(kind) && targets.includes(machine))
+    .findLast((each) => each.atNs <= atNs && atNs <= (each.endNs ?? Infinity));
+  const candidates: RunCase[] = [];
+  if (active !== undefined) {
+    const faultSchedule = withOnly(current, [active]).faultSchedule.map((each) =>
+      active.entries.includes(each) ? { ...each, trigger } : each,
+    );
+    candidates.push(movedToStart(search, faultSchedule, active.atNs));
+  }
+  if (mayKill(request, file.info.lanes[machine] as Lane)) {
+    const kill = { atNs, kind: 'kill', member: machine, trigger } as const;
+    candidates.push(
+      movedToStart(search, [kill, { atNs: atNs + nsPerMs, kind: 'restart', member: machine }], atNs),
+    );
+  }
+  search.attemptFirst(candidates.flatMap((each) => onEachCopy(each, [machine], request)));
+}
+
+/** Whether the scenario's nemesis could kill this machine at any of its log lines. */
+function mayKill(request: RunRequest, { kind, name }: Lane): boolean {
+  const { nemesis = {} } = request.scenario;
+  if (typeof nemesis === 'function' || nemesis.strategies !== undefined || kind === 'client') return false;
+  return findObstacle(request, { steps: [{ inject: { kind: 'kill', member: name } }] }) === undefined;
 }
 
 /** The time that the programs get between their first start and a fault that is moved there. */
 const warmUpMs = 1000;
 
-/** Returns a case with only these groups, moved to the start. It ends soon after the violation is due. */
+/** Returns a case with only these groups, moved to the start. */
 function startingWith(search: Search, groups: readonly FaultGroup[]): RunCase {
+  return movedToStart(search, withOnly(search.current, groups).faultSchedule, (groups[0] as FaultGroup).atNs);
+}
+
+/** Returns a case that starts with the entries from `fromNs` on, and ends soon after the violation is due. */
+function movedToStart(search: Search, schedule: readonly ScheduledFault[], fromNs: number): RunCase {
   const { current, file } = search;
   const { bootMs = 0 } = current;
-  const fromNs = (groups[0] as FaultGroup).atNs;
   const startMs = Math.max(bootMs, lastFirstBootMs(file, fromNs)) + warmUpMs;
   const byMs = Math.max(0, Math.floor(fromNs / nsPerMs - startMs));
   const endMs = Math.min(firstSeenMs(search) + triggerSlackMs, Math.ceil(faultPhaseEndMs(current))) - byMs;
-  const faultSchedule = withOnly(current, groups)
+  const faultSchedule = schedule
     // The new duration takes the place of the earlier changes to the phase's length.
-    .faultSchedule.filter(({ kind, atNs }) => atNs >= fromNs || kind === 'atlas')
+    .filter(({ kind, atNs }) => atNs >= fromNs || kind === 'atlas')
     .map((each) => ({ ...each, atNs: Math.max(0, each.atNs - byMs * nsPerMs) }));
   const moved = { ...current, faultSchedule };
   return endingAt(faultPhaseEndMs(moved) < endMs ? { ...moved, durationMs: endMs - bootMs } : moved, endMs);

@@ -34,7 +34,7 @@ describe('detcd shrink', () => {
     const shrunk = detcdHere('shrink', failingTrace, '--attempts', '40', '--out', out);
     expect(shrunk.code).toBe(0);
     expect(shrunk.err).toMatch(
-      /^FAILED .*\n {2}reproduce: .*\n {2}trace: .*\n {2}Shrinking now.*\n(shrink .*\n)* {2}Before shrinking:\n( {2}.*\n)+\n((shrink|explain) .*\n)*$/,
+      /^FAILED .*\n {2}reproduce: .*\n {2}trace: .*\n {2}Shrinking now.*\n(explain .*\n)* {2}Before shrinking:\n( {2}.*\n)+\n((shrink|explain) .*\n)*$/,
     );
     expect(shrunk.out).toMatch(/before {2}4 faults, 3 members, 2 clients, 3 s/);
     expect(shrunk.out).toMatch(/tried {3}[\d,]+ runs? in [\d.]+ s, [\d,]+ of them with the same violation/);

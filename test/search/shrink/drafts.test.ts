@@ -166,7 +166,7 @@ it('triggers a fault by the cited line, instead of keeping the fault that made i
     { count: 1 },
   );
   const { after, kinds } = shrunk(
-    { machines: { app }, check: ({ logs }) => unique(logs('charged'), 'invoice') },
+    { machines: { app }, nemesis: {}, check: ({ logs }) => unique(logs('charged'), 'invoice') },
     [
       { atNs: 3e9, kind: 'pause', member: 1 },
       { atNs: 5.3e9, kind: 'resume', member: 1 },
