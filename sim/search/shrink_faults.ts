@@ -14,7 +14,7 @@ import type { FaultGroup } from '../trace/fault_groups.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import { stallsAt } from '../world/preemption.ts';
-import type { Lane } from '../trace/run_info.ts';
+import type { Lane } from '../base/lane.ts';
 import { findObstacle } from './neighbourhood.ts';
 import type { Search } from './candidates.ts';
 import { faultGroupsOf } from './fault_edits.ts';
@@ -153,13 +153,17 @@ function onEachCopy(runCase: RunCase, targets: readonly number[], { scenario }: 
   const alike = groups.filter(
     ({ name, service }) => service.hasRoles !== true && nemesis.machines?.includes(name) !== false,
   );
+  const isExempt = (machine: number): boolean =>
+    nemesis.exempt?.includes(lanes[machine]?.name ?? '') === true;
   const swapped = (one: number, other: number): RunCase => {
     const numbers = new Map(lanes.map(({ id }) => [id, id])).set(one, other).set(other, one);
     return { ...runCase, faultSchedule: faultsOf(scenario).renumbered(runCase.faultSchedule, numbers) };
   };
   const variants = alike.flatMap(({ members }) => {
     const target = targets.find((each) => members.includes(each));
-    const others = members.filter((each) => !targets.includes(each)).slice(0, aloneMax.machines - 1);
+    const others = members
+      .filter((each) => !targets.includes(each) && !isExempt(each))
+      .slice(0, aloneMax.machines - 1);
     return target === undefined ? [] : others.map((other) => swapped(target, other));
   });
   return [runCase, ...variants];
