@@ -161,7 +161,10 @@ export function* expireOneLease(client: WorkloadClient, name: string, ttlSeconds
 }
 
 export function checkLeaseLifetimes(observed: WorkloadRecord): readonly PropertyReport[] {
-  const outlived = clientLogs(observed, 'outlived');
+  const outlived = clientLogs<{ key: string; lease: string; ttlSeconds: number; livedMs: number }>(
+    observed,
+    'outlived',
+  );
   return [
     {
       id: 'lease/holder-sees-expiry',
@@ -172,14 +175,14 @@ export function checkLeaseLifetimes(observed: WorkloadRecord): readonly Property
       detail: msg('workload/leases-ended', '{count} leases expired', {
         count: clientLogs(observed, 'ended').length,
       }),
-      violations: outlived.map(({ client, data, ns }) => {
-        const message = msg('workload/lease-outlived', 'c{client}: a lease outlived its deadline: {data}', {
-          client,
-          data: JSON.stringify(data),
-        });
-        const { lease = null } = (data ?? {}) as { readonly lease?: string };
-        return { ...message, fields: { ...message.fields, lease }, atNs: ns };
-      }),
+      violations: outlived.map(({ client, data: { key, lease, ttlSeconds, livedMs }, ns }) => ({
+        ...msg(
+          'workload/lease-outlived',
+          'lease {lease} has a TTL of {ttlSeconds} s, but {livedSeconds} s after the grant, c{client} still found its key {key}',
+          { lease, ttlSeconds, client, key, livedSeconds: livedMs / 1000 },
+        ),
+        atNs: ns,
+      })),
     },
   ];
 }

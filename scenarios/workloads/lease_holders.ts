@@ -129,7 +129,7 @@ function describeLifetime(client: number, topic: string, data: unknown): Structu
     key,
     state,
   });
-  return { ...message, fields: { ...message.fields, topic, lease, data: JSON.stringify(data) } };
+  return { ...message, fields: { ...message.fields, topic, lease } };
 }
 
 export function checkLeaseHolders(observed: WorkloadRecord): readonly PropertyReport[] {

@@ -11,6 +11,18 @@ export function formatKnobs(knobs: Readonly<Record<string, number>> = {}): strin
     .join(', ');
 }
 
+/**
+ * Formats a record for a sentence: `(name "u", roles ["a", "b"])`. It omits nothing, so a check can compare
+ * the results.
+ */
+export function formatRecord(value: unknown): string {
+  if (typeof value === 'string') return JSON.stringify(value);
+  if (typeof value !== 'object' || value === null) return String(value);
+  if (Array.isArray(value)) return `[${value.map(formatRecord).join(', ')}]`;
+  const fields = Object.entries(value).filter(([, field]) => field !== undefined);
+  return `(${fields.map(([name, field]) => `${name} ${formatRecord(field)}`).join(', ')})`;
+}
+
 /** Formats a number with thousands separators: `12,345`. */
 export function grouped(value: number): string {
   return String(value).replace(/\B(?=(\d{3})+(?!\d))/g, ',');

@@ -23,7 +23,7 @@ import { ClientRequests } from '../../core/server/requests.ts';
 import { RunningMember } from '../../core/server/running.ts';
 import { SnapshotMaker } from '../../core/server/snapshots.ts';
 import { Watches as MemberWatches } from '../../core/server/watches.ts';
-import { Backend, ConsistentIndex } from '../../core/storage/backend/backend.ts';
+import { Backend, BatchTx, ConsistentIndex } from '../../core/storage/backend/backend.ts';
 import { Freelist } from '../../core/storage/backend/database.ts';
 import { SnapDbs } from '../../core/storage/snap/snap_db.ts';
 import { Snapshotter } from '../../core/storage/snap/snapshotter.ts';
@@ -846,6 +846,17 @@ describe('the invariants detect a latent bug', () => {
     expect(found(4, { workload })).toMatch(
       /^audited: on n1, a token of u is still valid after the password changed/,
     );
+  });
+
+  it('a user that is only in memory', () => {
+    const name = fromText('u');
+    const adding = sending({ kind: 'user_add', user_add: { name, password: name } });
+    expect(found(4, adding)).toBe('');
+    const { put: store } = BatchTx.prototype as { put: BatchTx['put'] };
+    vi.spyOn(BatchTx.prototype, 'put').mockImplementation(function (this: BatchTx, bucket, key, value) {
+      if (key !== name) store.call(this, bucket, key, value);
+    });
+    expect(found(4, adding)).toMatch(/^audited: .* has user \(name "u", password ".*", roles \[\]/);
   });
 
   it('guessable tokens', () => {

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
 import { injectedBugs } from '../../scenarios/bugs/registry.ts';
 import { formatFigure } from '../../sim/report/figure_text.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
 import { explain, outline } from './support.ts';
 
@@ -55,4 +56,13 @@ it("draws the members' logs before and after an entry is lost", { tags: 'slow' }
   const [grid] = explainBug('log-cut-at-any-damage').figures ?? [];
   const cells = grid?.kind === 'table' ? grid.rows.at(-1)?.cells : [];
   expect(cells?.map(({ text }) => text.message).join()).toBe('2,2,2,,,,,,,');
+});
+
+it('describes a lease that outlived its deadline by typed fields', { tags: 'slow' }, () => {
+  const bug = 'checkpoints-end';
+  const { scenario, seed } = injectedBugs.find(({ id }) => id === bug)?.script ?? expect.unreachable(bug);
+  const { violations } = runScenario({ scenario, seed, bugs: [bug] }).info.verdict;
+  const outlived = violations.find(({ id }) => id === 'lease/holder-sees-expiry');
+  expect(outlived?.fields).toMatchObject({ client: 1, key: 'held/held/a', ttlSeconds: 15 });
+  expect(outlived?.message).not.toContain('{');
 });

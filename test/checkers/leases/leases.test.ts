@@ -57,6 +57,20 @@ const check = (operations: EtcdOperation[], clockErrorNs = 0, graceNs = 2 * nsPe
   checkLeases({ operations }, { clockErrorNs, graceNs }).violations.map(({ guarantee }) => guarantee);
 
 describe('leases', () => {
+  it('name the clients in a violation, and leave the operations to its details', () => {
+    const violationOf = (...operations: EtcdOperation[]) =>
+      checkLeases({ operations }, { graceNs: 0 }).violations[0];
+    const early = violationOf(grant, renew(8, 10), { ...attach(12, false), client: 'c2' });
+    expect(early?.message).toBe(
+      'c2 found lease 7 gone by 13 s, but the renewal that c1 requested at 8 s guaranteed it until 18 s',
+    );
+    expect(early?.details).toHaveLength(2);
+    expect(violationOf(grant, attach(2, false))?.fields).toMatchObject({
+      request: { messageId: 'lease/grant' },
+    });
+    expect(violationOf(grant, attach(30, true))?.fields).toMatchObject({ client: 'c1' });
+  });
+
   it('do not expire before their TTL, apart from the declared clock error', () => {
     expect(check([grant, attach(5, true), attach(12, false)])).toEqual([]);
     expect(check([grant, attach(5, false)])).toEqual(['notEarly']);

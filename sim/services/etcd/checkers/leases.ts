@@ -109,12 +109,14 @@ function early(
       return violation(isGrant ? 'notEarly' : 'renewed', lease, found, operation, formatter, (context) =>
         msg(
           'lease/expired-early',
-          '{operation} found lease {lease} gone by {time}, but {holder} guaranteed it until {deadline}',
+          '{client} found lease {lease} gone by {time}, but the {request} that {holder} requested at {requestTime} guaranteed it until {deadline}',
           {
             ...context,
             lease: String(lease),
             time: formatter.time(returned),
-            holder: formatter.name(operation),
+            request: isGrant ? msg('lease/grant', 'grant') : msg('lease/renewal', 'renewal'),
+            holder: formatter.client(operation),
+            requestTime: formatter.time(operation.callNs),
             deadline: formatter.time(until),
           },
         ),
@@ -145,7 +147,7 @@ function immortal(
     return violation('notImmortal', lease, found, last, formatter, (context) =>
       msg(
         'lease/outlived-grace',
-        '{operation} found lease {lease} alive at {time}, but it should have expired by {deadline}',
+        '{client} found lease {lease} alive at {time}, but it should have expired by {deadline}',
         {
           ...context,
           lease: String(lease),
@@ -166,10 +168,10 @@ function outlived(life: LeaseLife, limits: LeaseDeadlines, formatter: StoreForma
   if (found === null) return null;
   const { lease } = life;
   const { operation, held, dueNs, term, workedNs } = found;
-  const text: PendingMessage<'operation'> = (context) =>
+  const text: PendingMessage<'client'> = (context) =>
     msg(
       'lease/outlived-deadline',
-      '{operation} found lease {lease} alive at {time}, but it should have expired by {deadline}, and the leader of term {term} has been active for {duration} since then',
+      '{client} found lease {lease} alive at {time}, but it should have expired by {deadline}, and the leader of term {term} has been active for {duration} since then',
       {
         ...context,
         lease: String(lease),
@@ -188,12 +190,12 @@ function violation(
   found: EtcdOperation,
   held: EtcdOperation,
   formatter: StoreFormatter,
-  text: PendingMessage<'operation'>,
+  text: PendingMessage<'client'>,
 ): LeaseViolation {
   return {
     guarantee,
     lease: String(lease),
-    ...text({ operation: formatter.name(found) }),
+    ...text({ client: formatter.client(found) }),
     details: [indented(formatter.line(held)), indented(formatter.line(found))],
     atNs: found.returnNs ?? found.callNs,
     // A lease that ends early makes the grant or renewal untrue. A lease that never ends makes the later read

@@ -48,6 +48,7 @@ import {
   type PendingMessage,
   type StructuredMessage,
 } from '../../../base/message.ts';
+import { formatRecord } from '../../../base/format_values.ts';
 import type { Property } from '../../../trace/violation.ts';
 import { about } from '../../../trace/subject.ts';
 
@@ -481,8 +482,8 @@ function inventoryOf(
   const left = ({ remainingTtl }: StoredLease): number => (config.persistLeaseCheckpoints ? remainingTtl : 0);
   return [
     ...leases.map((lease) => `lease ${lease.id} (${lease.ttl} s, checkpoint ${left(lease)} s)`),
-    ...namesOf(auth.users).map((name) => `user ${JSON.stringify(auth.users.get(name))}`),
-    ...namesOf(auth.roles).map((name) => `role ${JSON.stringify(auth.roles.get(name))}`),
+    ...namesOf(auth.users).map((name) => `user ${formatRecord(auth.users.get(name))}`),
+    ...namesOf(auth.roles).map((name) => `role ${formatRecord(auth.roles.get(name))}`),
     ...alarms.list('NONE').map(({ alarm, memberID }) => `alarm ${alarm} (${memberID})`),
     `auth revision ${auth.revision} (enabled: ${auth.enabled})`,
   ];

@@ -18,6 +18,7 @@ import { endOfKeys } from '../../../../core/client/keys.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { formatRecord } from '../../../base/format_values.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import { isForwarded } from '../checkers/api/exchanges.ts';
 import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
@@ -392,10 +393,7 @@ export class UpstreamInspector implements ClusterInspector {
 /** Formats the elements of a response's lists, in an order that does not depend on the member. */
 function itemsOf(reply: object): string {
   const items = Object.values(reply).filter(Array.isArray).flat();
-  const texts = items.map((item) =>
-    JSON.stringify(item, (_, value: unknown) => (typeof value === 'bigint' ? `${value}` : value)),
-  );
-  return `[${texts.sort(compareStrings).join(', ')}]`;
+  return `[${items.map(formatRecord).sort(compareStrings).join(', ')}]`;
 }
 
 /** Returns a request for each lease, user or role of a listing. */

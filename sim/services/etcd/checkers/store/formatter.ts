@@ -13,13 +13,19 @@ export class StoreFormatter {
   }
 
   /** Formats an operation with its result and client: `get(x) = "2" by c3`. */
-  name({ input, outcome, process, client }: EtcdOperation): StructuredMessage {
+  name(operation: EtcdOperation): StructuredMessage {
+    const { input, outcome } = operation;
     const responseSuffix = outcome.status === 'ok' ? responseText(input, outcome.output) : '';
     return msg('history/etcd-operation', '{request}{response} by {client}', {
       request: requestText(input),
       response: responseSuffix,
-      client: client ?? msg('history/client', 'client {process}', { process }),
+      client: this.client(operation),
     });
+  }
+
+  /** Names an operation's client: `c3`. */
+  client({ client, process }: EtcdOperation): StructuredMessage | string {
+    return client ?? msg('history/client', 'client {process}', { process });
   }
 
   /**
