@@ -5,7 +5,8 @@ import { type BarsFigure, type Figure, layOutBars, type TableFigure } from '../t
 /** Formats a figure as its caption and its rows. `>` marks a wrong row, and brackets a marked column. */
 export function formatFigure(figure: Figure): string[] {
   const rows = figure.kind === 'table' ? tableLines(figure) : barLines(figure);
-  return [`${figure.title.message}:`, ...rows.map((row) => row.trimEnd())];
+  const scale = figure.kind === 'bars' ? ' (in order, not to scale)' : '';
+  return [`${figure.title.message}${scale}:`, ...rows.map((row) => row.trimEnd())];
 }
 
 const markOf = (isMarked = false): string => (isMarked ? '> ' : '  ');
@@ -37,7 +38,8 @@ function tableLines({ groups, rows }: TableFigure): string[] {
 const stepWidth = 2;
 
 function barLines(figure: BarsFigure): string[] {
-  const { steps, extents } = layOutBars(figure);
+  // The labels leave too few columns for a scale.
+  const { steps, extents } = layOutBars(figure, 1);
   return figure.bars.map(({ label, startNs, endNs, isMarked }, at) => {
     const [start = 0, end = 0] = extents[at] ?? [];
     const bar =

@@ -33,7 +33,7 @@ export interface FigureCell {
   readonly isMarked?: boolean;
 }
 
-/** Intervals of time, such as operations. They are drawn in their order, and not to scale. */
+/** Intervals of time, such as operations. */
 export interface BarsFigure {
   /** Always `bars`. */
   readonly kind: 'bars';
@@ -49,15 +49,28 @@ export interface BarsFigure {
 }
 
 /**
- * Returns the extent of each bar in steps, of which there are `steps` in all. Every distinct time is one
- * step, so that a gap of a microsecond is as visible as one of a second.
+ * Returns the extent of each bar in steps, of which there are `steps` in all. The time that the figure covers
+ * is scaled to `resolution` steps. Distinct times are then moved at least one step apart, so that a gap of a
+ * microsecond stays visible. A resolution of 1 therefore shows only their order.
  */
-export function layOutBars({ bars }: BarsFigure): { steps: number; extents: [start: number, end: number][] } {
-  const times = [...new Set(bars.flatMap(({ startNs, endNs = Infinity }) => [startNs, endNs]))].sort(
+export function layOutBars(
+  { bars }: BarsFigure,
+  resolution: number,
+): { steps: number; extents: [start: number, end: number][] } {
+  const times = [...new Set(bars.flatMap(({ startNs, endNs = startNs }) => [startNs, endNs]))].sort(
     (a, b) => a - b,
   );
+  const stepNs = (Math.max(...times) - Math.min(...times)) / resolution;
+  const positions = new Map<number | undefined, number>();
+  let steps = 0;
+  for (const [at, ns] of times.entries()) {
+    if (at > 0) steps += Math.max(1, (ns - (times[at - 1] as number)) / stepNs);
+    positions.set(ns, steps);
+  }
+  // A bar that never ends reaches beyond all others.
+  if (bars.some(({ endNs }) => endNs === undefined)) steps += 1;
   return {
-    steps: Math.max(1, times.length - 1),
-    extents: bars.map(({ startNs, endNs = Infinity }) => [times.indexOf(startNs), times.indexOf(endNs)]),
+    steps: Math.max(1, steps),
+    extents: bars.map(({ startNs, endNs }) => [positions.get(startNs) ?? 0, positions.get(endNs) ?? steps]),
   };
 }

@@ -177,6 +177,15 @@ describePage('the report of a failing run', (stage) => {
     expect(await text(page, '.figure-bars .marked')).toMatch(/^c\d: get\(x\)/);
   });
 
+  it('draws a lease’s timers to scale', async () => {
+    const page = await open('bug-checkpoints-end', '--bug', 'checkpoints-end');
+    expect(await text(page, '.report-figure')).toContain('very short intervals are widened');
+    const [granted = 0, takenOver = 0] = await page.evaluate<number[]>(
+      `[...document.querySelectorAll('.figure-bars i')].map((bar) => bar.offsetWidth)`,
+    );
+    expect(granted / takenOver).toBeCloseTo(15 / 11, 1);
+  });
+
   it('keeps hostile bodies, headers and logs as text', async () => {
     const page = await open('./hostile.ts');
     const title = await page.title();

@@ -65,8 +65,11 @@ function table({ groups, rows }: TableFigure): HTMLElement {
   );
 }
 
+/** Makes the shortest interval about five pixels wide. */
+const barResolution = 60;
+
 function bars(figure: BarsFigure): HTMLElement {
-  const { steps, extents } = layOutBars(figure);
+  const { steps, extents } = layOutBars(figure, barResolution);
   const items = figure.bars.map(({ label, startNs, endNs, isMarked }, at) => {
     const [start = 0, end = 0] = extents[at] ?? [];
     const times = [...new Set([startNs, endNs ?? startNs].map(formatStepTime))].join(' \u2013 ');
@@ -78,9 +81,6 @@ function bars(figure: BarsFigure): HTMLElement {
       h('i', { style: `margin-left: ${(99 * start) / steps}%; width: ${(99 * (end - start)) / steps}%` }),
     );
   });
-  return h(
-    'ul',
-    { class: 'figure-bars', title: t`The bars show the order of the times, not their distance.` },
-    ...items,
-  );
+  const note = h('p', { class: 'quiet' }, t`The bars are to scale, but very short intervals are widened.`);
+  return h('div', {}, h('ul', { class: 'figure-bars' }, ...items), note);
 }
