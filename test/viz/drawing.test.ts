@@ -90,14 +90,13 @@ describe('palettes', () => {
 
   it('keep marks at 3:1 and texts at 4.5:1 against the background', () => {
     for (const palette of Object.values(palettes)) {
-      const { background, groups, terms, fault, faultText, ink, muted } = palette;
-      for (const text of [ink, muted, faultText])
+      const { background, groups, leader, cause, causeText, fault, faultText, ink, muted } = palette;
+      for (const text of [ink, muted, causeText, faultText])
         expect(contrast(text, background)).toBeGreaterThanOrEqual(4.5);
       // Heartbeats, the last group, are deliberately faint.
-      for (const mark of [...groups.slice(0, 5), ...terms, fault])
+      for (const mark of [...groups.slice(0, 5), leader, cause, fault])
         expect(contrast(mark, background), `${palette.name} ${mark}`).toBeGreaterThanOrEqual(3);
-      for (const term of terms)
-        expect(contrast(inkOn(term), term), `${palette.name} ${term}`).toBeGreaterThanOrEqual(4);
+      expect(contrast(inkOn(leader), leader), palette.name).toBeGreaterThanOrEqual(4.5);
     }
   });
 });

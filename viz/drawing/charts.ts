@@ -120,7 +120,7 @@ function drawFaultShade(frame: Frame, y: number, height: number): void {
     if (seen !== null) active.add(seen.x, seen.x + seen.width);
   }
   if (active.list.length > 0) frame.drawn.add('activeFault');
-  context.fillStyle = alpha(palette.fault, palette.name === 'light' ? 0.07 : 0.15);
+  context.fillStyle = alpha(palette.cause, 0.11);
   for (const { x, width } of active.list) context.fillRect(x, y, width, height);
 }
 

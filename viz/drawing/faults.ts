@@ -156,7 +156,8 @@ export function drawFlags(frame: Frame): void {
 }
 
 function colorOf({ palette }: Frame, flag: Flag): string {
-  if (flag.kind === 'fault' || flag.kind === 'violation') return palette.fault;
+  if (flag.kind === 'fault') return palette.cause;
+  if (flag.kind === 'violation') return palette.fault;
   return flag.kind === 'goal' ? palette.good : palette.muted;
 }
 
@@ -167,12 +168,12 @@ function drawFlag(frame: Frame, { flag, x, line, text, width, barWidth }: Placed
   const isViolation = flag.kind === 'violation';
   context.fillStyle = palette.background;
   context.fillRect(x, top, width, size.height);
-  context.fillStyle = isViolation ? color : alpha(color, palette.name === 'light' ? 0.16 : 0.34);
+  context.fillStyle = isViolation ? color : alpha(color, 0.26);
   context.fillRect(x, top, isViolation ? width : barWidth, size.height);
   context.fillStyle = color;
   if (flag.atNs >= frame.window.startNs) context.fillRect(x, top, 2, size.height);
   context.font = flagFont(flag);
-  context.fillStyle = isViolation ? '#ffffff' : flag.kind === 'fault' ? palette.faultText : palette.muted;
+  context.fillStyle = isViolation ? '#ffffff' : flag.kind === 'fault' ? palette.causeText : palette.muted;
   if (text !== '') context.fillText(text, x + size.padding, top + size.height / 2 + 0.5);
 }
 
@@ -187,7 +188,7 @@ export function drawCuts(frame: Frame): void {
       const row = lane && rows.byLane.get(lane.id);
       if (row === undefined) continue;
       frame.drawn.add('partitioned');
-      context.fillStyle = alpha(palette.fault, palette.name === 'light' ? 0.12 : 0.22);
+      context.fillStyle = alpha(palette.cause, 0.16);
       context.fillRect(seen.x, row.y, Math.max(1, seen.width), row.height - 1);
     }
   }

@@ -166,7 +166,7 @@ function paintMarks({ context, palette }: Frame, sort: RareSort): void {
   }
   const groups = { snapshot: 2, watched: 3 } as const;
   const group = groups[sort as keyof typeof groups] as number | undefined;
-  context.fillStyle = group === undefined ? palette.fault : (palette.groups[group] as string);
+  context.fillStyle = group === undefined ? palette.cause : (palette.groups[group] as string);
   context.fill();
 }
 

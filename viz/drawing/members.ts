@@ -1,6 +1,6 @@
 /**
- * Draws each member as a band, with gaps where it is down or paused. Thickness shows the role. Unless the
- * frame is an overview, colour shows the term. The data comes from model/members.ts.
+ * Draws each member as a band, with gaps where it is down or paused. Thickness and colour show the role.
+ * Unless the frame is an overview, a number shows the term. The data comes from model/members.ts.
  */
 import { firstSpanEndingAfter, type GapSpan, Role, type RoleSpan } from '../model/members.ts';
 import { describeGap, describeTerm } from '../model/describe_event.ts';
@@ -10,7 +10,7 @@ import { font, type Frame, stretch, xOf } from './frame.ts';
 import type { LegendKey } from './legend_keys.ts';
 import { cross, firstFitting, hatch, LabelSlots, roundedRect, textWidth } from './pen.ts';
 import { bandHeight, type Row } from './rows.ts';
-import { alpha, inkOn, termColor } from './theme.ts';
+import { alpha, inkOn } from './theme.ts';
 
 export function drawBands(frame: Frame): void {
   const hasLeaders = hasElections(frame.model);
@@ -41,9 +41,8 @@ const legendKeys: Readonly<Record<number, LegendKey>> = {
   [Role.preCandidate]: 'candidate',
 };
 
-function colorOf({ palette, detail }: Frame, { role, term }: RoleSpan): string {
+function colorOf({ palette }: Frame, { role }: RoleSpan): string {
   if (role === Role.none) return palette.faint;
-  if (detail !== 'overview') return termColor(palette, term);
   return role === Role.leader ? palette.leader : role === Role.follower ? palette.faint : palette.muted;
 }
 
@@ -76,7 +75,7 @@ function drawSpan(frame: Frame, row: Row, span: RoleSpan, hasLeaders: boolean): 
     context.fillRect(seen.x, y, width, height);
   }
   if (frame.detail === 'overview') return;
-  // Draw an edge at each change of role or term, because two terms can have similar colours.
+  // Draw an edge at each change of role or term, because the colour does not show the term.
   context.fillStyle = color;
   context.fillRect(seen.x, y, 1.5, height);
 }

@@ -1,5 +1,5 @@
 /**
- * Canvas colours. The group, fault and term colours are colour-blind safe: they maximize the smallest
+ * Canvas colours. The group and fault colours are colour-blind safe: they maximize the smallest
  * CIEDE2000 distance under normal, protan, deutan and tritan vision. Their contrast with the background is at
  * least 3:1, and 4.5:1 for text.
  */
@@ -13,13 +13,13 @@ export interface Palette {
   readonly faint: string;
   /** The colour of each message group, in the order append, vote, snapshot, read, client, heartbeat. */
   readonly groups: readonly string[];
-  /** The colour of fault marks. `faultText` has the same hue with enough contrast for text. */
+  /** Amber, for an injected fault, as in the report. `causeText` has enough contrast for text. */
+  readonly cause: string;
+  readonly causeText: string;
+  /** Red, for harm such as a lost message or a violation. `faultText` has enough contrast for text. */
   readonly fault: string;
   readonly faultText: string;
   readonly good: string;
-  /** The colours of Raft terms. They repeat cyclically, so the term number is also printed. */
-  readonly terms: readonly string[];
-  /** The colour of a leader where terms have no colours. */
   readonly leader: string;
   readonly disk: string;
   readonly place: string;
@@ -37,10 +37,11 @@ export const palettes: Readonly<Record<ThemeName, Palette>> = {
     muted: '#566072',
     faint: '#8d97a8',
     groups: ['#403cc1', '#d38200', '#9e80fd', '#47877a', '#471d33', '#8d97a8'],
+    cause: '#c27400',
+    causeText: '#7a4700',
     fault: '#971400',
     faultText: '#971400',
     good: '#0b6b3a',
-    terms: ['#7e83f7', '#a78e69', '#00402d', '#675c82', '#7a5a00', '#44077e'],
     leader: '#403cc1',
     disk: '#47505f',
     place: '#ffffff',
@@ -54,19 +55,16 @@ export const palettes: Readonly<Record<ThemeName, Palette>> = {
     muted: '#9aa7ba',
     faint: '#66748a',
     groups: ['#487bfc', '#efc900', '#e0cdfe', '#c0f3d0', '#865871', '#66748a'],
+    cause: '#d9a300',
+    causeText: '#f5cf5b',
     fault: '#c42003',
     faultText: '#ff7d63',
     good: '#5fd08f',
-    terms: ['#6f71e4', '#e6b9a4', '#007222', '#80556e', '#7ba100', '#b0c5ec'],
     leader: '#7aa0ff',
     disk: '#aab6c8',
     place: '#ffffff',
   },
 };
-
-export function termColor(palette: Palette, term: number): string {
-  return palette.terms[term % palette.terms.length] as string;
-}
 
 export function groupColor(palette: Palette, group: number): string {
   return palette.groups[group] as string;

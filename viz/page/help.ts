@@ -29,7 +29,7 @@ export function helpDialog(): {
     h(
       'p',
       { class: 'quiet' },
-      t`Detail follows the zoom. Far out, the lanes show faults, leaders and outages. Closer, they show operations, and a band\u2019s colour and number show its term. Closest, they show messages and fsyncs.`,
+      t`Detail follows the zoom. Far out, the lanes show faults, leaders and outages. Closer, they show operations, and a band\u2019s number shows its term. Closest, they show messages and fsyncs.`,
     ),
     fullLegend(),
   );

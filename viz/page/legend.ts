@@ -19,20 +19,6 @@ function path(d: string, name: string): Element {
   return svg('path', { d, class: name });
 }
 
-/** Draws a role's band. It has three colours where the timeline's colours show the term and not the role. */
-function band(y: number, height: number, name: string, plain: string | null): Element[] {
-  return [0, 1, 2].map((term) =>
-    svg('rect', {
-      x: 1 + 7 * term,
-      y,
-      width: 7,
-      height,
-      class: name,
-      style: `--term: var(--${plain ?? `term-${term}`})`,
-    }),
-  );
-}
-
 function arrow(group: string, isOpen = false): Element[] {
   return [
     path('M1 8 H15', `stroke group-${group}`),
@@ -44,15 +30,14 @@ const cross = 'M7 4 L15 12 M15 4 L7 12';
 const triangle = 'M7 4 H15 L11 12 Z';
 
 /** Returns the entries in the order of the lanes. */
-function entries(hasTermColors: boolean): Record<LegendKey, LegendEntry> {
-  const plain = (color: string): string | null => (hasTermColors ? null : color);
+function entries(): Record<LegendKey, LegendEntry> {
   return {
     activeFault: [t`active fault`, rect(1, 14, 'fill active-fault')],
     outage: [t`outage`, path('M2 4 V12 M2 8 H20 M20 4 V12', 'stroke fault')],
     running: [t`running`, rect(5, 6, 'fill running')],
-    leader: [t`leader`, ...band(2, 12, 'term-solid', plain('accent'))],
-    candidate: [t`candidate`, ...band(4, 8, 'term-hatch', plain('muted'))],
-    follower: [t`follower`, ...band(6, 4, 'term-pale', plain('heartbeat'))],
+    leader: [t`leader`, rect(2, 12, 'leader-band')],
+    candidate: [t`candidate`, rect(4, 8, 'candidate-band')],
+    follower: [t`follower`, rect(6, 4, 'fill running')],
     partitioned: [t`partitioned`, rect(1, 14, 'fill partitioned')],
     paused: [t`paused`, rect(2, 12, 'paused')],
     down: [t`down`, rect(2, 12, 'gap'), path(cross, 'stroke fault thick')],
@@ -60,7 +45,7 @@ function entries(hasTermColors: boolean): Record<LegendKey, LegendEntry> {
     log: [t`log line`, path('M8 4 V12 M14 4 V12', 'stroke thin group-client')],
     serviceEvent: [t`service event`, path('M11 4 L15 8 L11 12 L7 8 Z', 'fill place')],
     snapshotMark: [t`snapshot sent or saved`, path(triangle, 'fill group-snapshot')],
-    diskFault: [t`disk fault`, path(triangle, 'fill fault')],
+    diskFault: [t`disk fault`, path(triangle, 'fill disk-fault')],
     served: [t`served`, rect(6, 4, 'fill succeeded')],
     unserved: [t`not served`, rect(6, 4, 'fill fault')],
     call: [t`call`, rect(3, 10, 'fill group-client')],
@@ -100,7 +85,7 @@ function items(list: readonly LegendEntry[]): HTMLElement[] {
 
 /** Renders every entry. */
 export function fullLegend(): HTMLElement {
-  return h('ul', { class: 'legend', 'aria-label': t`Legend` }, ...items(Object.values(entries(true))));
+  return h('ul', { class: 'legend', 'aria-label': t`Legend` }, ...items(Object.values(entries())));
 }
 
 /** Renders the legend of a timeline, and updates it after each frame. */
@@ -109,11 +94,11 @@ export function legend(session: Session, timeline: Timeline): HTMLElement {
   let shown = '';
   session.onChange((change) => {
     if (change !== 'drawn' || timeline.frame === null) return;
-    const { drawn, detail } = timeline.frame;
-    const signature = [detail, ...[...drawn].sort()].join();
+    const { drawn } = timeline.frame;
+    const signature = [...drawn].sort().join();
     if (signature === shown) return;
     shown = signature;
-    const all = Object.entries(entries(detail !== 'overview'));
+    const all = Object.entries(entries());
     list.replaceChildren(
       ...items(all.flatMap(([key, entry]) => (drawn.has(key as LegendKey) ? [entry] : []))),
     );

@@ -137,7 +137,7 @@ export class Overview {
   private drawCuts(pen: CanvasRenderingContext2D, palette: Palette): void {
     const { model } = this.session;
     const scale = this.width / model.durationNs;
-    pen.fillStyle = alpha(palette.fault, palette.name === 'light' ? 0.09 : 0.22);
+    pen.fillStyle = alpha(palette.cause, 0.16);
     for (const cut of model.cuts)
       pen.fillRect(cut.startNs * scale, 0, (cut.endNs - cut.startNs) * scale, overviewHeight);
   }
@@ -189,7 +189,7 @@ function drawMark(
     pen.arc(x, 6, 5, 0, 2 * Math.PI);
     pen.fill();
   } else {
-    pen.fillStyle = palette.fault;
+    pen.fillStyle = palette.cause;
     pen.fillRect(x - 0.75, y - 3.5, 1.5, 7);
   }
 }

@@ -270,17 +270,17 @@ class Colors {
   private readonly all: readonly Rgb[];
   private readonly known = new Map<number, number>();
 
-  constructor({ background, ink, muted, faint, stripe, fault, faultText, groups, terms }: Palette) {
+  constructor({ background, ink, muted, faint, stripe, fault, faultText, groups, good }: Palette) {
     const blends = (color: string, under: string, shares: readonly number[]): Rgb[] => {
       const [[r, g, b], [r0, g0, b0]] = [rgbOf(color), rgbOf(under)];
       return shares.map((share) => [r0 + (r - r0) * share, g0 + (g - g0) * share, b0 + (b - b0) * share]);
     };
     this.all = [
       rgbOf(background),
-      ...[ink, muted, faint, stripe, fault, faultText, ...groups, ...terms].flatMap((color) =>
+      ...[ink, muted, faint, stripe, fault, faultText, ...groups, good].flatMap((color) =>
         blends(color, background, [0.12, 0.4, 0.7, 1]),
       ),
-      ...[...groups, ...terms].flatMap((color) => blends(inkOn(color), color, [0.35, 0.7, 1])),
+      ...[...groups, good].flatMap((color) => blends(inkOn(color), color, [0.35, 0.7, 1])),
     ];
   }
 
