@@ -89,7 +89,7 @@ describePage('the view inside a member', (stage) => {
   });
 
   it('opens for any member of a live run, and leaves that run as it was', async () => {
-    const { page, errors } = await stage.browser.open(`${stage.home}#live=on`, reduced);
+    const { page, errors } = await stage.browser.open(`${stage.home}#live=on&lanes=clients`, reduced);
     const now = await page.textContent('.live-now');
     await page.locator('.live-bar').getByRole('button', { name: 'Inside' }).click();
     await page.locator('.member-choice[aria-pressed=false]').first().click();

@@ -142,7 +142,7 @@ describePage('the keyboard', (stage) => {
   async function openPage(on: Check['on']): Promise<Page> {
     const known = pages.get(on);
     if (known !== undefined) return known;
-    const links = { trace: 'trace=traces/small.detcd', run: runLink, live: 'live=on&seed=3' };
+    const links = { trace: 'trace=traces/small.detcd', run: runLink, live: 'live=on&seed=3&lanes=clients' };
     const opened = await stage.browser.open(`${stage.home}?theme=light#${links[on]}`);
     errors.push(opened.errors);
     const { page } = opened;

@@ -30,7 +30,7 @@ describePage('the accessible UI of live runs and forks', (stage) => {
     'has no axe violation in %s at %i px',
     async (theme, width) => {
       const { page, errors } = await stage.browser.open(
-        `${stage.home}?theme=${theme}#live=on&seed=1&members=3&clients=2`,
+        `${stage.home}?theme=${theme}#live=on&seed=1&members=3&clients=2&lanes=clients`,
       );
       await page.setViewportSize({ width, height: 900 });
       await page.addScriptTag({ path: axe });

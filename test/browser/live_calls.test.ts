@@ -24,10 +24,12 @@ describePage('an empty cluster', (stage) => {
 
   /** Starts a live run from the page of scenarios. */
   async function start(members: number): Promise<{ readonly page: Page; readonly errors: string[] }> {
-    const { page, errors } = await stage.browser.open(`${stage.home}#scenarios`);
+    // With reduced motion, the stage does not advance the run.
+    const { page, errors } = await stage.browser.open(`${stage.home}#scenarios`, { reducedMotion: 'reduce' });
     await page.fill('#live-members', String(members));
     await page.getByRole('button', { name: 'Start it' }).click();
-    await page.waitForSelector('.live-bar');
+    await page.waitForSelector('.on-stage');
+    await page.keyboard.press('s');
     await leaderLabel(page).waitFor();
     expect(await page.locator('.call-results').textContent()).toMatch(/No requests yet/);
     return { page, errors };

@@ -35,11 +35,13 @@ describePage('live runs and forks', (stage) => {
   }
 
   it('start empty, lose their leader to a context menu, elect another, fork in the past, and replay', async () => {
-    const { page, errors } = await stage.browser.open(`${stage.home}#scenarios`);
+    // With reduced motion, the stage does not advance the run.
+    const { page, errors } = await stage.browser.open(`${stage.home}#scenarios`, { reducedMotion: 'reduce' });
     await page.waitForSelector('.live-form');
     await page.getByLabel('Seed').fill('3');
     await page.getByRole('button', { name: 'Start it' }).click();
-    await page.waitForSelector('.live-bar');
+    await page.waitForSelector('.on-stage');
+    await page.keyboard.press('s');
     await page.selectOption('.live-bar select', '2');
     await leaderLabel(page).waitFor();
     const first = (await leaderLabel(page).locator('.lane-name').textContent()) ?? '';

@@ -83,20 +83,20 @@ export const pageStates: readonly PageState[] = [
   },
   {
     name: 'live run',
-    link: 'live=on&seed=3',
+    link: 'live=on&seed=3&lanes=clients',
     ready: '.live-bar',
     act: (page) => waitFor(page, '.live-bar'),
   },
   {
     name: 'request form',
-    link: 'live=on&seed=3',
+    link: 'live=on&seed=3&lanes=clients',
     ready: '.live-bar',
     keys: ['p'],
     waitsFor: 'dialog.call-dialog[open]',
   },
   {
     name: 'request result',
-    link: 'live=on&seed=3',
+    link: 'live=on&seed=3&lanes=clients',
     ready: '.live-bar',
     keys: ['p', 'Enter'],
     waitsFor: '.call-result.ok',

@@ -3,7 +3,7 @@ import { describePage } from './viewer_fixture.ts';
 
 describePage('layout stability', (stage) => {
   it('a live run updates its statistics, wraps long values, and confirms a reload after a change', async () => {
-    const { page, errors } = await stage.browser.open(`${stage.home}#live=on`);
+    const { page, errors } = await stage.browser.open(`${stage.home}#live=on&lanes=clients`);
     const confirmsUnload = (): Promise<boolean> =>
       page.evaluate(`!dispatchEvent(new Event('beforeunload', { cancelable: true }))`);
     await page.waitForSelector('.live-bar');
@@ -21,10 +21,27 @@ describePage('layout stability', (stage) => {
     expect.soft(tooWide).toEqual([]);
     expect.soft(await page.locator('.counts').textContent()).not.toBe(counts);
     expect.soft(await confirmsUnload()).toBe(true);
-    const colors = await page.evaluate<string[]>(
-      `[...document.querySelectorAll('.legend .term-solid')].map((each) => getComputedStyle(each).fill)`,
-    );
-    expect.soft(new Set(colors).size, 'the legend has leaders of several terms').toBe(3);
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('an idle cluster opens on the stage, and its summary follows the run without taking the focus', async () => {
+    // With reduced motion, the stage does not advance the run.
+    const { page, errors } = await stage.browser.open(`${stage.home}#live=on`, { reducedMotion: 'reduce' });
+    await page.waitForSelector('.on-stage');
+    await page.keyboard.press('s');
+    await page.locator('.lane-label', { hasText: /leader t/ }).click({ button: 'right' });
+    await page.getByRole('menuitem', { name: 'crash: power loss' }).click();
+    const summary = page.locator('.run-summary');
+    await summary.filter({ hasText: '1 fault in 1.5 s' }).waitFor();
+    const facts = await page.locator('.facts').textContent();
+    await page.getByRole('button', { name: 'Resume' }).click();
+    await page.locator('.chapter').first().focus();
+    await summary.filter({ hasText: 'elected twice' }).waitFor();
+    expect(await summary.textContent()).not.toContain('in 1.5 s');
+    expect(await page.locator('.facts').textContent()).not.toBe(facts);
+    expect(await page.evaluate('document.activeElement.className')).toBe('chapter');
+    expect(await page.getByRole('button', { name: 'Pause' }).isVisible()).toBe(true);
     expect(errors).toEqual([]);
     await page.close();
   });

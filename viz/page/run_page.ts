@@ -179,10 +179,12 @@ function lazyStage(
     stage ??= import('../panels/stage.ts').then((module) => new module.Stage(session, theme, host));
     stage.then(use, () => (stage = null));
   };
-  // A live run of a user's consensus protocol opens on the stage, unless the URL is about the lanes.
-  const isProtocol =
-    session.live && !requested.has('lanes') && session.model.machines.some(({ hasTerms }) => hasTerms);
-  if (isProtocol || requested.has('stage') || requested.has('embed')) withStage((made) => made.toggle());
+  // A live run of a user's consensus protocol opens on the stage, unless the URL is about the lanes. So does
+  // an idle cluster, whose lanes are nearly empty.
+  const isProtocol = session.model.machines.some(({ hasTerms }) => hasTerms);
+  const isIdle = requested.has('live') && !requested.has('scenario') && !requested.has('traffic');
+  const prefersStage = session.live && !requested.has('lanes') && (isProtocol || isIdle);
+  if (prefersStage || requested.has('stage') || requested.has('embed')) withStage((made) => made.toggle());
   return withStage;
 }
 

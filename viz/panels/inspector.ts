@@ -27,6 +27,8 @@ import { factsOf, notesOf } from '../../sim/trace/notes.ts';
 import { noteList } from './verdict_notes.ts';
 
 const beginsAfterMs = 300;
+/** A live run advances with every frame, which is too often to summarize it and too fast to read. */
+const updatesAfterMs = 250;
 
 /**
  * The right-hand panel (a sheet at the bottom on small screens): the run as a whole, or the selected event.
@@ -38,6 +40,8 @@ export class Inspector {
   private readonly go: (event: number) => void;
   private readonly inside: InsidePanel;
   private readonly summary: RunSummary;
+  private runSections: HTMLElement[] = [];
+  private isUpdateDue = false;
   private returnTo: Element | null = null;
 
   /** `name` is the accessible name, which distinguishes the two inspectors of a comparison. */
@@ -54,6 +58,7 @@ export class Inspector {
     );
     session.onChange((change) => {
       if (change === 'rest' || change === 'selection') this.render();
+      else if (change === 'model') this.updateSoon();
       else if (change === 'cone') this.renderInPlace();
       else if (change === 'inside' && session.selected >= 0) this.inside.update(true);
     });
@@ -113,11 +118,26 @@ export class Inspector {
     part?.querySelector('button')?.focus({ preventScroll: true });
   }
 
+  /** Makes the summary and the statistics follow a live run. */
+  private updateSoon(): void {
+    if (this.isUpdateDue) return;
+    this.isUpdateDue = true;
+    setTimeout(() => {
+      this.isUpdateDue = false;
+      if (this.session.selected >= 0) return;
+      this.summary.update(checkList(this.session));
+      for (const stale of this.runSections) stale.remove();
+      this.runSections = runPanel(this.session);
+      this.body.append(...this.runSections);
+    }, updatesAfterMs);
+  }
+
   private render(): void {
     const { session } = this;
+    this.runSections = session.selected < 0 ? runPanel(session) : [];
     const panel =
       session.selected < 0
-        ? [...this.summary.render(checkList(session)), ...runPanel(session)]
+        ? [...this.summary.render(checkList(session)), ...this.runSections]
         : eventPanel(session, this.go, this.inside.update());
     replaceChildren(this.body, ...panel);
     this.body.scrollTop = 0;

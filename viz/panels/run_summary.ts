@@ -98,6 +98,8 @@ export class RunSummary {
   private readonly session: Session;
   private readonly go: (event: number) => void;
   private readonly list = h('ol', { class: 'chapters' });
+  private readonly listSection = section(t`Chapters: select one to zoom in`, this.list);
+  private totals: HTMLElement | null = null;
   private chapters: readonly Chapter[] = [];
   /** The index of the chapter that the timeline shows, or -1. */
   private current = -1;
@@ -110,10 +112,25 @@ export class RunSummary {
 
   /** Renders the two sections. `checks` goes at the end of the first. */
   render(checks: readonly Child[]): HTMLElement[] {
-    const { model, live } = this.session;
-    this.chapters = chaptersOf(model);
+    this.chapters = chaptersOf(this.session.model);
     this.current = this.shownChapter();
     replaceChildren(this.list, ...this.chapters.map((_, at) => this.item(at)));
+    this.totals = this.renderTotals(checks);
+    return this.chapters.length === 0 ? [this.totals] : [this.totals, this.listSection];
+  }
+
+  /** Brings the rendered sections up to date after a live run has advanced. */
+  update(checks: readonly Child[]): void {
+    this.chapters = chaptersOf(this.session.model);
+    const totals = this.renderTotals(checks);
+    this.totals?.replaceWith(totals);
+    this.totals = totals;
+    if (this.chapters.length > 0 && !this.listSection.isConnected) totals.after(this.listSection);
+    this.updateList();
+  }
+
+  private renderTotals(checks: readonly Child[]): HTMLElement {
+    const { model, live } = this.session;
     const counts = faultCounts(model);
     const faults = counts.reduce((sum, [, count]) => sum + count, 0);
     const length = formatSpan(model.durationNs);
@@ -133,9 +150,7 @@ export class RunSummary {
       ...checks,
     );
     summary.classList.add('run-summary');
-    return this.chapters.length === 0
-      ? [summary]
-      : [summary, section(t`Chapters: select one to zoom in`, this.list)];
+    return summary;
   }
 
   private windowOf({ startNs, endNs }: Chapter): TimeWindow {
@@ -170,23 +185,29 @@ export class RunSummary {
   }
 
   private open(at: number): void {
-    const before = this.current;
-    if (at === before) return;
+    if (at === this.current) return;
     this.current = at;
-    for (const each of [before, at]) {
-      const item = this.list.children[each];
-      if (item === undefined) continue;
-      const hadFocus = item.contains(document.activeElement);
-      const fresh = this.item(each);
-      item.replaceWith(fresh);
-      if (hadFocus) fresh.querySelector('button')?.focus({ preventScroll: true });
+    this.updateList();
+  }
+
+  /** Replaces only the items that have changed, because replacing a button cancels a click on it. */
+  private updateList(): void {
+    for (const surplus of [...this.list.children].slice(this.chapters.length)) surplus.remove();
+    for (const at of this.chapters.keys()) {
+      const item = this.list.children[at];
+      const fresh = this.item(at);
+      if (item === undefined) this.list.append(fresh);
+      else if (!item.isEqualNode(fresh)) {
+        const hadFocus = item.contains(document.activeElement);
+        item.replaceWith(fresh);
+        if (hadFocus) fresh.querySelector('button')?.focus({ preventScroll: true });
+      }
     }
   }
 
   private item(at: number): HTMLElement {
     const { session } = this;
-    const chapter = this.chapters[at] as Chapter;
-    const { incidents, highlights } = chapter;
+    const { incidents, highlights } = this.chapters[at] as Chapter;
     const isOpen = at === this.current;
     const stepNs = session.model.durationNs < 5e9 ? 1e7 : 1e8;
     const line = ({ kind, atNs, describe }: Incident): Child[] => [
@@ -196,7 +217,9 @@ export class RunSummary {
     const more = (count: number): Child =>
       count <= 0 ? null : h('span', { class: 'quiet chapter-more' }, t`and ${count} more`);
     const toggle = (): void => {
-      session.show(isOpen ? { startNs: 0, endNs: session.model.durationNs } : this.windowOf(chapter));
+      // In a live run, the chapter may have grown since it was rendered.
+      const window = this.windowOf(this.chapters[at] as Chapter);
+      session.show(isOpen ? { startNs: 0, endNs: session.model.durationNs } : window);
       this.open(isOpen ? -1 : at);
     };
     const head = h(
