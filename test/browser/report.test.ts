@@ -180,7 +180,8 @@ describePage('the report of a failing run', (stage) => {
   it('draws a lease’s timers to scale', async () => {
     const page = await open('bug-checkpoints-end', '--bug', 'checkpoints-end');
     expect(await text(page, '.report-figure')).toContain('very short intervals are widened');
-    const [granted = 0, takenOver = 0] = await page.evaluate<number[]>(
+    expect(await text(page, '.figure-bars li:nth-child(2)')).toContain('other starts of the timer');
+    const [granted = 0, , takenOver = 0] = await page.evaluate<number[]>(
       `[...document.querySelectorAll('.figure-bars i')].map((bar) => bar.offsetWidth)`,
     );
     expect(granted / takenOver).toBeCloseTo(15 / 11, 1);

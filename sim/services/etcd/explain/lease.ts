@@ -94,7 +94,7 @@ export function followLease(account: Account, lease: LeaseId): void {
     (event) => expired !== undefined && event > expired.order && past.laneOf(event) !== expired.lane,
   );
   if (successor !== undefined) addElection(account, successor);
-  if (shown.length > 0) account.figures.push(leaseBars(past, shown, revocation));
+  if (shown.length > 0) account.figures.push(leaseBars(past, timers, shown, revocation));
 }
 
 function describeTimer({ reason, dueNs: exactNs, atNs }: Timer): StructuredMessage {
@@ -218,9 +218,10 @@ function addOverdue(account: Account, { lane, dueNs, lease }: Timer): void {
 function leaseBars(
   past: Past,
   timers: readonly Timer[],
+  shown: readonly Timer[],
   revocation: JournalRecord<'apply'> | undefined,
 ): BarsFigure {
-  const bars = timers.map(({ lane, reason, atNs, dueNs }) => {
+  const bars = shown.map(({ lane, reason, atNs, dueNs }) => {
     const fields = { member: past.nameOf(lane) };
     const label =
       reason === 'grant'
@@ -230,6 +231,15 @@ function leaseBars(
           : msg('etcd-figure/taken-over', 'taken over by {member}', fields);
     return { label, startNs: atNs, endNs: Math.max(atNs, dueNs) };
   });
+  // Without a bar for the other timers, the lease would seem to have been overdue in between.
+  const omitted = timers.filter((timer) => !shown.includes(timer));
+  const [first, last] = [omitted[0], omitted.at(-1)];
+  if (first !== undefined && last !== undefined)
+    bars.splice(1, 0, {
+      label: msg('etcd-figure/other-timers', 'other starts of the timer: {count}', { count: omitted.length }),
+      startNs: first.atNs,
+      endNs: Math.max(last.atNs, last.dueNs),
+    });
   const { atNs } = revocation ?? past.violation;
   const label =
     revocation === undefined
