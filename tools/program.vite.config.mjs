@@ -20,7 +20,7 @@ const program = {
   pool_thread: at('sim/api/pool_thread.ts'),
   watchdog_thread: at('sim/watchdog/watchdog_thread.ts'),
   view_thread: at('cli/view/load_thread.ts'),
-  ask_process: at('cli/ask/main.ts'),
+  view_replay: at('cli/view/replay_main.ts'),
   lab_sandbox: at('cli/lab/sandbox_main.ts'),
   chunk_loader: at('sim/api/chunk_loader.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),

@@ -1,7 +1,8 @@
 /**
  * `detcd view`: serves the built viewer, the docs and detcd's tarball, by default on localhost. Besides
  * those, it serves only one subject: a run's trace, a swarm's results, or a user's scenario. A scenario is
- * bundled so that the viewer's web worker can simulate it, and bundled again whenever it is saved.
+ * bundled so that the viewer's web worker can simulate it, and bundled again whenever it is saved. A
+ * run is also replayed for the viewer's debugger (view/replay_server.ts).
  */
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -13,20 +14,29 @@ import { basename } from 'node:path';
 import { requireAllowedHost } from '../shared/allowed_hosts.ts';
 import { openInBrowser } from '../shared/browser.ts';
 import { type CliCommand, print } from '../shared/command.ts';
-import { integer, sharedOption, writeOutput } from '../shared/flags.ts';
+import {
+  etcdOption,
+  integer,
+  sharedOption,
+  type TraceFlags,
+  traceOptions,
+  writeOutput,
+} from '../shared/flags.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { runPage } from '../../sim/files/run_files.ts';
 import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.ts';
 import { readTarball, tarballName } from '../view/tarball.ts';
+import { ReplayServer } from '../view/replay_server.ts';
+import type { ReplayOffer } from '../../sim/trace/replay_requests.ts';
 import { WatchedScenario } from '../view/watched_scenario.ts';
-import { namesSwarm, readRun, readSwarm, runHelp } from '../shared/saved_run.ts';
+import { namesSwarm, readRun, readSwarm, runHelp, type SavedRun } from '../shared/saved_run.ts';
 import { readLastFailure } from '../../sim/files/run_records.ts';
 import { swarmPage } from '../../sim/report/swarm_report.ts';
 import { printError } from '../../core/host/printing.ts';
 
-interface ViewFlags {
+interface ViewFlags extends TraceFlags {
   readonly home?: true;
   readonly html?: string;
   readonly port?: number;
@@ -38,20 +48,31 @@ interface ViewFlags {
 export function defineView(command: CliCommand): void {
   command
     .explain(
-      'Serves the viewer on localhost and opens it in your browser. If there is no failure to show, it opens the start page, which has lessons, a live cluster to inject faults into, and all built-in scenarios.',
+      'Serves the viewer on localhost and opens it in your browser. For a run, it is a debugger that replays the run to answer your questions. If there is no failure to show, it opens the start page, which has lessons, a live cluster to inject faults into, and all built-in scenarios.',
     )
     .argument(
       '[RUN|SWARM|FILE]',
       `${runHelp}, a swarm's folder or results file, or a scenario to run live and reload on save, such as ./my-store.ts`,
     )
     .option('--home', 'open the start page with the lessons, even if there is a failure')
-    .addOption(sharedOption('html', 'instead of serving it').conflicts(['home', 'port', 'host', 'open']))
+    .addOption(
+      sharedOption('html', 'instead of serving it').conflicts([
+        'home',
+        'port',
+        'host',
+        'open',
+        'scenario',
+        'import',
+        'etcd',
+      ]),
+    )
     .option('--port <N>', 'the port to listen on (default: any free one)', integer(0, 65_535))
     .option(
       '--host [ADDRESS]',
       'also serve other computers, such as phones in a classroom (default address: all)',
     )
     .option('--no-open', 'only print the address')
+    .addOptions([...traceOptions(), etcdOption()])
     .runs((path: string | undefined, flags: ViewFlags) =>
       flags.html === undefined ? view(path, flags) : writePage(path, flags.html),
     );
@@ -76,9 +97,18 @@ async function view(path: string | undefined, flags: ViewFlags): Promise<number>
   if (path === undefined && typeof host === 'string' && existsSync(host))
     return view(host, { ...flags, host: true });
   const content = path === undefined ? defaultContent(flags) : await namedContent(path, flags);
+  const runFlag = ['scenario', 'import', 'etcd'].find((flag) => flag in flags);
+  if (runFlag !== undefined && content.replays === undefined)
+    throw new UsageError(`--${runFlag} applies only to a saved run. Name one, or remove the flag.`);
   const handler = requireAllowedHost(
     { allowed: typeof host === 'string' ? [host] : [], fix: 'Use the address that `detcd view` printed.' },
-    ({ method, url = '' }, response) => {
+    (request, response) => {
+      const { method, url = '' } = request;
+      if (content.replays !== undefined) {
+        if (method === 'POST') return void content.replays.handle(request, response);
+        // Another site must not be able to trick the user into operating the debugger.
+        response.setHeader('x-frame-options', 'SAMEORIGIN');
+      }
       if (method !== 'GET') return void response.writeHead(403).end();
       const requestPath = url.replace(/\?.*/, '').replace(/^\/$/, '/index.html');
       void content
@@ -137,6 +167,8 @@ function hostsOf(address: string): string[] {
 interface ViewerContent {
   /** The fragment of the URL to open. */
   readonly hash: string;
+  /** Set if the subject is a run. */
+  readonly replays?: ReplayServer;
   /** Returns the response body for a path, or null for 404. */
   bodyOf(path: string): Promise<Uint8Array | string | null>;
 }
@@ -156,10 +188,11 @@ async function readSiteFile(path: string): Promise<Buffer | string | null> {
 const startPage: ViewerContent = { hash: '', bodyOf: readSiteFile };
 
 /** Returns the last failure, or else the start page. Other computers get only a run that the user named. */
-function defaultContent({ home, host }: ViewFlags): ViewerContent {
+function defaultContent(flags: ViewFlags): ViewerContent {
+  const { home, host } = flags;
   try {
     if (home || host !== undefined || readLastFailure() === undefined) return startPage;
-    return filesContent('trace', [readRun(undefined).path]);
+    return runContent(readRun(undefined), flags);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     printError(`${error.message} Opening the start page instead.\n`);
@@ -167,22 +200,51 @@ function defaultContent({ home, host }: ViewFlags): ViewerContent {
   }
 }
 
-function namedContent(path: string, { home }: ViewFlags): ViewerContent | Promise<ViewerContent> {
-  if (home) throw new UsageError(`--home opens the start page instead of ${path}. Remove one of them.`);
+function namedContent(path: string, flags: ViewFlags): ViewerContent | Promise<ViewerContent> {
+  if (flags.home) throw new UsageError(`--home opens the start page instead of ${path}. Remove one of them.`);
   if (!existsSync(path)) throw new UsageError(`${path}: no such file or directory`);
   if (namesScenario(path)) return liveContent(path);
-  if (namesSwarm(path)) return filesContent('swarm', readSwarm(path).files);
-  return filesContent('trace', [readRun(path).path]);
+  if (namesSwarm(path)) return swarmContent(readSwarm(path).files);
+  return runContent(readRun(path), flags);
 }
 
-/** Serves the files, and passes their addresses to the viewer in the URL parameter `kind`. */
-function filesContent(kind: 'trace' | 'swarm', paths: readonly string[]): ViewerContent {
-  // The number keeps apart the results of several folders, which have the same name.
-  const pathByAddress = new Map(
-    paths.map((path, at) => [`${kind}${at || ''}/${basename(path).replaceAll(/[^\w.-]/g, '_')}`, path]),
-  );
+/** Names an untrusted file in an address. The name must not make a browser run the file as a page. */
+function servedName(path: string): string {
+  return basename(path).replaceAll(/[^\w.-]|\.(?=html$|svg$)/g, '_');
+}
+
+/** Serves a run and its reruns. The token is in the fragment of the URL, and in no response. */
+function runContent(saved: SavedRun, flags: ViewFlags): ViewerContent {
+  const { path, scenario } = saved;
+  const address = `trace/${servedName(path)}`;
+  const refusal = refusalOf(saved, flags);
+  const offer: ReplayOffer = { path, address, ...(refusal && { refusal }) };
+  const replays = new ReplayServer(offer, { ...(scenario !== undefined && { scenario }), ...flags });
   return {
-    hash: `#${kind}=${encodeURIComponent([...pathByAddress.keys()].join(','))}`,
+    hash: `#trace=${encodeURIComponent(address)}${refusal ? '' : `&token=${replays.token}`}`,
+    replays,
+    async bodyOf(requestPath) {
+      const trace = replays.traces.get(requestPath.slice(1));
+      if (trace !== undefined) return readFile(trace).catch(() => null);
+      const file = await readSiteFile(requestPath);
+      if (file === null || requestPath !== '/index.html') return file;
+      return withMeta(file, `name="detcd-run" content="${encodeURIComponent(JSON.stringify(offer))}"`);
+    },
+  };
+}
+
+function refusalOf({ file, scenario }: SavedRun, flags: ViewFlags): ReplayOffer['refusal'] {
+  if (flags.host !== undefined) return 'host';
+  const needsFile = file.info.options.source !== undefined;
+  return needsFile && (flags.scenario ?? scenario) === undefined ? 'scenario' : undefined;
+}
+
+/** Serves a swarm's results, and passes their addresses to the viewer in the URL. */
+function swarmContent(paths: readonly string[]): ViewerContent {
+  // The number keeps apart the results of several folders, which have the same name.
+  const pathByAddress = new Map(paths.map((path, at) => [`swarm${at || ''}/${servedName(path)}`, path]));
+  return {
+    hash: `#swarm=${encodeURIComponent([...pathByAddress.keys()].join(','))}`,
     bodyOf(requestPath) {
       const path = pathByAddress.get(requestPath.slice(1));
       return path === undefined ? readSiteFile(requestPath) : readFile(path).catch(() => null);

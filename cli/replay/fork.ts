@@ -85,7 +85,9 @@ export function runFork(
     printError(
       'warning: the recorded run no longer replays exactly, so this forks a different run. `detcd replay` shows why.\n',
     );
-  const fork = forked(request, original.info, { atNs, rest, faultSchedule });
+  // The recorded schedule holds the faults of the original run, whether the nemesis chose them or the request
+  // listed them.
+  const fork = forked(request, withoutRecovery(original.info.faultSchedule), { atNs, rest, faultSchedule });
   const folder = [fork.info.scenario, fork.info.seed, ...fork.info.options.bugs, name];
   const reproduce = reportAtOnce(request, fork, {
     directory: () => directoryOfRun(fork, flags, folder, paths.scenario),
@@ -192,7 +194,7 @@ function resolveNames(fault: object, faults: FaultRegistry, { lanes, dns, sizes 
  * Examples are a `kill` of a member that is already down, and a disk fault that was refused because the
  * cluster could not have recovered from it.
  */
-function withoutEffect(
+export function withoutEffect(
   given: readonly ScheduledFault[],
   { faultSchedule }: RunInfo,
 ): readonly ScheduledFault[] {
@@ -226,10 +228,8 @@ function parseObject(json: string): Readonly<Record<string, unknown>> {
   }
 }
 
-function forked(request: RunRequest, original: RunInfo, fork: Fork): RunFile {
-  // The recorded schedule holds the faults of the original run, whether the nemesis chose them or the request
-  // listed them.
-  const recorded = withoutRecovery(original.faultSchedule);
+/** Runs a fork of the run that has the `recorded` faults. Throws UsageError. */
+export function forked(request: RunRequest, recorded: readonly ScheduledFault[], fork: Fork): RunFile {
   try {
     return forkRun({ ...request, console }, recorded, fork);
   } catch (error) {

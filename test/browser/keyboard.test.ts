@@ -73,6 +73,8 @@ const checks: Readonly<Record<string, Check>> = {
   '/': { on: 'trace', changes: ['focus'], shows: { focus: /search-input/ } },
   n: { ...jumped, changes: ['inspector', 'announced', 'count'] },
   N: { ...jumped, changes: ['inspector', 'announced', 'count'] },
+  // debugger.test.ts has a run with a debugger.
+  q: { on: 'trace', changes: ['announced'] },
   b: { on: 'trace', changes: ['table'], shows: { table: true } },
   d: { on: 'trace', changes: ['choosers'] },
   l: { on: 'trace', changes: ['announced', 'address'], shows: { address: /sel=\d+/ } },

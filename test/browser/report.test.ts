@@ -131,7 +131,7 @@ describePage('the report of a failing run', (stage) => {
     await drawn(page);
     const [frame, row] = [
       await page.locator('.overlay rect.selection').boundingBox(),
-      await page.locator('.lane-label', { hasText: 'calls' }).boundingBox(),
+      await page.locator('.lane-label.client', { hasText: 'calls' }).boundingBox(),
     ];
     expect(Math.abs((frame?.y ?? 0) - (row?.y ?? Infinity))).toBeLessThan(5);
 

@@ -114,7 +114,8 @@ export class ForksDialog {
   }
 
   private comparing(shown: Branch<LoadedRun> | null, whyNot: string | null): HTMLElement {
-    const can = shown !== null && whyNot === null && hasNearest(shown.run.model.info);
+    const isSimulatedHere = whyNot === null && this.workspace.hostReplays === null;
+    const can = shown !== null && isSimulatedHere && hasNearest(shown.run.model.info);
     return h(
       'div',
       { class: 'dialog-buttons' },
@@ -148,16 +149,19 @@ export class ForksDialog {
 
   private saving(): HTMLElement {
     const { save, link } = this.actions;
+    const asCode = [
+      button(t`Scenario`, t`Save the fault schedule as a scenario file for detcd run`, () =>
+        save('scenario'),
+      ),
+      button(t`Test`, t`Save this exact run as a Vitest test`, () => save('test')),
+    ];
     return h(
       'div',
       { class: 'dialog-buttons' },
       button(t`Trace`, t`Save the trace: detcd replay reproduces it with the same digest`, () =>
         save('trace'),
       ),
-      button(t`Scenario`, t`Save the fault schedule as a scenario file for detcd run`, () =>
-        save('scenario'),
-      ),
-      button(t`Test`, t`Save this exact run as a Vitest test`, () => save('test')),
+      ...(this.workspace.hostReplays === null ? asCode : []),
       button(t`Link`, t`Copy a link to this run and view (L)`, link),
     );
   }
@@ -175,6 +179,11 @@ const rests: readonly (readonly [ForkRest, string])[] = [
  */
 export class ForkDialog {
   readonly element = h('dialog', { class: 'fork-dialog', 'aria-labelledby': 'fork-title' });
+  private readonly canGoLive: boolean;
+
+  constructor({ canGoLive }: { readonly canGoLive: boolean }) {
+    this.canGoLive = canGoLive;
+  }
 
   open(title: string, name: string, choose: (choice: ForkChoice) => void): void {
     const field = h('input', { type: 'text', id: 'fork-name', value: name, autocomplete: 'off' });
@@ -194,8 +203,14 @@ export class ForkDialog {
       h(
         'div',
         { class: 'dialog-buttons' },
-        h('button', { type: 'submit', class: 'main', value: 'live' }, t`Continue live from there`),
-        h('button', { type: 'submit', class: 'plain', value: 'end' }, t`Run to the end`),
+        this.canGoLive
+          ? h('button', { type: 'submit', class: 'main', value: 'live' }, t`Continue live from there`)
+          : null,
+        h(
+          'button',
+          { type: 'submit', class: this.canGoLive ? 'plain' : 'main', value: 'end' },
+          t`Run to the end`,
+        ),
         h('button', { type: 'submit', class: 'plain', value: '', formnovalidate: true }, t`Cancel`),
       ),
     );

@@ -68,6 +68,8 @@ export class RunControls {
     promptFork: (actions, target, atNs) => this.promptFork(actions, target, atNs),
     showError: (message) => this.status.showError(message),
   });
+  /** Cancels the last fork that `detcd view` was asked to run. */
+  private forking = new AbortController();
   private readonly status = new WorkStatus(() => this.forks);
 
   constructor(workspace: Workspace, view: ControlledRun) {
@@ -136,7 +138,7 @@ export class RunControls {
   async openForks(): Promise<void> {
     const [{ ForksDialog: Made }, why] = await Promise.all([
       import('./fork_dialogs.ts'),
-      this.workspace.whyNot(),
+      this.whyNotForkable(),
     ]);
     if (this.forks === null) {
       this.forks = this.makeForks(Made);
@@ -155,7 +157,9 @@ export class RunControls {
         view.compare.with(branch.run.model, branch.name);
       },
       leaveOut: (at) =>
-        status.attempt(t`replaying`, () => workspace.leaveOut(at, t`without ${this.describeFault(at)}`)),
+        this.attemptFork(t`replaying`, (stop) =>
+          workspace.leaveOut(at, t`without ${this.describeFault(at)}`, stop),
+        ),
       nearest: () => {
         away();
         this.compareWithNearest();
@@ -187,6 +191,33 @@ export class RunControls {
 
   close(): void {
     this.menu.close(false);
+    this.forking.abort();
+  }
+
+  private async whyNotForkable(): Promise<string | null> {
+    const { hostReplays } = this.workspace;
+    if (hostReplays === null) return this.workspace.whyNot();
+    return hostReplays.canReplay ? null : hostReplays.whyNot;
+  }
+
+  /** If neither the browser nor a server can fork the run, shows the reason and returns true. */
+  private refusesChanges(): boolean {
+    const { hostReplays } = this.workspace;
+    if (hostReplays === null || hostReplays.canReplay) return false;
+    this.status.showError(hostReplays.whyNot);
+    return true;
+  }
+
+  /** Shows the progress of a fork. The user can stop one that `detcd view` runs. */
+  private attemptFork(doing: string, work: (stop: AbortSignal) => Promise<void>): void {
+    const stop = new AbortController();
+    const start = (): Promise<void> => {
+      this.forking = stop;
+      return work(stop.signal);
+    };
+    if (this.workspace.hostReplays === null) return this.status.attempt(doing, start);
+    this.forks?.element.close();
+    this.status.attempt(doing, start, stop);
   }
 
   private mismatch(): HTMLElement[] {
@@ -297,6 +328,7 @@ export class RunControls {
     past: boolean,
     entries: Pick<MenuRequest, 'acts' | 'more' | 'at'>,
   ): void {
+    if (this.refusesChanges()) return;
     const name = targetName(target, shapeOf(this.view.session.model.info.lanes));
     const live = past ? undefined : this.workspace.underway?.live;
     this.menu.open({
@@ -332,6 +364,7 @@ export class RunControls {
   }
 
   private openCall(start: CallStart, atNs: number, past: boolean): void {
+    if (this.refusesChanges()) return;
     const shape = shapeOf(this.view.session.model.info.lanes);
     this.calls.open(start, shape, past ? undefined : this.workspace.underway?.live, atNs);
   }
@@ -349,16 +382,16 @@ export class RunControls {
 
   private promptFork(actions: MenuAction['actions'], target: string, atNs: number): void {
     const message = translatedMessage(builtInFaults.flag(actions, this.view.session.model.info).long);
-    void Promise.all([import('./fork_dialogs.ts'), this.workspace.whyNot()]).then(
+    void Promise.all([import('./fork_dialogs.ts'), this.whyNotForkable()]).then(
       ([{ ForkDialog: Made }, why]) => {
         if (why !== null) return this.status.showError(why);
         if (this.dialog === null) {
-          this.dialog = new Made();
+          this.dialog = new Made({ canGoLive: this.workspace.hostReplays === null });
           this.dialogs.append(this.dialog.element);
         }
         this.dialog.open(t`Change ${target} at ${moment(atNs)}`, message, (choice) =>
-          this.status.attempt(t`forking`, () =>
-            this.workspace.fork(this.view.session.model, atNs, actions, choice),
+          this.attemptFork(t`forking`, (stop) =>
+            this.workspace.fork(this.view.session.model, atNs, actions, choice, stop),
           ),
         );
       },

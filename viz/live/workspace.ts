@@ -17,7 +17,9 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { leaderOf } from '../model/members.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { callWorker, liveScenarios, runLive, specOf } from '../model/run_source.ts';
+import { explainRerun, ReplayClient } from '../model/replay_client.ts';
+import type { RerunRequest } from '../../sim/trace/replay_requests.ts';
+import { callWorker, fetchTrace, liveScenarios, runLive, specOf, workerClass } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
 import type {
   CatalogueEntry,
@@ -29,13 +31,15 @@ import type {
 } from '../model/worker_protocol.ts';
 import type { LiveRun } from './live_run.ts';
 import { liveDurationMs, type LiveStart } from './live_start.ts';
-import { linkMismatch, runParams, whyNotRunnable } from '../model/run_link.ts';
+import { linkMismatch, needsHost, runParams, whyNotRunnable } from '../model/run_link.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
 /** A finished run and the bytes of its trace file. */
 export interface LoadedRun {
   readonly model: RunModel;
   readonly bytes: Uint8Array;
+  /** As in `ReplayClient`. */
+  readonly address?: string | null;
 }
 
 /** The application that displays the runs. */
@@ -171,10 +175,37 @@ export class Workspace {
     this.entries = null;
   }
 
-  /**
-   * Returns the reason why the user cannot fork the displayed run or inject faults into it, or null if both
-   * are possible.
-   */
+  /** The replays of the displayed run by `detcd view`. Null for a live run or a lesson's. */
+  get replays(): ReplayClient | null {
+    if (this.branches === null || this.underway !== null) return null;
+    const { model, address } = this.branches.shown.run;
+    return new ReplayClient(model.info, address);
+  }
+
+  /** Like `replays`, but null if the browser simulates the displayed run itself. */
+  get hostReplays(): ReplayClient | null {
+    const info = this.branches?.shown.run.model.info;
+    return info !== undefined && (needsHost(info) || workerClass() === undefined) ? this.replays : null;
+  }
+
+  /** Has `detcd view` run the displayed run with other faults, and shows the result as a fork at `atNs`. */
+  private async rerun(
+    replays: ReplayClient,
+    request: RerunRequest,
+    { name, atNs }: Pick<Branch<LoadedRun>, 'name' | 'atNs'>,
+    stop: AbortSignal,
+  ): Promise<void> {
+    const { address, skipped } = await replays.send(request, stop);
+    if (skipped.length === request.fork?.faultSchedule.length)
+      throw new Error(t`Nothing happened: ${name} does not apply now`);
+    await explainRerun(address, stop);
+    const run = { ...(await loaded(await fetchTrace(address))), address };
+    stop.throwIfAborted();
+    this.branches?.add(name, atNs, run);
+    await this.present(run);
+  }
+
+  /** Returns the reason why the browser cannot simulate the displayed run, or null if it can. */
   async whyNot(): Promise<string | null> {
     const names = (await this.catalogue()).map(({ name }) => name);
     const { branches } = this;
@@ -190,6 +221,7 @@ export class Workspace {
     atNs: number,
     actions: readonly FaultAction[],
     { name, rest, how }: ForkChoice,
+    stop: AbortSignal,
   ): Promise<void> {
     const { faultSchedule, ...spec } = specOf(shown.info);
     const endNs = faultsEndNsOf(
@@ -198,9 +230,19 @@ export class Workspace {
     );
     if (atNs >= endNs)
       throw new Error(t`a fork must start before the workload ends, at ${formatShortDuration(endNs)}`);
+    const forkNs = Math.max(1, Math.round(atNs));
+    const { hostReplays } = this;
+    if (hostReplays !== null) {
+      const fork = {
+        atNs: forkNs,
+        rest,
+        faultSchedule: actions.map((action) => ({ ...action, atNs: forkNs })),
+      };
+      return this.rerun(hostReplays, { kind: 'rerun', faultSchedule, fork }, { name, atNs }, stop);
+    }
     await this.keepLive();
     const durationMs = how === 'live' ? liveDurationMs : Math.ceil(endNs / 1e6);
-    const point: ForkPoint = { atNs: Math.max(1, Math.round(atNs)), rest, recorded: faultSchedule };
+    const point: ForkPoint = { atNs: forkNs, rest, recorded: faultSchedule };
     const options = { ...spec.options, durationMs };
     const live = await openLive({ ...spec, options }, point, 0);
     this.underway = { live, name, atNs: point.atNs, parent: this.branches?.shown.id ?? -1 };
@@ -236,9 +278,13 @@ export class Workspace {
     if (this.branches !== null) await this.present(this.branches.shown.run);
   }
 
-  private async present({ model }: LoadedRun): Promise<void> {
+  private async present({ model, address }: LoadedRun): Promise<void> {
     this.mismatch = null;
-    this.host.moveTo(await runParams(specOf(model.info), model.info));
+    this.host.moveTo(
+      address && needsHost(model.info)
+        ? new URLSearchParams({ trace: address, from: '0' })
+        : await runParams(specOf(model.info), model.info),
+    );
     this.host.display(model);
   }
 
@@ -250,11 +296,14 @@ export class Workspace {
   }
 
   /** Forks the displayed run without the fault at index `at` of its fault schedule, and shows the fork. */
-  async leaveOut(at: number, name: string): Promise<void> {
+  async leaveOut(at: number, name: string, stop: AbortSignal): Promise<void> {
     const { branches } = this;
     if (branches === null) return;
     const spec = specOf(branches.shown.run.model.info);
     const { faultSchedule, atNs } = without(spec.faultSchedule, at);
+    const { hostReplays } = this;
+    if (hostReplays !== null)
+      return this.rerun(hostReplays, { kind: 'rerun', faultSchedule }, { name, atNs }, stop);
     const bytes = await runLive({ ...spec, faultSchedule }, () => undefined);
     const run = await loaded(bytes);
     branches.add(name, atNs, run);

@@ -20,6 +20,12 @@ export function sourceOfEvent(model: RunModel, event: number): SourceExcerpt | u
   return model.info.detail?.sources[detailOf(model, event)?.source ?? -1];
 }
 
+/** Returns the user's frames at an event, innermost first. */
+export function stackOfEvent(model: RunModel, event: number): SourceExcerpt[] {
+  const { source = -1, stack = [source] } = detailOf(model, event) ?? {};
+  return stack.flatMap((frame) => model.info.detail?.sources[frame] ?? []);
+}
+
 /** Returns what services reported right after an event. Their reports are not events of the trace. */
 export function serviceEventsAt({ info }: RunModel, event: number): ServiceEvent[] {
   return info.detail?.serviceEvents.filter((each) => each.event === event) ?? [];

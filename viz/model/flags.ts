@@ -2,7 +2,7 @@
  * Builds the labelled flags of the timeline's fault lane. This runs on the main thread, so that the web
  * worker that loads traces does not have to bundle every fault type's descriptions.
  */
-import { groupFaults } from '../../sim/trace/fault_groups.ts';
+import { type FaultGroup, groupFaults } from '../../sim/trace/fault_groups.ts';
 import { familyOf, isRepair } from '../../sim/faults/classify.ts';
 import { type FaultAction, isSetting } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
@@ -126,12 +126,7 @@ export function withFaultEnds(
   info: RunInfo,
   lives: ReadonlyMap<number, MemberLife>,
 ): readonly Flag[] {
-  const traced = [...eventsOf(trace, 'fault')].map((event) => ({
-    event,
-    atNs: trace.timesNs[event] as number,
-    action: actionOf(trace.text(event, 0)),
-  }));
-  const groups = new Map(groupFaults(traced, info, builtInFaults).map((group) => [group.event, group]));
+  const groups = new Map(faultGroupsIn(trace, info).map((group) => [group.event, group]));
   const machines = info.lanes.filter(isMachine).map(({ id }) => id);
   const latest = new Map<string, number>();
   // Go backwards, so that a fault ends where the next one of its kind replaces it on the same lanes.
@@ -192,4 +187,14 @@ export function withViolations(flags: readonly Flag[], { violations, damage }: V
 
 function actionOf(text: string): FaultAction {
   return builtInFaults.actionIn(text) ?? { kind: 'note', text };
+}
+
+/** Returns the run's faults in time order, each with its repairs. */
+export function faultGroupsIn(trace: TraceView, info: RunInfo): FaultGroup[] {
+  const traced = [...eventsOf(trace, 'fault')].map((event) => ({
+    event,
+    atNs: trace.timesNs[event] as number,
+    action: actionOf(trace.text(event, 0)),
+  }));
+  return groupFaults(traced, info, builtInFaults);
 }

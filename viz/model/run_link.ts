@@ -18,6 +18,11 @@ const linkVersion = '1';
 /** The number of hex digits of the digest to put in a link. That is enough to detect a different run. */
 const digestDigits = 8;
 
+/** Whether a run needs files or programs of the user's computer, so that no browser can simulate it. */
+export function needsHost({ options }: RunInfo): boolean {
+  return (options.source ?? options.imported ?? options.etcd) !== undefined;
+}
+
 /** Returns the reason why the viewer cannot replay a run, or null if it can. */
 export function whyNotRunnable({ scenario, options }: RunInfo, known: readonly string[]): string | null {
   if (known.length === 0)

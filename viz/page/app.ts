@@ -8,6 +8,8 @@ import { specOfLink } from '../model/run_link.ts';
 import { Workspace } from '../live/workspace.ts';
 import type { Progress } from '../model/load_protocol.ts';
 import { prepareReading, readRunFile } from '../model/read_run_file.ts';
+import { takeToken } from '../model/replay_client.ts';
+import { type DebuggerDock, debuggerFor } from '../debugger/dock.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { fetchTrace, isResults, linkParams, runLive, sourceOf, workerClass } from '../model/run_source.ts';
 import { type Language, reasonOf, setLanguage, t } from '../model/text.ts';
@@ -18,6 +20,7 @@ import { fetchControls, type OpenRun, openRun } from './run_page.ts';
 import type { LoadFailure } from './start_page.ts';
 
 export async function startApp(root: HTMLElement): Promise<void> {
+  takeToken();
   const params = linkParams(new URL(location.href));
   const theme = new Theme(params.get('theme'));
   await useLanguage(
@@ -28,7 +31,11 @@ export async function startApp(root: HTMLElement): Promise<void> {
   // `detcd view FILE` adds this element.
   const file = document.querySelector<HTMLMetaElement>('meta[name="detcd-file"]');
   if (file !== null) void app.followFile(decodeURIComponent(file.content));
-  addEventListener('hashchange', () => app.followAddress());
+  addEventListener('hashchange', () => {
+    // A new token means that the server was restarted, perhaps with another run.
+    if (takeToken()) location.reload();
+    else app.followAddress();
+  });
   addEventListener('language', (event) => {
     const { detail: tag } = event as CustomEvent<string>;
     chosenLanguage(tag);
@@ -114,6 +121,8 @@ class App {
   private shown: OpenRun | null = null;
   /** The displayed run, whether as a report or as a timeline. */
   private model: RunModel | null = null;
+  /** The displayed run's debugger. It keeps its state between the report and the timeline. */
+  private dock: DebuggerDock | null = null;
   private run = '';
   /**
    * The number of loads started so far. A load that finishes compares its own number with this one, so that a
@@ -155,6 +164,7 @@ class App {
    * Re-renders after a language change. The displayed run is kept, even if it is live or from a local file.
    */
   showAgain(): void {
+    this.closeDock();
     if (this.shown !== null) this.displayTimeline(this.shown.parts.session.model);
     else if (this.model !== null) this.display(this.model);
     else this.fromAddress();
@@ -181,8 +191,9 @@ class App {
     }
     if (source.kind === 'none') void this.showStart(null);
     else if (source.kind === 'embedded')
-      this.load(t`the embedded trace`, () => Promise.resolve(source.bytes));
-    else if (source.kind === 'url') this.load(source.url, () => fetchTrace(source.url));
+      this.load(t`the embedded trace`, () => Promise.resolve(source.bytes), { address: null });
+    else if (source.kind === 'url')
+      this.load(source.url, () => fetchTrace(source.url), { address: source.url });
     else {
       this.load(source.request.scenario, async (progress) =>
         runLive((await specOfLink(address)) ?? source.request, progress),
@@ -202,10 +213,14 @@ class App {
   }
 
   private openFile(file: File): void {
-    this.load(file.name, async () => new Uint8Array(await file.arrayBuffer()), true);
+    this.load(file.name, async () => new Uint8Array(await file.arrayBuffer()), { isDropped: true });
   }
 
-  private load(name: string, bytes: (progress: Progress) => Promise<Uint8Array>, isDropped = false): void {
+  private load(
+    name: string,
+    bytes: (progress: Progress) => Promise<Uint8Array>,
+    { isDropped = false, address = '' }: { isDropped?: boolean; address?: string | null } = {},
+  ): void {
     prepareReading();
     const number = this.loads + 1;
     this.whileLoading(name, async (progress) => {
@@ -214,7 +229,7 @@ class App {
         if (number === this.loads) void this.showStart({ name, reason });
       });
       if (number !== this.loads) return model;
-      this.workspace.adopt({ model, bytes: read }, new URL(location.href));
+      this.workspace.adopt({ model, bytes: read, address }, new URL(location.href));
       this.workspace.isDropped = isDropped;
       return model;
     });
@@ -249,11 +264,12 @@ class App {
     const explanation = explanationToShow(model);
     if (explanation === undefined) return this.displayTimeline(model);
     this.enter(model);
-    replaceChildren(this.root, reportPage(model, explanation, this.theme));
+    replaceChildren(this.root, reportPage(model, explanation, this.theme, this.dock));
   }
 
   private enter(model: RunModel): void {
-    this.leave();
+    this.leave(model);
+    this.dock ??= debuggerFor(model, this.workspace.replays);
     const { explanation, scenario, seed } = model.info;
     document.title = t`${explanation?.test ?? scenario} \u00b7 seed ${seed} \u00b7 detcd`;
     this.model = model;
@@ -263,14 +279,20 @@ class App {
   private displayTimeline(model: RunModel): void {
     const window = this.shown?.window();
     this.enter(model);
-    this.shown = openRun(this.root, model, this.theme, () => this.picker.click(), this.workspace);
+    this.shown = openRun(this.root, model, this.theme, () => this.picker.click(), this.workspace, this.dock);
     // Keep the time window when switching between forks.
     if (window === undefined) this.shown.follow(new URL(location.href));
     else this.shown.show(window);
     this.sections.guide(this.shown.parts, new URL(location.href));
   }
 
-  private leave(): void {
+  private closeDock(): void {
+    this.dock?.close();
+    this.dock = null;
+  }
+
+  private leave(next?: RunModel): void {
+    if (next !== this.model) this.closeDock();
     this.starting.abort();
     this.shown?.close();
     this.shown = null;

@@ -25,6 +25,7 @@ interface CommandContext {
   readonly help: () => void;
   readonly open: () => void;
   readonly table: () => void;
+  readonly debug: () => void;
   readonly stage: () => void;
   readonly compare: () => void;
   readonly exporting: () => void;
@@ -119,6 +120,7 @@ export const commands: readonly Command[] = [
     (context) => context.stage(),
   ),
   command('b B', 'B', translatable('table of events'), (context) => context.table()),
+  command('q Q', 'Q', translatable('debugger, for a run of your own scenario'), (context) => context.debug()),
   command('d D', 'D', translatable('compare with another trace, or stop'), (context) => context.compare()),
   command('l L', 'L', translatable('copy a link to this view'), (context) => context.copyLink()),
   command(
@@ -257,6 +259,7 @@ function nameOf({ key, shiftKey }: KeyboardEvent): string {
 /** Whether the focused element needs the key itself, for typing, activating a button or scrolling. */
 function isTaken(target: Element, key: string): boolean {
   if (target.closest('input, textarea, select, dialog[open]') !== null) return true;
+  if (target.closest('.debugger') !== null && (key.length > 1 || key === ' ')) return true;
   if (key === 'Enter' || key === ' ') {
     if (target.closest('button, a, summary') !== null) return true;
   }

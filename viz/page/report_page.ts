@@ -10,6 +10,7 @@
 import { verbatim } from '../../sim/base/message.ts';
 import { headlineOf } from '../../sim/trace/headline.ts';
 import type { Explanation, Step } from '../../sim/trace/explanation.ts';
+import type { DebuggerDock } from '../debugger/dock.ts';
 import { button, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Theme } from '../drawing/theme.ts';
@@ -31,7 +32,12 @@ const narrow = '(width < 1000px)';
 const windowNsMin = 2_000_000;
 
 /** Builds the report of a run. */
-export function reportPage(model: RunModel, explained: Explanation, theme: Theme): HTMLElement {
+export function reportPage(
+  model: RunModel,
+  explained: Explanation,
+  theme: Theme,
+  dock: DebuggerDock | null,
+): HTMLElement {
   const headline = headlineOf(explained.violation, model.info.verdict.violations);
   const explanation = headline === undefined ? withoutMessageRow(explained) : explained;
   const { startNs, endNs } = extentOf(explanation);
@@ -52,7 +58,7 @@ export function reportPage(model: RunModel, explained: Explanation, theme: Theme
     'div',
     { class: 'report-side' },
     ...(explanation.figures ?? []).map(figureOf),
-    faultSummary(explanation),
+    faultSummary(explanation, dock?.run.replays.canReplay ? () => dock.openWhatIf() : undefined),
     details,
   );
   const show = (step: Step): void => {
@@ -61,6 +67,8 @@ export function reportPage(model: RunModel, explained: Explanation, theme: Theme
   };
   const diagram = new SequenceDiagram(explanation, statesAtViolation(model, explanation), (step, row) => {
     show(step);
+    // The trace of the passing run is not kept.
+    if (explanation.steps.includes(step)) dock?.followStep(step);
     // In one column, the details would be out of sight below the diagram.
     (matchMedia(narrow).matches ? row : side).append(details);
   });
@@ -68,7 +76,14 @@ export function reportPage(model: RunModel, explained: Explanation, theme: Theme
   if (first !== undefined) {
     diagram.mark(first);
     show(first);
+    dock?.followStep(first);
   }
+  dock?.attach('report', (event) => {
+    const step = explanation.steps.find(({ kind, events }) => kind !== 'violation' && events.includes(event));
+    if (step === undefined) return;
+    diagram.mark(step);
+    show(step);
+  });
   return h(
     'div',
     { class: 'report' },
@@ -92,6 +107,7 @@ export function reportPage(model: RunModel, explained: Explanation, theme: Theme
       ),
     ),
     h('main', {}, reportHeadline(model.info, explanation, headline), diagram.element, side),
+    dock?.element,
   );
 }
 

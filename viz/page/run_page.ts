@@ -3,6 +3,7 @@
  * controls that change a run.
  */
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
+import type { DebuggerDock } from '../debugger/dock.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { TimeWindow } from '../drawing/frame.ts';
 import { attachPointer, Tooltip } from '../drawing/pointer.ts';
@@ -52,6 +53,7 @@ export function openRun(
   theme: Theme,
   open: () => void,
   workspace: Workspace,
+  dock: DebuggerDock | null,
 ): OpenRun {
   const session = new Session(model);
   session.live = workspace.underway !== null;
@@ -78,6 +80,8 @@ export function openRun(
     copyLink: copy,
     controls,
     stage: () => stage((made) => made.toggle()),
+    debug: () =>
+      dock === null ? announce(t`The debugger is for the runs of your own scenarios.`) : dock.enter(),
     forks: () => controls.openForks(),
     ...lazyDialogs(session, timeline, dialogs, announce),
     search,
@@ -94,7 +98,8 @@ export function openRun(
   const violations = violationPanel(session, reportLink(new URL(location.href)));
   const above = [header(session, actions, search.element), violations, ...controls.top, top];
   const layers = [tooltip.element, live, dialogs];
-  replaceChildren(root, page(above, lanes, [splitter(), side, ...controls.layers]), ...layers);
+  replaceChildren(root, page(above, lanes, [splitter(), side, ...controls.layers], dock?.element), ...layers);
+  if (dock !== null) attachDock(dock, session, go);
   timeline.request();
   return {
     follow: (address) => followLink(address, session, search, compare),
@@ -116,6 +121,16 @@ export function openRun(
       for (const part of [transport, controls, compare, inspector]) part.close();
     },
   };
+}
+
+/** Keeps the debugger's moment and the timeline's selection the same. */
+function attachDock(dock: DebuggerDock, session: Session, go: (event: number) => void): void {
+  dock.attach('timeline', go);
+  session.onChange((change) => {
+    // Playback changes the selection too quickly for replays.
+    const isSettled = (change === 'selection' || change === 'playhead') && session.playheadNs < 0;
+    if (isSettled && session.selected >= 0) dock.follow(session.selected);
+  });
 }
 
 /** Applies all view state from a URL. */
@@ -211,9 +226,14 @@ function viewActions(session: Session, theme: Theme): Record<'table' | 'toggleTh
   };
 }
 
-function page(above: readonly Child[], lanes: readonly Child[], beside: readonly Child[]): HTMLElement {
+function page(
+  above: readonly Child[],
+  lanes: readonly Child[],
+  beside: readonly Child[],
+  below: Child,
+): HTMLElement {
   const center = h('div', { class: 'center' }, ...lanes);
-  return h('div', { class: 'run' }, ...above, h('main', { class: 'work' }, center, ...beside));
+  return h('div', { class: 'run' }, ...above, h('main', { class: 'work' }, center, ...beside), below);
 }
 
 /** Announces view changes to screen readers. */

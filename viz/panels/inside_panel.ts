@@ -18,11 +18,13 @@ export class InsidePanel {
 
   constructor(session: Session) {
     this.session = session;
+    this.element.hidden = !session.model.info.lanes.some(isEtcdMember);
   }
 
   /** Renders the section for the selected event. With `reveal`, also scrolls it into view. */
   update(reveal = false): HTMLElement {
     const { session, element } = this;
+    if (element.hidden) return element;
     const why = whyNotInspectable(session.model.info);
     const head = h('h3', {}, t`Inside a member `, h('kbd', {}, 'I'));
     if (why !== null) replaceChildren(element, head, h('p', { class: 'quiet' }, why));
@@ -81,9 +83,7 @@ export class InsidePanel {
 }
 
 /** Returns the reason why members cannot be inspected in this run, or null if they can. */
-function whyNotInspectable({ options, lanes }: RunInfo): string | null {
-  if (!lanes.some(isEtcdMember))
-    return t`Only etcd members can be inspected. The lanes show everything known about these machines.`;
+function whyNotInspectable({ options }: RunInfo): string | null {
   const { imported, source } = options;
   if (imported !== undefined && imported.length > 0)
     return t`This run started on imported directories, which the trace does not contain.`;

@@ -13,7 +13,7 @@ import { isCompared } from './rows.ts';
 const listedMax = 6;
 
 /** Renders the faults, the first difference from the passing run, and the decisive fault's window. */
-export function faultSummary(explanation: Explanation): HTMLElement {
+export function faultSummary(explanation: Explanation, openWhatIf?: () => void): HTMLElement {
   const { faults, shrunk, passing, window, steps } = explanation;
   const drawn = new Set(steps.flatMap((step) => (step.kind === 'fault' ? [step.fault] : [])));
   const listed = [...faults.entries()]
@@ -50,6 +50,9 @@ export function faultSummary(explanation: Explanation): HTMLElement {
       shrunk === undefined || shrunk.faultsBefore <= faults.length
         ? null
         : h('span', { class: 'quiet' }, ' ', t`shrunk from ${shrunk.faultsBefore}`),
+      openWhatIf && faults.length > 0
+        ? h('button', { type: 'button', class: 'to-what-if', onclick: openWhatIf }, t`What if`, ' \u2026')
+        : null,
     ),
     items.length === 0 ? h('p', {}, t`None: the run fails without any fault.`) : h('ul', {}, ...items),
     more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,

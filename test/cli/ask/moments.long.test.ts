@@ -1,7 +1,8 @@
 /** The questions about one moment of a run, and those after an edit. */
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ask } from '../../../cli/ask/ask.ts';
+import { replayInProcess } from '../../../cli/view/replay_process.ts';
+import type { Question } from '../../../sim/trace/question.ts';
 import { UsageError } from '../../../sim/base/usage_error.ts';
 import { detcdIn } from '../run_here.ts';
 import { testEtcdQueries } from './etcd_queries.ts';
@@ -80,9 +81,11 @@ describe('a Node program', () => {
   it('answers a caller that lives on, and validates its question', async () => {
     const [run, flags] = [join(project.folder, 'run'), { scenario: join(project.folder, 'scenario.mjs') }];
     const question = { kind: 'file', machine: 'app', path: '/data/log', at: { atNs: 4e8 } } as const;
-    expect(await ask(run, question, flags)).toMatchObject({ content: 'abcd', atNs: 4e8 });
-    await expect(ask(run, { ...question, at: { event: -1 } }, flags)).rejects.toThrow(UsageError);
-    await expect(ask(run, question, flags, AbortSignal.abort())).rejects.toMatchObject({
+    const ask = (asked: Question, signal = new AbortController().signal) =>
+      replayInProcess({ path: run, flags, scratch: '', request: { kind: 'ask', question: asked } }, signal);
+    expect(await ask(question)).toMatchObject({ content: 'abcd', atNs: 4e8 });
+    await expect(ask({ ...question, at: { event: -1 } })).rejects.toThrow(UsageError);
+    await expect(ask(question, AbortSignal.abort())).rejects.toMatchObject({
       name: 'AbortError',
     });
   });

@@ -1,0 +1,105 @@
+/** The process that does one replay for replay_server.ts. */
+import { join } from 'node:path';
+import { faultsOf } from '../../sim/faults/registry.ts';
+import { isRepair } from '../../sim/faults/classify.ts';
+import { isAnnotation } from '../../sim/faults/schedule.ts';
+import { writeTrace } from '../../sim/files/run_files.ts';
+import type { LoadedRequest } from '../../sim/load/loader.ts';
+import { changesBetween } from '../../sim/load/recorded_run.ts';
+import { detailed, redacted } from '../../sim/report/explained_run.ts';
+import { redactorOf } from '../../sim/report/redaction.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { useProjectPaths } from '../../sim/runtimes/node/project_paths.ts';
+import {
+  type ReplayRequest,
+  rerunPrefix,
+  type RerunRequest,
+  type RerunResult,
+  type RunSources,
+} from '../../sim/trace/replay_requests.ts';
+import { type RunInfo, verdictNameOf } from '../../sim/trace/run_info.ts';
+import { answerHere, isUsageError } from '../ask/answer.ts';
+import { forked, withoutEffect } from '../replay/fork.ts';
+import type { TraceFlags } from '../shared/flags.ts';
+import { loadRecording } from '../shared/run_selection.ts';
+import { readRun } from '../shared/saved_run.ts';
+import { sourcesOf } from './sources.ts';
+
+/** The message to this process. */
+export interface ReplayJob {
+  /** The run's directory or trace. */
+  readonly path: string;
+  readonly flags: TraceFlags;
+  /** The temporary directory below which a rerun is written, at its address. */
+  readonly scratch: string;
+  readonly request: ReplayRequest;
+}
+
+/** Its response: a result, or the message of a UsageError. */
+export type ReplayOutcome = { readonly result: unknown } | { readonly problem: string };
+
+useProjectPaths();
+process.once('message', (job: ReplayJob) => {
+  // The user's modules must not send messages of their own.
+  const send = process.send?.bind(process);
+  delete process.send;
+  send?.(outcomeOf(job), () => process.exit());
+});
+
+function outcomeOf(job: ReplayJob): ReplayOutcome {
+  try {
+    return { result: replay(job) };
+  } catch (error) {
+    if (!isUsageError(error)) throw error;
+    return { problem: error.message };
+  }
+}
+
+function replay({ path, flags, scratch, request }: ReplayJob): unknown {
+  const saved = readRun(path);
+  if (request.kind === 'ask') return answerHere(saved, request.question, flags);
+  const { info } = saved.file;
+  const { request: run } = loadRecording(saved, flags);
+  if (request.kind === 'sources') return readSources(run, info);
+  if (request.kind === 'rerun') return rerun(run, info, request, scratch);
+  // The user is trying other faults by hand, so the explanation makes no replays of that kind.
+  writeTrace(join(scratch, rerunPrefix + info.digest), detailed(run, saved.file, { replays: 0 }));
+  return null;
+}
+
+function readSources(run: LoadedRequest, recorded: RunInfo): RunSources {
+  const file = runScenario({ ...run, capture: 'sources' });
+  const redact = redactorOf(run.scenario, file);
+  // Redacting a whole text could change the numbers of its lines.
+  const files = sourcesOf(run.scenario, file.info).map((each) => ({
+    ...each,
+    text: redact(each.text.split('\n')).join('\n'),
+  }));
+  return { files, changed: changesBetween(recorded, file.info) };
+}
+
+function rerun(run: LoadedRequest, recorded: RunInfo, request: RerunRequest, scratch: string): RerunResult {
+  const faults = faultsOf(run.scenario);
+  const faultSchedule = faults.parseSchedule(request.faultSchedule, recorded.lanes);
+  const fork = request.fork && {
+    ...request.fork,
+    faultSchedule: faults.parseSchedule(request.fork.faultSchedule, recorded.lanes),
+  };
+  const file = redacted(
+    run,
+    fork ? forked(run, faultSchedule, fork) : runScenario({ ...run, faultSchedule }),
+  );
+  const { info } = file;
+  const address = rerunPrefix + info.digest;
+  const wanted =
+    fork?.faultSchedule ??
+    faultSchedule.filter((each) => !isAnnotation(each) && !isRepair(each, faults, info));
+  writeTrace(join(scratch, address), file);
+  return {
+    address,
+    verdict: verdictNameOf(info.verdict),
+    violation: info.verdict.violations[0],
+    skipped: withoutEffect(wanted, info),
+    changed: changesBetween(recorded, info),
+  };
+}
