@@ -196,7 +196,9 @@ function checkedRunner({
       const file = withLeakWarnings(request, finished, () => performance.now() < leakReplaysEndMs);
       if (first !== undefined && file.info.verdict.passed) return { file, problem: null };
       const { verdict } = file.info;
-      onStep(`repeating seed ${request.seed}${verdict.passed ? '' : ', which has failed'}`);
+      onStep(
+        `repeating seed ${request.seed}, to confirm that ${verdict.passed ? 'runs are deterministic' : 'it fails'}`,
+      );
       const isExplained = verdict.violations.length > 0 && !isSought(verdict);
       const replays = isExplained ? new Replays(request, file) : undefined;
       const repeat = (): string[] | null => findDivergence(request, file, replays);

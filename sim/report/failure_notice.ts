@@ -17,7 +17,7 @@ import { writeTrace } from '../files/run_files.ts';
 import type { RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { explained, redacted, type ReportedRunOptions } from './explained_run.ts';
-import { formatExplanation } from './explanation_text.ts';
+import { detailsBesides, formatExplanation } from './explanation_text.ts';
 import { formatViolation } from './format.ts';
 import { headlineLines } from './violation_text.ts';
 import { recordLastFailure } from '../files/run_records.ts';
@@ -81,7 +81,8 @@ export function printStepsAtOnce(
   const file = explained(request, original, { ...options, replays: 0 });
   const { explanation } = file.info;
   if (explanation === undefined) return file;
-  const lines = ['Before shrinking:', ...formatExplanation(explanation)];
+  const details = detailsBesides(explanation.violation, explanation);
+  const lines = ['Before shrinking:', ...details, ...formatExplanation(explanation)];
   printUnbuffered(`${lines.map((line) => `  ${line}\n`).join('')}\n`);
   return file;
 }

@@ -1,6 +1,7 @@
 /** Reports the failing seed of a `simTest` at once, then shrinks and explains it, and writes its report. */
 import { relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { ExplainOptions } from '../explain/explain.ts';
 import type { RunRequest } from '../run/run.ts';
@@ -73,7 +74,8 @@ function shrinkFailure(
   original: RunFile,
   options: FailureOptions,
 ): { file: RunFile; lines: string[] } {
-  const { directory, reproduce, shrinking, explaining, shrinkFurther = '`npx detcd shrink`' } = options;
+  const { directory, reproduce, shrinking, explaining } = options;
+  const { shrinkFurther = `\`npx detcd shrink ${shellQuote(relative('.', directory))}\`` } = options;
   const { replays = new Replays(request, original) } = shrinking;
   try {
     if (shrinking.attempts !== 0)

@@ -378,7 +378,7 @@ class RunningTest {
             onResult: (result) => void (shrunk = result),
             explaining: {
               test: context.fullName,
-              onReplay: (number) => this.progress.update(`explaining seed ${seed}, replay ${number}`),
+              onReplay: (number) => this.progress.startStep(`explaining seed ${seed}, replay ${number}`),
             },
           })
         : problem;

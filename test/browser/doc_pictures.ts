@@ -47,7 +47,7 @@ function filesOf(tutorial: string, ...names: string[]): Record<string, string> {
   );
 }
 
-/** The tutorial's billing test, with a script for the fault that its search finds. */
+/** The tutorial's billing test, with a script for one of the faults that break it. */
 export const billingProject = {
   ...filesOf('test-your-service', 'worker.ts'),
   'billing.test.js': `import { etcd, node, simTest, unique } from 'detcd';

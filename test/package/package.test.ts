@@ -171,7 +171,6 @@ simTest('an invoice is charged once', {
   durationMs: 5000,
   recoveryMs: 3000,
   seeds: 200,
-  shrinkAttempts: 10,
   check: ({ logs }) => unique(logs('charged'), 'invoice'),
 });
 `;

@@ -112,7 +112,7 @@ describe('a new failure', () => {
   it('points to more shrinking only if a fault may be needless', { tags: 'slow' }, async () => {
     const messageOf = (options: SimTestOptions) =>
       runTest(billing(), { seeds: 20, from: 3, ...options }).catch(String);
-    expect(await messageOf({ shrinkAttempts: 0 })).toContain('`npx detcd shrink` may shrink it further');
+    expect(await messageOf({ shrinkAttempts: 0 })).toMatch(/`npx detcd shrink \S+` may shrink it further/);
     expect(await messageOf({})).not.toContain('Shrinking stopped');
   });
 
