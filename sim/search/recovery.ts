@@ -21,23 +21,33 @@ import { checkId } from '../run/verdict/reads.ts';
 /**
  * Whether more time or more work might prevent the violation. That depends on the code that reported it:
  *
- *     the scenario's final `check` function    yes, unless it found a duplicate or a forbidden log line
+ *     the scenario's final `check` function    yes, unless it found a duplicate, or a forbidden log line
+ *                                              under a nemesis that may choose any time
  *     the workload                             yes, because it demands that operations are served
  *     a liveness property of the scenario      yes, unlike a service's, whose deadline allows for recovery
  *     any other                                no, unless it may be `check`, which can report custom ids
  */
 export function mayBeLackOfProgress(
   { id, kind, scope: reporter, subject, atNs, operations: citedOperations }: Violation,
-  { check }: CompleteScenario,
+  scenario: CompleteScenario,
   faultPhaseEndMs: number,
 ): boolean {
-  if (id === checkId) return subject?.kind !== 'duplicate' && !isForbiddenLine(subject);
+  if (id === checkId && isForbiddenLine(subject)) return !hasUnrestrictedTiming(scenario);
+  if (id === checkId) return subject?.kind !== 'duplicate';
   if (reporter === 'workload') return true;
   if (reporter === 'scenario' && kind === 'liveness') return true;
   // `check` runs after the fault phase. So do the history checkers, but they cite operations.
   const isAfterFaultPhase = atNs >= faultPhaseEndMs * nsPerMs;
   const isFromHistoryChecker = citedOperations.length > 0;
-  return check !== undefined && isAfterFaultPhase && !isFromHistoryChecker;
+  return scenario.check !== undefined && isAfterFaultPhase && !isFromHistoryChecker;
+}
+
+/**
+ * Whether the nemesis may inject its faults at any time and for any length. A script or a list of strategies
+ * may keep them apart on purpose: two short outages, moved together, can exhaust a correct program's retries.
+ */
+export function hasUnrestrictedTiming({ nemesis = {} }: CompleteScenario): boolean {
+  return typeof nemesis !== 'function' && nemesis.strategies === undefined;
 }
 
 /**

@@ -7,7 +7,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from '../faults/schedule.ts';
 import { triggerAt } from '../faults/trigger.ts';
-import type { RunRequest } from '../run/run.ts';
+import { openRun, type RunRequest } from '../run/run.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
@@ -19,6 +19,7 @@ import { findObstacle } from './neighbourhood.ts';
 import type { Search } from './candidates.ts';
 import { faultGroupsOf } from './fault_edits.ts';
 import { type AcceptedRemoval, mapLazily, removeChunks, removePairs, type TrySubsets } from './removal.ts';
+import { hasUnrestrictedTiming } from './recovery.ts';
 import type { RunCase } from './replays.ts';
 import { endingAt, faultPhaseEndMs, firstSeenMs } from './shrink_time.ts';
 
@@ -107,10 +108,15 @@ export function keepFaultAtEvidence(search: Search, request: RunRequest): void {
 }
 
 /** Whether the scenario's nemesis could kill this machine at any of its log lines. */
-function mayKill(request: RunRequest, { kind, name }: Lane): boolean {
-  const { nemesis = {} } = request.scenario;
-  if (typeof nemesis === 'function' || nemesis.strategies !== undefined || kind === 'client') return false;
-  return findObstacle(request, { steps: [{ inject: { kind: 'kill', member: name } }] }) === undefined;
+function mayKill(request: RunRequest, { id, kind, name }: Lane): boolean {
+  if (!hasUnrestrictedTiming(request.scenario) || kind === 'client' || kind === 'world') return false;
+  if (findObstacle(request, { steps: [{ inject: { kind: 'kill', member: name } }] }) !== undefined)
+    return false;
+  // Only a service's instance says whether it is exempt, as a stub is.
+  const run = openRun(request);
+  const isExempt = run.injector.isExempt(id);
+  run.dispose();
+  return !isExempt;
 }
 
 /** The time that the programs get between their first start and a fault that is moved there. */
@@ -128,12 +134,21 @@ function movedToStart(search: Search, schedule: readonly ScheduledFault[], fromN
   const startMs = Math.max(bootMs, lastFirstBootMs(file, fromNs)) + warmUpMs;
   const byMs = Math.max(0, Math.floor(fromNs / nsPerMs - startMs));
   const endMs = Math.min(firstSeenMs(search) + triggerSlackMs, Math.ceil(faultPhaseEndMs(current))) - byMs;
-  const faultSchedule = schedule
-    // The new duration takes the place of the earlier changes to the phase's length.
-    .filter(({ kind, atNs }) => atNs >= fromNs || kind === 'atlas')
-    .map((each) => ({ ...each, atNs: Math.max(0, each.atNs - byMs * nsPerMs) }));
-  const moved = { ...current, faultSchedule };
-  return endingAt(faultPhaseEndMs(moved) < endMs ? { ...moved, durationMs: endMs - bootMs } : moved, endMs);
+  // A longer `durationMs` would do for this run, but stored steps are replayed with the scenario's own.
+  const needsExtension = endMs > bootMs + current.durationMs;
+  const faultSchedule = [
+    ...schedule.filter(({ kind, atNs }) => atNs < fromNs && kind === 'atlas'),
+    ...(needsExtension ? remainingExtension(current, fromNs) : []),
+    ...schedule.filter(({ atNs }) => atNs >= fromNs),
+  ].map((each) => ({ ...each, atNs: Math.max(0, each.atNs - byMs * nsPerMs) }));
+  return endingAt({ ...current, faultSchedule }, endMs);
+}
+
+/** Returns an entry for the rest of the fault phase's last extension before `atNs`, if there is one. */
+function remainingExtension({ faultSchedule }: RunCase, atNs: number): ScheduledFault[] {
+  const last = faultSchedule.findLast((each) => each.kind === 'extendFaults' && each.atNs < atNs);
+  if (last?.kind !== 'extendFaults') return [];
+  return [{ atNs, kind: 'extendFaults', forNs: Math.max(0, last.atNs + last.forNs - atNs), pace: last.pace }];
 }
 
 /** Returns when a machine last started for the first time, up to `untilNs`. */

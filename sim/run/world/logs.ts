@@ -38,10 +38,8 @@ const continuationsMax = 200;
 export class Logs {
   readonly lines: LogLine[] = [];
   private readonly entries: (LogEntry & { readonly record: LogRecord })[] = [];
-  private readonly topics = new Map<
-    string,
-    { scanned: number; readonly found: LogRecord[]; returned: LogRecord[] }
-  >();
+  private readonly topics = new Map<string, { scanned: number; readonly found: LogRecord[] }>();
+  private lastFound: { readonly records: readonly LogRecord[]; readonly length: number } | undefined;
 
   add(line: LogLine): void {
     this.lines.push(line);
@@ -49,7 +47,7 @@ export class Logs {
 
   /** See `RunState.logs`. */
   find(topic = ''): LogRecord[] {
-    const index = this.topics.get(topic) ?? { scanned: 0, found: [], returned: [] };
+    const index = this.topics.get(topic) ?? { scanned: 0, found: [] };
     this.topics.set(topic, index);
     const matches = (text: string): boolean =>
       text.startsWith(topic) && !/[\w-]/.test(text.charAt(topic.length));
@@ -57,17 +55,19 @@ export class Logs {
       const { headings, record } = this.entryAt(index.scanned);
       if (topic === '' || headings.some(matches)) index.found.push(record);
     }
-    return (index.returned = [...index.found]);
+    const records = [...index.found];
+    this.lastFound = { records, length: records.length };
+    return records;
   }
 
   /**
-   * Whether this is the list that `find` last returned for a topic, with all of its records. Equal contents
-   * would prove nothing, because a filter such as "unfinished jobs" may have kept them all.
+   * Whether this is the list that `find` returned last, with all of its records. Equal contents would prove
+   * nothing, because a filter such as "unfinished jobs" may have kept them all. So may a loop that edits the
+   * list by another topic.
    */
   isWholeTopic(list: unknown): boolean {
-    return [...this.topics.values()].some(
-      ({ found, returned }) => returned === list && returned.length === found.length,
-    );
+    const { lastFound: last } = this;
+    return last !== undefined && last.records === list && last.records.length === last.length;
   }
 
   /** Returns the line behind a record that `find` returned. */

@@ -76,11 +76,17 @@ function shrunk(given: Scenario, faultSchedule?: ScheduledFault[]) {
   return { ...result, runs, drafts, published, kinds: result.after.faultSchedule.map(({ kind }) => kind) };
 }
 
+/** Shrinks the script's faults as if the default nemesis had drawn them. */
+function shrunkWithoutScript(given: Scenario) {
+  const { info } = runScenario({ scenario: completeScenario({ ...base, ...given }, 'a.ts'), seed: '1' });
+  return shrunk({ ...given, nemesis: {} }, [...info.faultSchedule]);
+}
+
 const crashesIn = (kinds: string[]): number => kinds.filter((kind) => kind === 'crash').length;
 
 describe('none', () => {
   it('of a whole topic moves to the start, in drafts that are never published', () => {
-    const { violation, kinds, runs, drafts, published } = shrunk(neverBroken);
+    const { violation, kinds, runs, drafts, published } = shrunkWithoutScript(neverBroken);
     expect(violation.atNs).toBeLessThan(3e9);
     expect(kinds.slice(0, 3)).toEqual(['crash', 'restart', 'crash']);
     expect(drafts.length).toBeGreaterThan(runs.length / 2);
@@ -89,7 +95,9 @@ describe('none', () => {
   });
 
   it('of a filtered list keeps its time, even if the filter kept every line', () => {
-    const { kept, after } = shrunk({ check: ({ logs }) => none(logs('broken').filter(() => true)) });
+    const { kept, after } = shrunkWithoutScript({
+      check: ({ logs }) => none(logs('broken').filter(() => true)),
+    });
     expect(kept).toContain('time');
     expect(after.durationMs).toBe(20_000);
   });
@@ -147,7 +155,8 @@ describe('a fault that only hands the work to another copy', () => {
   });
 
   it('stays under a script, which may spare that copy', () => {
-    expect(shrunk({ ...neverBroken, machines }, schedule).kinds).toContain('pause');
+    const always: Scenario['always'] = { works: ({ logs }) => none(logs('broken')) };
+    expect(shrunk({ always, machines }, schedule).kinds).toContain('pause');
   });
 });
 
@@ -183,7 +192,7 @@ it('spends little on simplifying an expensive run, once its faults are minimal',
     const tick = (): unknown => after(0.3, tick);
     return (tick(), {});
   });
-  const { runs, replays, exhausted, areFaultsMinimal } = shrunk({
+  const { runs, replays, exhausted, areFaultsMinimal } = shrunkWithoutScript({
     ...neverBroken,
     machines: { app: worker(), busy },
   });
