@@ -63,6 +63,7 @@ import {
   keepFaultAtEvidence,
   keepLastFaults,
   keepOneFault,
+  keepWholeOutage,
   removeEntries,
   removeFaultPairs,
   removeFaults,
@@ -210,6 +211,7 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
     // A short recovery can look like a lack of progress, so find out before any more is built on it.
     search.verify();
   } else {
+    keepWholeOutage(search, request);
     keepFaultAtEvidence(search, request);
     keepLastFaults(search, request);
     endAtViolation(search);

@@ -19,7 +19,7 @@ import { findObstacle } from './neighbourhood.ts';
 import type { Search } from './candidates.ts';
 import { faultGroupsOf } from './fault_edits.ts';
 import { type AcceptedRemoval, mapLazily, removeChunks, removePairs, type TrySubsets } from './removal.ts';
-import { hasUnrestrictedTiming } from './recovery.ts';
+import { hasUnrestrictedTiming, isForbiddenLine } from './recovery.ts';
 import type { RunCase } from './replays.ts';
 import { endingAt, faultPhaseEndMs, firstSeenMs } from './shrink_time.ts';
 
@@ -74,6 +74,24 @@ export function keepOneFault(search: Search, request: RunRequest): void {
 const interruptions = new Set(['kill', 'crash', 'pause', 'partition']);
 
 /**
+ * A forbidden line may report a timeout. So this tries the outage that was active then, alone and at its full
+ * length. Once the run ends at the line, any fault that made the wait start a little earlier looks necessary.
+ */
+export function keepWholeOutage(search: Search, request: RunRequest): void {
+  const groups = groupsOf(search, request);
+  const seenNs = firstSeenMs(search) * nsPerMs;
+  const outage = groups.find((each) => interruptions.has(each.kind) && isActiveAt(each, seenNs));
+  if (!isForbiddenLine(search.violation.subject) || groups.length < 2 || outage === undefined) return;
+  const { atNs, endNs = Infinity } = outage;
+  const { faultSchedule } = withOnly(search.current, [outage]);
+  search.attempt(movedToStart(search, faultSchedule, atNs, Math.ceil(endNs / nsPerMs)));
+}
+
+function isActiveAt({ atNs, endNs = Infinity }: FaultGroup, timeNs: number): boolean {
+  return atNs <= timeNs && timeNs <= endNs;
+}
+
+/**
  * A violation may cite an earlier log line, such as the first of two charges. A fault that interrupted that
  * work by luck needs all the faults that led to the luck. So this tries a single fault that such a line
  * triggers: the one that was active on its machine, or else a kill, if the default nemesis may inject one.
@@ -90,7 +108,7 @@ export function keepFaultAtEvidence(search: Search, request: RunRequest): void {
   const trigger = triggerAt({ machine, kind: 'log', target: '', text, ordinal: 0 });
   const active = groups
     .filter(({ kind, targets }) => interruptions.has(kind) && targets.includes(machine))
-    .findLast((each) => each.atNs <= atNs && atNs <= (each.endNs ?? Infinity));
+    .findLast((each) => isActiveAt(each, atNs));
   const candidates: RunCase[] = [];
   if (active !== undefined) {
     const faultSchedule = withOnly(current, [active]).faultSchedule.map((each) =>
@@ -127,13 +145,18 @@ function startingWith(search: Search, groups: readonly FaultGroup[]): RunCase {
   return movedToStart(search, withOnly(search.current, groups).faultSchedule, (groups[0] as FaultGroup).atNs);
 }
 
-/** Returns a case that starts with the entries from `fromNs` on, and ends soon after the violation is due. */
-function movedToStart(search: Search, schedule: readonly ScheduledFault[], fromNs: number): RunCase {
+/** Returns a case that starts with the entries from `fromNs` on, and ends soon after `untilMs`, both moved. */
+function movedToStart(
+  search: Search,
+  schedule: readonly ScheduledFault[],
+  fromNs: number,
+  untilMs = firstSeenMs(search),
+): RunCase {
   const { current, file } = search;
   const { bootMs = 0 } = current;
   const startMs = Math.max(bootMs, lastFirstBootMs(file, fromNs)) + warmUpMs;
   const byMs = Math.max(0, Math.floor(fromNs / nsPerMs - startMs));
-  const endMs = Math.min(firstSeenMs(search) + triggerSlackMs, Math.ceil(faultPhaseEndMs(current))) - byMs;
+  const endMs = Math.min(untilMs + triggerSlackMs, Math.ceil(faultPhaseEndMs(current))) - byMs;
   // A longer `durationMs` would do for this run, but stored steps are replayed with the scenario's own.
   const needsExtension = endMs > bootMs + current.durationMs;
   const faultSchedule = [

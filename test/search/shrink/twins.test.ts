@@ -148,3 +148,11 @@ it('stores short steps for an outage that outlasts the scenario, after an earlie
   const steps = stepsOfShrunk(result.seeded, result, String)?.steps ?? [];
   expect(steps.filter((step) => 'inject' in step && step.inject.kind === 'kill')).toHaveLength(1);
 });
+
+it('removes a fault that only made a timeout expire earlier', () => {
+  const { after } = shrunk({ ...noErrors, machines: { app: pingers(false, 10) } }, [
+    ...outage(2200, 5200),
+    ...outage(5300, 15_000),
+  ]);
+  expect(after.faultSchedule.filter(({ kind }) => kind === 'kill')).toHaveLength(1);
+});
