@@ -13,6 +13,7 @@ import type { Answer, Question } from '../../sim/trace/question.ts';
 import { print, printJson } from '../shared/command.ts';
 import { etcdOption, parseMoment, sharedOption, type TraceFlags, traceOptions } from '../shared/flags.ts';
 import { readRun, type SavedRun } from '../shared/saved_run.ts';
+import { withProgress } from '../shared/step_progress.ts';
 import { answerHere } from './answer.ts';
 import { answerLines, type ShownAnswer } from './answer_text.ts';
 import { checkMoments } from './moments.ts';
@@ -82,7 +83,7 @@ export function showQuestion(
     const calls = callsOf(saved.file, question).filter(({ isServed }) => !(flags.failed && isServed));
     answer = { kind: 'calls', calls };
   } else if (question.kind === 'logs') answer = currentLogs(saved, question, flags);
-  else answer = answerHere(saved, question, flags);
+  else answer = withProgress('show', 'replaying', () => answerHere(saved, question, flags));
   if (flags.json) return printJson(answer);
   const lines = answerLines(answer);
   if (lines.length > 0) print(lines.join('\n'));
@@ -126,7 +127,7 @@ function currentLogs(saved: SavedRun, period: Period, flags: TraceFlags): Answer
   const recorded: Answer = { kind: 'logs', logs: logsOf(saved.file, period) };
   if (!hasEditedFiles(saved, flags)) return recorded;
   try {
-    return answerHere(saved, { ...period, kind: 'logs' }, flags);
+    return withProgress('show', 'replaying', () => answerHere(saved, { ...period, kind: 'logs' }, flags));
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     printError(`These are the saved lines, without your edits: ${error.message}\n`);

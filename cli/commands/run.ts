@@ -34,7 +34,7 @@ import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
 import { detailed, explained } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
-import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';
+import { StepProgress, withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
 import { withLeakWarnings } from '../../sim/search/leaks.ts';
 import { wantsDebugger, withDebugger } from '../../sim/runtimes/node/session.ts';
@@ -105,7 +105,9 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
     ...(buildMs < buildMsShown ? [] : [formatRow('built in', `${grouped(Math.round(buildMs))} ms`)]),
     formatRow('took', `${grouped(Math.round(wallMs))} ms, ${times} times real time`),
   ];
-  const earned = withVacuityCheck(withLeakWarnings(request, executed));
+  const earned = withVacuityCheck(
+    withProgress('check', 'looking for leaks', () => withLeakWarnings(request, executed)),
+  );
   const printRest = json
     ? undefined
     : printOpening(
@@ -113,7 +115,7 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
         { verbose: flags.verbose, rows },
         styleFor(process.stdout),
       );
-  const checked = explainModuleState(request, earned);
+  const checked = withProgress('check', 'repeating the run', () => explainModuleState(request, earned));
   const complete = flags.out === false ? explained : detailed;
   const file = withExplainProgress((explaining) => complete(request, checked, { ...explaining, reproduce }));
   // The verdict comes first, because writing the files can be slow, or can fail.

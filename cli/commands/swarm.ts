@@ -68,7 +68,7 @@ import { explained } from '../../sim/report/explained_run.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { formatFooter } from '../shared/run_report.ts';
-import { withExplainProgress } from '../shared/step_progress.ts';
+import { withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
@@ -209,7 +209,9 @@ function explainFailure(
   };
   const isSameRun = ({ info }: RunFile): boolean =>
     info.scenario === scenario.name && info.seed === seed && info.digest === digest;
-  const repeated = confirmed.find(isSameRun) ?? runScenario(request);
+  const repeated =
+    confirmed.find(isSameRun) ??
+    withProgress('explain', `repeating seed ${seed}`, () => runScenario(request));
   if (!isSameRun(repeated)) return undefined;
   const paths = { scenario: chosen.address, knownFailures: options.knownFailuresPath };
   const reproduce = reproduceCommand({ ...repeated.info, crashPoint }, defaultSizes(scenario), paths);

@@ -28,7 +28,7 @@ import { testCall, type TestParts, withOnlyTest } from './test_source.ts';
 import { print } from '../shared/command.ts';
 import type { RunFlags, TraceFlags } from '../shared/flags.ts';
 import { loader } from '../shared/run_selection.ts';
-import { StepProgress } from '../shared/step_progress.ts';
+import { StepProgress, withProgress } from '../shared/step_progress.ts';
 
 /** The number of seeds of an exported test. */
 const seedCount = 10;
@@ -49,7 +49,9 @@ interface Draft {
 /** Writes the test for the failure that `name` selects, and returns the exit code. */
 export async function exportTest(name: string | undefined, flags: ExportTestFlags): Promise<number> {
   const progress = new StepProgress('export');
-  const failure = findFailure(name, flags, ({ tried }) => progress.show(`shrinking, attempt ${tried}`));
+  const failure = withProgress('export', 'repeating the failure', () =>
+    findFailure(name, flags, ({ tried }) => progress.show(`shrinking, attempt ${tried}`)),
+  );
   const { base, stored } = failure;
   const path = flags.out ?? defaultPath(failure);
   checkPath(path, failure);
@@ -76,7 +78,10 @@ export async function exportTest(name: string | undefined, flags: ExportTestFlag
     hasGoals ||= info.sometimes.length > 0;
     return isFailure(info);
   };
-  const recurs = replayFailure(base, stored, { isFailure: inspect }).failing !== undefined;
+  const { failing } = withProgress('export', 'replaying the steps', () =>
+    replayFailure(base, stored, { isFailure: inspect }),
+  );
+  const recurs = failing !== undefined;
   const [general, ...others] = draftsFor(failure);
   const first = Number(stored.seed);
   const write = async ({ script }: Draft, from: number): Promise<void> =>

@@ -13,7 +13,7 @@ import { type OutputFlags, saveRun, type TraceFlags, type VerboseFlags } from '.
 import { formatFooter, formatRunReport, runJson } from '../shared/run_report.ts';
 import { loadRecording } from '../shared/run_selection.ts';
 import type { SavedRun } from '../shared/saved_run.ts';
-import { withExplainProgress } from '../shared/step_progress.ts';
+import { withExplainProgress, withProgress } from '../shared/step_progress.ts';
 
 /** Runs, explains and saves a run's failing control run. Returns the exit code. Throws UsageError. */
 export function replayControl(saved: SavedRun, flags: TraceFlags & OutputFlags & VerboseFlags): number {
@@ -28,7 +28,8 @@ export function replayControl(saved: SavedRun, flags: TraceFlags & OutputFlags &
   const faultSchedule =
     removed === undefined ? [] : withoutFaultGroup(withoutRecovery(info.faultSchedule), removed);
   const request = { ...recorded, seed: failing.seed, faultSchedule };
-  const file = withExplainProgress((explaining) => explained(request, runScenario(request), explaining));
+  const control = withProgress('replay', 'the control run', () => runScenario(request));
+  const file = withExplainProgress((explaining) => explained(request, control, explaining));
   const files = saveRun(
     file,
     flags,

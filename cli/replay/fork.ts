@@ -20,7 +20,7 @@ import {
   type VerboseFlags,
 } from '../shared/flags.ts';
 import type { SelectedRun } from '../shared/run_selection.ts';
-import { withExplainProgress } from '../shared/step_progress.ts';
+import { withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { formatEvent, formatScheduledFault } from '../../sim/report/events_text.ts';
@@ -80,14 +80,17 @@ export function runFork(
   const { atNs } = at;
   const { rest, label: name = `fork-${atNs / nsPerSecond}s`, inject = [] } = flags;
   const faultSchedule = parseFaults(inject, request, atNs);
-  const original = runScenario(request);
+  const original = withProgress('fork', 'repeating the original', () => runScenario(request));
   if (recorded !== undefined && recorded.digest !== original.info.digest)
     printError(
       'warning: the recorded run no longer replays exactly, so this forks a different run. `detcd replay` shows why.\n',
     );
   // The recorded schedule holds the faults of the original run, whether the nemesis chose them or the request
   // listed them.
-  const fork = forked(request, withoutRecovery(original.info.faultSchedule), { atNs, rest, faultSchedule });
+  const faults = withoutRecovery(original.info.faultSchedule);
+  const fork = withProgress('fork', 'running the fork', () =>
+    forked(request, faults, { atNs, rest, faultSchedule }),
+  );
   const folder = [fork.info.scenario, fork.info.seed, ...fork.info.options.bugs, name];
   const reproduce = reportAtOnce(request, fork, {
     directory: () => directoryOfRun(fork, flags, folder, paths.scenario),

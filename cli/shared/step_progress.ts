@@ -41,6 +41,17 @@ export class StepProgress {
   }
 }
 
+/** Calls `work`, and shows the text during its runs. */
+export function withProgress<Result>(label: string, text: string, work: () => Result): Result {
+  const progress = new StepProgress(label);
+  try {
+    progress.show(text);
+    return work();
+  } finally {
+    progress.clear();
+  }
+}
+
 /** Calls `explain` with the options that show its progress. */
 export function withExplainProgress<Result>(explain: (options: ExplainOptions) => Result): Result {
   const progress = new StepProgress('explain');
