@@ -69,6 +69,7 @@ import {
   removeFaults,
   removeSpareRepairs,
   removeStalledLines,
+  removeTargets,
   simplifyFaults,
 } from './shrink_faults.ts';
 import {
@@ -220,6 +221,7 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
     keepFaultAtEvidence(search, request);
     keepLastFaults(search, request);
   }
+  removeTargets(search, request);
   removeStalledLines(search);
   search.spendOn(request.scenario.input === undefined ? 'simplifying' : 'simplifyingInput');
   if (!keepsTime)

@@ -233,6 +233,12 @@ export function removeFaults(
   removeChunks(groups, tryKeeping, firstSize);
 }
 
+/** Narrows each fault on several machines, such as the crash of a whole service, to those that it must hit. */
+export function removeTargets(search: Search, request: RunRequest): void {
+  const wide = groupsOf(search, request).filter(({ entries, isOnLinks }) => entries.length > 1 && !isOnLinks);
+  removeEntries(search, (entry) => wide.some(({ kind, atNs }) => kind === entry.kind && atNs === entry.atNs));
+}
+
 /** Removes the repairs of faults that are gone, if `acceptsRun` confirms that they had no effect. */
 export function removeSpareRepairs(
   search: Search,

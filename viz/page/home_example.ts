@@ -42,7 +42,7 @@ export function exampleSection(links: readonly HTMLElement[]): HTMLElement {
       h(
         'p',
         {},
-        t`detcd shrinks the failing run to the one fault that matters. A worker is partitioned after it charges, its lease expires, and another worker charges again.`,
+        t`detcd shrinks the failing run to the one fault that matters. A worker crashes right after it charges, its lease expires, and the invoice is charged again.`,
       ),
       h('nav', { class: 'more-links', 'aria-label': t`Tutorials` }, ...links),
     ),
