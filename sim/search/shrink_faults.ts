@@ -145,7 +145,7 @@ function startingWith(search: Search, groups: readonly FaultGroup[]): RunCase {
   return movedToStart(search, withOnly(search.current, groups).faultSchedule, (groups[0] as FaultGroup).atNs);
 }
 
-/** Returns a case that starts with the entries from `fromNs` on, and ends soon after `untilMs`, both moved. */
+/** Returns a case that covers the time from `fromNs` until soon after `untilMs`, moved to the start. */
 function movedToStart(
   search: Search,
   schedule: readonly ScheduledFault[],
