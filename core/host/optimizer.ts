@@ -9,8 +9,8 @@ import thread from 'node:process';
 import { setFlagsFromString } from 'node:v8';
 import { isMainThread } from 'node:worker_threads';
 
+// Never add `--max-inlined-bytecode-size`: V8 aborts if that changes during a background compilation.
 const flags = [
-  '--max-inlined-bytecode-size=140',
   '--max-inlined-bytecode-size-cumulative=400',
   '--no-turbo-inline-array-builtins',
   '--no-turbo-loop-peeling',

@@ -105,3 +105,16 @@ it(
     ]);
   },
 );
+
+it('loading detcd keeps the limit for inlining whose change can abort V8', { tags: 'slow' }, () => {
+  const folder = project({
+    'main.mjs': `import { syncBuiltinESMExports } from 'node:module';
+    import v8 from 'node:v8';
+    v8.setFlagsFromString = console.log;
+    syncBuiltinESMExports();
+    await import('detcd/checkers');`,
+  });
+  const flags = execFileSync(process.execPath, ['main.mjs'], { cwd: folder, encoding: 'utf8' });
+  expect(flags.includes('inline')).toBe(process.version.startsWith('v20.'));
+  expect(flags).not.toContain('--max-inlined-bytecode-size=');
+});
