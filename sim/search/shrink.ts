@@ -221,7 +221,7 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
     keepFaultAtEvidence(search, request);
     keepLastFaults(search, request);
   }
-  removeTargets(search, request);
+  if (removeTargets(search, request)) removeSpareRepairs(search, request, behavesAsCurrent(search));
   removeStalledLines(search);
   search.spendOn(request.scenario.input === undefined ? 'simplifying' : 'simplifyingInput');
   if (!keepsTime)

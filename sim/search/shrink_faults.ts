@@ -233,10 +233,15 @@ export function removeFaults(
   removeChunks(groups, tryKeeping, firstSize);
 }
 
-/** Narrows each fault on several machines, such as the crash of a whole service, to those that it must hit. */
-export function removeTargets(search: Search, request: RunRequest): void {
+/**
+ * Narrows each fault on several machines, such as the crash of a whole service, to those that it must hit.
+ * Returns whether any was narrowed.
+ */
+export function removeTargets(search: Search, request: RunRequest): boolean {
+  const { accepted } = search;
   const wide = groupsOf(search, request).filter(({ entries, isOnLinks }) => entries.length > 1 && !isOnLinks);
   removeEntries(search, (entry) => wide.some(({ kind, atNs }) => kind === entry.kind && atNs === entry.atNs));
+  return search.accepted > accepted;
 }
 
 /** Removes the repairs of faults that are gone, if `acceptsRun` confirms that they had no effect. */

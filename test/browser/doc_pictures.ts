@@ -28,8 +28,8 @@ export interface ProjectSource {
 export interface DocPicture {
   readonly source: LinkSource | LessonSource | ProjectSource;
   /**
-   * The texts on which the docs' description of the picture relies. The picture is taken once it has them all,
-   * and not at all otherwise.
+   * The texts on which the docs' description of the picture relies. The picture is taken once it has them
+   * all, and not at all otherwise.
    */
   readonly shows: readonly RegExp[];
   /** The picture ends below the last element that matches this selector. Default: with the window. */

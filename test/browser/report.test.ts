@@ -58,7 +58,10 @@ describePage('the report of a failing run', (stage) => {
     for (const [name, content] of Object.entries(files)) stage.files.write(name, content);
   });
 
-  /** Runs a failing scenario or test file, once, and opens its report. The page must log no error and load no other file. */
+  /**
+   * Runs a failing scenario or test file, once, and opens its report. The page must log no error and load no
+   * other file.
+   */
   async function open(scenario: string, ...flags: string[]): Promise<Page> {
     if (!urls.has(scenario)) {
       const args = scenario.endsWith('.test.js')
