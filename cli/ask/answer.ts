@@ -49,7 +49,7 @@ export function answerHere(saved: SavedRun, question: Question, flags: TraceFlag
   const replay = new Replay(request, saved.file);
   const redact = redactorOf(request.scenario, replay.file);
   try {
-    const answer = redactAnswer(answerIn(replay, question), redact);
+    const answer = redactAnswer(answerIn(replay, question), question, redact);
     const changed = replay.close();
     return changed.length === 0 ? answer : { ...answer, changed };
   } catch (error) {
@@ -97,11 +97,23 @@ function answerLogs(replay: Replay, question: LogsQuestion): Answer {
   return { kind: 'logs', logs: logs.filter(isInPeriod) };
 }
 
-function redactAnswer(answer: Answer, redact: ReturnType<typeof redactorOf>): Answer {
+/** Returns the last name in an expression such as `user.password` or `headers['x-api-key']`. */
+function fieldReadBy(expression: string): string | undefined {
+  return /(?:^|[.#]|[[(]['"])([\w$-]+)(?:['"][\])])?$/.exec(expression.trim())?.[1];
+}
+
+function redactAnswer(answer: Answer, question: Question, redact: ReturnType<typeof redactorOf>): Answer {
   // In JSON, the redactor also recognizes a credential by the name of its column or variable.
   const redactNamed = <Data>(data: Data): Data =>
     (JSON.parse(redact(JSON.stringify({ data }))) as { data: Data }).data;
-  if (answer.kind === 'query' || answer.kind === 'value') return redactNamed(answer);
+  if (answer.kind === 'query') return redactNamed(answer);
+  if (answer.kind === 'value' && question.kind === 'value') {
+    const name = fieldReadBy(question.expression ?? '') ?? 'value';
+    const hits = answer.hits.map((hit) =>
+      hit.value === undefined ? hit : { ...hit, value: redactNamed({ [name]: hit.value })[name] ?? '' },
+    );
+    return redactNamed({ ...answer, hits });
+  }
   if (answer.kind !== 'file' || answer.encoding === 'utf8') return redact(answer);
   return { ...answer, content: btoa(redact(atob(answer.content))) };
 }

@@ -1,4 +1,5 @@
 /** A replay that knows its place in the saved trace, and can stop at a moment of it. */
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedRequest } from '../../sim/load/loader.ts';
 import { changesBetween } from '../../sim/load/recorded_run.ts';
@@ -9,7 +10,7 @@ import { describeEvent } from '../../sim/trace/json_lines.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { RunMoment } from '../../sim/trace/listings.ts';
 import type { Position } from '../../sim/trace/question.ts';
-import { divergenceBesidesLogs, isLogLine } from '../../sim/trace/replay_match.ts';
+import { divergenceBesidesLogs, isLogLine, isSameLine, nsPerLineMax } from '../../sim/trace/replay_match.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import { positionOf } from './moments.ts';
 
@@ -40,11 +41,25 @@ export class Replay {
     while (ids.length <= replayed) {
       const last = ids.at(-1) ?? -1;
       let next = last + 1;
-      if (!isLogLine(run.trace, ids.length)) while (isLogLine(recorded.trace, next)) next++;
-      else if (!isSameLine(recorded.trace, next, run.trace, ids.length)) next = last;
+      if (isLogLine(run.trace, ids.length)) next = this.findLine(ids.length, next) ?? last;
+      else while (isLogLine(recorded.trace, next)) next++;
       ids.push(next);
     }
     return ids[replayed] ?? -1;
+  }
+
+  /** Finds a replayed line among the recorded ones from `first` on. An edit may have removed some of them. */
+  private findLine(replayed: number, first: number): number | undefined {
+    const { trace } = this.recorded;
+    const latestNs = (this.run.trace.timesNs[replayed] ?? 0) + this.driftNsMax;
+    for (let id = first; isLogLine(trace, id) && (trace.timesNs[id] ?? 0) <= latestNs; id++)
+      if (isSameLine(trace, id, this.run.trace, replayed)) return id;
+    return undefined;
+  }
+
+  /** A bound on the time by which other log lines have moved the events so far. */
+  private get driftNsMax(): number {
+    return nsPerLineMax * Math.max(this.run.trace.length, this.recordedIds.at(-1) ?? 0);
   }
 
   /**
@@ -55,6 +70,7 @@ export class Replay {
     if (moment !== undefined) this.stopAt(moment);
     this.run.finish();
     this.checkSameRun();
+    if (moment !== undefined && 'event' in moment) this.checkRepeated(moment.event);
   }
 
   /** Like `runTo`, but the end of the run includes the checks. */
@@ -65,17 +81,24 @@ export class Replay {
 
   private stopAt(moment: RunMoment): void {
     const { world } = this.run;
-    const { event, atNs } = positionOf(this.recorded, moment);
+    let { event } = positionOf(this.recorded, moment);
+    // An edit may have removed a log line. Waiting for it would then pass the time.
+    if ('atNs' in moment) while (isLogLine(this.recorded.trace, event)) event--;
     let isReached = false;
     const observe = (): void => {
       if (isReached || this.position.event < event) return;
       isReached = true;
       // Some changes leave no event, such as the expiry of a key in Redis. So the clock must get there too.
-      if ('atNs' in moment && atNs >= this.run.nowNs) world.after(atNs - this.run.nowNs, () => world.stop());
+      if ('atNs' in moment && moment.atNs >= this.run.nowNs) this.stopAfter(moment.atNs);
       else world.stop();
     };
     world.observe(observe);
     observe();
+  }
+
+  private stopAfter(atNs: number): void {
+    const { run } = this;
+    run.world.after(atNs - run.nowNs, () => (run.nextNs > atNs ? run.world.stop() : this.stopAfter(atNs)));
   }
 
   /** Calls `read` once, as soon as a recorded event has happened, even in the middle of a program's code. */
@@ -102,19 +125,32 @@ export class Replay {
     return fingerprint === undefined ? [] : changesBetween(info, { ...info, fingerprint });
   }
 
+  private checkRepeated(event: number): void {
+    // The events of the checks follow the end of the replay.
+    if (this.position.event < event && !this.run.world.isStopped) return;
+    if (this.recordedIds.includes(event)) return;
+    const time = formatVirtualTime(positionOf(this.recorded, { event }).atNs);
+    throw new UsageError(
+      `the replay did not repeat event ${event}. Undo any edit of the code behind it, or choose its time, ${time}.`,
+    );
+  }
+
   private checkSameRun(): void {
     const { recorded, file } = this;
-    if (isPrefix(file.trace, recorded.trace)) return;
-    // A part of a run cannot be redacted like the whole, whose later events may reveal a credential.
-    const ignoresText = recorded.info.redactedDigest !== undefined;
-    const divergence = divergenceBesidesLogs(recorded.trace, file.trace, { ignoresText });
-    if (divergence === undefined || divergence.replayed === file.trace.length) return;
+    // The replay has stopped early, so it may lack the events that are not due yet, but no others.
+    const isDue = (event: number): boolean =>
+      event < recorded.trace.length && (recorded.trace.timesNs[event] ?? 0) < this.run.nowNs - this.driftNsMax;
+    if (isPrefix(file.trace, recorded.trace) && !isDue(file.trace.length)) return;
+    const divergence = divergenceBesidesLogs(recorded.trace, file.trace);
+    if (divergence === undefined) return;
+    const isMissing = divergence.replayed === file.trace.length;
+    if (isMissing && !isDue(divergence.recorded)) return;
     const changed = this.close();
     const hasEnded = divergence.recorded === recorded.trace.length;
     const lines = [
       `the replay diverged from the saved run at event ${divergence.recorded}, so only earlier moments have an answer:`,
       `  recorded  ${hasEnded ? 'ends here' : describeEvent(recorded, divergence.recorded)}`,
-      `  replayed  ${describeEvent(file, divergence.replayed)}`,
+      `  replayed  ${isMissing ? 'nothing' : describeEvent(file, divergence.replayed)}`,
       changed.length === 0
         ? 'No code has changed. `detcd replay` shows whether the run is deterministic.'
         : `Changed since then: ${describeNames(changed)}. Undo the change, or run the test again.`,
@@ -129,12 +165,4 @@ function isPrefix(part: Trace, whole: Trace): boolean {
     part.digestBefore(part.length) === whole.digestBefore(part.length) &&
     part.strings.every((text, id) => text === whole.strings[id])
   );
-}
-
-function isSameLine(recorded: Trace, recordedId: number, replayed: Trace, replayedId: number): boolean {
-  if (!isLogLine(recorded, recordedId) || recorded.timesNs[recordedId] !== replayed.timesNs[replayedId])
-    return false;
-  const textOf = (trace: Trace, id: number): string => trace.text(id, trace.kinds[id] === Kind.log ? 1 : 0);
-  const [beforeSecret = ''] = textOf(recorded, recordedId).split('[redacted]');
-  return textOf(replayed, replayedId).startsWith(beforeSecret);
 }

@@ -12,7 +12,9 @@ import { argument, Kind, kindSchemas, logLevelNames, textArguments } from './kin
 import type { Trace } from './trace.ts';
 
 /** Each reading of Go's clock takes a nanosecond, and a logger reads it a few times for each line. */
-const nsPerLineMax = 4;
+export const nsPerLineMax = 4;
+
+const redactedMark = '[redacted]';
 
 /** The first events that differ. An id is the trace's length if the trace ends there. */
 export interface Divergence {
@@ -24,8 +26,8 @@ export interface Divergence {
 export type ReplayMatch = 'identical' | 'otherLogs' | 'diverged';
 
 /**
- * Compares a finished replay with its recording. Both must be redacted alike. Other log lines count as a
- * divergence if no code has changed, or if they change the verdict.
+ * Compares a finished replay with its recording. Other log lines count as a divergence if no code has
+ * changed, or if they change the verdict.
  */
 export function matchReplay(recorded: RunFile, replayed: RunFile): ReplayMatch {
   if (recorded.info.digest === replayed.info.digest) return 'identical';
@@ -46,12 +48,11 @@ function violatedIdsOf({ info }: RunFile): string {
 export function divergenceBesidesLogs(
   recorded: Trace,
   replayed: Trace,
-  { ignoresText = false } = {},
 ): Divergence | undefined {
-  const before = new TraceWithoutLogs(recorded, ignoresText);
-  const after = new TraceWithoutLogs(replayed, ignoresText);
+  const before = new TraceWithoutLogs(recorded);
+  const after = new TraceWithoutLogs(replayed);
   for (let at = 0; at < Math.max(before.events.length, after.events.length); at++)
-    if (before.keyAt(at) !== after.keyAt(at) || !before.hasSameTime(after, at))
+    if (!before.hasSameContent(after, at) || !before.hasSameTime(after, at))
       return {
         recorded: before.events[at] ?? recorded.length,
         replayed: after.events[at] ?? replayed.length,
@@ -78,16 +79,27 @@ export function isLogLine(trace: Trace, event: number): boolean {
   return logLevelNames[trace.arg(event, argument('log', 'level'))] !== 'debug';
 }
 
+/** Whether a log line of a replay repeats a recorded one, which may be redacted. */
+export function isSameLine(recorded: Trace, recordedId: number, replayed: Trace, replayedId: number): boolean {
+  const driftNs = (recorded.timesNs[recordedId] ?? 0) - (replayed.timesNs[replayedId] ?? 0);
+  if (Math.abs(driftNs) > nsPerLineMax * Math.max(recordedId, replayedId)) return false;
+  if (recorded.lanes[recordedId] !== replayed.lanes[replayedId]) return false;
+  const textOf = (trace: Trace, id: number): string => trace.text(id, trace.kinds[id] === Kind.log ? 1 : 0);
+  const [saved, text] = [textOf(recorded, recordedId), textOf(replayed, replayedId)];
+  if (!saved.includes(redactedMark)) return saved === text;
+  // Redaction also reformats JSON, so only the first word is certain to be the same.
+  const [word = ''] = /\w+/.exec(saved.slice(0, saved.indexOf(redactedMark))) ?? [];
+  return text.includes(word);
+}
+
 class TraceWithoutLogs {
   /** The ids of the events that are not log lines. */
   readonly events: number[] = [];
   /** By event id. */
   readonly positions: number[] = [];
   private readonly trace: Trace;
-  private readonly ignoresText: boolean;
 
-  constructor(trace: Trace, ignoresText = false) {
-    this.ignoresText = ignoresText;
+  constructor(trace: Trace) {
     this.trace = trace;
     for (let event = 0; event < trace.length; event++) {
       if (!isLogLine(trace, event)) this.events.push(event);
@@ -95,9 +107,16 @@ class TraceWithoutLogs {
     }
   }
 
-  keyAt(index: number): string | undefined {
-    const event = this.events[index];
-    return event === undefined ? undefined : this.keyOf(event);
+  /**
+   * Compares an event of both traces. A redacted text is left out, because the two may know other
+   * credentials: a new log line, a later event or a captured header can reveal one.
+   */
+  hasSameContent(other: TraceWithoutLogs, index: number): boolean {
+    const [event, otherEvent] = [this.events[index], other.events[index]];
+    if (event === undefined || otherEvent === undefined) return false;
+    const [key, otherKey] = [this.keyOf(event), other.keyOf(otherEvent)];
+    if (!key.includes(redactedMark) && !otherKey.includes(redactedMark)) return key === otherKey;
+    return this.keyOf(event, { hasText: false }) === other.keyOf(otherEvent, { hasText: false });
   }
 
   /** Whether the log lines before an event of both traces can account for any difference in its time. */
@@ -109,11 +128,11 @@ class TraceWithoutLogs {
   }
 
   /** Describes an event without its time and the ids of events and strings, which log lines shift. */
-  keyOf(event: number): string {
+  keyOf(event: number, { hasText = true } = {}): string {
     const { trace } = this;
     const kind = trace.kinds[event] as number;
     const values = kindSchemas[kind]?.args.map((name, at) =>
-      textArguments.has(name) ? !this.ignoresText && trace.text(event, at) : trace.arg(event, at),
+      textArguments.has(name) ? hasText && trace.text(event, at) : trace.arg(event, at),
     );
     const cause = this.positions[trace.causes[event] as number];
     const content = kind === Kind.fault ? withoutLoggedText(String(values?.[0])) : values;

@@ -16,8 +16,14 @@ import { testMsMax } from '../timeouts.ts';
 
 const vitest = [join(root, 'node_modules/vitest/vitest.mjs'), 'run'];
 
+/** Vitest would otherwise transform all of the linked package, which an installed one is spared. */
+const vitestConfig = {
+  'vitest.config.mjs': 'export default { test: { server: { deps: { external: [/dist.program.(?!vitest)/] } } } };',
+};
+
 /** A counter that forgets its total when it is killed. Its responses have a stack frame. */
 const counter = {
+  ...vitestConfig,
   'counter.ts': `import { createServer } from 'node:http';
     interface Erased { lines: number }
     let total: number = 0;
@@ -129,6 +135,7 @@ describe('a single seed', () => {
 
 it('a check, a property and a workload print once for each seed, on any thread', () => {
   const folder = project({
+    ...vitestConfig,
     'prints.mjs': `import { callback } from 'detcd';
       import { threadId } from 'node:worker_threads';
       export default {

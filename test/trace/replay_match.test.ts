@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { Kind, logLevelNames } from '../../sim/trace/kinds.ts';
-import { divergenceBesidesLogs, eventInReplay } from '../../sim/trace/replay_match.ts';
+import { divergenceBesidesLogs, eventInReplay, isSameLine } from '../../sim/trace/replay_match.ts';
 import { Trace } from '../../sim/trace/trace.ts';
 
 /** Each word is an event, as `kind:text`. A write is caused by the previous one. */
@@ -23,6 +23,8 @@ it.for([
   ['write:a write:b', 'info:x write:a info:b write:b info:z', undefined],
   ['info:x write:a', 'note:c1 write:a', undefined],
   ['info:line9 kill:line9', 'info:line10 kill:line10', undefined],
+  ['write:[redacted] write:b', 'write:a write:[redacted]', undefined],
+  ['write:[redacted] write:b', 'write:a write:c', { recorded: 1, replayed: 1 }],
   ['kill:x', 'pause:x', { recorded: 0, replayed: 0 }],
   ['write:a write:b', 'info:x write:a write:c', { recorded: 1, replayed: 2 }],
   ['write:a', 'info:x wait:2 write:a', undefined],
@@ -33,6 +35,16 @@ it.for([
   ['note:n1', 'note:n2', { recorded: 0, replayed: 0 }],
 ] as const)('%s and %s diverge at %j', ([recorded, replayed, divergence]) => {
   expect(divergenceBesidesLogs(traceOf(recorded), traceOf(replayed))).toEqual(divergence);
+});
+
+it.for([
+  ['info:x', 'wait:2 info:x', true],
+  ['info:x', 'wait:9 info:x', false],
+  ['info:x', 'info:xy', false],
+  ['info:key=[redacted]', 'info:key=a', true],
+  ['info:key=[redacted]', 'info:new', false],
+] as const)('the lines %s and %s are the same: %s', ([recorded, replayed, isSame]) => {
+  expect(isSameLine(traceOf(recorded), 0, traceOf(`info:new ${replayed}`), 1)).toBe(isSame);
 });
 
 it('finds each event in a replay with other log lines', () => {
