@@ -13,6 +13,11 @@ export function positionOf({ trace }: RunFile, moment: RunMoment): Position {
   return { atNs: moment.atNs, event: timesNs.findLastIndex((atNs) => atNs <= moment.atNs) };
 }
 
+/** Returns the earliest time that a report prints as `atNs`, if that is a whole millisecond. */
+export function earliestShownAs(atNs: number): number {
+  return atNs % nsPerMs === 0 ? Math.max(0, atNs - nsPerMs / 2) : atNs;
+}
+
 /** Throws UsageError if a question is about a moment that the run does not have. */
 export function checkMoments(
   file: RunFile,

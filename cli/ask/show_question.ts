@@ -16,7 +16,7 @@ import { readRun, type SavedRun } from '../shared/saved_run.ts';
 import { withProgress } from '../shared/step_progress.ts';
 import { answerHere } from './answer.ts';
 import { answerLines, type ShownAnswer } from './answer_text.ts';
-import { checkMoments } from './moments.ts';
+import { checkMoments, earliestShownAs } from './moments.ts';
 
 /** The values of `questionOptions`. */
 export interface QuestionFlags extends TraceFlags {
@@ -73,11 +73,14 @@ export function showQuestion(
   words: readonly string[],
   flags: QuestionFlags,
 ): void {
-  const question = parseQuestion(name, words, flags);
-  if (question === undefined)
+  const parsed = parseQuestion(name, words, flags);
+  if (parsed === undefined)
     throw new UsageError(`expected ${questionForms[name].usage}, got "${[name, ...words].join(' ')}".`);
   const saved = readRun(run);
-  checkMoments(saved.file, question);
+  checkMoments(saved.file, parsed);
+  const from = 'from' in parsed ? parsed.from : undefined;
+  const question =
+    from && 'atNs' in from ? { ...parsed, from: { atNs: earliestShownAs(from.atNs) } } : parsed;
   let answer: ShownAnswer;
   if (question.kind === 'calls') {
     const calls = callsOf(saved.file, question).filter(({ isServed }) => !(flags.failed && isServed));

@@ -7,7 +7,6 @@
  *     3. the debugger's        waits for the debugger at the last of those hits
  */
 import { printError } from '../../core/host/printing.ts';
-import { nsPerMs } from '../../core/limits.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatShortTime } from '../../sim/faults/schedule.ts';
 import { redacted } from '../../sim/report/explained_run.ts';
@@ -19,7 +18,7 @@ import type { RunFile } from '../../sim/trace/codec.ts';
 import type { RunMoment } from '../../sim/trace/listings.ts';
 import { eventInReplay, matchReplay } from '../../sim/trace/replay_match.ts';
 import type { SourceLine } from '../../sim/trace/violation.ts';
-import { checkMoments } from '../ask/moments.ts';
+import { checkMoments, earliestShownAs } from '../ask/moments.ts';
 
 /** An event that a line of a Node program has caused. */
 interface ProgramStep {
@@ -63,8 +62,7 @@ function findStep(request: RunRequest, recorded: RunFile, at: RunMoment): Progra
     const later = steps.filter(({ event }) => event >= first);
     step = later.find(({ machine }) => machine === lanes[first]) ?? later[0];
   } else {
-    // Reports round times to a millisecond.
-    const fromNs = at.atNs % nsPerMs === 0 ? at.atNs - nsPerMs / 2 : at.atNs;
+    const fromNs = earliestShownAs(at.atNs);
     step = steps.find(({ atNs }) => atNs >= fromNs);
   }
   if (step !== undefined) return step;

@@ -91,6 +91,22 @@ describe('a Node program', () => {
   });
 });
 
+describe('a time that a report has rounded up', () => {
+  const { answer } = savedProject({
+    'scenario.mjs': `import { callback } from 'detcd';
+      function ticker(machine) {
+        for (const ms of [100, 100.25, 100.5, 100.75, 101]) machine.after(ms, () => machine.log('tick'));
+        return {};
+      }
+      export default { machines: { a: callback(ticker) }, nemesis: { faults: [] }, check: () => false };`,
+  });
+
+  it('starts a period that has the event', () => {
+    const line = (answer('logs').logs as { atNs: number }[]).find(({ atNs }) => atNs % 1e6 >= 5e5);
+    expect(answer(`logs --from ${Math.round((line?.atNs ?? 0) / 1e6)}ms`).logs[0]).toEqual(line);
+  });
+});
+
 describe('etcd', () => {
   const { problem } = testEtcdQueries();
   it('rejects a write', () => {

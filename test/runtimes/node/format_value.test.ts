@@ -20,6 +20,10 @@ it('runs no code of the value', () => {
   expect(get).not.toHaveBeenCalled();
 });
 
+it('reads only the start of a large array', () => {
+  expect(formatValue(new Uint8Array(200_000_000), 5)).toBe('Uint8Array [ 0, 0, ... ]');
+});
+
 it('cuts a long or circular value', () => {
   const list: unknown[] = Array.from({ length: 1000 }, () => 1);
   list[0] = list;

@@ -38,7 +38,7 @@ function formatObject(value: object, room: number, parents: readonly object[]): 
   const name = classOf(value);
   const prefix = name === 'Object' || name === 'Array' ? '' : `${name} `;
   const body = parts.length === 0 ? '' : ` ${parts.join(', ')} `;
-  return Array.isArray(value) ? `${prefix}[${body}]` : `${prefix}{${body}}`;
+  return isList(value) ? `${prefix}[${body}]` : `${prefix}{${body}}`;
 }
 
 function* partsOf(value: object, format: (item: unknown) => string): Generator<string> {
@@ -46,14 +46,25 @@ function* partsOf(value: object, format: (item: unknown) => string): Generator<s
     for (const [key, item] of Map.prototype.entries.call(value)) yield `${format(key)} => ${format(item)}`;
   if (types.isSet(value)) for (const item of Set.prototype.values.call(value)) yield format(item);
   if (value instanceof DOMException) yield `name: ${format(value.name)}, message: ${format(value.message)}`;
-  const hidden = types.isNativeError(value) ? ['message', 'cause', 'errors'] : [];
-  for (const key of new Set([...hidden, ...Object.keys(value)])) {
+  for (const key of keysOf(value)) {
     const field = Object.getOwnPropertyDescriptor(value, key);
     if (field === undefined || (value instanceof EventEmitter && isInternal(key))) continue;
     const text = 'value' in field ? format(field.value) : '[Getter]';
-    if (Array.isArray(value) && /^\d+$/.test(key)) yield text;
+    if (isList(value) && /^\d+$/.test(key)) yield text;
     else yield `${/^[\w$]+$/.test(key) ? key : inspect(key)}: ${text}`;
   }
+}
+
+function isList(value: object): boolean {
+  return Array.isArray(value) || types.isTypedArray(value);
+}
+
+function* keysOf(value: object): Generator<string> {
+  // Listing all keys of a large array would take seconds, and only the first few are shown.
+  let count = 0;
+  if (isList(value)) for (; Object.hasOwn(value, count); count++) yield String(count);
+  const hidden = types.isNativeError(value) ? ['message', 'cause', 'errors'] : [];
+  yield* new Set([...hidden, ...Object.keys(value).slice(count)]);
 }
 
 /** Whether a field is the bookkeeping of Node's emitters, streams or HTTP messages. */
