@@ -45,10 +45,7 @@ function violatedIdsOf({ info }: RunFile): string {
  * Returns the first difference that is not a log line, if there is one. A replay that has stopped early, and
  * has matched so far, diverges at its own length.
  */
-export function divergenceBesidesLogs(
-  recorded: Trace,
-  replayed: Trace,
-): Divergence | undefined {
+export function divergenceBesidesLogs(recorded: Trace, replayed: Trace): Divergence | undefined {
   const before = new TraceWithoutLogs(recorded);
   const after = new TraceWithoutLogs(replayed);
   for (let at = 0; at < Math.max(before.events.length, after.events.length); at++)
@@ -80,7 +77,12 @@ export function isLogLine(trace: Trace, event: number): boolean {
 }
 
 /** Whether a log line of a replay repeats a recorded one, which may be redacted. */
-export function isSameLine(recorded: Trace, recordedId: number, replayed: Trace, replayedId: number): boolean {
+export function isSameLine(
+  recorded: Trace,
+  recordedId: number,
+  replayed: Trace,
+  replayedId: number,
+): boolean {
   const driftNs = (recorded.timesNs[recordedId] ?? 0) - (replayed.timesNs[replayedId] ?? 0);
   if (Math.abs(driftNs) > nsPerLineMax * Math.max(recordedId, replayedId)) return false;
   if (recorded.lanes[recordedId] !== replayed.lanes[replayedId]) return false;
@@ -108,14 +110,14 @@ class TraceWithoutLogs {
   }
 
   /**
-   * Compares an event of both traces. A redacted text is left out, because the two may know other
-   * credentials: a new log line, a later event or a captured header can reveal one.
+   * Compares an event of both traces. Its text is left out if one of them has redacted more of it: a new
+   * log line, a later event or a captured header can reveal a credential to only one.
    */
   hasSameContent(other: TraceWithoutLogs, index: number): boolean {
     const [event, otherEvent] = [this.events[index], other.events[index]];
     if (event === undefined || otherEvent === undefined) return false;
     const [key, otherKey] = [this.keyOf(event), other.keyOf(otherEvent)];
-    if (!key.includes(redactedMark) && !otherKey.includes(redactedMark)) return key === otherKey;
+    if (key.split(redactedMark).length === otherKey.split(redactedMark).length) return key === otherKey;
     return this.keyOf(event, { hasText: false }) === other.keyOf(otherEvent, { hasText: false });
   }
 

@@ -25,6 +25,7 @@ it.for([
   ['info:line9 kill:line9', 'info:line10 kill:line10', undefined],
   ['write:[redacted] write:b', 'write:a write:[redacted]', undefined],
   ['write:[redacted] write:b', 'write:a write:c', { recorded: 1, replayed: 1 }],
+  ['write:a[redacted]', 'write:b[redacted]', { recorded: 0, replayed: 0 }],
   ['kill:x', 'pause:x', { recorded: 0, replayed: 0 }],
   ['write:a write:b', 'info:x write:a write:c', { recorded: 1, replayed: 2 }],
   ['write:a', 'info:x wait:2 write:a', undefined],
