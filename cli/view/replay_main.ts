@@ -70,11 +70,10 @@ function replay({ path, flags, scratch, request }: ReplayJob): unknown {
 function readSources(run: LoadedRequest, recorded: RunInfo): RunSources {
   const file = runScenario({ ...run, capture: 'sources' });
   const redact = redactorOf(run.scenario, file);
-  // Redacting a whole text could change the numbers of its lines.
-  const files = sourcesOf(run.scenario, file.info).map((each) => ({
-    ...each,
-    text: redact(each.text.split('\n')).join('\n'),
-  }));
+  const sources = sourcesOf(run.scenario, file.info);
+  // The redactor treats `lines` as code, in which `token = next()` is no credential, and keeps their number.
+  const shown = redact(sources.map(({ text }) => ({ lines: text.split('\n') })));
+  const files = sources.map((each, at) => ({ ...each, text: shown[at]?.lines.join('\n') ?? '' }));
   return { files, changed: changesBetween(recorded, file.info) };
 }
 

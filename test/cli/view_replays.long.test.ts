@@ -122,6 +122,15 @@ it('lets neither a request nor a trace choose a file of the host', async () => {
   expect((await post(url, { kind: 'ask', question })).status).toBe(422);
 });
 
+it('redacts the credentials in a source file, and leaves its code', async () => {
+  const { url } = await serve(folder, 'run');
+  setTrap(folder, "const token = Math.max(1, 2);\nconst secret = 'only-in-code-1';");
+  const { files } = JSON.parse((await post(url, { kind: 'sources' })).body) as RunSources;
+  expect(files.find(({ file }) => file === 'trap.mjs')?.text).toBe(
+    "const token = Math.max(1, 2);\nconst secret = '[redacted]';",
+  );
+});
+
 it('never serves a trace as a page', async () => {
   cpSync(at('run/trace.detcd'), at('trace.html'));
   const { url } = await serve(folder, 'trace.html');
