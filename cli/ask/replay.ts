@@ -126,9 +126,8 @@ export class Replay {
   }
 
   private checkRepeated(event: number): void {
-    // The events of the checks follow the end of the replay.
-    if (this.position.event < event && !this.run.world.isStopped) return;
-    if (this.recordedIds.includes(event)) return;
+    // A replay may end earlier: before the checks, or when a line has had enough hits.
+    if (this.position.event < event || this.recordedIds.includes(event)) return;
     const time = formatVirtualTime(positionOf(this.recorded, { event }).atNs);
     throw new UsageError(
       `the replay did not repeat event ${event}. Undo any edit of the code behind it, or choose its time, ${time}.`,
@@ -139,7 +138,8 @@ export class Replay {
     const { recorded, file } = this;
     // The replay has stopped early, so it may lack the events that are not due yet, but no others.
     const isDue = (event: number): boolean =>
-      event < recorded.trace.length && (recorded.trace.timesNs[event] ?? 0) < this.run.nowNs - this.driftNsMax;
+      event < recorded.trace.length &&
+      (recorded.trace.timesNs[event] ?? 0) < this.run.nowNs - this.driftNsMax;
     if (isPrefix(file.trace, recorded.trace) && !isDue(file.trace.length)) return;
     const divergence = divergenceBesidesLogs(recorded.trace, file.trace);
     if (divergence === undefined) return;

@@ -81,6 +81,9 @@ export class ReplayServer {
       this.authorize(message);
       const request = await readRequest(message);
       const path = this.pathOf((message.url ?? '').slice(1), request.digest);
+      // The digest names the directory to write, and that of a saved run is untrusted.
+      if (request.kind === 'explain' && path === this.offer.path)
+        throw new HttpError(400, 'Only a rerun can be explained. Post this to its address.');
       if (this.running.size >= replaysMax)
         throw new HttpError(429, `${replaysMax} replays are already running. Stop one, or wait.`);
       this.running.add(stop);

@@ -131,6 +131,15 @@ it('redacts the credentials in a source file, and leaves its code', async () => 
   );
 });
 
+it("does not let a trace's digest choose a directory to write", async () => {
+  const file = readRunFile(at('run'));
+  const digest = '../../../escaped';
+  writeTrace(at('escaping'), { ...file, info: { ...file.info, digest } });
+  const { url } = await serve(folder, 'escaping', '--scenario', 'scenario.mjs');
+  const { status } = await post(url, { kind: 'explain', digest });
+  expect([status, existsSync(at('escaped'))]).toEqual([400, false]);
+});
+
 it('never serves a trace as a page', async () => {
   cpSync(at('run/trace.detcd'), at('trace.html'));
   const { url } = await serve(folder, 'trace.html');

@@ -45,6 +45,12 @@ it('notices that the last events are missing', () => {
   expect(problem('file app:/data')).toContain('diverged');
 });
 
+it('may have enough hits before the last event of a period', () => {
+  edit();
+  const { event } = answer('logs').logs.at(-1);
+  expect(answer(`value app.mjs:3 --limit 0 --to ${event}`).isTruncated).toBe(true);
+});
+
 it('redacts a value by the name in its expression', () => {
   edit();
   expect(answer('value app.mjs:3 user.password').hits).toMatchObject([{ value: '[redacted]' }]);
