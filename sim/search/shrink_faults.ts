@@ -280,6 +280,8 @@ export function removeEntries(
     const kept = new Set(subset);
     const faultSchedule = search.current.faultSchedule.filter((each) => kept.has(each) || !isRemovable(each));
     const candidate = { ...search.current, faultSchedule };
+    // An entry may end the fault phase early. The current case stands in for one without it, and is skipped.
+    if (faultPhaseEndMs(candidate) > faultPhaseEndMs(search.current)) return search.current;
     return mayExtend ? withTimeForLastTrigger(candidate) : candidate;
   };
   const tryKeeping: TrySubsets<ScheduledFault> = (subsets) => {

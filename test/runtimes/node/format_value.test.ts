@@ -29,3 +29,7 @@ it('cuts a long or circular value', () => {
   list[0] = list;
   expect(formatValue(list, 15)).toBe('[ [Circular], 1, ... ]');
 });
+
+it('does not show an iterator as an empty object', () => {
+  expect(formatValue({ codes: [1].values() }, 100)).toBe('{ codes: [Array Iterator] }');
+});

@@ -156,3 +156,11 @@ it('removes a fault that only made a timeout expire earlier', () => {
   ]);
   expect(after.faultSchedule.filter(({ kind }) => kind === 'kill')).toHaveLength(1);
 });
+
+it('keeps the entry that ends the fault phase early', () => {
+  const { file, replays } = shrunk(
+    { machines: { app: pingers(false, 10) }, check: ({ logs }) => logs('error').length === 0 },
+    [...outage(1000, 8000), { atNs: 9e9, kind: 'shortenFaults', forNs: 1e9 }],
+  );
+  expect(file.info.summary.virtualNs).toBe(replays.original.info.summary.virtualNs);
+});

@@ -22,6 +22,10 @@ export function formatValue(value: unknown, room: number, parents: readonly obje
     return isUtf8(value)
       ? `Buffer ${formatValue(value.toString(), room)}`
       : `Buffer(${value.length}) 0x${value.toString('hex', 0, room / 2)}`;
+  // Reading an iterator would consume it, and `{}` would suggest that it is empty.
+  const tag = fieldOf(Object.getPrototypeOf(value), Symbol.toStringTag);
+  if (typeof tag === 'string' && tag.includes('Iterator')) return `[${tag}]`;
+  if (types.isGeneratorObject(value)) return '[Generator]';
   // Every request refers to a socket and a server, whose fields would crowd out its own.
   if (parents.length >= (value instanceof EventEmitter ? 1 : depthMax)) return `[${classOf(value)}]`;
   return formatObject(value, room, [...parents, value]);
@@ -77,6 +81,6 @@ function classOf(value: object): string {
   return typeof name === 'string' && name !== '' ? name : 'Object';
 }
 
-function fieldOf(holder: unknown, name: string): unknown {
+function fieldOf(holder: unknown, name: PropertyKey): unknown {
   return types.isProxy(holder) ? undefined : Object.getOwnPropertyDescriptor(Object(holder), name)?.value;
 }
