@@ -36,8 +36,6 @@ import { sharedOption } from '../shared/flags.ts';
 import { StepProgress } from '../shared/step_progress.ts';
 import { type Outcome, outcomeOf } from '../../sim/trace/outcome.ts';
 
-/** Few enough for a verdict within seconds. `detcd shrink` goes further. */
-
 /** The size of a stage's cluster without `--members`. */
 const defaultMembers = 3;
 
