@@ -17,6 +17,10 @@ export interface CliResult {
 /** The `detcd` executable. It runs the bundled build. */
 export const bin = join(packageUnderTest, 'cli', 'detcd.mjs');
 
+/** Removes the progress lines of a single run, which appear only if the machine is slow or busy. */
+const withoutProgress = (err: string): string =>
+  err.replaceAll(/^\S+ {2}(?:\S+ s of \S+ s virtual|recovery)\n/gm, '');
+
 /** Runs the bundled CLI in a child process. */
 export function detcdIn(folder: string, ...args: string[]): CliResult {
   const child = spawnSync(process.execPath, [bin, ...args], {
@@ -27,7 +31,7 @@ export function detcdIn(folder: string, ...args: string[]): CliResult {
     timeout: testMsMax,
     killSignal: 'SIGKILL',
   });
-  return { code: child.status, out: child.stdout, err: child.stderr };
+  return { code: child.status, out: child.stdout, err: withoutProgress(child.stderr) };
 }
 
 /** The definitions of all commands. */
@@ -39,7 +43,7 @@ export const loaded: Parameters<typeof runLoaded>[1] = await loadDefinitions(
 export function detcdHere(...args: string[]): CliResult {
   const { code, written } = captureOutput(() => runLoaded(args, loaded));
   if (typeof code !== 'number') throw new Error(`detcd ${args[0]} is asynchronous: use detcdIn`);
-  return { code, ...written };
+  return { code, out: written.out, err: withoutProgress(written.err) };
 }
 
 function captureOutput<Result>(work: () => Result): {

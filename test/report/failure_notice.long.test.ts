@@ -15,9 +15,12 @@ import { root } from '../tidy/sources.ts';
 
 const secret = 'hunter2-of-the-environment';
 
-/** Fails at the first crash. Once the file BLOCK_AT exists, the next run never ends. */
+/**
+ * Fails at the first crash. Once the file BLOCK_AT exists, the next run never ends. With BLOCK_VERSION, the
+ * runs must first have seen that many versions of the file.
+ */
 const scenario = `
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { node } from 'detcd';
 
 export default {
@@ -31,6 +34,8 @@ export default {
   always: { 'starts once': ({ logs }) => logs('started').length < 2 || 'it sent ${secret} twice' },
   check() {
     if (!existsSync(process.env.BLOCK_AT ?? '')) return true;
+    mkdirSync('versions/' + statSync(process.env.BLOCK_AT).mtimeMs, { recursive: true });
+    if (readdirSync('versions').length < process.env.BLOCK_VERSION) return true;
     writeFileSync('blocked', '');
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
   },
@@ -56,8 +61,8 @@ const { VITEST: _, ...environment } = process.env;
 const vitest = [join(root, 'node_modules/vitest/vitest.mjs'), 'run'];
 
 /** Starts Node, waits until it has blocked and named a trace, and sends it SIGINT as a terminal does. */
-async function interrupt(folder: string, args: readonly string[], blockAt: string) {
-  const env = { ...environment, BLOCK_AT: blockAt };
+async function interrupt(folder: string, args: readonly string[], blockAt: string, version = 1) {
+  const env = { ...environment, BLOCK_AT: blockAt, BLOCK_VERSION: String(version) };
   const child = spawn(process.execPath, args, { cwd: folder, detached: true, env });
   const [exited, group] = [once(child, 'close'), -(child.pid as number)];
   let output = '';
@@ -89,8 +94,9 @@ describe.skipIf(process.platform === 'win32')('after Ctrl+C', () => {
     'a test in %s has shown its failure, and keeps the smallest run',
     async (_name, entry, args, command) => {
       const folder = project(entry);
-      // The report appears with the first smaller run.
-      const { output, trace, info } = await interrupt(folder, args, 'runs/a.test.mjs/once-1/report.html');
+      // The first report is of the original run, and the second of a smaller one.
+      const { output, trace, info } = await interrupt(folder, args, 'runs/a.test.mjs/once-1/report.html', 2);
+      expect(output).toContain('Before shrinking:');
       expect(output).toContain(`reproduce: DETCD_SEED=1 ${command}`);
       expect(info.options.durationMs).toBeLessThan(8000);
       expect(detcdIn(folder, 'replay', trace, '--scenario', 'fragile.mjs').out).toContain('identical');

@@ -31,7 +31,7 @@ it('the documented test fails, is shrunk and writes a report', () => {
     ...limits,
   });
   expect(stderr).toMatch(
-    /occurred twice[^]*before and after shrinking[^]*charged \{ invoice[^]*report: file:[^]*reproduce: DETCD_SEED=\d/,
+    /occurred twice[^]*shrunk to 1 of \d+ faults[^]*charged \{ invoice[^]*report: file:[^]*reproduce: DETCD_SEED=\d/,
   );
 });
 
