@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { callback } from '../../../sim/api/library.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import type { RunRequest } from '../../../sim/run/run.ts';
 import {
   type CandidateResult,
@@ -10,10 +12,29 @@ import { caseOf, simulate } from '../../../sim/search/replays.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { alwaysFailing } from './tiny.ts';
 
-const base: RunRequest = { scenario: alwaysFailing, seed: '1' };
+/** Needs so many faults that the candidates for their removal fill a wide batch. */
+const sevenCrashes = completeScenario(
+  {
+    machines: { app: callback(() => ({}), { count: 1 }) },
+    durationMs: 3000,
+    *nemesis(nemesis) {
+      for (let i = 0; i < 8; i++) {
+        yield* nemesis.sleep(200);
+        yield* nemesis.bounce(1, 50);
+      }
+    },
+    check: ({ summary }) => summary.crashes < 7,
+  },
+  'crashes.ts',
+);
 
 /** A ParallelRunner that runs each batch in reverse, to show that completion order does not matter. */
-function backwards(width: number, { target, replays }: Search, batches: number[]): ParallelRunner {
+function backwards(
+  base: RunRequest,
+  width: number,
+  { target, replays }: Search,
+  batches: number[],
+): ParallelRunner {
   const results = new Map<string, CandidateResult>();
   return {
     width,
@@ -31,16 +52,21 @@ function backwards(width: number, { target, replays }: Search, batches: number[]
   };
 }
 
-describe('candidates that run in parallel', () => {
+describe.each([
+  { scenario: alwaysFailing, widths: [2], left: { clients: 1, crashes: 0 } },
+  { scenario: sevenCrashes, widths: [2, 5], left: { clients: 0, crashes: 7 } },
+])('candidates of $scenario.name that run in parallel', ({ scenario, widths, left }) => {
+  const base: RunRequest = { scenario, seed: '1' };
   const sequential = shrink(base, { attempts: Infinity });
 
   it('give the same result and the same counts as sequential shrinking', () => {
-    expect(sequential.after.clients).toBe(1);
-    for (const width of [2, 5]) {
+    expect(sequential.after.clients).toBe(left.clients);
+    expect(sequential.file.info.summary.crashes).toBe(left.crashes);
+    for (const width of widths) {
       const windows: number[] = [];
       const parallelResult = shrink(base, {
         attempts: Infinity,
-        parallel: (search) => backwards(width, search, windows),
+        parallel: (search) => backwards(base, width, search, windows),
       });
       expect(parallelResult.file.info.digest).toBe(sequential.file.info.digest);
       expect(parallelResult.after).toEqual(sequential.after);
