@@ -2,7 +2,7 @@
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { faultGroupsOf, withoutFaultGroup } from '../../sim/search/fault_edits.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
-import { withoutRecovery } from '../../sim/faults/schedule.ts';
+import { isSetting, withoutRecovery } from '../../sim/faults/schedule.ts';
 import { replayCommand } from '../../sim/report/command_lines.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { styleFor } from '../../sim/report/format.ts';
@@ -24,9 +24,10 @@ export function replayControl(saved: SavedRun, flags: TraceFlags & OutputFlags &
       `--control: no run is known in which the failure of ${saved.path} occurs without its faults. Remove the flag.`,
     );
   const { request: recorded, paths } = loadRecording(saved, flags);
+  const schedule = withoutRecovery(info.faultSchedule);
   const removed = faultGroupsOf(saved.file, faultsOf(recorded.scenario))[withoutFault];
   const faultSchedule =
-    removed === undefined ? [] : withoutFaultGroup(withoutRecovery(info.faultSchedule), removed);
+    removed === undefined ? schedule.filter(isSetting) : withoutFaultGroup(schedule, removed);
   const request = { ...recorded, seed: failing.seed, faultSchedule };
   const control = withProgress('replay', 'the control run', () => runScenario(request));
   const file = withExplainProgress((explaining) => explained(request, control, explaining));

@@ -3,7 +3,7 @@
  * replay may only have missed a race. The control runs lack the fault too, and have other timings.
  */
 import { movesMax } from './window.ts';
-import type { ScheduledFault } from '../faults/schedule.ts';
+import { isSetting, type ScheduledFault } from '../faults/schedule.ts';
 import { withTiming } from '../run/world/world.ts';
 import { withoutFaultGroup } from '../search/fault_edits.ts';
 import type { Outcome } from '../search/replays.ts';
@@ -24,12 +24,14 @@ export function runControls(
   const { passing, faultGroups } = failure;
   const removable = faultGroups.filter(({ inRecovery }) => !inRecovery);
   if (removable.length === 0) return undefined;
-  if (passing === undefined) return tryTimings(failure, [], budget);
+  // Without its settings, a run that a long outage has extended could end before the failure.
+  const settings = schedule.filter(isSetting);
+  if (passing === undefined) return tryTimings(failure, settings, budget);
   const rest = withoutFaultGroup(schedule, passing.faultGroup);
   const withoutFault = faultGroups.indexOf(passing.faultGroup);
   const withoutOne = { ...tryTimings(failure, rest, budget), withoutFault };
   if (withoutOne.failing === undefined || removable.length === 1) return withoutOne;
-  const withoutAll = tryTimings(failure, [], budget);
+  const withoutAll = tryTimings(failure, settings, budget);
   return withoutAll.failing === undefined ? withoutOne : withoutAll;
 }
 

@@ -64,6 +64,7 @@ import {
   keepLastFaults,
   keepOneFault,
   keepWholeOutage,
+  keepOnlyExtensions,
   removeEntries,
   removeFaultPairs,
   removeFaults,
@@ -220,6 +221,7 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
     keepOneFault(search, request);
     keepFaultAtEvidence(search, request);
     keepLastFaults(search, request);
+    keepOnlyExtensions(search);
   }
   if (removeTargets(search, request)) removeSpareRepairs(search, request, behavesAsCurrent(search));
   removeStalledLines(search);

@@ -244,6 +244,15 @@ export function removeTargets(search: Search, request: RunRequest): boolean {
   return search.accepted > accepted;
 }
 
+/**
+ * Tries the run without faults, but with the time that its long outages have added. An empty schedule gives a
+ * shorter run, which may end before a race that needs no fault.
+ */
+export function keepOnlyExtensions(search: Search): void {
+  if (search.current.faultSchedule.some(({ kind }) => kind === 'extendFaults'))
+    search.attempt(withOnly(search.current, []));
+}
+
 /** Removes the repairs of faults that are gone, if `acceptsRun` confirms that they had no effect. */
 export function removeSpareRepairs(
   search: Search,

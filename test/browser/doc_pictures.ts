@@ -91,7 +91,7 @@ export const docPictures: Readonly<Record<string, DocPicture>> = {
       files: filesOf('test-a-postgres-service', 'schema.sql', 'server.mjs', 'tickets.test.mjs'),
       commands: ['npm install express pg', 'node tickets.test.mjs'],
     },
-    shows: [/occurred twice/, /T1: select n/, /T2: select n/, /waits for T\d/],
+    shows: [/occurred twice/, /T1: select n/, /T2: select n/, /T1: update/, /T2: update/],
     endsWith: '.step',
   },
   'half-a-transfer': {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { callback } from '../../../sim/api/library.ts';
+import { callback, type Scenario } from '../../../sim/api/library.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import type { RunRequest } from '../../../sim/run/run.ts';
 import {
@@ -24,7 +24,7 @@ const sevenCrashes = completeScenario(
       }
     },
     check: ({ summary }) => summary.crashes < 7,
-  },
+  } satisfies Scenario,
   'crashes.ts',
 );
 
