@@ -54,7 +54,8 @@ export function countWork(args, bundle) {
   const read = (name) => JSON.parse(readFileSync(join(out, name), 'utf8'));
   try {
     const { status, stdout, stderr } = spawnSync(process.execPath, [...nodeOptions, ...args], {
-      env: { ...process.env, NODE_OPTIONS: '', NODE_V8_COVERAGE: out },
+      // A whole test runs under node:test, even if vitest has started this count.
+      env: { ...process.env, VITEST: undefined, NODE_OPTIONS: '', NODE_V8_COVERAGE: out },
       maxBuffer: Infinity,
       encoding: 'utf8',
     });
