@@ -164,12 +164,14 @@ function explain(code: string, stage: StageName, result: StageResult, progress: 
   const request = { scenario: loadStage(code, stage), seed: String(seed), members: membersOfSeed(seed) };
   // The command that reproduces the seed writes a report of its own.
   const name = [request.scenario.name, request.seed, 'shrunk'];
+  // A storm is very slow to record, and shrinking would record it twice.
+  const attempts = result.id === 'process/no-storm' ? 0 : undefined;
   try {
     return explainFailure(request, runScenario({ ...request, console }), {
       directory: claimDirectory(join('runs', name.join('-')), [name, resolve(scenarioFileOf(stage))]),
       reproduce: commandFor('run', stage, result),
       shrinkFurther: `\`${commandFor('shrink', stage, result)}\``,
-      shrinking: { onRun: ({ tried }) => progress.show(`shrinking, attempt ${tried}`) },
+      shrinking: { attempts, onRun: ({ tried }) => progress.show(`shrinking, attempt ${tried}`) },
       explaining: { onReplay: (number) => progress.show(`explaining, replay ${number}`) },
     });
   } finally {
