@@ -34,8 +34,8 @@ describePage('the start page', (stage) => {
 
   it('explains a failing test, down to the source of a step', async () => {
     const { page } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
-    await page.locator('.home-report .step', { hasText: 'put charged' }).first().click();
-    expect(await page.locator('.home-report .step-details').innerText()).toContain("etcd.put('charged')");
+    await page.locator('.home-report .step', { hasText: 'get charged' }).first().click();
+    expect(await page.locator('.home-report .step-details').innerText()).toContain("etcd.get('charged')");
     await page.close();
   });
 
