@@ -6,6 +6,7 @@
  * The budget limits only optional runs. The few that verify, record and store the result are always made.
  */
 import type { RunFile } from '../trace/codec.ts';
+import { countRead } from '../trace/fingerprint.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 
@@ -33,7 +34,7 @@ const unitMin = 100_000;
 const unitEventsMax = 170_000;
 
 /** Rough costs, where an event of the simulator's own code costs 1. A boot loads the files of its program. */
-const costOf = { run: 1000, programEvent: 40, programBoot: 2000, loadedFile: 20 };
+const costOf = { run: 1000, programEvent: 40, programBoot: 2000, loadedFile: 50 };
 
 /** Counts a run's scheduler events and trace events. A runaway loop may show in only one of the two. */
 export function eventsOf({ summary }: RunInfo): number {
@@ -46,7 +47,7 @@ export function workOf({ info, trace }: RunFile): number {
   const programShare = trace.lanes.subarray(0, trace.length).filter(runsProgram).length / (trace.length || 1);
   const perEvent = 1 + programShare * costOf.programEvent;
   const boots = eventsOfKind(trace, 'boot').filter((event) => runsProgram(trace.lanes[event])).length;
-  const perBoot = costOf.programBoot + costOf.loadedFile * Object.keys(info.fingerprint ?? {}).length;
+  const perBoot = costOf.programBoot + costOf.loadedFile * countRead(info.fingerprint ?? {});
   return Math.round(costOf.run + eventsOf(info) * perEvent + boots * perBoot);
 }
 

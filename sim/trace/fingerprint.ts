@@ -22,6 +22,12 @@ export const ownBuildName = '<detcd>';
 const mixed = 'mixed';
 const namesShown = 3;
 
+/** Counts the parts that were read. How many paths were only looked up depends on where the project is. */
+export function countRead(fingerprint: Fingerprint): number {
+  return Object.values(fingerprint).filter((value) => !['missing', 'directory', 'file'].includes(value))
+    .length;
+}
+
 /** Returns what two values of one name say together. */
 export function joinValues(known: string | undefined, value: string): string {
   if (known === undefined || known === value) return value;

@@ -18,7 +18,8 @@ const vitest = [join(root, 'node_modules/vitest/vitest.mjs'), 'run'];
 
 /** Vitest would otherwise transform all of the linked package, which an installed one is spared. */
 const vitestConfig = {
-  'vitest.config.mjs': 'export default { test: { server: { deps: { external: [/dist.program.(?!vitest)/] } } } };',
+  'vitest.config.mjs':
+    'export default { test: { server: { deps: { external: [/dist.program.(?!vitest)/] } } } };',
 };
 
 /** A counter that forgets its total when it is killed. Its responses have a stack frame. */
