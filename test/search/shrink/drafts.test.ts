@@ -17,6 +17,7 @@ import { budgetFor, workOf } from '../../../sim/search/budget.ts';
 import { type RunCase, Replays } from '../../../sim/search/replays.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import type { RunFile } from '../../../sim/trace/codec.ts';
+import type { Fingerprint } from '../../../sim/trace/fingerprint.ts';
 
 /** Needs `lagMs` after a restart. With the bug, its third start logs `broken`, and it never works again. */
 const worker = ({ hasBug = true, lagMs = 0 } = {}) =>
@@ -206,4 +207,12 @@ it('replays a result on another scenario, such as the fixed one', () => {
   expect(replay(failed).violations).toHaveLength(1);
   const fixed = { ...base, ...neverBroken, machines: { app: worker({ hasBug: false }) } };
   expect(replay(failed, fixed).violations).toEqual([]);
+});
+
+it("estimates the same work wherever a program's project is", () => {
+  const { info, trace } = runScenario({ scenario: completeScenario({ ...base, ...neverBroken }), seed: '1' });
+  const lanes = info.lanes.map((lane) => ({ ...lane, kind: 'machine' as const }));
+  const workWith = (fingerprint: Fingerprint) => workOf({ info: { ...info, lanes, fingerprint }, trace });
+  expect(workWith({ '..': 'directory', '../package.json': 'missing' })).toBe(workWith({}));
+  expect(workWith({ 'app.js': '3f2a9c01be77' })).toBeGreaterThan(workWith({}));
 });
