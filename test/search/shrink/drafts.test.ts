@@ -210,7 +210,8 @@ it('replays a result on another scenario, such as the fixed one', () => {
 });
 
 it("estimates the same work wherever a program's project is", () => {
-  const { info, trace } = runScenario({ scenario: completeScenario({ ...base, ...neverBroken }), seed: '1' });
+  const scenario = completeScenario({ ...base, ...neverBroken }, 'a.ts');
+  const { info, trace } = runScenario({ scenario, seed: '1' });
   const lanes = info.lanes.map((lane) => ({ ...lane, kind: 'machine' as const }));
   const workWith = (fingerprint: Fingerprint) => workOf({ info: { ...info, lanes, fingerprint }, trace });
   expect(workWith({ '..': 'directory', '../package.json': 'missing' })).toBe(workWith({}));
