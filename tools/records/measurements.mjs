@@ -36,6 +36,29 @@ export const measurements = {
     command: 'npm run bench -- bugs programs known --cpu 20 --twins 0 --jobs 2 --json',
     view: firstFailures,
   },
+  'passing-tests': {
+    command: 'npm run bench -- verdict pass',
+    table: {
+      columns: ['Test', 'Seeds', 'CPU seconds', 'Per seed', 'Peak MB'],
+      row: /^pass\/(\w+) +(\d+) +(\S+) +(\S+) +(\S+)$/gm,
+    },
+    usesGo: true,
+  },
+  'failing-tests': {
+    command: 'npm run bench -- verdict failure',
+    table: {
+      columns: ['Test', 'Failing seed', 'CPU seconds to `FAILED`', 'To the first steps', 'To the end'],
+      row: /^failure\/(\w+) +(\d+) +(\S+) +(\S+) +(\S+)$/gm,
+    },
+    usesGo: true,
+  },
+  turmoil: {
+    command: 'npm run bench -- verdict ring',
+    table: {
+      columns: ['Simulator and tick', 'Seeds', 'Messages per seed', 'Seeds per CPU second'],
+      row: /^ring\/(\S+) +(\d+) +(\S+) +(\S+)$/gm,
+    },
+  },
   scaling: {
     command: 'npm run bench -- verdict scaling',
     table: aligned('Jobs', 'Seeds/s', 'Seeds per CPU second', 'Virtual seconds per seed', 'Peak MB'),
