@@ -12,15 +12,12 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import { readOpened } from '../../sim/files/opened_file.ts';
 import { isOwnFile } from '../../sim/load/user_code.ts';
 import { framesOf, userFrames } from '../../sim/run/world/location.ts';
-import {
-  Breakpoint,
-  expressionMsMax,
-  type LoadedSource,
-  type RawHit,
-} from '../../sim/runtimes/node/breakpoint/breakpoint.ts';
+import { Breakpoint, expressionMsMax } from '../../sim/runtimes/node/breakpoint/breakpoint.ts';
 import {
   type HitCollector,
   hitCollectors,
+  type LoadedSource,
+  type RawHit,
   type TurnBreakpoint,
 } from '../../sim/runtimes/node/breakpoint/hit_collector.ts';
 import { linkedSources, namesPath, plainSources } from '../../sim/runtimes/node/breakpoint/sources.ts';

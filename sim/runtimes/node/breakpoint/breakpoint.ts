@@ -10,29 +10,12 @@
  *     server.on('request', (request) => handle(request));        one hit, and one for each request
  */
 import type { Debugger } from 'node:inspector';
-import type { Evaluation, ValueQuestion } from '../../../trace/question.ts';
+import type { BreakpointSpec, LoadedSource, RawHit } from './hit_collector.ts';
 import { OwnInspector } from './own_inspector.ts';
 import { formatValue } from './format_value.ts';
 import { namesPath, type ScriptSources } from './sources.ts';
 
-export type BreakpointSpec = Pick<ValueQuestion, 'file' | 'line' | 'expression'>;
-
-/** A source file that a program has loaded. */
-export interface LoadedSource {
-  readonly path: string;
-  /** Whether it is a file in question, and has code on the line. */
-  readonly hasBreakpoint: boolean;
-}
-
-/** A hit, as the thread that runs the code sees it. */
-export interface RawHit {
-  readonly path: string;
-  /** A stack trace with real paths. */
-  readonly stack: string;
-  readonly evaluation: Evaluation | 'timeout';
-}
-
-/** Gets each hit. It returns whether the breakpoint stays active. */
+/** Gets each hit. It returns false to remove the breakpoint. */
 type HitListener = (path: string, evaluation: RawHit['evaluation']) => boolean;
 
 /** The wall time after which an expression counts as an endless loop. */
@@ -137,8 +120,14 @@ export class Breakpoint {
       (caller) => lineOf(caller) === lineOf(frame) && functionOf(caller) !== functionOf(frame),
     );
     if (!isCallback && !this.kept.has(functionOf(frame))) this.kept.set(functionOf(frame), id);
-    if (this.kept.get(functionOf(frame)) === id) this.setActive(this.onHit(path, this.evaluate(frame)));
-    else this.session.call('Debugger.removeBreakpoint', { breakpointId: id });
+    if (this.kept.get(functionOf(frame)) !== id) this.remove(id);
+    // An inactive breakpoint would still slow down a hot loop.
+    else if (!this.onHit(path, this.evaluate(frame))) for (const each of this.paths.keys()) this.remove(each);
+  }
+
+  private remove(breakpointId: string): void {
+    this.paths.delete(breakpointId);
+    this.session.call('Debugger.removeBreakpoint', { breakpointId });
   }
 
   private evaluate(frame: Debugger.CallFrame): RawHit['evaluation'] {

@@ -1,6 +1,23 @@
 /** The interface through which a run's Node processes get a breakpoint and report its hits. */
 import type { World } from '../../../run/world/world.ts';
-import type { BreakpointSpec, LoadedSource, RawHit } from './breakpoint.ts';
+import type { Evaluation, ValueQuestion } from '../../../trace/question.ts';
+
+export type BreakpointSpec = Pick<ValueQuestion, 'file' | 'line' | 'expression'>;
+
+/** A source file that a program has loaded. */
+export interface LoadedSource {
+  readonly path: string;
+  /** Whether it is a file in question, and has code on the line. */
+  readonly hasBreakpoint: boolean;
+}
+
+/** A hit, as the thread that runs the code sees it. */
+export interface RawHit {
+  readonly path: string;
+  /** A stack trace with real paths. */
+  readonly stack: string;
+  readonly evaluation: Evaluation | 'timeout';
+}
 
 /** The breakpoint during one turn. A thread keeps the first line that it is given. */
 export interface TurnBreakpoint extends BreakpointSpec {

@@ -2,8 +2,8 @@
  * Sets a breakpoint in the modules that programs load. A hit is reported by a system call. So it gets its
  * exact place among the trace's events, and it is dropped if a fault has ended the process before it.
  */
-import { Breakpoint, type LoadedSource, type RawHit } from '../breakpoint/breakpoint.ts';
-import type { TurnBreakpoint } from '../breakpoint/hit_collector.ts';
+import { Breakpoint } from '../breakpoint/breakpoint.ts';
+import type { LoadedSource, RawHit, TurnBreakpoint } from '../breakpoint/hit_collector.ts';
 import { linkedSources, mappedSources, plainSources, type ScriptSources } from '../breakpoint/sources.ts';
 import { awaitDebugger } from '../debugger.ts';
 import { outsideProcesses } from '../isolation.ts';
@@ -86,7 +86,9 @@ function onHit(path: string, evaluation: RawHit['evaluation']): boolean {
   try {
     return process.system.call.addHit({ path, stack, evaluation });
   } catch (error) {
-    if (error instanceof Exit) return false;
-    throw error;
+    if (!(error instanceof Exit)) throw error;
+    // The rest of this turn never happened, but later turns may hit the line.
+    breakpoint?.setActive(false);
+    return true;
   }
 }
