@@ -83,9 +83,12 @@ describe.runIf(hasGo)('a Go process', () => {
     const request = { scenario: scenarioOf({ machines: { app: probe('tick') } }), seed: '1' };
     const run = openRun({ ...request, capture: 'sources' });
     expect(run.close().info.digest).toBe(runScenario(request).info.digest);
-    expect(run.world.recorder?.sources.get(run.world.logs.eventsOf('tick')[0] ?? -1)).toEqual(
-      lineOf('the output'),
-    );
+    expect(run.world.recorder?.sources.get(run.world.logs.eventsOf('tick')[0] ?? -1)).toEqual({
+      ...lineOf('the output'),
+      stack: ['main.report', 'main.tick', 'main.main'].map((name) =>
+        expect.objectContaining({ function: name }),
+      ),
+    });
   });
 
   it('is upgraded by versions()', () => {
