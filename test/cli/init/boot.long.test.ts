@@ -163,7 +163,7 @@ it('a service that does not boot gets a test, its error and all obstacles', () =
     expect(out).toMatch(part);
 });
 
-it("a service that needs Prisma's native engine is told to change the project, and not the test", () => {
+it("the error about Prisma's native engine suggests a change to the project, and not to the test", () => {
   const dependencies = { '@prisma/client': '4' };
   const { code, out } = initIn(program(exitUnless('false', 'Add binaryTargets'), {}, { dependencies }));
   expect(out).toMatch(/Add binaryTargets\n.*adapter-pg.*engineType.*schema\.prisma/);
