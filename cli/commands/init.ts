@@ -97,10 +97,13 @@ function writeForSomeRunner(plan: TestPlan, target: TestTarget): WrittenTest {
   let reasons: readonly string[] = [
     `${target.runner} would run the project's setup files outside the simulation.`,
   ];
-  if (!hasSetupFiles(application, target)) {
+  const isInstalled = (name: string): boolean => directory.findPackage(name) !== undefined;
+  if (isInstalled('detcd') && !isInstalled(target.runner.toLowerCase()))
+    reasons = [`${target.runner} is not installed.`];
+  else if (!hasSetupFiles(application, target)) {
     const restoreConfig = saveConfig(directory);
     const written = writeAndLoad(plan, target);
-    if (written.isLoaded || directory.findPackage('detcd') === undefined) return written;
+    if (written.isLoaded || !isInstalled('detcd')) return written;
     restoreConfig();
     rmSync(directory.resolve(target.path));
     reasons = written.notes;

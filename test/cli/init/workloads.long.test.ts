@@ -64,6 +64,13 @@ it.each([
   expect(readFileSync(join(folder, 'vitest.config.mjs'), 'utf8').includes('detcd()')).toBe(hasPlugin);
 });
 
+it('writes a test for node:test if the runner is not installed', () => {
+  const folder = directoryWith(service({ 'server.js': httpServer() }, { devDependencies: { vitest: '*' } }));
+  installIn(folder);
+  const { code, out } = detcdIn(folder, 'init');
+  expect([code, out]).toEqual([0, expect.stringMatching(/^vitest is not installed\.\nWrote detcd-test/m)]);
+});
+
 it.each<[Files, string]>([
   [{}, 'lacks the package detcd'],
   [{ 'node_modules/detcd/package.json': {}, 'node_modules/detcd/index.js': '' }, 'SyntaxError'],
