@@ -19,7 +19,8 @@ export function summarizePass(results: readonly SwarmResult[]): string {
   const countGoals = (of: (result: SwarmResult) => readonly string[]): number =>
     new Set(results.flatMap((result) => of(result).map((goal) => `${result.scenario} ${goal}`))).size;
   const goals = countGoals(({ reached, missed }) => [...reached, ...missed]);
-  const operations = results.reduce((sum, result) => sum + result.operations, 0);
+  // `operations` includes the programs' own calls, which would overstate what the workload has tested.
+  const operations = results.reduce((sum, run) => sum + (run.service?.attempts ?? run.operations), 0);
   const empty = alwaysEmptySources(activities);
   const parts = [
     plural(operations, 'operation'),

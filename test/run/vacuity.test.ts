@@ -300,3 +300,11 @@ it('the summary of a pass counts faults by family, without their repairs', () =>
     "0 operations, 12 faults (crash 6, network 3, partition 3), 1 of 2 goals reached; always empty: logs('dwon')",
   );
 });
+
+it("the summary of a pass counts the workload's operations, without the programs' own calls", () => {
+  const service = { attempts: 4, served: 3, outages: 0, longestOutageNs: 0, medianLatencyNs: 1 };
+  const results = resultsOf({ machines: { app: callback(() => ({})) }, durationMs: 100 });
+  expect(summarizePass(results.map((run) => ({ ...run, operations: 50, service })))).toMatch(
+    /^12 operations/,
+  );
+});
