@@ -1,5 +1,5 @@
 /**
- * Open-source applications for which `detcd init` writes a test, which then runs unedited. They were chosen
+ * Open-source applications for which `detcd init` writes a test, which then runs. They were chosen
  * before any was tried. Each is fetched at its first use.
  */
 import { spawnSync } from 'node:child_process';
@@ -14,6 +14,8 @@ import { fail, root } from '../setup.mjs';
  * @property {string} version
  * @property {string} store
  * @property {boolean} [isGo]
+ * @property {{ options: object, port: number }} [edit] The options of `node()` that a user must add, because
+ *   `init` does not invent a required flag or file, and the port that it could not learn without them.
  * @property {string} [finding] The reason why a seed fails.
  */
 /** @typedef {{ boots: boolean, verdict?: string }} ApplicationResult */
@@ -27,11 +29,26 @@ export const applications = [
     finding:
       'each start rewrites the list of applied migrations in place. A power loss then leaves it empty, so the migrations run again, and every later start fails',
   },
-  { name: 'laravel-echo-server', version: '1.6.3', store: 'Redis' },
+  {
+    name: 'laravel-echo-server',
+    version: '1.6.3',
+    store: 'Redis',
+    edit: { options: { files: { 'laravel-echo-server.json': '{}' } }, port: 6001 },
+  },
   { name: 'miniflux.app/v2', version: 'v2.3.5', store: 'Postgres', isGo: true },
-  { name: 'parse-server', version: '9.12.0', store: 'Postgres' },
+  {
+    name: 'parse-server',
+    version: '9.12.0',
+    store: 'Postgres',
+    edit: { options: { args: ['--appId', 'app', '--masterKey', 'key'] }, port: 1337 },
+  },
   { name: 'redis-commander', version: '0.9.0', store: 'Redis' },
-  { name: 'soul-cli', version: '0.8.2', store: 'SQLite' },
+  {
+    name: 'soul-cli',
+    version: '0.8.2',
+    store: 'SQLite',
+    edit: { options: { args: ['-d', 'app.db'] }, port: 8000 },
+  },
   {
     name: 'unleash-server',
     version: '8.2.0',
@@ -126,9 +143,15 @@ export function testApplication(application) {
     fs.rmSync(join(cwd, name), { recursive: true, force: true });
   fs.mkdirSync(join(cwd, 'runs'));
   link('detcd', root);
-  if (runNode([join(root, 'cli/detcd.mjs'), 'init']) !== 0) return { boots: false };
+  const boots = runNode([join(root, 'cli/detcd.mjs'), 'init']) === 0;
+  const edit = boots ? undefined : application.edit;
+  if (!boots && edit === undefined) return { boots };
   const [testFile = ''] = testFiles.filter((name) => fs.existsSync(join(cwd, name)));
-  const source = fs.readFileSync(join(cwd, testFile), 'utf8');
+  let source = fs.readFileSync(join(cwd, testFile), 'utf8');
+  if (edit !== undefined)
+    source = source
+      .replace('ready:', `...${JSON.stringify(edit.options)}, ready:`)
+      .replaceAll('3000', `${edit.port}`);
   const usesVitest = source.includes('detcd/vitest');
   if (usesVitest) link('vitest', join(root, 'node_modules/vitest'));
   const runner = usesVitest ? ['node_modules/vitest/vitest.mjs', 'run'] : ['--test'];
@@ -138,7 +161,8 @@ export function testApplication(application) {
     join(cwd, testFile),
     source.replace('shrinkAttempts: 0,', '').replace(/seeds: \d+,\s+timeMs: \d+,/, limits),
   );
-  if (runNode([...runner, testFile]) === 0) return { boots: true, verdict: 'passes' };
+  if (runNode([...runner, testFile]) === 0) return { boots, verdict: 'passes' };
+  if (/\bINCONCLUSIVE\b/.test(fs.readFileSync(logPath, 'utf8'))) return { boots, verdict: 'inconclusive' };
   const results = fs
     .readdirSync(join(cwd, 'runs'), { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('results.jsonl'))
@@ -151,7 +175,7 @@ export function testApplication(application) {
     );
   const [failed] = results.filter(({ failures }) => failures?.length > 0).sort((a, b) => a.seed - b.seed);
   return {
-    boots: true,
+    boots,
     verdict: failed ? `seed ${failed.seed} violates \`${failed.failures[0].id}\`` : 'no verdict',
   };
 }

@@ -36,12 +36,16 @@ const row = (...columns) => `| ${columns.join(' | ')} |`;
 
 /** @param {ApplicationResults} results */
 function formatApplications(results) {
-  const rows = applications.map(({ name, version, store }) => {
+  const rows = applications.map(({ name, version, store, edit }) => {
     const { boots, verdict = '-' } = results[name] ?? {};
     return row(
       `\`${name}\` ${version}`,
       store,
-      boots === undefined ? 'not run' : boots ? 'yes' : '**no**',
+      boots === undefined
+        ? 'not run'
+        : boots
+          ? 'yes'
+          : `**no**${edit ? `: it needs \`${Object.keys(edit.options).join()}\`` : ''}`,
       verdict,
     );
   });
@@ -49,8 +53,8 @@ function formatApplications(results) {
   return `## Applications
 
 [\`detcd init\`](init.md) runs in the published package of each application, on Node ${applicationsNodeMajor}. The first ${seedCount} seeds of
-its test then run with faults. The workload has no credentials, so it reaches only a few routes. The findings
-below were not reproduced without detcd.
+its test then run with faults. The workload has no credentials, so it reaches only a few routes. A test
+that reaches no data is inconclusive. The findings below were not reproduced without detcd.
 
 ${[row('Application', 'Store', 'Boots unedited', 'Verdict'), row('-', '-', '-', '-'), ...rows].join('\n')}
 
