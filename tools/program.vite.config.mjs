@@ -69,6 +69,7 @@ const bundled = [
   'marked',
   'highlight.js',
   'seedrandom',
+  '@ioredis/commands',
   'shell-quote',
   'sorted-btree',
   '@bcoe/v8-coverage',

@@ -122,6 +122,15 @@ describe('a pass', () => {
     expect(verdictFor(['/login']).outcome).toBe('passed');
   });
 
+  it('is not earned by the writes of a restart', () => {
+    const source = server.replace('const routes', "insert('audit', 'started'); const routes");
+    const nemesis = (own: Nemesis) => own.bounce('api', 100);
+    expect(verdictFor(['/health'], { nemesis }, source).reasons).toMatchObject([
+      { id: 'workload/uses-data' },
+    ]);
+    expect(verdictFor(['/notes/1'], { nemesis }, source).outcome).toBe('passed');
+  });
+
   it.each([[['/health']], [['/login', '/health', '/locked']], [['/swallowed']]])(
     'is not earned by %j',
     (paths) => {

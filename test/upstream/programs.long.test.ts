@@ -83,6 +83,8 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
     expect(violations[0]?.evidence).toHaveLength(2);
     const { info } = runProgram(writeOnce, powerLoss);
     expect([info.summary.crashes, statusesOf(info, ...storeChecks)]).toEqual([1, ['passed', 'passed']]);
+    // detcd's final read must not earn a pass for a program that never uses etcd.
+    expect(info.activity?.exercised).toMatchObject({ written: ['key'], read: [] });
   });
 
   it("includes the JSON gateway's calls, the workload's, and those of a user", () => {

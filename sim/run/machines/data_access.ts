@@ -38,6 +38,8 @@ export interface IssuedStatement {
   readonly order: number;
   /** Null if no request caused it. Undefined if the runtime cannot tell. */
   readonly request: ServedRequest | null | undefined;
+  /** Whether its program was not ready yet, as during a migration. */
+  readonly isAtStart: boolean;
   /** Whether it has left no transaction open. */
   endsTransaction: boolean;
 }
@@ -88,6 +90,8 @@ export class DataAccess {
   readonly databases = new Set<string>();
   /** By pattern, such as `session:*`: the last time of each kind of access. */
   readonly keys = new Map<string, Partial<Record<AccessKind, number>>>();
+  /** The running processes whose readiness condition has not held yet. */
+  readonly starting = new Set<ProcessHost>();
   statementCount = 0;
   transactionCount = 0;
   private readonly clock: Clock;
@@ -96,8 +100,17 @@ export class DataAccess {
     this.clock = clock;
   }
 
-  /** Records an access. Only a key's first word is kept, because the rest is data and may be a credential. */
-  noteKey(key: string, kind: AccessKind): void {
+  /** Whether a program on the named machine is starting. It then uses data whatever the workload does. */
+  isStarting(name: string): boolean {
+    return [...this.starting].some(({ world, machine }) => world.nameOf(machine.number) === name);
+  }
+
+  /**
+   * Records an access by the named machine. Only a key's first word is kept, because the rest is data and may
+   * be a credential.
+   */
+  noteKey(client: string, key: string, kind: AccessKind): void {
+    if (this.isStarting(client)) return;
     const [prefix = ''] = /^[/{]?[a-z]{1,16}(?:[:/._}-]|$|(?=\d+$))/i.exec(key) ?? [];
     const pattern = prefix === key ? key : `${prefix}*`;
     this.keys.set(pattern, { ...this.keys.get(pattern), [kind]: this.clock.nowNs });

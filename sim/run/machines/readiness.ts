@@ -14,6 +14,7 @@ import { wholeNumber } from '../../base/input.ts';
 import { msg } from '../../base/message.ts';
 import { withoutColours } from '../../trace/log_formats.ts';
 import { isWildcard, type SocketAddress } from '../../world/ports.ts';
+import { dataAccessOf } from './data_access.ts';
 import { type HttpTarget, parseHttpUrl, startExchange } from './http_exchange.ts';
 import { ProcessHost } from './process.ts';
 
@@ -87,6 +88,8 @@ export class Readiness {
     this.host = host;
     this.condition = condition;
     this.target = 'url' in condition ? parseHttpUrl(condition.url) : null;
+    const starting = dataAccessOf(host.world).starting.add(host);
+    host.onEnd(() => starting.delete(host));
   }
 
   /** The TCP ports that the process and its descendants listen on now. */
@@ -135,6 +138,7 @@ export class Readiness {
   private reach(): void {
     if (this.wasReached) return;
     this.wasReached = true;
+    dataAccessOf(this.host.world).starting.delete(this.host);
     this.host.world.addServiceEvent(this.host.machine.number, msg('ready/reached', 'becomes ready'));
   }
 

@@ -51,7 +51,17 @@ export class SqlSession implements SqlConnection {
     const { host, request } = this;
     const call = new TracedCall(host, describe(text), { sql: facts, ...link });
     const [atNs, order] = [host.world.scheduler.nowNs, dataAccessOf(host.world).statementCount++];
-    const statement = { facts, call, request, atNs, order, event: call.event, endsTransaction: false };
+    const isAtStart = dataAccessOf(host.world).starting.has(host.root);
+    const statement = {
+      facts,
+      call,
+      request,
+      atNs,
+      order,
+      isAtStart,
+      event: call.event,
+      endsTransaction: false,
+    };
     this.statements.push(statement);
     return statement;
   }

@@ -27,7 +27,7 @@ interface Access {
 const writingRoute = /^(?:POST|PUT|PATCH|DELETE) /;
 const namesShown = 3;
 
-/** Returns what a run has exercised after its boot and its setup. */
+/** Returns what a run has exercised after its boot and its setup, apart from its programs' restarts. */
 export function findExercised(
   world: World,
   attempts: readonly Attempt[],
@@ -43,7 +43,7 @@ export function findExercised(
     some.flatMap(({ route, input }) => route?.name ?? classify(input) ?? []);
   const accesses = [
     ...transactions
-      .filter(({ statements }) => statements[0].atNs >= startNs)
+      .filter(({ statements: [first] }) => first.atNs >= startNs && !first.isAtStart)
       .flatMap((each) => tableAccessesOf(each, servers.has(each.connection.host.machine))),
     ...keyAccessesOf(world, startNs),
   ];

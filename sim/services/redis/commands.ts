@@ -3,6 +3,7 @@
  * call, from the write that completes the command to the read that completes its reply. A client of the
  * workload has its own operations in the trace, so only the keys of its commands are noted.
  */
+import { exists, getKeyIndexes, hasFlag } from '@ioredis/commands';
 import { abridge } from '../../explain/action.ts';
 import { describeCommand, describeResp } from '../../explain/resp.ts';
 import {
@@ -19,12 +20,10 @@ import { descriptionLengthMax, TracedCall } from '../../run/machines/traced_call
 import type { SocketAddress } from '../../world/ports.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 
-/** The commands that name no key. */
-const connectionVerbs =
-  /^(?:auth|client|cluster|command|config|echo|function|hello|info|ping|role|script|select|sentinel)$/;
-/** The commands that change their first key. A script counts as one. */
-const writingVerbs =
-  /set|del|add|push|pop|incr|decr|rem|move|store|trim|insert|append|unlink|expire(?:at)?$|^(?:eval(?:sha)?|fcall)$/;
+/** A script counts as a write of its first key. */
+const scriptVerbs = new Set(['eval', 'evalsha', 'fcall']);
+/** These use data without naming a key. */
+const keylessVerbs = new Set(['keys', 'scan', 'publish']);
 
 /** Traces the commands that the process `client` sends from its local `port`. */
 export class CommandTap implements ConnectionTap {
@@ -66,10 +65,15 @@ export class CommandTap implements ConnectionTap {
 
   private noteKey(command: readonly RespValue[], hasFailed: boolean): void {
     const verb = verbOf(command);
-    // A script and the number of its keys precede them.
-    const key = command[/^(?:eval|fcall)/.test(verb) ? 3 : 1];
-    if (typeof key !== 'string' || connectionVerbs.test(verb)) return;
+    if (!exists(verb)) return;
+    const args = command.slice(1).filter((each) => typeof each === 'string');
+    // `getKeyIndexes` allocates as many keys as a command claims to have, even if Redis has rejected it.
+    const bounded = args.map((each) => (Number(each) > args.length ? args.length : each));
+    const key = keylessVerbs.has(verb) ? '*' : args[getKeyIndexes(verb, bounded)[0] ?? -1];
+    if (key === undefined) return;
+    const { world, machine } = this.client;
     const write = hasFailed ? 'failedWrite' : 'write';
-    dataAccessOf(this.client.world).noteKey(key, writingVerbs.test(verb) ? write : 'read');
+    const kind = hasFlag(verb, 'write') || scriptVerbs.has(verb) ? write : 'read';
+    dataAccessOf(world).noteKey(world.nameOf(machine.number), key, kind);
   }
 }

@@ -63,12 +63,25 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
   it('lists the patterns of the keys that a program has used', () => {
     const body = `await sleep(200); const send = connect('cache');
       await send('PING', 'x'); await send('SET', 'session:secret', 'a'); await send('GET', 'user7');
-      await send('INCRBY', 'n', 'x');`;
+      await send('INCRBY', 'n', 'x'); await send('MODULE', 'LIST'); await send('EVAL', 'x', 1e12);
+      await send('XREAD', 'STREAMS', 'jobs', 0); await send('SUBSCRIBE', 'news');`;
     expect(simulate({}, body, () => null).info.activity?.exercised).toMatchObject({
       written: ['session:*'],
-      read: ['user*'],
+      read: ['jobs', 'user*'],
       failedWrites: ['n'],
     });
+  });
+
+  it('does not list the keys that a program uses at each start', () => {
+    const body = `const send = connect('cache'); await send('INCR', 'starts'); console.log('up');
+      await sleep(200); await send('GET', 'user');`;
+    const { info, logs } = simulated(programOf(body), (program) => ({
+      machines: { cache: redis(), app: program('app.cjs', { ready: { log: 'up' } }) },
+      durationMs: 2000,
+      nemesis: (nemesis) => nemesis.bounce('app', 100),
+    }));
+    expect(logs.filter(({ text }) => text === 'up')).toHaveLength(2);
+    expect(info.activity?.exercised).toMatchObject({ written: [], read: ['user'] });
   });
 
   it('has one outage while it is paused', () => {

@@ -34,6 +34,8 @@ interface Arrival {
   /** The trace event that delivered it. */
   readonly event: number;
   readonly token: ByteString | undefined;
+  /** Set if detcd itself has sent it, so that it is no part of what the programs exercise. */
+  readonly isInspection?: true;
 }
 
 /** Records the calls that programs make to the members of one cluster. */
@@ -69,7 +71,10 @@ export class ProgramRecorder {
    * Records the start of a call, and returns a function that records its response. If that function is never
    * called, the outcome is unknown.
    */
-  begin(request: ClientRequest, { id, client, event, token }: Arrival): (response: ClientResponse) => void {
+  begin(
+    request: ClientRequest,
+    { id, client, event, token, isInspection }: Arrival,
+  ): (response: ClientResponse) => void {
     const {
       history,
       world: { scheduler },
@@ -106,9 +111,9 @@ export class ProgramRecorder {
       call.returnSequence = history.nextSequence();
       call.outcome = classify(request, response);
       const write = response.kind === 'error' ? 'failedWrite' : 'write';
-      if (isRequestOp(request))
+      if (isRequestOp(request) && !isInspection)
         for (const { key, isWrite } of keysOf(request, response))
-          this.access?.noteKey(key, isWrite ? write : 'read');
+          this.access?.noteKey(client, key, isWrite ? write : 'read');
       if (request.kind === 'authenticate' && response.kind === 'authenticate')
         this.usersByToken.set(response.authenticate.token, request.authenticate);
     };

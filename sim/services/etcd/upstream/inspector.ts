@@ -215,6 +215,7 @@ export class UpstreamInspector implements ClusterInspector {
     const complete = programCalls.recorder.begin(request, {
       id: world.shared.nextOperationId(),
       client: 'detcd',
+      isInspection: true,
       event: world.shared.addEvent('note', `n${machine.number} receives the final read of all keys`),
       token: undefined,
     });
