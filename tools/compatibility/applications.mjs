@@ -27,7 +27,7 @@ export const applications = [
     version: '26.9.0',
     store: 'SQLite',
     finding:
-      'each start rewrites the list of applied migrations in place. A power loss then leaves it empty, so the migrations run again, and every later start fails',
+      'each start rewrites the list of applied migrations in place, without an fsync. A power loss then loses it, so the migrations run again, and every later start fails',
   },
   {
     name: 'laravel-echo-server',
