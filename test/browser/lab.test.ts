@@ -25,6 +25,8 @@ describePage('a stage of the lab', (stage) => {
     const { page, errors } = await stage.browser.open(/http\S+/.exec(output)?.[0] ?? '', {
       reducedMotion: 'reduce',
     });
+    // The run opens paused, possibly during an election.
+    await page.getByRole('button', { name: /^Play/ }).click();
     await page.locator('.ring-machines [aria-label*=": leader term"]').first().waitFor();
     expect(errors).toEqual([]);
     await page.close();

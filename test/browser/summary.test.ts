@@ -55,7 +55,7 @@ describePage('the first screen of a passing run', (stage) => {
     const page = await open();
     const box = await page.locator('.lane-label.of-chart').first().boundingBox();
     await page.mouse.move(300, (box?.y ?? 0) + 10);
-    expect(await page.locator('.tooltip').innerText()).toMatch(/Operations in \d+ ms: \d+ succeeded/);
+    expect(await page.locator('.tooltip').innerText()).toMatch(/In \d+ ms: \d+ served, \d+ not served/);
     await page.close();
   });
 
