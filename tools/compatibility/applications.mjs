@@ -33,7 +33,10 @@ export const applications = [
     name: 'laravel-echo-server',
     version: '1.6.3',
     store: 'Redis',
-    edit: { options: { files: { 'laravel-echo-server.json': '{}' } }, port: 6001 },
+    edit: {
+      options: { files: { 'laravel-echo-server.json': '{ "databaseConfig": { "redis": {} } }' } },
+      port: 6001,
+    },
   },
   { name: 'miniflux.app/v2', version: 'v2.3.5', store: 'Postgres', isGo: true },
   {
@@ -162,7 +165,8 @@ export function testApplication(application) {
     source.replace('shrinkAttempts: 0,', '').replace(/seeds: \d+,\s+timeMs: \d+,/, limits),
   );
   if (runNode([...runner, testFile]) === 0) return { boots, verdict: 'passes' };
-  if (/\bINCONCLUSIVE\b/.test(fs.readFileSync(logPath, 'utf8'))) return { boots, verdict: 'inconclusive' };
+  if (fs.readFileSync(logPath, 'utf8').includes(`inconclusive after ${seedCount} seeds`))
+    return { boots, verdict: 'inconclusive' };
   const results = fs
     .readdirSync(join(cwd, 'runs'), { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('results.jsonl'))

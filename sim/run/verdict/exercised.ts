@@ -89,7 +89,9 @@ export function findUnusedData(runs: readonly Activity[]) {
   const { routes, failedRoutes, read, written, failedWrites, databases } = sumExercised(
     runs.flatMap(({ exercised }) => exercised ?? []),
   );
-  if (routes.length === 0 || written.length > 0) return [];
+  // A route that only returns 404 is served, so no other rule notices that it has missed the database.
+  const requested = databases.length === 0 ? routes : [...routes, ...failedRoutes];
+  if (requested.length === 0 || written.length > 0) return [];
   const refused = failedRoutes.filter((route) => writingRoute.test(route));
   // With a database, a POST that succeeds and writes nothing, such as a login, does not count as a write.
   const mayHaveWrittenElsewhere = databases.length === 0 && routes.some((route) => writingRoute.test(route));
@@ -105,7 +107,7 @@ export function findUnusedData(runs: readonly Activity[]) {
   const reason = msg(
     'earned/no-data',
     'the workload ({routes}) never reached a table or a key in {databases}. Add requests that use data: your own tests with tests(), an `openApi` document, or a workload that logs in and writes',
-    { routes: routes.slice(0, namesShown), databases },
+    { routes: requested.slice(0, namesShown), databases },
   );
   return [{ id: usesData.id, ...reason }];
 }

@@ -72,8 +72,10 @@ it('is inconclusive if the server never calls its database', { tags: 'slow' }, (
     return infoOf(scenario).verdict.checks.flatMap(({ id, status }) => (status === 'unknown' ? id : []));
   };
   expect(undecidedFor('')).toEqual(['workload/uses-data']);
+  expect(undecidedFor('response.statusCode = 404')).toEqual(['workload/uses-data']);
   const put = `fetch('http://etcd:2379/v3/kv/put', { method: 'POST', body: '{"key":"YQ=="}' })`;
   expect(undecidedFor(put)).toEqual([]);
+  expect(undecidedFor(`${put.replace('kv/put', 'kv/range')}; response.statusCode = 404`)).toEqual([]);
 });
 
 describe('a correct server passes', () => {
