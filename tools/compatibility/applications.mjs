@@ -33,6 +33,8 @@ export const applications = [
     name: 'laravel-echo-server',
     version: '1.6.3',
     store: 'Redis',
+    finding:
+      'if Redis is down for the first ten seconds after a start, the failed subscription causes an unhandled rejection',
     edit: {
       options: { files: { 'laravel-echo-server.json': '{ "databaseConfig": { "redis": {} } }' } },
       port: 6001,
