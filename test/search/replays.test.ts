@@ -115,8 +115,9 @@ describe('an event storm', () => {
     expect(
       [late, []].map((faultSchedule) => replays.run({ ...caseOf(file.info), faultSchedule }).outcome),
     ).toMatchObject([
-      { verdict: null, events: 250_001 },
-      { verdict: null, events: 5_000_001 },
+      // The work is the events and the fixed cost of a run.
+      { verdict: null, work: 250_001 + 1000 },
+      { verdict: null, work: 5_000_001 + 1000 },
     ]);
   });
 
