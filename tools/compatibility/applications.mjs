@@ -167,18 +167,20 @@ export function testApplication(application) {
     source.replace('shrinkAttempts: 0,', '').replace(/seeds: \d+,\s+timeMs: \d+,/, limits),
   );
   if (runNode([...runner, testFile]) === 0) return { boots, verdict: 'passes' };
-  if (fs.readFileSync(logPath, 'utf8').includes(`inconclusive after ${seedCount} seeds`))
-    return { boots, verdict: 'inconclusive' };
-  const results = fs
-    .readdirSync(join(cwd, 'runs'), { recursive: true, encoding: 'utf8' })
-    .filter((path) => path.endsWith('results.jsonl'))
-    .flatMap((path) =>
-      fs
-        .readFileSync(join(cwd, 'runs', path), 'utf8')
-        .trim()
-        .split('\n')
-        .map((line) => JSON.parse(line)),
-    );
+  /** @param {string} suffix */
+  const readJsonLines = (suffix) =>
+    fs
+      .readdirSync(join(cwd, 'runs'), { recursive: true, encoding: 'utf8' })
+      .filter((path) => path.endsWith(suffix))
+      .flatMap((path) =>
+        fs
+          .readFileSync(join(cwd, 'runs', path), 'utf8')
+          .trim()
+          .split('\n'),
+      )
+      .map((line) => JSON.parse(line));
+  if (readJsonLines('.outcome').at(-1)?.status === 'inconclusive') return { boots, verdict: 'inconclusive' };
+  const results = readJsonLines('results.jsonl');
   const [failed] = results.filter(({ failures }) => failures?.length > 0).sort((a, b) => a.seed - b.seed);
   return {
     boots,

@@ -54,7 +54,8 @@ function formatApplications(results) {
 
 [\`detcd init\`](init.md) runs in the published package of each application, on Node ${applicationsNodeMajor}. The first ${seedCount} seeds of
 its test then run with faults. The workload has no credentials, so it reaches only a few routes. A test
-that reaches no data is inconclusive. The findings below were not reproduced without detcd.
+that reaches no data is inconclusive. A test that does not boot gets the option in the table and the right port.
+The findings below were not reproduced without detcd.
 
 ${[row('Application', 'Store', 'Boots unedited', 'Verdict'), row('-', '-', '-', '-'), ...rows].join('\n')}
 
