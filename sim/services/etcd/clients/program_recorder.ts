@@ -13,7 +13,7 @@ import type { WatchEvent, WatchRequest, WatchResponse } from '../../../../core/a
 import type { ByteString } from '../../../../core/base/bytes.ts';
 import type { Outcome } from '../../../../core/client/api.ts';
 import { isReadOnly } from '../../../../core/client/calls.ts';
-import { type DataAccess, dataAccessOf } from '../../../run/machines/data_access.ts';
+import { dataAccessOf } from '../../../run/machines/data_access.ts';
 import type { CheckReport } from '../../../run/scenario/service.ts';
 import { isAboutAuth } from '../checkers/auth.ts';
 import { isCheckedRequest, watchResponseKind } from '../checkers/history/etcd_history.ts';
@@ -44,13 +44,10 @@ export class ProgramRecorder {
   /** By operation id: the trace event that delivered the request. */
   private readonly arrivals = new Map<number, number>();
   private readonly usersByToken = new Map<ByteString | undefined, RecordedCall['user']>();
-  private readonly access: DataAccess | null;
 
-  /** `access` is null for an operator's calls, which are no part of what the programs exercise. */
-  constructor(cluster: RecordedCluster, access: DataAccess | null = dataAccessOf(cluster.world)) {
+  constructor(cluster: RecordedCluster) {
     this.cluster = cluster;
-    this.access = access;
-    access?.databases.add('etcd');
+    dataAccessOf(cluster.world).databases.add('etcd');
   }
 
   /**
@@ -113,7 +110,7 @@ export class ProgramRecorder {
       const write = response.kind === 'error' ? 'failedWrite' : 'write';
       if (isRequestOp(request) && !isInspection)
         for (const { key, isWrite } of keysOf(request, response))
-          this.access?.noteKey(client, key, isWrite ? write : 'read');
+          dataAccessOf({ scheduler }).noteKey(client, key, isWrite ? write : 'read');
       if (request.kind === 'authenticate' && response.kind === 'authenticate')
         this.usersByToken.set(response.authenticate.token, request.authenticate);
     };

@@ -94,9 +94,9 @@ export class Operator implements OperatorCommands {
   private recordBackup(contents: StoreContents): Backup {
     const { history, world, era } = this.cluster;
     const { revision, kvs } = contents;
-    const complete = new ProgramRecorder(this.cluster, null).begin(
+    const complete = new ProgramRecorder(this.cluster).begin(
       { kind: 'range', range: { key: endOfKeys, range_end: endOfKeys, serializable: true } },
-      { id: history.nextId(), client: 'backup', event: -1, token: undefined },
+      { id: history.nextId(), client: 'backup', event: -1, token: undefined, isInspection: true },
     );
     const header = { cluster_id: 0n, member_id: 0n, raft_term: 0, revision };
     complete({ kind: 'range', range: { header, kvs, count: kvs.length, more: false } });
