@@ -38,8 +38,8 @@ export interface IssuedStatement {
   readonly order: number;
   /** Null if no request caused it. Undefined if the runtime cannot tell. */
   readonly request: ServedRequest | null | undefined;
-  /** Whether its program was not ready yet, as during a migration. */
-  readonly isAtStart: boolean;
+  /** The result of `isInService` when it was issued. */
+  readonly wasInService: boolean;
   /** Whether it has left no transaction open. */
   endsTransaction: boolean;
 }
@@ -81,6 +81,14 @@ export function dataAccessOf({ scheduler }: { readonly scheduler: Clock }): Data
   return getOrInsert(records, scheduler, () => new DataAccess(scheduler));
 }
 
+/**
+ * Whether a process is ready and has not been told to stop. At other times it uses data whatever the workload
+ * does: for a migration, a readiness probe or a shutdown.
+ */
+export function isInService({ root, isTerminating }: ProcessHost): boolean {
+  return root.readiness?.holds !== false && !isTerminating;
+}
+
 /** The data that the programs of one run have used. */
 export class DataAccess {
   readonly requests: ServedRequest[] = [];
@@ -90,8 +98,8 @@ export class DataAccess {
   readonly databases = new Set<string>();
   /** By pattern, such as `session:*`: the last time of each kind of access. */
   readonly keys = new Map<string, Partial<Record<AccessKind, number>>>();
-  /** The running processes whose readiness condition has not held yet. */
-  readonly starting = new Set<ProcessHost>();
+  /** The running processes that have a readiness condition. */
+  readonly gated = new Set<ProcessHost>();
   statementCount = 0;
   transactionCount = 0;
   private readonly clock: Clock;
@@ -100,17 +108,17 @@ export class DataAccess {
     this.clock = clock;
   }
 
-  /** Whether a program on the named machine is starting. It then uses data whatever the workload does. */
-  isStarting(name: string): boolean {
-    return [...this.starting].some(({ world, machine }) => world.nameOf(machine.number) === name);
+  /** `isInService` for a server that knows its client's machine, but not the process. */
+  isMachineInService(name: string): boolean {
+    return [...this.gated].every(
+      (host) => host.world.nameOf(host.machine.number) !== name || isInService(host),
+    );
   }
 
-  /**
-   * Records an access by the named machine. Only a key's first word is kept, because the rest is data and may
-   * be a credential.
-   */
-  noteKey(client: string, key: string, kind: AccessKind): void {
-    if (this.isStarting(client)) return;
+  /** Records an access. Only a key's first word is kept, because the rest is data and may be a credential. */
+  noteKey(key: string, { isWrite, hasFailed }: { isWrite: boolean; hasFailed: boolean }): void {
+    if (hasFailed && !isWrite) return;
+    const kind: AccessKind = hasFailed ? 'failedWrite' : isWrite ? 'write' : 'read';
     const [prefix = ''] = /^[/{]?[a-z]{1,16}(?:[:/._}-]|$|(?=\d+$))/i.exec(key) ?? [];
     const pattern = prefix === key ? key : `${prefix}*`;
     this.keys.set(pattern, { ...this.keys.get(pattern), [kind]: this.clock.nowNs });

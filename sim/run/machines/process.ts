@@ -173,6 +173,8 @@ interface ProcessIdentity {
 interface ReadinessObserver {
   /** Whether the condition has held since the process started. */
   readonly wasReached: boolean;
+  /** Whether it holds now. */
+  readonly holds: boolean;
   onListen(owner: ProcessHost, port: SocketAddress['port'], ip: string): void;
   onLog(text: string): void;
 }

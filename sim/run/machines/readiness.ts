@@ -88,8 +88,8 @@ export class Readiness {
     this.host = host;
     this.condition = condition;
     this.target = 'url' in condition ? parseHttpUrl(condition.url) : null;
-    const starting = dataAccessOf(host.world).starting.add(host);
-    host.onEnd(() => starting.delete(host));
+    const gated = dataAccessOf(host.world).gated.add(host);
+    host.onEnd(() => gated.delete(host));
   }
 
   /** The TCP ports that the process and its descendants listen on now. */
@@ -138,7 +138,6 @@ export class Readiness {
   private reach(): void {
     if (this.wasReached) return;
     this.wasReached = true;
-    dataAccessOf(this.host.world).starting.delete(this.host);
     this.host.world.addServiceEvent(this.host.machine.number, msg('ready/reached', 'becomes ready'));
   }
 

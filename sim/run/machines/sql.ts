@@ -10,7 +10,7 @@
  */
 import { msg } from '../../base/message.ts';
 import { formatSqlResult, type LockWait, type SqlFacts, type SqlResult } from '../../trace/sql.ts';
-import { dataAccessOf, type IssuedStatement, type SqlConnection } from './data_access.ts';
+import { dataAccessOf, isInService, type IssuedStatement, type SqlConnection } from './data_access.ts';
 import type { ProcessHost } from './process.ts';
 import { TracedCall } from './traced_call.ts';
 
@@ -51,14 +51,13 @@ export class SqlSession implements SqlConnection {
     const { host, request } = this;
     const call = new TracedCall(host, describe(text), { sql: facts, ...link });
     const [atNs, order] = [host.world.scheduler.nowNs, dataAccessOf(host.world).statementCount++];
-    const isAtStart = dataAccessOf(host.world).starting.has(host.root);
     const statement = {
       facts,
       call,
       request,
       atNs,
       order,
-      isAtStart,
+      wasInService: isInService(host),
       event: call.event,
       endsTransaction: false,
     };

@@ -27,7 +27,7 @@ interface Access {
 const writingRoute = /^(?:POST|PUT|PATCH|DELETE) /;
 const namesShown = 3;
 
-/** Returns what a run has exercised after its boot and its setup, apart from its programs' restarts. */
+/** Returns what a run has exercised after its boot and its setup, while its programs were in service. */
 export function findExercised(
   world: World,
   attempts: readonly Attempt[],
@@ -43,7 +43,7 @@ export function findExercised(
     some.flatMap(({ route, input }) => route?.name ?? classify(input) ?? []);
   const accesses = [
     ...transactions
-      .filter(({ statements: [first] }) => first.atNs >= startNs && !first.isAtStart)
+      .filter(({ statements: [first] }) => first.atNs >= startNs && first.wasInService)
       .flatMap((each) => tableAccessesOf(each, servers.has(each.connection.host.machine))),
     ...keyAccessesOf(world, startNs),
   ];
@@ -69,6 +69,7 @@ function tableAccessesOf({ statements, outcome }: Transaction, isOfServer: boole
     const hasChanged = (outcome === 'committed' || outcome === 'lost') && changedRowsOf(statement) !== 0;
     if (tablesWritten.length > 0 && (hasChanged || hasFailed(statement)))
       return tablesWritten.map((name) => ({ name, kind: hasChanged ? 'write' : 'failedWrite' }));
+    if (hasFailed(statement)) return [];
     // A server may poll a table, or read its schema at each start, whatever the workload does.
     if (isOfServer && request === null) return [];
     const routine = /^(?:select|call) ([\w.]+)\((?!\))/i.exec(template)?.slice(1) ?? [];

@@ -14,7 +14,7 @@ import {
   type RespValue,
   verbOf,
 } from '../../protocols/resp.ts';
-import { dataAccessOf } from '../../run/machines/data_access.ts';
+import { dataAccessOf, isInService } from '../../run/machines/data_access.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { descriptionLengthMax, TracedCall } from '../../run/machines/traced_call.ts';
 import type { SocketAddress } from '../../world/ports.ts';
@@ -31,7 +31,8 @@ export class CommandTap implements ConnectionTap {
   private readonly port: SocketAddress['port'];
   private readonly commands = new RespDecoder();
   private readonly replies = new RespDecoder();
-  private readonly pairing = new RespPairing<{ readonly command: RespValue; readonly call?: TracedCall }>();
+  /** A `command` is kept only if its keys count as exercised. */
+  private readonly pairing = new RespPairing<{ readonly command?: RespValue; readonly call?: TracedCall }>();
 
   constructor(client: ProcessHost, port: SocketAddress['port']) {
     this.client = client;
@@ -44,7 +45,7 @@ export class CommandTap implements ConnectionTap {
     for (const { value: command } of this.commands.push(bytes)) {
       const description = abridge(describeCommand(command), descriptionLengthMax);
       this.pairing.add(command, {
-        command,
+        ...(isInService(client) && { command }),
         ...(isTraced && { call: new TracedCall(client, description, { port }) }),
       });
     }
@@ -67,13 +68,11 @@ export class CommandTap implements ConnectionTap {
     const verb = verbOf(command);
     if (!exists(verb)) return;
     const args = command.slice(1).filter((each) => typeof each === 'string');
-    // `getKeyIndexes` allocates as many keys as a command claims to have, even if Redis has rejected it.
-    const bounded = args.map((each) => (Number(each) > args.length ? args.length : each));
+    // `getKeyIndexes` allocates as many keys as a command claims to have. Only the first is needed.
+    const bounded = args.map((each) => (Number(each) > 1 ? 1 : each));
     const key = keylessVerbs.has(verb) ? '*' : args[getKeyIndexes(verb, bounded)[0] ?? -1];
     if (key === undefined) return;
-    const { world, machine } = this.client;
-    const write = hasFailed ? 'failedWrite' : 'write';
-    const kind = hasFlag(verb, 'write') || scriptVerbs.has(verb) ? write : 'read';
-    dataAccessOf(world).noteKey(world.nameOf(machine.number), key, kind);
+    const isWrite = hasFlag(verb, 'write') || scriptVerbs.has(verb);
+    dataAccessOf(this.client.world).noteKey(key, { isWrite, hasFailed });
   }
 }

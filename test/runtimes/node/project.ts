@@ -15,7 +15,7 @@ export function project(files: Readonly<Record<string, string>>): string {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-programs-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   installIn(folder);
-  for (const name of ['etcd3', 'vitest'])
+  for (const name of ['etcd3', 'pg', 'vitest'])
     symlinkSync(join(root, 'node_modules', name), join(folder, 'node_modules', name), 'junction');
   for (const [name, text] of Object.entries({ 'package.json': '{}', ...files })) {
     mkdirSync(dirname(join(folder, name)), { recursive: true });

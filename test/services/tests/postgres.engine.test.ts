@@ -1,5 +1,4 @@
 /** Tests `tests()` with the real pg and Postgres. */
-import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { loader } from '../../../cli/shared/run_selection.ts';
@@ -11,7 +10,6 @@ import { tests } from '../../../sim/services/tests/workload.ts';
 import { canUseEngine } from '../../engines.ts';
 import { explain } from '../../explain/support.ts';
 import { project } from '../../runtimes/node/project.ts';
-import { root } from '../../tidy/sources.ts';
 import { infoOf, nodeTest, outcomesOf, server } from './suites.ts';
 
 const pool = `import pg from 'pg'; const pool = new pg.Pool({ host: 'db', user: 'postgres' }).on('error', () => {});`;
@@ -28,7 +26,6 @@ const calls = `it('reads', async () => assert.equal((await call('GET')).text, '0
 
 function scenarioOf(body: string, fields: Scenario = {}, hasServer = false) {
   const folder = project({ 'app.mjs': app, 'a.test.mjs': nodeTest(body) });
-  symlinkSync(join(root, 'node_modules/pg'), join(folder, 'node_modules/pg'), 'junction');
   const machines = {
     db: postgres({ setup: { sql: 'create table entries (n integer)' } }),
     ...(hasServer && { api: node(join(folder, 'app.mjs'), { ready: { port: 3000 } }) }),

@@ -102,15 +102,16 @@ export class ProgramRecorder {
       : isAboutAuth(request)
         ? add(history.authCalls, request)
         : null;
+    const access = dataAccessOf({ scheduler });
+    const isExercise = !isInspection && access.isMachineInService(client);
     return (response) => {
       if (call === null) return;
       call.returnNs = scheduler.nowNs;
       call.returnSequence = history.nextSequence();
       call.outcome = classify(request, response);
-      const write = response.kind === 'error' ? 'failedWrite' : 'write';
-      if (isRequestOp(request) && !isInspection)
+      if (isRequestOp(request) && isExercise)
         for (const { key, isWrite } of keysOf(request, response))
-          dataAccessOf({ scheduler }).noteKey(client, key, isWrite ? write : 'read');
+          access.noteKey(key, { isWrite, hasFailed: response.kind === 'error' });
       if (request.kind === 'authenticate' && response.kind === 'authenticate')
         this.usersByToken.set(response.authenticate.token, request.authenticate);
     };
