@@ -51,7 +51,8 @@ for (const name of names) {
     maxBuffer: Infinity,
   });
   const isJson = command.endsWith(' --json');
-  if (!isJson) process.stdout.write(stdout);
+  // The report of a failed command is not stored, and may have taken hours.
+  if (!isJson || status !== 0) process.stdout.write(stdout);
   if (status !== 0) fail(`${name} is not recorded, because its command has failed.`);
   const text = stdout.replaceAll(root, '.').trimEnd();
   const record = {
