@@ -210,6 +210,10 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'the gap of another member': () => corrupt().powerLoss(1, ['3.wal'], ['1.wal', '3.wal'], 2),
     },
   ],
+  'etcd-14110': [
+    () => new Sample().panic('unexpected error during txn: context canceled'),
+    { 'another error': () => new Sample().panic('unexpected error during txn: lease not found') },
+  ],
   'etcd-early-renewal': [
     () => notFound(1).entry(1, 4, grant(6n)).entry(1, 5, grant(7n)),
     {

@@ -92,6 +92,11 @@ export const partlyUndonePurge: Matcher = (violation, { evidence }) => {
   });
 };
 
+/** The panic names its cause. Only a read-only txn runs with its client's context, so no other is canceled. */
+export const canceledTxn: Matcher = (violation, { evidence }) =>
+  panicked(violation, /^unexpected error during txn: context (?:canceled|deadline exceeded)/, evidence) !==
+  undefined;
+
 // --- Leases
 
 const leaseOf = ({ fields: { lease } }: Violation): bigint =>

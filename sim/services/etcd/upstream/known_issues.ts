@@ -64,6 +64,12 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.supersededSnapshot,
   },
   {
+    id: 'etcd-14110',
+    title: 'A member panics if a client abandons a read-only txn',
+    releases: { 5: [0, 5] },
+    matches: causes.canceledTxn,
+  },
+  {
     id: 'etcd-14382',
     title: 'A member cannot restart after a snapshot that follows requests for the alarms',
     releases: { 5: [3, 5] },
