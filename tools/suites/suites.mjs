@@ -93,7 +93,7 @@ export const suites = {
   // These three read all files, including the prose.
   lint: { cpuMinutes: 3, command: 'npm run lint', inputs: [''], pages: { '': everything } },
   docs: {
-    cpuMinutes: 1,
+    cpuMinutes: 3,
     tests: [
       ...below('test', 'tidy/ cli/docs viz/docs_search tools/records faults/records'),
       ...below('test', 'differential/differential.test faults/recipes upstream/known_issues'),
@@ -111,7 +111,7 @@ export const suites = {
 
   // Suites that need another program.
   engines: {
-    cpuMinutes: 25,
+    cpuMinutes: 27,
     command: 'npm run engines && npm run test:engines --',
     tests: [/\.engine\./],
     inputs: ['engines', 'node', 'cli'],
@@ -125,13 +125,13 @@ export const suites = {
     inputs: [...usual, 'go', 'tools/bugs/'],
   },
   oracle: {
-    cpuMinutes: 10,
+    cpuMinutes: 11,
     command: 'DETCD_THOROUGH=1 npm run test:oracle --',
     tests: [/\.oracle\./],
     inputs: ['etcd', 'cli'],
   },
   browser: {
-    cpuMinutes: 10,
+    cpuMinutes: 14,
     command: 'npm run test:browser --',
     tests: ['test/browser/'],
     inputs: [...usual, 'viewer', 'lab', 'fleet', 'examples/'],
@@ -139,38 +139,38 @@ export const suites = {
     pages: { 'docs/tutorials/': codeBlocks, 'docs/how-to/read-a-report.md': /(_|\*\*|`+)[^]+?\1/g },
   },
   upstream: {
-    cpuMinutes: 15,
+    cpuMinutes: 17,
     tests: below('test', 'upstream/ cli/newer_directories'),
     inputs: [...usual, 'go'],
   },
   go: {
-    cpuMinutes: 10,
+    cpuMinutes: 13,
     tests: below('test', 'runtimes/go/ faults/every_runtime etcd/fault_replay cli/init/boot'),
     inputs: [...usual, 'go'],
   },
   idioms: {
-    cpuMinutes: 3,
+    cpuMinutes: 2,
     tests: below('test', 'bugs/idioms trace/availability'),
     inputs: ['node', 'go', 'test/bugs/idioms/'],
   },
 
   // Suites that use the packed package.
   fleet: {
-    cpuMinutes: 5,
+    cpuMinutes: 8,
     // The package's test runs test/fleet against the installed copy.
     command: packageTests,
     tests: ['test/package/fleet', 'test/fleet/'],
     inputs: [...usual, 'fleet', 'viewer', 'test/mutants/'],
   },
   tutorials: {
-    cpuMinutes: 12,
+    cpuMinutes: 11,
     command: packageTests,
     tests: ['test/package/tutorials'],
     inputs: [...usual, 'fleet'],
     pages: { 'docs/tutorials/': runnable },
   },
   guides: {
-    cpuMinutes: 21,
+    cpuMinutes: 25,
     command: packageTests,
     tests: ['test/package/guides'],
     inputs: [...usual, 'go', 'fleet', 'lab', 'examples/'],
@@ -184,20 +184,20 @@ export const suites = {
     },
   },
   readme: {
-    cpuMinutes: 4,
+    cpuMinutes: 5,
     command: packageTests,
     tests: ['test/package/readme'],
     inputs: [...usual, 'examples/', ...below('test', 'etcd/corpus serve/server/proto faults/records')],
     pages: { 'README.md': runnable, 'CONTRIBUTING.md': runnable },
   },
   package: {
-    cpuMinutes: 5,
+    cpuMinutes: 8,
     command: packageTests,
     tests: ['test/package/'],
     inputs: [...usual, 'go', 'engines', 'viewer', 'fleet', 'lab', 'examples/'],
   },
   release: {
-    cpuMinutes: 12,
+    cpuMinutes: 14,
     command: 'npm run release --',
     tests: ['test/release/'],
     inputs: [...usual, 'engines', 'fleet', 'tools/release/'],
@@ -211,7 +211,7 @@ export const suites = {
 
   // All tiers of the other tests, by subject.
   viewer: {
-    cpuMinutes: 8,
+    cpuMinutes: 7,
     tests: [
       ...below('test', 'viz/ cli/view cli/convert cli/report report/statements'),
       ...below('test/search', 'shrink/schedule_validation'),
@@ -219,13 +219,13 @@ export const suites = {
     inputs: [...usual, 'viewer', 'lab', 'pictures'],
   },
   start: {
-    cpuMinutes: 5,
+    cpuMinutes: 7,
     tests: below('test', 'tools/start report/readme_example'),
     inputs: [...usual, 'viewer', 'fleet', 'lab', 'tools/start', 'tools/example'],
     pages: { 'README.md': codeBlocks, [firstTutorial]: codeBlocks },
   },
   tools: {
-    cpuMinutes: 3,
+    cpuMinutes: 5,
     tests: below('test', 'tools/ bench/ mutants/ soak/'),
     inputs: [...usual, 'lab', 'tools/', 'test/bench/bugs/'],
   },
@@ -241,45 +241,45 @@ export const suites = {
     inputs: [...usual, 'go', 'engines', 'tools/bugs/', 'test/bench/bugs/'],
     needsEngines: true,
   },
-  'etcd-bugs': { cpuMinutes: 5, tests: ['test/bugs/'], inputs: ['etcd'] },
+  'etcd-bugs': { cpuMinutes: 3, tests: ['test/bugs/'], inputs: ['etcd'] },
   core: { cpuMinutes: 3, tests: below('test', 'api/ base/ raft/ server/ store/ client/'), inputs: ['etcd'] },
-  storage: { cpuMinutes: 7, tests: ['test/storage/'], inputs: ['etcd'] },
-  serve: { cpuMinutes: 5, tests: below('test', 'serve/ differential/'), inputs: ['etcd', 'cli'] },
-  etcd: { cpuMinutes: 15, tests: below('test', 'etcd/ models/'), inputs: ['etcd', 'tools/corpus_digests'] },
+  storage: { cpuMinutes: 5, tests: ['test/storage/'], inputs: ['etcd'] },
+  serve: { cpuMinutes: 4, tests: below('test', 'serve/ differential/'), inputs: ['etcd', 'cli'] },
+  etcd: { cpuMinutes: 27, tests: below('test', 'etcd/ models/'), inputs: ['etcd', 'tools/corpus_digests'] },
   checkers: {
-    cpuMinutes: 8,
+    cpuMinutes: 19,
     tests: ['test/checkers/'],
     inputs: ['etcd', 'cli', 'examples/'],
     pages: { 'docs/how-to/check-a-history.md': codeBlocks },
   },
-  lab: { cpuMinutes: 15, tests: ['test/lab/'], inputs: ['lab', 'cli'] },
+  lab: { cpuMinutes: 21, tests: ['test/lab/'], inputs: ['lab', 'cli'] },
   node: {
-    cpuMinutes: 8,
+    cpuMinutes: 18,
     tests: below('test', 'runtimes/node/ node_suite/'),
     inputs: usual,
     pages: { [firstTutorial]: codeBlocks },
   },
-  cli: { cpuMinutes: 8, tests: ['test/cli/'], inputs: [...usual, 'go', 'engines', 'lab', 'fleet'] },
+  cli: { cpuMinutes: 13, tests: ['test/cli/'], inputs: [...usual, 'go', 'engines', 'lab', 'fleet'] },
   search: {
-    cpuMinutes: 8,
+    cpuMinutes: 11,
     tests: below('test', 'search/ pool/ watchdog/'),
     inputs: [...usual, 'test/faults/testdata/'],
   },
   simulator: {
-    cpuMinutes: 12,
+    cpuMinutes: 18,
     tests: ['test/'],
     inputs: [...usual, 'go', 'engines', 'test/services/testdata/'],
     pages: { [firstTutorial]: codeBlocks, [protocolTutorial]: codeBlocks },
   },
 
   'examples-go': {
-    cpuMinutes: 12,
+    cpuMinutes: 14,
     command: 'npm run test:examples --',
     tests: below('examples', 'confd-go/ memberlist/ nats/ raft-store/'),
     inputs: [...exampleInputs, 'etcd', 'go'],
   },
   'examples-engines': {
-    cpuMinutes: 12,
+    cpuMinutes: 13,
     command: 'npm run test:examples --',
     tests: below(
       'examples',
@@ -289,7 +289,7 @@ export const suites = {
     needsEngines: true,
   },
   examples: {
-    cpuMinutes: 8,
+    cpuMinutes: 10,
     command: 'npm run test:examples --',
     tests: ['examples/'],
     inputs: [...exampleInputs, 'etcd', 'test/etcd_process'],
@@ -309,7 +309,7 @@ export const suites = {
     ]),
   ),
   'node-26': {
-    cpuMinutes: 8,
+    cpuMinutes: 12,
     command: onNode(26, 'npm run test:long --'),
     tests: ['test/runtimes/node/'],
     repeats: true,
@@ -322,7 +322,7 @@ export const suites = {
     inputs: ['node', 'test/node_suite/'],
   },
   compatibility: {
-    cpuMinutes: 12,
+    cpuMinutes: 13,
     // Several of the packages require Node 22 or later. Node 24 goes first, so that it builds their apps.
     command: [24, 26, 22, 20].map((major) => onNode(major, 'npm run compatibility')).join(' && '),
     inputs: [...usual, 'engines', 'tools/compatibility/'],
