@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
+import { scoreboard } from '../../tools/records/bug_report.mjs';
 import { measuredCommit } from '../../tools/records/commit.mjs';
 import {
   formatRecord,
@@ -84,4 +85,9 @@ it('a record names the commit only if the code equals it', { tags: 'long' }, () 
   expect(measuredCommit(cwd)).toBe(git('rev-parse HEAD').slice(0, 8));
   writeFileSync(join(cwd, 'code.ts'), '');
   expect(measuredCommit(cwd)).toBe('uncommitted');
+});
+
+it('rejects a scoreboard with a row that did not run', () => {
+  const cases = [{ name: '13766', outcome: 'error', error: 'no Go' }];
+  expect(() => scoreboard({ sets: [{ cases }] } as never)).toThrow('13766 did not run: no Go');
 });

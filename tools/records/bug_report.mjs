@@ -89,6 +89,7 @@ export function scoreboard({ sets }) {
     .flatMap(({ cases }) => cases)
     .flatMap((result) => {
       const row = rows.find(({ name }) => name === result.name);
+      if (result.error !== undefined) throw new Error(`${result.name} did not run: ${result.error}`);
       return row === undefined ? [] : { ...row, ...result, issue: Number.parseInt(row.name, 10) };
     });
   const table = recorded.map(({ issue, failure, fixed, twinRuns, falsePositives, ...row }) => [
@@ -104,6 +105,13 @@ export function scoreboard({ sets }) {
     const shortened = failure?.message.replace(/(?<=^.{100}).{20,}(?=.{140}$)/, ' ... ');
     return failure === null ? [] : `- **#${issue}**, \`${failure.id}\`: \`${shortened}\``;
   });
+  const others = recorded.flatMap(({ fixed, scenario, falsePositives }) => {
+    const texts = falsePositives.map(({ id, message }) => `\`${id}\`: \`\` ${message} \`\``);
+    return [...new Set(texts)].map((text) => {
+      const seeds = falsePositives.filter((_, at) => texts[at] === text).map(({ seed }) => seed);
+      return `- \`${scenario}\` on ${fixed}, ${seeds.length > 1 ? `${seeds.length} seeds` : `seed ${seeds[0]}`}, ${text}`;
+    });
+  });
   return [
     `detcd reproduces ${evidence.length} of the ${rows.length} bugs. ${rows.filter(({ isTargeted }) => isTargeted).length} of the rows have a targeted scenario.`,
     [
@@ -112,5 +120,7 @@ export function scoreboard({ sets }) {
     ],
     '## Evidence',
     evidence.join('\n'),
+    '## Runs that do not pass with the fix',
+    others.join('\n') || 'None.',
   ];
 }

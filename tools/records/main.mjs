@@ -38,7 +38,7 @@ for (const name of names) {
   const commit = measuredCommit();
   if (commit === 'uncommitted') fail(`${name} is not measured. Commit or stash your changes first.`);
   await build('program', 'report');
-  const { command, usesGo, module } = /** @type {import('./measurements.mjs').Measurement} */ (
+  const { command, showsFailures, usesGo, module } = /** @type {import('./measurements.mjs').Measurement} */ (
     measurements[name]
   );
   process.stdout.write(`=== ${name}: ${command}\n`);
@@ -51,9 +51,10 @@ for (const name of names) {
     maxBuffer: Infinity,
   });
   const isJson = command.endsWith(' --json');
+  const hasFailed = status !== 0 && !(showsFailures && status === 1 && stdout !== '');
   // The report of a failed command is not stored, and may have taken hours.
-  if (!isJson || status !== 0) process.stdout.write(stdout);
-  if (status !== 0) fail(`${name} is not recorded, because its command has failed.`);
+  if (!isJson || hasFailed) process.stdout.write(stdout);
+  if (hasFailed) fail(`${name} is not recorded, because its command has failed.`);
   const text = stdout.replaceAll(root, '.').trimEnd();
   const record = {
     command,

@@ -11,6 +11,7 @@ import { huntedPath, huntedSource } from './hunted.mjs';
  * @property {RegExp[]} [lines] The matches in the output are shown as they are, after the table. Each pattern must
  *   match.
  * @property {import('./bug_report.mjs').ReportView} [view] Shows the JSON of a command that ends in `--json`.
+ * @property {true} [showsFailures] Whether exit code 1 is recorded too, because its view lists the failures.
  * @property {true} [usesGo] Whether the record names the version of Go.
  * @property {{ path: string, source: typeof huntedSource, update: string }} [module] For a record that is a source
  *   file, and has no block in the docs. `update` is the shell command that writes the files which derive from it,
@@ -122,6 +123,8 @@ export const measurements = {
   scoreboard: {
     command: 'npm run bench -- bugs upstream --cpu 600 --twins 10 --json',
     view: scoreboard,
+    // A release with one fix has other bugs.
+    showsFailures: true,
     usesGo: true,
   },
   'random-mutants': {
