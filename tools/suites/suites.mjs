@@ -317,7 +317,7 @@ export const suites = {
     pages: { [firstTutorial]: codeBlocks },
   },
   'node-suite': {
-    cpuMinutes: 26,
+    cpuMinutes: 35,
     command: 'npm run node-suite && npm run node-suite -- --separate',
     inputs: ['node', 'test/node_suite/'],
   },
