@@ -233,3 +233,32 @@ describe('histories of the v2 store', () => {
     expect(checkV2([made, named], options).verdict).toBe('unknown');
   });
 });
+
+describe('a listing after 30 expiries that no watcher saw', () => {
+  /** The search first places the concurrent write before the listing, which is a dead end. */
+  function verdictOf(lastTtl: number) {
+    const history: V2Operation[] = [];
+    const add = (input: V2Operation['input'], shown: V2NodeView, callNs: number, returnNs = callNs + 1) => {
+      const outcome = { status: 'ok', output: { error: null, node: shown, prevNode: null } } as const;
+      const id = history.length + 1;
+      history.push({ id, process: id, input, callNs, returnNs, callSequence: 0, returnSequence: 1, outcome });
+    };
+    for (let index = 1; index <= 30; index++)
+      add(
+        { kind: 'set', key: `/q/${index}`, ttl: index === 30 ? lastTtl : 1 },
+        { modifiedIndex: index },
+        2 * index,
+      );
+    add({ kind: 'set', key: '/q/new' }, { modifiedIndex: 61 }, 2e9, 5e9);
+    add({ kind: 'get', key: '/q' }, { nodes: [] }, 3e9, 4e9);
+    return checkV2(history, { stepsMax: 5000 }).verdict;
+  }
+
+  it('is decided', () => {
+    expect(verdictOf(1)).toBe('linearizable');
+  });
+
+  it('does not pass if one of them is early', () => {
+    expect(verdictOf(60)).not.toBe('linearizable');
+  });
+});

@@ -59,7 +59,13 @@ export function checkV2(
   );
   const model: Model<V2State, V2Request, V2Response> = {
     ...v2Model,
-    fast: (part, budget) => searchByModel(inIndexOrder(part))(part, budget),
+    fast(part, budget) {
+      const complete = searchByModel(inIndexOrder(part))(part, budget);
+      if (complete.verdict !== 'unknown') return complete;
+      // This search omits some valid orders, so it can only prove a pass.
+      const narrow = searchByModel(inDeadlineOrder(part, operations))(part, budget);
+      return narrow.verdict === 'linearizable' ? narrow : complete;
+    },
   };
   const report = checkAgainstModel(withLateExpiries(operations), model, {
     ...options,
@@ -93,13 +99,37 @@ function inIndexOrder(operations: readonly V2Operation[]): typeof v2Model {
   };
 }
 
+const isUnseen = ({ input, outcome }: V2Operation): boolean =>
+  input.kind === 'expire' && outcome.status !== 'ok';
+
+/**
+ * Like `inIndexOrder`, but the expiries that are `delayed` until the same operation keep their `original`
+ * order. A listing that follows n of them then costs n states instead of 2^n.
+ */
+function inDeadlineOrder(delayed: readonly V2Operation[], original: readonly V2Operation[]): typeof v2Model {
+  const model = inIndexOrder(delayed);
+  const delayedNs = new Map(delayed.map(({ input, callNs }) => [input, callNs]));
+  const expiries = original.filter(isUnseen).sort((a, b) => a.callNs - b.callNs);
+  const isNext = ({ nodes }: V2State, request: V2Request): boolean =>
+    expiries.find(
+      ({ input }) =>
+        delayedNs.get(input) === delayedNs.get(request) &&
+        nodes.get(cleanPath(input.key))?.owner === input.owner,
+    )?.input === request;
+  return {
+    ...model,
+    step: (state, request, response) =>
+      request.kind === 'expire' && response === undefined && !isNext(state, request)
+        ? impossible
+        : model.step(state, request, response),
+  };
+}
+
 /**
  * Delays each expiry that no watcher saw until an operation can notice it, and drops it if none can.
  * Otherwise the search would try every subset of these expiries at each dead end.
  */
 function withLateExpiries(operations: readonly V2Operation[]): V2Operation[] {
-  const isUnseen = ({ input, outcome }: V2Operation): boolean =>
-    input.kind === 'expire' && outcome.status !== 'ok';
   const prefixOf = (key: string): string => cleanPath(key).replace(/\/?$/, '/');
   const others = operations
     .filter((each) => !isUnseen(each))
