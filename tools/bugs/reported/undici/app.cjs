@@ -12,8 +12,11 @@ async function download() {
   const dispatcher = new RetryAgent(new Agent());
   for (; ; await sleep(500))
     try {
-      const { body } = await request('http://server/', { dispatcher });
-      console.log((await body.text()) === catalogue ? 'ok' : 'wrong: the body is corrupt');
+      const { statusCode, body } = await request('http://server/', { dispatcher });
+      const text = await body.text();
+      // After a long pause, Node times out a request that it has not read yet.
+      if (statusCode === 408) console.log('failed', { statusCode });
+      else console.log(text === catalogue ? 'ok' : 'wrong: the body is corrupt');
     } catch (error) {
       console.log('failed', { code: error.code });
     }
