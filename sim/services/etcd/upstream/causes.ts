@@ -92,7 +92,7 @@ export const partlyUndonePurge: Matcher = (violation, { evidence }) => {
   });
 };
 
-/** The panic names its cause. Only a read-only txn runs with its client's context, so no other is canceled. */
+/** The panic names its cause: only a read-only txn runs with its client's context. */
 export const canceledTxn: Matcher = (violation, { evidence }) =>
   panicked(violation, /^unexpected error during txn: context (?:canceled|deadline exceeded)/, evidence) !==
   undefined;
