@@ -1,3 +1,4 @@
+import type { Nemesis } from '../sim/faults/nemesis.ts';
 import type { CompleteScenario } from '../sim/run/scenario/scenario.ts';
 import { injectedBugs } from './bugs/registry.ts';
 import { challengeScenarios } from './lessons/challenges.ts';
@@ -20,26 +21,44 @@ function builtIn<Given extends CompleteScenario>(scenarios: readonly Given[]): r
   return scenarios.map((scenario) => withOrigin(scenario, {}));
 }
 
+/**
+ * Makes a script's faults detcd's own (see `FaultOrigin`). These scripts choose faults and targets at random,
+ * for any seed and size, and rely on the fault atlas. The mark is on the script, so that a copy keeps it.
+ */
+function drawn<Given extends CompleteScenario>(scenario: Given): Given {
+  const { nemesis: script } = scenario;
+  if (typeof script !== 'function' || script.length === 0) return scenario;
+  return {
+    ...scenario,
+    *nemesis(nemesis: Nemesis) {
+      yield* script(nemesis.asDrawn());
+    },
+  };
+}
+
 /** The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. */
-export const catalogue: readonly EtcdScenario[] = builtIn(etcdScenarios);
+export const catalogue: readonly EtcdScenario[] = builtIn(etcdScenarios.map(drawn));
 
 /**
  * All listed scenarios: those for etcd, followed by those for the models of other systems, such as Redis and
  * ZooKeeper.
  */
-export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...builtIn(modelScenarios)];
+export const allScenarios: readonly CompleteScenario[] = [
+  ...catalogue,
+  ...builtIn(modelScenarios.map(drawn)),
+];
 
 /**
  * Scenarios that can be run by name but that no swarm of the catalogue runs: that of `npm start`, lessons,
  * recorded fault schedules, an empty cluster, and the scenarios that reproduce injected bugs.
  */
 export const unlisted: readonly CompleteScenario[] = builtIn([
-  leaderFailover,
+  drawn(leaderFailover),
   ...lessonScenarios,
   ...storageScenarios,
   ...challengeScenarios,
   ...comparingLessons,
-  ...recordedScenarios(allScenarios),
+  ...recordedScenarios(allScenarios).map(drawn),
   emptyCluster,
   ...injectedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ]);
@@ -48,7 +67,9 @@ export const unlisted: readonly CompleteScenario[] = builtIn([
  * Scenarios that exist to test upstream etcd. They run only by name, because they need Go or are known to
  * fail.
  */
-const upstreamScenarios: readonly CompleteScenario[] = builtIn([upstreamUpgrade, leaderRemovesItself]);
+const upstreamScenarios: readonly CompleteScenario[] = builtIn(
+  [upstreamUpgrade, leaderRemovesItself].map(drawn),
+);
 
 /** The built-in comparisons. Their scenarios count in variables, so each run gets a new instance. */
 export const studies: ReadonlyMap<string, readonly CompleteScenario[]> = new Map(

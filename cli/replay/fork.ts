@@ -212,8 +212,7 @@ function resolveNames(
 
 /**
  * Returns the user's faults that the run skipped, and that are therefore missing from its fault schedule.
- * Examples are a `kill` of a member that is already down, and a disk fault that was refused because the
- * cluster could not have recovered from it.
+ * An example is a `kill` of a member that is already down.
  */
 export function withoutEffect(
   given: readonly ScheduledFault[],

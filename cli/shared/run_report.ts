@@ -290,24 +290,14 @@ function knobRows({ options: { knobs = {} } }: RunInfo, verbose: boolean): strin
   return [wrappedRow('knobs', verbose ? formatKnobs(knobs) : `${count} changed from the defaults`)];
 }
 
-/**
- * Returns the rows that list the members with damaged disks, and any guarantee that no longer applies because
- * of the damage.
- */
+/** Returns the rows that list the members with damaged disks. */
 function diskRows({ verdict: { damage }, lanes }: RunInfo, verbose: boolean): string[] {
   if (damage === undefined) return [];
   const members = damage.members.map(({ member, faults, copy }) => {
     return `${lanes[member]?.name} ${verbose ? `${faults.join(', ')} ` : ''}(${copy})`;
   });
   const rows = [wrappedRow('disk faults', verbose ? members.join('; ') : abridge(members))];
-  if (damage.safetyLostNs >= 0)
-    rows.push(
-      formatRow('', `from ${seconds(damage.safetyLostNs)} on, more data could be lost than Raft tolerates`),
-    );
-  else if (damage.availabilityLost)
-    rows.push(formatRow('', 'too many disks failed at once to form a quorum'));
-  const expected = verbose ? damage.expected : [];
-  return [...rows, ...expected.map(({ message }) => wrappedRow('', `not guaranteed: ${message}`))];
+  return verbose ? [...rows, ...damage.effects.map(({ message }) => wrappedRow('', message))] : rows;
 }
 
 function goalRows({ sometimes }: RunInfo, verbose: boolean): string[] {

@@ -37,7 +37,6 @@ import { leaseHoldersScenario } from './lease_holders.ts';
 import { longWayBack } from './long_way_back.ts';
 import { lossyNetwork } from './lossy_network.ts';
 import { lyingFsync } from './lying_fsync.ts';
-import { lyingMajority } from './lying_majority.ts';
 import { majorityCrash } from './majority_crash.ts';
 import { membershipChurn } from './membership_churn.ts';
 import { minorityPartition } from './minority_partition.ts';
@@ -101,7 +100,6 @@ const scenarios: readonly EtcdScenario[] = [
   stalledDisk,
   swappedDisks,
   lyingFsync,
-  lyingMajority,
   diskSwarm,
   everythingAtOnce,
   recipeLock,

@@ -108,7 +108,6 @@ const lostWrite: EtcdScenario = {
   workload: countUp,
   *nemesis(nemesis) {
     yield* nemesis.sleep(startMs);
-    nemesis.unrestricted();
     for (const member of nemesis.members)
       nemesis.inject({ kind: 'disk', member, syncMinNs: 100_000, syncMeanNs: 0, lyingSync: true });
   },

@@ -22,7 +22,7 @@ const paceOf = (ppm: number): StructuredMessage =>
 
 const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-driftPpmMax, driftPpmMax) })({
   does: "makes a machine's clock run fast or slow, by up to 500,000 ppm",
-  permits: (world, action) => action.ppm !== world.machine(action.member).clock.driftPpm,
+  hasEffect: (world, action) => action.ppm !== world.machine(action.member).clock.driftPpm,
   apply: (world, action) => world.machine(action.member).clock.run({ driftPpm: action.ppm }),
   restoresMachine: ({ number, clock }) =>
     clock.driftPpm === 0 ? [] : [{ kind: 'clockDrift', member: number, ppm: 0 }],
@@ -83,7 +83,7 @@ const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-dri
 
 const clockFreeze = fault('clockFreeze', { member: aMachine })({
   does: "freezes a machine's clock until `clockThaw`, while its process keeps running",
-  permits: (world, action) => !world.machine(action.member).clock.frozen,
+  hasEffect: (world, action) => !world.machine(action.member).clock.frozen,
   apply: (world, action) => world.machine(action.member).clock.run({ frozen: true }),
   describe: (action, nameOf) =>
     msg('fault/clock-freeze', 'freeze the clock of {machine}', { machine: nameOf(action.member) }),
@@ -110,7 +110,7 @@ const clockFreeze = fault('clockFreeze', { member: aMachine })({
 const clockThaw = fault('clockThaw', { member: aMachine })({
   does: 'resumes a frozen clock from the time at which it froze',
   ends: ['clockFreeze'],
-  permits: (world, action) => world.machine(action.member).clock.frozen,
+  hasEffect: (world, action) => world.machine(action.member).clock.frozen,
   apply: (world, action) => world.machine(action.member).clock.run({ frozen: false }),
   restoresMachine: ({ number, clock }) => (clock.frozen ? [{ kind: 'clockThaw', member: number }] : []),
   describe: (action, nameOf) =>
@@ -148,7 +148,7 @@ const clockStep = fault('clockStep', {
   byNs: wholeNumber(-clockStepNsMax, clockStepNsMax),
 })({
   does: "steps a machine's wall clock forward or back, by up to 30 days",
-  permits: (_, action) => action.byNs !== 0,
+  hasEffect: (_, action) => action.byNs !== 0,
   apply: (world, action) => world.machine(action.member).clock.step(action.byNs),
   restoresMachine: ({ number, clock }) =>
     clock.steppedNs === 0 ? [] : [{ kind: 'clockStep', member: number, byNs: -clock.steppedNs }],

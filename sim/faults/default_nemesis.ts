@@ -129,7 +129,7 @@ interface Disruption extends Omit<DisruptionRules, 'targets'> {
  */
 export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis) => Script {
   checkInput(nemesisOptionsSchema, options, 'nemesis');
-  return (nemesis) => playStrategies(nemesis, options);
+  return (nemesis) => playStrategies(nemesis.asDrawn(), options);
 }
 
 /** The length of the fault phase if a scenario has no `durationMs`. */

@@ -1,7 +1,7 @@
 /**
- * The disk faults that a nemesis can inject. Each fault type declares its damage in `replicaDamage`, and the
- * fault atlas allows or vetoes it. sim/world/disk/faults.ts has the fault model: what each fault does to a
- * member's log, and how much damage a run may have.
+ * The disk faults that a nemesis can inject. Each fault type declares its damage in `replicaDamage`.
+ * sim/world/disk/faults.ts has the fault model: what each fault does to a member's log, and how much damage
+ * detcd may draw.
  */
 import * as z from 'zod';
 import { nsPerMs, nsPerSecond, sectorBytes } from '../../core/limits.ts';
@@ -24,6 +24,7 @@ import {
   faultLabel,
   type Machine,
   formatMilliseconds,
+  type NameOf,
   namesIn,
   formatPercent,
   type VerbHost,
@@ -247,7 +248,7 @@ function describeSettings(faults: DiskFaultSettings): StructuredMessage[] {
   ].filter((each) => each !== false);
 }
 
-/** Replaces all of a disk's fault settings. Returns false if the fault atlas vetoes the change. */
+/** Replaces all of a disk's fault settings. */
 function setDiskFaults(nemesis: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
   const probabilities = [faults.bitRotPer10k, faults.misdirectPer10k, faults.staleReadPer10k];
   const media = probabilities.some((probability) => (probability ?? 0) > 0);
@@ -326,7 +327,7 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchem
 
 const diskStall = fault('diskStall', { member: aMachine })({
   does: 'stalls a disk until `diskRelease`: no sync completes and no process can start',
-  permits: (world, action) => !world.machine(action.member).disk.stalled,
+  hasEffect: (world, action) => !world.machine(action.member).disk.stalled,
   replicaDamage: (_, action) => ({ kinds: ['stall'], members: [action.member] }),
   apply: (world, action, cause) => world.changeDisk(action.member, cause, (changed) => changed.stall()),
   hitCounter(world, { member }) {
@@ -356,7 +357,7 @@ const diskStall = fault('diskStall', { member: aMachine })({
 const diskRelease = fault('diskRelease', { member: aMachine })({
   does: 'ends a stall: the pending syncs complete in order',
   ends: ['diskStall'],
-  permits: (world, action) => world.machine(action.member).disk.stalled,
+  hasEffect: (world, action) => world.machine(action.member).disk.stalled,
   apply: (world, { member }, cause) =>
     world.changeDisk(member, cause, (changed) => {
       changed.release();
@@ -430,10 +431,18 @@ const bitList: z.ZodType<readonly number[]> = z.array(wholeNumber(0));
 
 const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bitList })({
   does: "flips the given bits in a file's durable contents (bit 0 is the lowest bit of byte 0). If a script picks the bits at random, the fault schedule records the bits that were picked",
-  permits(world, action) {
-    const files = world.machine(action.member).disk.durableFiles();
-    const bytes = files.find(({ path }) => path === action.file)?.bytes ?? 0;
-    return action.bits.some((bit) => bit < bytes * 8);
+  whyImpossible(world, { member, file, bits }, nameOf) {
+    const files = world.machine(member).disk.durableFiles();
+    const bytes = files.find(({ path }) => path === file)?.bytes ?? 0;
+    if (bits.some((bit) => bit < bytes * 8)) return undefined;
+    return msg(
+      'fault/no-durable-bits',
+      '{machine} has no durable data there. Its durable files are [{files}]',
+      {
+        machine: nameOf(member),
+        files: files.map(({ path }) => path),
+      },
+    );
   },
   replicaDamage: (world, action) => ({
     kinds: [corruptionKind(action.file, world.diskPolicy(action.member))],
@@ -477,12 +486,10 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
   nemesisMethods: {
     rotDisk(this: VerbHost, member: MachineRef, place: BitRotOptions = {}): boolean {
       checkInput(rotPlace, place, 'rotDisk');
-      const drawn = drawBits(
-        this.disk(member).durableFiles(),
-        { ...place, under: place.under ?? this.mediaFolder(member) },
-        this.random,
-      );
-      return drawn !== null && this.inject({ kind: 'diskRot', member, ...drawn });
+      const under = place.under ?? this.mediaFolder(member);
+      const drawn = drawBits(this.disk(member).durableFiles(), { ...place, under }, this.random);
+      // Without a sector to draw from, `whyImpossible` gives the reason.
+      return this.inject({ kind: 'diskRot', member, file: place.file ?? `${under}/`, bits: [0], ...drawn });
     },
   },
 });
@@ -510,8 +517,9 @@ const pair: MachineField<readonly [number, number], MachineList> = {
 
 const diskSwap = fault('diskSwap', { members: pair })({
   does: 'swaps the disks of two machines that are down. A second swap puts them back',
-  permits: (world, { members: [one, two] }) =>
-    one !== two && [one, two].every((each) => isDownAndSynced(world.machine(each))),
+  whyImpossible: (world, { members: [one, two] }, nameOf) =>
+    whyInUse(world.machine(one), nameOf) ?? whyInUse(world.machine(two), nameOf),
+  hasEffect: (_, { members: [one, two] }) => one !== two,
   replicaDamage: (world, { members }) =>
     world.diskPolicy(members[0]).areSwapped?.(...members) === true ? null : { kinds: ['swap'], members },
   apply: (world, { members: [one, two] }, cause) => {
@@ -541,14 +549,18 @@ const diskSwap = fault('diskSwap', { members: pair })({
   },
 });
 
-/** Whether the machine is down and has no unsynced writes. */
-function isDownAndSynced({ isUp, booting, disk: own }: Machine): boolean {
-  return !isUp && !booting && !own.hasUnsynced();
+/** Returns why a disk cannot be removed: its machine is running, or has unsynced writes. */
+function whyInUse(
+  { number, isUp, booting, disk: own }: Machine,
+  nameOf: NameOf,
+): StructuredMessage | undefined {
+  if (!isUp && !booting && !own.hasUnsynced()) return undefined;
+  return msg('fault/disk-in-use', '{machine} is using its disk. Crash it first', { machine: nameOf(number) });
 }
 
 const diskWipe = fault('diskWipe', { member: aMachine })({
   does: 'replaces the disk of a machine that is down with an empty one',
-  permits: (world, action) => isDownAndSynced(world.machine(action.member)),
+  whyImpossible: (world, action, nameOf) => whyInUse(world.machine(action.member), nameOf),
   replicaDamage: (_, action) => ({ kinds: ['emptied'], members: [action.member] }),
   apply: (world, { member }, cause) =>
     world.changeDisk(member, cause, (changed) => {

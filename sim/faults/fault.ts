@@ -2,7 +2,8 @@
  * Each fault type is defined by one record, which all code that handles the fault reads:
  *
  *     fields                          its type and its validation
- *     permits, replicaDamage, apply   its effect
+ *     whyImpossible, hasEffect        whether it can be injected now, and would change anything
+ *     replicaDamage, apply            its effect
  *     hitCounter                      whether it has reached anything
  *     restores                        what heals it in the recovery phase
  *     describe, flag                  its description in reports and on the timeline
@@ -14,7 +15,8 @@
  * viewer loads the records too, so they must not import the simulator code that they act on.
  */
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
-import type { StructuredMessage } from '../base/message.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
+import { UsageError } from '../base/usage_error.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
 import type { CrashMode, DamageKind, DiskFaultSettings, DiskLatency } from '../world/disk/faults.ts';
 import type { Resolver } from '../world/dns.ts';
@@ -23,6 +25,27 @@ import type { Preemption } from '../world/preemption.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { TcpNetwork } from '../world/tcp.ts';
 import type { ActionOf, Fields, MachineRef } from './fields.ts';
+
+/**
+ * The source of a fault, which decides what can keep it from being injected:
+ *
+ *                 chosen by                   if it is impossible     if the system cannot survive it
+ *     named       the user                    an error                injected
+ *     replayed    an earlier run, or an edit  skipped                 injected
+ *     drawn       detcd                       skipped                 skipped
+ */
+export type FaultOrigin = 'named' | 'replayed' | 'drawn';
+
+/** The user has named a fault that cannot be injected at this time. */
+export class ImpossibleFault extends UsageError {
+  readonly description: StructuredMessage;
+
+  constructor(fields: { fault: StructuredMessage; time: string; reason: StructuredMessage }) {
+    const description = msg('fault/impossible', 'cannot inject "{fault}" at {time}: {reason}.', fields);
+    super(description.message);
+    this.description = description;
+  }
+}
 
 /** The record that defines a fault type. */
 export interface FaultType<Kind extends string, Of extends Fields, Methods, Context> extends FaultRules<
@@ -54,13 +77,20 @@ export interface FaultRules<Action, Methods, Context> {
    */
   findProblem?(world: Context, action: Action, nameOf: NameOf): string | undefined;
   /**
-   * Whether the fault applies in the current state. Must have no side effects.
+   * Returns the reason why the fault cannot be injected in the current state. Must have no side effects.
    * @internal
    */
-  permits?(world: Context, action: Action): boolean;
+  whyImpossible?(world: Context, action: Action, nameOf: NameOf): StructuredMessage | undefined;
   /**
-   * Returns the damage that the fault would do to members' copies of the log. The fault is injected only if
-   * the service's `DiskPolicy` allows that damage.
+   * Whether the fault would change anything. For example, a process to kill may be down already. Must have
+   * no side effects.
+   *
+   * @internal
+   */
+  hasEffect?(world: Context, action: Action): boolean;
+  /**
+   * Returns the damage that the fault would do to members' copies of the log. detcd draws the fault only if
+   * the service's `DiskPolicy` tolerates that damage.
    *
    * @internal
    */
@@ -224,6 +254,8 @@ export interface FaultWorld {
   readonly usualLinks: LinkParameters;
   /** The numbers of all network endpoints. */
   readonly endpoints: readonly number[];
+  /** The faults that were injected at an I/O boundary, and take effect when the current turn ends. */
+  readonly deferred: readonly AnyAction[];
   machine(member: number): Machine;
   diskPolicy(member: number): DiskPolicy;
   /**
@@ -292,8 +324,8 @@ export interface ReplicaDamage {
 }
 
 /**
- * A service's hooks for limiting disk faults to the damage that it tolerates, and for tracking that damage.
- * Without a policy, all damage is allowed.
+ * A service's hooks for tracking disk damage, and for limiting the faults that detcd draws to the damage
+ * that it tolerates. A fault that the user names is always injected.
  */
 export interface DiskPolicy {
   /**
@@ -302,11 +334,10 @@ export interface DiskPolicy {
   readonly mediaFolder?: string;
   /** Whether the service detects corruption of this file or folder. */
   hasChecksums?(path: string): boolean;
-  /**
-   * Called before a fault that damages data is injected. Returns false to veto the fault, or true to let it
-   * be injected.
-   */
-  damage?(damage: ReplicaDamage): boolean;
+  /** Whether detcd may draw a fault that does this damage (default: always). */
+  tolerates?(damage: ReplicaDamage): boolean;
+  /** Called before a fault that damages data is injected. */
+  damaged?(damage: ReplicaDamage): void;
   /**
    * Whether the machine's disk has been wiped. Restarting such a machine counts as damage, because it rejoins
    * without the data that it had acknowledged.
@@ -330,17 +361,14 @@ export interface DiskPolicy {
  * The part of the nemesis that the methods of fault types use: a read-only view of the world, and `inject`.
  */
 export interface VerbHost {
+  /** @internal */
+  readonly origin: FaultOrigin;
   readonly random: RandomStream;
   readonly usualLinks: LinkParameters;
   isUp(member: MachineRef, process?: string): boolean;
-  isPaused(member: MachineRef, process?: string): boolean;
-  canStart(member: MachineRef, process?: string): boolean;
   disk(member: MachineRef): DiskView;
   mediaFolder(member: MachineRef): string;
-  /**
-   * Injects a fault now and appends it to the fault schedule. Returns false if the fault does not apply right
-   * now, or if it would damage more disks than the service tolerates (see `DiskPolicy`).
-   */
+  /** See `Nemesis.inject`. */
   inject(action: { readonly kind: string } & Readonly<Record<string, unknown>>): boolean;
 }
 

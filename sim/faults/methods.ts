@@ -14,29 +14,30 @@ import type { PreemptOptions } from './preemption.ts';
  *
  * `member` may also be a group or a zone, which stands for each of its members.
  * A method with a `process` parameter acts on that process of the machine, and by default on all of them.
+ * A method throws UsageError if its fault is impossible. A result of false means that nothing changed.
  */
 export interface FaultMethods {
   /**
    * Simulates a power loss. For SIGKILL, use `kill`. `mode` decides which unsynced writes survive (default
    * 'random'). If `closes` is true, peers see the machine's connections close.
    *
-   * If the disk has reported a sync as successful without persisting it, every mode except 'keep' becomes
-   * 'drop'. Such a lying disk is meant to leave a stale database, and torn writes would leave a corrupt one.
+   * If the disk has reported a sync as successful without persisting it, 'random' means 'drop', which
+   * leaves a stale database. 'tear' leaves a corrupt one.
    */
   crash(member: MachineRef, mode?: CrashMode, closes?: boolean): void;
   /**
    * Starts a machine that is down, or one that is handling SIGTERM once it has exited. If its page cache
-   * still serves data from a failed sync, the machine is power-cycled first. Returns false if the limits on
-   * disk damage (the fault atlas) veto the start, as they may for a wiped disk.
+   * still serves data from a failed sync, the machine is power-cycled first. Returns false if it is running:
+   * to reboot it, use `bounce`.
    */
   restart(member: MachineRef, process?: string): boolean;
-  /** Pauses the process until `resume`, like SIGSTOP. Its disk keeps working. */
+  /** Pauses a running process until `resume`, like SIGSTOP. Its disk keeps working. */
   pause(member: MachineRef, process?: string): void;
   /** Resumes a paused process, which then handles its queued events. */
   resume(member: MachineRef, process?: string): void;
   /**
    * Stalls goroutines of the machine's Go programs at random preemption points, for a while. It replaces the
-   * machine's previous `preempt`, and has no effect on other programs.
+   * machine's previous `preempt`. The machine must run a Go program.
    */
   preempt(member: MachineRef, options?: PreemptOptions): void;
   /**
@@ -141,7 +142,7 @@ export interface FaultMethods {
   ): void;
   /**
    * Replaces all fault settings of a machine's disk (see `DiskFaults`). Omitted settings are turned off, so
-   * `{}` clears them all. Returns false if the limits on disk damage (the fault atlas) veto the change.
+   * `{}` clears them all.
    *
    * Bit rot, misdirected writes and stale reads affect only the service's `mediaFolder`, unless `mediaUnder`
    * names another folder.
@@ -157,20 +158,11 @@ export interface FaultMethods {
   stallDisk(member: MachineRef): boolean;
   /** Ends a stall. The pending syncs complete in order. */
   releaseDisk(member: MachineRef): boolean;
-  /**
-   * Flips bits in one durable sector of a file, or of any file in a folder. Returns false if there is no such
-   * sector, or if the limits on disk damage (the fault atlas) veto the fault.
-   */
+  /** Flips bits in one durable sector of a file, or of any file in a folder. There must be such a sector. */
   rotDisk(member: MachineRef, place?: BitRotOptions): boolean;
-  /**
-   * Swaps the disks of two machines that are down. Returns false if either is running, or if the limits on
-   * disk damage (the fault atlas) veto the fault.
-   */
+  /** Swaps the disks of two machines, which must be down. */
   swapDisks(one: MachineRef, two: MachineRef): boolean;
-  /**
-   * Replaces the disk of a machine that is down with an empty one. Returns false if the machine is running,
-   * or if the limits on disk damage (the fault atlas) veto the fault.
-   */
+  /** Replaces the disk of a machine, which must be down, with an empty one. */
   wipeDisk(member: MachineRef): boolean;
   /**
    * Makes the fault phase last for at least `forMs` more, even beyond the scenario's `durationMs`. With the

@@ -22,6 +22,7 @@ import {
   type AnyAction,
   type DiskView,
   type DrawOptions,
+  type FaultOrigin,
   type FaultWorld,
   type ProcessTarget,
   type VerbHost,
@@ -43,7 +44,7 @@ import {
 import type { FaultMethods } from './methods.ts';
 import { genericFaults, type ScheduledFault } from './schedule.ts';
 import type { PairCoverage } from './pair_coverage.ts';
-import { aCrashMode, findUnknownProcess, graceMsMax } from './process.ts';
+import { aCrashMode, canRestart, findUnknownProcess, graceMsMax } from './process.ts';
 import type { FaultRegistry } from './registry.ts';
 import type { StrategyScheduler } from './strategy.ts';
 
@@ -114,7 +115,7 @@ export interface BoundaryFilter {
 /** The interface through which a nemesis observes its run and injects faults. */
 export interface NemesisHost extends Pick<
   FaultWorld,
-  'machine' | 'diskPolicy' | 'usualLinks' | 'network' | 'tcp' | 'nowNs'
+  'machine' | 'diskPolicy' | 'usualLinks' | 'network' | 'tcp' | 'nowNs' | 'deferred'
 > {
   readonly lanes: readonly Lane[];
   readonly faults: FaultRegistry;
@@ -131,20 +132,18 @@ export interface NemesisHost extends Pick<
   /** When the fault phase ends. */
   readonly faultsEndNs: number;
   readonly record: readonly ScheduledFault[];
-  /** The faults that were injected at an I/O boundary, and take effect when the current turn ends. */
-  readonly deferred: readonly AnyAction[];
   /** The kinds of boundary that the services define. */
   readonly serviceBoundaryKinds: readonly string[];
   /** Returns the machines with this host name. */
   resolve(name: string): readonly number[];
-  /** Returns a nemesis whose `members` are this group's, with the random stream of this label. */
-  createNemesis(groupName: string, streamLabel: string): Nemesis;
+  /** Returns a nemesis whose `members` are this group's, with this random stream or that of this label. */
+  createNemesis(groupName: string, stream: string | RandomStream): Nemesis;
   hasReached(goal: string): boolean;
   isExempt(machine: number): boolean;
   /** Whether the endpoint runs processes. etcd's own clients do not. */
   isMachine(endpoint: number): boolean;
   /** Validates, applies and records a fault. Returns false if nothing was done. */
-  apply(action: AnyAction): boolean;
+  apply(action: AnyAction, origin: FaultOrigin): boolean;
 }
 
 /** How often a script polls for the current leader. */
@@ -206,26 +205,26 @@ export interface Nemesis extends FaultMethods {}
 export class Nemesis implements VerbHost {
   /** The script's random stream. Draw every random choice from it. */
   readonly random: RandomStream;
+  /** @internal */
+  origin: FaultOrigin;
   private readonly host: NemesisHost;
   private readonly group: GroupView;
 
   /** @internal */
-  constructor(host: NemesisHost, group: GroupView, random: RandomStream) {
+  constructor(host: NemesisHost, group: GroupView, random: RandomStream, origin: FaultOrigin) {
     Object.assign(this, genericMethods);
     this.random = random;
+    this.origin = origin;
     this.host = host;
     this.group = group;
   }
 
   /**
-   * Injects a fault that is given as data. Returns false if it does not apply right now, or if its service
-   * vetoes it.
+   * Injects a fault that is given as data. Returns false if it changes nothing, which the run's notes then
+   * say. Throws UsageError if it is impossible, such as wiping the disk of a running machine.
    */
   inject(action: Parameters<VerbHost['inject']>[0]): boolean;
-  /**
-   * Injects a service's own fault (see `defineFault`) with these parameter values. Returns false if it does
-   * not apply right now, or if its service vetoes it.
-   */
+  /** Injects a service's own fault (see `defineFault`) with these parameter values. */
   inject<Of extends Fields>(type: CustomFault<string, Of>, values: NoInfer<InputsOf<Of>>): boolean;
   inject(actionOrType: AnyAction, values?: object): boolean {
     checkArguments('inject', { action: actionOrType }, { action: anAction });
@@ -239,8 +238,32 @@ export class Nemesis implements VerbHost {
       many: (given) => (target === 'endpoint' ? this.endpoints(given) : this.machines(given)),
     });
     return splitByMachine(fields, action, (name) => this.machines(name))
-      .map((each) => this.host.apply(mapReferences(fields, each, mapperFor) ?? each))
+      .map((each) => this.host.apply(mapReferences(fields, each, mapperFor) ?? each, this.origin))
       .every(Boolean);
+  }
+
+  /**
+   * Calls `inject`, and skips those of its faults that are impossible or change nothing, without an error or a
+   * note: `nemesis.ifPossible(() => nemesis.pause('worker'))`. It does not cover a step that needs `yield*`.
+   */
+  ifPossible<Result>(inject: () => Result): Result {
+    checkArguments('ifPossible', { inject }, { inject: syncFunction });
+    const { origin } = this;
+    if (origin === 'named') this.origin = 'replayed';
+    try {
+      return inject();
+    } finally {
+      this.origin = origin;
+    }
+  }
+
+  /**
+   * Returns a nemesis with the same members and random stream, whose faults count as drawn by detcd.
+   * @internal
+   */
+  asDrawn(): Nemesis {
+    const [name = ''] = [...this.host.groups].find(([, group]) => group === this.group) ?? [];
+    return this.host.createNemesis(name, this.random);
   }
 
   // --- Resolving the names of machines and clients
@@ -366,10 +389,8 @@ export class Nemesis implements VerbHost {
 
   /** Whether `restart` would start a process: one that is down, or that is handling SIGTERM. */
   canStart(member: MachineRef, process?: string): boolean {
-    const number = this.machine(member);
-    const stops = (action: AnyAction): boolean =>
-      action.kind === 'stop' && Reflect.get(action, 'member') === number;
-    return this.target(member, process).canStart || this.host.deferred.some(stops);
+    const action = { member: this.machine(member), ...(process !== undefined && { process }) };
+    return this.target(member, process).canStart || canRestart(this.host, action);
   }
 
   /** Returns the names of the machine's supervised processes, by which a fault can target one of them. */
@@ -810,7 +831,7 @@ export class Nemesis implements VerbHost {
     for (let i = 0; i < times; i++) {
       this.crash(member);
       yield* this.sleepBetween(1, 100);
-      if (!this.restart(member)) return;
+      if (!this.restart(member) && !this.machines([member]).every((each) => this.isUp(each))) return;
       yield* this.sleepBetween(1, upMsMax);
     }
   }
@@ -855,9 +876,7 @@ export class Nemesis implements VerbHost {
    */
   suspend(member: MachineRef): void {
     for (const each of this.machines([member])) {
-      if (!this.isUp(each) || this.isPaused(each)) continue;
-      this.pause(each);
-      this.freezeClock(each);
+      if (this.inject({ kind: 'pause', member: each })) this.freezeClock(each);
     }
   }
 

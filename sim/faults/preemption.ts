@@ -72,7 +72,13 @@ export const preempt = fault('preempt', {
   oneLineIn: wholeNumber(1, 1_000_000).optional(),
 })({
   does: "stalls goroutines of a machine's Go programs at random preemption points, for `forNs`",
-  permits: (world, { member, forNs }) =>
+  whyImpossible(world, { member, forNs }, nameOf) {
+    const { isUp, booting, isClient, isPreemptible } = world.machine(member);
+    // A machine becomes preemptible when its Go program starts.
+    if (isPreemptible || forNs === 0 || !isUp || booting || isClient) return undefined;
+    return msg('fault/no-goroutines', '{machine} runs no Go program', { machine: nameOf(member) });
+  },
+  hasEffect: (world, { member, forNs }) =>
     forNs > 0 || (world.machine(member).preemption?.endNs ?? 0) > world.nowNs,
   apply(world, action) {
     world.machine(action.member).preemption = action.forNs === 0 ? null : new Preemption(action, world.nowNs);

@@ -14,6 +14,7 @@ import * as z from 'zod';
 import { msg } from '../base/message.ts';
 import type { CrashMode, DamageKind } from '../world/disk/faults.ts';
 import {
+  type AnyAction,
   type DiskView,
   fault,
   faultLabel,
@@ -105,11 +106,19 @@ function named(process: string | undefined): { readonly process?: string } {
 const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boolean().optional() })({
   does: 'power loss: the process ends at once, and `mode` decides which unsynced writes survive. `keep` makes them all durable, unlike SIGKILL (`kill`). With `closes`, peers see the connections close',
   ends: ['pause'],
+  hasEffect(world, { member }) {
+    const { disk, isUp, booting } = world.machine(member);
+    return isUp || booting || hasVolatileState(disk);
+  },
+  // A database relies on the order of its syncs. If only some of them were kept, it is corrupt.
+  replicaDamage: (world, { member, mode }) =>
+    world.machine(member).disk.hasLied && (mode === 'tear' || mode === 'random')
+      ? { kinds: ['stateRot'], members: [member] }
+      : null,
   apply(world, action, cause) {
     const machine = world.machine(action.member);
-    const { disk, isUp, booting } = machine;
     if (action.closes === true) machine.closeStreams();
-    if (isUp || booting || hasVolatileState(disk)) machine.crash(action.mode, cause);
+    machine.crash(action.mode, cause);
   },
   describe: (action, nameOf) =>
     msg('fault/crash', 'crash {machine}, {outcome}', {
@@ -134,8 +143,8 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
   nemesisMethods: {
     crash(this: VerbHost, member: MachineRef, mode: CrashMode = 'random', closes = false): void {
       checkArguments('crash', { mode, closes }, { mode: aCrashMode, closes: z.boolean() });
-      if (!this.isUp(member) && !hasVolatileState(this.disk(member))) return;
-      const whole = this.disk(member).hasLied && mode !== 'keep' ? 'drop' : mode;
+      const isDrawn = mode === 'random' || (mode === 'tear' && this.origin === 'drawn');
+      const whole = this.disk(member).hasLied && isDrawn ? 'drop' : mode;
       this.inject({ kind: 'crash', member, mode: whole, ...(closes ? { closes } : {}) });
     },
   },
@@ -157,6 +166,13 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
   },
 });
 
+/** Whether a restart would start a process: one that is down, or that is handling or about to get SIGTERM. */
+export function canRestart(world: Pick<FaultWorld, 'machine' | 'deferred'>, action: ProcessAction): boolean {
+  const stops = (each: AnyAction): boolean =>
+    each.kind === 'stop' && Reflect.get(each, 'member') === action.member;
+  return world.machine(action.member).target(action.process).canStart || world.deferred.some(stops);
+}
+
 const restart = fault(
   'restart',
   processFields,
@@ -164,6 +180,7 @@ const restart = fault(
   does: 'starts the process 20 ms later, from the contents of its disk. A process that is handling SIGTERM exits first',
   ends: ['crash', 'kill', 'stop'],
   findProblem,
+  hasEffect: canRestart,
   /**
    * Reports the damage that this restart would cause. A member has lost acknowledged data if it starts on a
    * wiped disk, or on a page cache that still serves data from a failed sync.
@@ -188,7 +205,6 @@ const restart = fault(
   line: lineOf('restart'),
   nemesisMethods: {
     restart(this: VerbHost, member: MachineRef, process?: string): boolean {
-      if (!this.canStart(member, process)) return true;
       if (!this.isUp(member) && this.disk(member).hidesLoss)
         this.inject({ kind: 'crash', member, mode: 'drop' });
       return this.inject({ kind: 'restart', member, ...named(process) });
@@ -207,10 +223,12 @@ const pause = fault(
   does: 'pauses the process and queues its events. Its disk keeps working',
   findProblem,
   waitsForTurn: true,
-  apply(world, action, cause) {
-    const target = targetOf(world, action);
-    if (target.acceptsSignals && !target.paused) target.pause(cause);
-  },
+  whyImpossible: (world, action, nameOf) =>
+    targetOf(world, action).acceptsSignals
+      ? undefined
+      : msg('fault/not-running', '{machine} is not running', { machine: targetNames([action], nameOf) }),
+  hasEffect: (world, action) => !targetOf(world, action).paused,
+  apply: (world, action, cause) => targetOf(world, action).pause(cause),
   describe: (action, nameOf) =>
     msg('fault/pause', 'pause {machine}', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
@@ -218,8 +236,7 @@ const pause = fault(
   line: lineOf('pause'),
   nemesisMethods: {
     pause(this: VerbHost, member: MachineRef, process?: string): void {
-      if (this.isUp(member, process) && !this.isPaused(member, process))
-        this.inject({ kind: 'pause', member, ...named(process) });
+      this.inject({ kind: 'pause', member, ...named(process) });
     },
   },
   menu: (target) =>
@@ -236,10 +253,8 @@ const resume = fault(
   ends: ['pause'],
   findProblem,
   waitsForTurn: true,
-  apply(world, action, cause) {
-    const target = targetOf(world, action);
-    if (target.paused) target.resume(cause);
-  },
+  hasEffect: (world, action) => targetOf(world, action).paused,
+  apply: (world, action, cause) => targetOf(world, action).resume(cause),
   describe: (action, nameOf) =>
     msg('fault/resume', 'resume {machine}', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
@@ -248,7 +263,7 @@ const resume = fault(
   line: lineOf('resume'),
   nemesisMethods: {
     resume(this: VerbHost, member: MachineRef, process?: string): void {
-      if (this.isPaused(member, process)) this.inject({ kind: 'resume', member, ...named(process) });
+      this.inject({ kind: 'resume', member, ...named(process) });
     },
   },
   menu: (target) =>
@@ -265,7 +280,7 @@ const stop = fault(
   ends: ['pause'],
   findProblem,
   waitsForTurn: true,
-  permits: (world, action) => targetOf(world, action).acceptsSignals,
+  hasEffect: (world, action) => targetOf(world, action).acceptsSignals,
   apply: (world, action, cause) => targetOf(world, action).terminate(cause),
   describe: (action, nameOf) =>
     msg('fault/stop', 'stop {machine} gracefully', { machine: targetNames([action], nameOf) }),
@@ -292,7 +307,7 @@ const kill = fault(
   does: 'SIGKILL: unsynced writes stay in the page cache',
   ends: ['pause'],
   findProblem,
-  permits: (world, action) => targetOf(world, action).acceptsSignals,
+  hasEffect: (world, action) => targetOf(world, action).acceptsSignals,
   apply: (world, action, cause) => targetOf(world, action).kill(cause),
   describe: (action, nameOf) =>
     msg('fault/kill', 'kill {machine}', { machine: targetNames([action], nameOf) }),

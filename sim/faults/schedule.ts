@@ -96,12 +96,9 @@ export function isAnnotation({ kind }: AnyAction): boolean {
   return genericFaults.some((each) => each.kind === kind && each.isAnnotation === true);
 }
 
-/**
- * Whether a fault schedule entry only sets the conditions for faults, and breaks nothing itself. An `atlas`
- * entry configures which disk faults are allowed.
- */
+/** Whether a fault schedule entry only sets the length of the fault phase, and breaks nothing itself. */
 export function isSetting({ kind }: AnyAction): boolean {
-  return kind === 'atlas' || kind === 'extendFaults' || kind === 'shortenFaults';
+  return kind === 'extendFaults' || kind === 'shortenFaults';
 }
 
 /** Returns when the fault phase of a run ends, unless a violation ends it early. */

@@ -67,7 +67,7 @@ function connectionRules({ method, change, describe, label }: ConnectionFault) {
   const describeChoice = (choice: ConnectionChoice, nameOf: NameOf) =>
     describe(describeConnections(choice, nameOf));
   return {
-    permits: (world: FaultWorld, choice: ConnectionChoice) => chosenConnections(world, choice).length > 0,
+    hasEffect: (world: FaultWorld, choice: ConnectionChoice) => chosenConnections(world, choice).length > 0,
     apply(world: FaultWorld, choice: ConnectionChoice, cause: number): void {
       for (const socket of chosenConnections(world, choice)) change(socket, world, cause);
     },

@@ -18,6 +18,7 @@ import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
 import { firstBootStrategy, playStrategies } from '../faults/default_nemesis.ts';
+import type { ImpossibleFault } from '../faults/fault.ts';
 import { checkStrategies } from '../faults/strategy.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
 import { graceMsMax } from '../faults/process.ts';
@@ -204,6 +205,7 @@ export class Run {
     if (request.capture !== undefined)
       world.recorder = new Recorder(world.trace, request.capture === 'sources');
     const injector = new FaultInjector(world, request.seed);
+    injector.hasFailed = () => !this.infoSoFar().verdict.passed;
     world.faultsEndNs = durationMs * nsPerMs;
     world.eventsMax = scenario.eventsMax ?? defaultEventsMax(Math.max(durationMs, scenario.durationMs));
     this.request = scenario.rejectsVacuousPass
@@ -366,9 +368,9 @@ export class Run {
     this.world.stopNemesis();
   }
 
-  /** Schedules faults. Throws UsageError if one names what the run does not have. */
-  scheduleFaults(schedule: readonly ScheduledFault[]): void {
-    this.injector.schedule(schedule);
+  /** See `FaultInjector.schedule`. */
+  scheduleFaults(schedule: readonly ScheduledFault[], onImpossible?: (error: ImpossibleFault) => void): void {
+    this.injector.schedule(schedule, onImpossible);
   }
 
   /** Saves memory by sharing records with a run of the same request that is further along. */
@@ -440,8 +442,9 @@ export class Run {
     // run.
     const delayNs = this.world.scheduler.processed > 0 ? 1 : 0;
     const { injector, services, world } = this;
+    const origin = typeof nemesis === 'function' ? 'named' : 'drawn';
     for (const { name, isPrimary } of services)
-      if (isPrimary) world.startNemesis(script(injector.createNemesis(name, 'nemesis')), delayNs);
+      if (isPrimary) world.startNemesis(script(injector.createNemesis(name, 'nemesis', origin)), delayNs);
     for (const { name, instance } of services) {
       const rows = instance.strategies?.((stream) => injector.createNemesis(name, stream)) ?? [];
       checkStrategies(rows, `machines.${name}: strategies()`);
@@ -682,7 +685,6 @@ export class Run {
     const growth = [...world.gauges].flatMap((gauge) => gauge.findGrowth());
     const resume = world.end(servers.flatMap(({ machines }) => machines));
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
-    const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
     if (scenario.expectsRequests === true && this.isIdle() && !this.hasBootFailed)
       world.report(
         notIdle,
@@ -700,13 +702,17 @@ export class Run {
       );
     const historyReports = services.flatMap(({ instance }) => instance.checkHistory?.() ?? []);
     const modelReport = checkModel(scenario, () => this.clients.history());
-    const finalReport = checkFinalState(world, scenario, state, {
-      isGuaranteed,
-      objectives: this.objectives,
-    });
+    const finalReport = checkFinalState(world, scenario, state, this.objectives);
     const { metrics, error: metricsError } = this.objectives.metricsOf(scenario, state);
-    if (scenario.rejectsVacuousPass === true && typeof scenario.nemesis === 'function')
-      this.noteSkippedFaults();
+    // Without an objective, many scripts loop until the end on purpose.
+    if (scenario.rejectsVacuousPass === true && this.isScriptRunning && this.objectives.isUsed)
+      world.warn(
+        msg(
+          'objective/unfinished-script',
+          'the fault phase ended before the nemesis script did. To measure the rest, increase `durationMs`',
+        ),
+        { kind: 'leftOut' },
+      );
     const reports: CheckReport[] = [...historyReports, modelReport, finalReport];
     this.evaluateGoals();
     const exercised = this.checkDataAccess();
@@ -725,7 +731,7 @@ export class Run {
         found.length === 0 && checks.every(({ status }) => status !== 'violated' && status !== 'unknown'),
       checks,
       violations: rootCauseFirst(world, found),
-      ...(damage && { damage: { ...damage, expected: reports.flatMap(({ expected = [] }) => expected) } }),
+      ...(damage && { damage }),
     };
     const activity = {
       ...this.activity(modelReport),
@@ -745,27 +751,6 @@ export class Run {
       activity: { ...activity, ...this.impacts(info, availability) },
       ...(growth.length > 0 && { growth }),
     };
-  }
-
-  /** Names the parts of a user's nemesis script that did not happen. */
-  private noteSkippedFaults(): void {
-    const { world } = this;
-    const notes = [...this.injector.refusedRestarts].map((machine) =>
-      msg(
-        'nemesis/refused-restart',
-        'restart({machine}) was refused, so the machine stayed down. If it has lost its data or its membership, replace it',
-        { machine: world.nameOf(machine) },
-      ),
-    );
-    // Without an objective, many scripts loop until the end on purpose.
-    if (this.isScriptRunning && this.objectives.isUsed)
-      notes.push(
-        msg(
-          'objective/unfinished-script',
-          'the fault phase ended before the nemesis script did. To measure the rest, increase `durationMs`',
-        ),
-      );
-    for (const note of notes) world.warn(note, { kind: 'leftOut' });
   }
 
   /** Checks the requests' writes, and returns what the run exercised. Built-in scenarios have neither. */

@@ -370,10 +370,14 @@ export class Search {
     return candidateResultOf(replays.run(candidate, isRecorded ? { capture: 'messages' } : {}), this.target);
   }
 
-  /** Whether a run has the original violation. Besides its key, that compares the words of a free text. */
+  /**
+   * Whether a run has the original violation. Besides its key, that compares the words of a free text. The
+   * run must exceed no further limit of the system, because a correct system could then fail too.
+   */
   private isSameBug({ info }: RunFile): boolean {
-    const found = findViolation(info, this.target);
-    return found !== undefined && isSameViolation(found, this.original.violation);
+    const [found, { violation }] = [findViolation(info, this.target), this.original];
+    const limitsOf = ({ details }: Violation) => details.filter(({ role }) => role === 'beyondLimits').length;
+    return found !== undefined && isSameViolation(found, violation) && limitsOf(found) <= limitsOf(violation);
   }
 
   /**

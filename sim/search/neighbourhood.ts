@@ -376,7 +376,9 @@ class StepPlayer {
   ) {
     this.primaryGroup = run.services.find(({ isPrimary }) => isPrimary)?.name ?? '';
     this.run = run;
-    this.nemesis = run.injector.createNemesis(this.primaryGroup, label);
+    // The default nemesis's steps are varied and repeated, so they need its limits.
+    const origin = typeof scenarioNemesis === 'function' ? 'replayed' : 'drawn';
+    this.nemesis = run.injector.createNemesis(this.primaryGroup, label, origin);
     this.scenarioNemesis = typeof scenarioNemesis === 'function' ? 'script' : (scenarioNemesis ?? {});
     this.coverage = coverage;
     this.variation = variation;

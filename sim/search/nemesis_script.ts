@@ -200,9 +200,17 @@ class ScriptWriter {
     const printable = this.withMachineExpressions(action);
     const dedicatedCall = this.dedicatedCallOf(action, printable);
     const injectCall = `inject(${literal(printable)})`;
-    if (dedicatedCall !== null) this.addCall(dedicatedCall);
-    else if (injectCall.length <= widthMax) this.addCall(injectCall);
-    else this.lines.push('nemesis.inject({', ...fieldsOf(printable).map((field) => `  ${field},`), '});');
+    // Another seed, or a fix, may leave the target in a state in which the fault is impossible.
+    const isOptional = this.options.registry.find(action)?.whyImpossible !== undefined;
+    const [open, close] = isOptional ? ['ifPossible(() => nemesis.', ')'] : ['', ''];
+    if (dedicatedCall !== null || injectCall.length <= widthMax)
+      this.addCall(open + (dedicatedCall ?? injectCall) + close);
+    else
+      this.lines.push(
+        `nemesis.${open}inject({`,
+        ...fieldsOf(printable).map((field) => `  ${field},`),
+        `})${close};`,
+      );
   }
 
   /**

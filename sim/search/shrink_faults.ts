@@ -159,7 +159,6 @@ function movedToStart(
   // A longer `durationMs` would do for this run, but stored steps are replayed with the scenario's own.
   const needsExtension = endMs > bootMs + current.durationMs;
   const faultSchedule = [
-    ...schedule.filter(({ kind, atNs }) => atNs < fromNs && kind === 'atlas'),
     ...(needsExtension ? remainingExtension(current, fromNs) : []),
     ...schedule.filter(({ atNs }) => atNs >= fromNs),
   ].map((each) => ({ ...each, atNs: Math.max(0, each.atNs - byMs * nsPerMs) }));

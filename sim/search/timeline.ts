@@ -324,7 +324,12 @@ function applyFork(run: Run, { atNs, rest, faultSchedule }: Fork): void {
   // The run was opened with the recorded faults or the nemesis, as `rest` requires. Either goes on by itself
   // unless it is stopped here.
   if (rest === 'nothing') run.stopNemesis();
-  run.scheduleFaults([...faultSchedule].sort((a, b) => a.atNs - b.atNs));
+  run.scheduleFaults(
+    [...faultSchedule].sort((a, b) => a.atNs - b.atNs),
+    (error) => {
+      throw error;
+    },
+  );
 }
 
 /**

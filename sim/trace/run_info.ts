@@ -5,7 +5,6 @@
  * the header, such as the number of machines.
  */
 import type { ScheduledFault } from '../faults/schedule.ts';
-import type { AtlasMode } from '../world/disk/faults.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { Activity } from './activity.ts';
 import type { CapturedDetail } from './detail.ts';
@@ -267,24 +266,12 @@ export function verdictNameOf({ passed, violations }: Verdict): VerdictName {
 }
 
 export interface DiskDamage {
-  /**
-   * The mode of the fault atlas, which limits disk damage. It is `unrestricted` if the limits were lifted at
-   * any time during the run.
-   */
-  readonly mode: AtlasMode;
   readonly members: readonly DamagedMember[];
   /**
-   * The time from which so many members may have lost acknowledged data that Raft's safety is not guaranteed.
-   * -1 if that never happened.
+   * The direct effects on the members whose disks lost synced data: a restart without that data, or a panic.
+   * They are the injected fault itself, and so do not fail the run.
    */
-  readonly safetyLostNs: number;
-  /** Whether disk faults ever stopped so many members that no quorum remained. */
-  readonly availabilityLost: boolean;
-  /**
-   * Violations that do not fail the run, because the violated properties are not guaranteed under this much
-   * disk damage.
-   */
-  readonly expected: readonly Violation[];
+  readonly effects: readonly Violation[];
 }
 
 export interface DamagedMember {

@@ -312,11 +312,8 @@ const runInfo = z.object({
     knownFailures: knownFailureCountsSchema.optional(),
     damage: z.optional(
       z.object({
-        mode: name,
         members: arrayOf(z.object({ member: count, faults: arrayOf(name), copy: name })),
-        safetyLostNs: integer,
-        availabilityLost: flag,
-        expected: arrayOf(violationSchema),
+        effects: arrayOf(violationSchema),
       }),
     ),
   }),

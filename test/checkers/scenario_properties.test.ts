@@ -214,7 +214,7 @@ describe('checks of workloads', () => {
         world,
         scenario,
         { ...state, healedNs: nsPerSecond, woundDown: true, ...observed },
-        { isGuaranteed: true, objectives: new Objectives(world, () => new Map()) },
+        new Objectives(world, () => new Map()),
       );
     // Skip `scenario/check`. In the protocol models it checks that the nodes agree, and a separate test below
     // covers that.

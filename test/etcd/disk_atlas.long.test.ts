@@ -6,7 +6,6 @@ import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { Verdict } from '../../sim/trace/run_info.ts';
 import type { VirtualDisk } from '../../sim/world/disk/disk.ts';
-import { firstRead, falsifyRead } from '../recorded_reads.ts';
 import type { CheckResult } from '../../sim/trace/violation.ts';
 import { openCluster } from './open_cluster.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -143,7 +142,7 @@ describe('the verdict on damaged disks', () => {
     expect(disk.hasUnreportedError()).toBe(false);
   });
 
-  it('within the atlas, reports only the durability of a forgetful member as not guaranteed', () => {
+  it('passes if only a forgetful member has lost entries, and reports that loss', () => {
     const { cluster, wait, end } = loaded(4);
     const liar = cluster.members.find((member) => member !== cluster.leader()) ?? 0;
     cluster.injector.apply(lying(liar));
@@ -154,13 +153,11 @@ describe('the verdict on damaged disks', () => {
     const { verdict } = end();
     expect(verdict.passed).toBe(true);
     expect(verdict.violations).toEqual([]);
-    expect(statusOf(verdict, 'raft/durable-state')).toBe('not guaranteed');
     expect(statusOf(verdict, 'etcd/acknowledged-writes')).toBe('passed');
     expect(statusOf(verdict, 'history/linearizability')).toBe('passed');
-    expect(verdict.damage?.expected[0]?.message).toMatch(
+    expect(verdict.damage?.effects[0]?.message).toMatch(
       /^n\d acknowledged entry .* its disk does not have it$/,
     );
-    expect(verdict.damage).toMatchObject({ safetyLostNs: -1, availabilityLost: false });
   });
 
   it('does not excuse other members because of a forgetful one', () => {
@@ -176,7 +173,7 @@ describe('the verdict on damaged disks', () => {
     expect(blamed()).toEqual([[1]]);
     invariants.onPanic(2, 'made up');
     expect(blamed()).toEqual([[1], [2]]);
-    expect(invariants.expected).toHaveLength(1);
+    expect(invariants.diskEffects).toHaveLength(1);
   });
 
   it('still finds an injected bug on damaged disks', () => {
@@ -197,78 +194,6 @@ describe('the verdict on damaged disks', () => {
     const { verdict } = end();
     expect(verdict.passed).toBe(false);
     expect(statusOf(verdict, 'raft/durable-state')).toBe('violated');
-  });
-});
-
-describe('in unrestricted mode', () => {
-  /**
-   * Builds a run in which three of five disks acknowledge syncs without persisting the data, and then all
-   * members lose power.
-   */
-  function lossOfMajority(): Bench & { readonly lostNs: number } {
-    const bench = loaded(5);
-    const { cluster, wait } = bench;
-    cluster.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
-    const lostNs = cluster.world.scheduler.nowNs;
-    const honest = cluster.members.filter((member) => member !== cluster.leader()).slice(0, 2);
-    const liars = cluster.members.filter((member) => !honest.includes(member));
-    for (const member of liars) cluster.injector.apply(lying(member));
-    // Partition the healthy members, so that only the lying disks have the acknowledged writes.
-    cluster.injector.apply({ kind: 'partition', from: liars, to: honest });
-    wait(1000);
-    for (const member of cluster.members) cluster.injector.apply(crash(member));
-    cluster.injector.apply({ kind: 'heal' });
-    for (const member of cluster.members) cluster.injector.apply(restart(member));
-    wait(3000);
-    return { ...bench, lostNs };
-  }
-
-  it('data loss is expected, and the verdict reports what was lost and since when', () => {
-    const { end, lostNs } = lossOfMajority();
-    const { verdict } = end();
-    expect(verdict.violations).toEqual([]);
-    expect(verdict.passed).toBe(true);
-    expect(statusOf(verdict, 'etcd/acknowledged-writes')).toBe('not guaranteed');
-    expect(statusOf(verdict, 'history/linearizability')).toBe('not guaranteed');
-    expect(verdict.damage).toMatchObject({ mode: 'unrestricted', safetyLostNs: lostNs });
-    expect(verdict.damage?.expected.map(({ id }) => id)).toContain('etcd/acknowledged-writes');
-  });
-
-  it('the history before safety was lost is still checked', () => {
-    const { cluster, end, lostNs } = lossOfMajority();
-    const read = falsifyRead(
-      cluster.history.calls.find((call) => firstRead(call) !== undefined && call.returnNs < lostNs),
-    );
-    const { verdict } = end();
-    expect(verdict.passed).toBe(false);
-    expect(statusOf(verdict, 'history/linearizability')).toBe('violated');
-    expect(verdict.violations[0]?.operations).toContain(read.id);
-  });
-
-  it('progress is not guaranteed without a quorum of intact disks', () => {
-    const { cluster, wait, end } = loaded(3);
-    cluster.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
-    for (const member of [1, 2]) {
-      cluster.injector.apply(crash(member));
-      expect(cluster.injector.apply({ kind: 'diskWipe', member })).toBe(true);
-    }
-    wait(500);
-    const { verdict } = end();
-    expect(verdict.damage).toMatchObject({ safetyLostNs: -1, availabilityLost: true });
-    expect(statusOf(verdict, 'etcd/progress')).toBe('not guaranteed');
-    expect(statusOf(verdict, 'etcd/acknowledged-writes')).toBe('passed');
-    expect(verdict.damage?.expected.map(({ id }) => id)).toEqual(['etcd/progress']);
-  });
-
-  it('a wiped member may start, which loses safety', () => {
-    const { cluster } = loaded(3);
-    cluster.injector.apply(crash(1));
-    expect(cluster.injector.apply({ kind: 'diskWipe', member: 1 })).toBe(true);
-    expect(cluster.injector.apply(restart(1))).toBe(false);
-    cluster.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
-    expect(cluster.faultContext.copies.safetyLostNs).toBe(-1);
-    expect(cluster.injector.apply(restart(1))).toBe(true);
-    expect(cluster.faultContext.copies.safetyLostNs).toBe(cluster.world.scheduler.nowNs);
   });
 
   it('a member may not start on a swapped disk without a log if another member has already lost data', () => {

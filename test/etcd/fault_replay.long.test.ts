@@ -67,7 +67,6 @@ function* theRest(nemesis: EtcdNemesis): Script {
   nemesis.releaseDisk(two);
   nemesis.diskFaults(one, {});
   nemesis.note('the worst comes last');
-  nemesis.unrestricted();
   for (const member of [one, two]) nemesis.crash(member, 'tear');
   nemesis.rotDisk(one, { bits: 1 });
   nemesis.swapDisks(one, two);

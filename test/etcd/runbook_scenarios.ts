@@ -69,7 +69,6 @@ export function runRunbook(
         .filter((key) => !(key in state.keys())),
     expectPass(): void {
       expect([info.verdict.violations, info.verdict.passed, isDone]).toEqual([[], true, true]);
-      expect(info.verdict.checks.filter(({ status }) => status === 'not guaranteed')).toEqual([]);
     },
     expectReplay(): void {
       const { digest, summary } = runScenario({ ...request, faultSchedule: info.faultSchedule }).info;
@@ -84,7 +83,6 @@ export function* succeed(...steps: Script<string>[]): Script {
 }
 
 function loseDisks(nemesis: EtcdNemesis, members: readonly number[]): void {
-  nemesis.unrestricted();
   for (const member of members) nemesis.crash(member);
   for (const member of members) expect(nemesis.wipeDisk(member)).toBe(true);
 }

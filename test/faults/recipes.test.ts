@@ -81,6 +81,7 @@ const expectations: readonly (readonly [string, string[], string?])[] = [
   ['Fill the disk', ['diskFaults'], 'ENOSPC'],
   ['Make the disk slow', ['disk'], 'slow'],
   ['Make the disk return errors', ['diskFaults'], 'EIO'],
+  ['Make a disk lose writes after fsync', ['diskFaults', 'crash', 'restart']],
   ['Change the clock', ['clockStep', 'clockDrift'], 'time jumped'],
   ['Combine a script with random faults', ['clockStep', 'kill', 'restart']],
 ];

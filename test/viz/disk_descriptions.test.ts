@@ -22,7 +22,6 @@ describe('disk faults', () => {
       long({ kind: 'diskRot', member: 3, file: 'member/wal/0.wal', bits: [8, 9] }),
       long({ kind: 'diskSwap', members: [1, 3] }),
       long({ kind: 'diskWipe', member: 2 }),
-      long({ kind: 'atlas', mode: 'unrestricted' }),
     ]).toEqual([
       'disk of n1 n2: fsync fails, 0.5 % bit rot per sync',
       'disk of n1: full at 500 bytes',
@@ -33,7 +32,6 @@ describe('disk faults', () => {
       '2 bits of member/wal/0.wal flip on n3',
       'disks of n1 and n3 are swapped',
       'disk of n2 is replaced by an empty one',
-      'any disk fault from now on',
     ]);
   });
 

@@ -101,8 +101,7 @@ describe('explainNoProgress', () => {
   it('explains stalled disks', () => {
     const stable = withLeader();
     const { leader, others, run } = stable;
-    run.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
-    for (const member of others) run.injector.apply({ kind: 'diskStall', member });
+    for (const member of others) run.injector.apply({ kind: 'diskStall', member }, 'named');
     expect(explanationOf(stable, leader, 0.2)).toContain(`n${others[0]} cannot respond: its disk is stalled`);
     expect(explanationOf(stable, others[0], 0)).toContain('; its disk is stalled');
     run.injector.apply({ kind: 'crash', member: others[0], mode: 'drop' });

@@ -162,14 +162,7 @@ export function challengeAddress({ id, scenario, bugs }: Challenge): string {
 }
 
 /** Faults that change the rules or do the workload's job, instead of breaking the environment. */
-const forbiddenKinds: ReadonlySet<string> = new Set([
-  'call',
-  'hostile',
-  'flood',
-  'forge',
-  'switchBug',
-  'atlas',
-]);
+const forbiddenKinds: ReadonlySet<string> = new Set(['call', 'hostile', 'flood', 'forge', 'switchBug']);
 
 /** Returns the id of the entry of the cluster's menu that injects exactly this `links` fault. */
 function menuEntryOf(fault: ScheduledFault): string | undefined {
@@ -200,8 +193,6 @@ const ordinarySyncNs = 2_000_000;
 /** Whether a fault costs nothing: it is a repair, or the scenario itself injects it. */
 function isFree({ isFsyncOff = false }: Challenge, fault: ScheduledFault): boolean {
   switch (fault.kind) {
-    case 'atlas':
-      return isFsyncOff;
     // These two kinds set latencies, so they are repairs only if they set ordinary ones.
     case 'links':
       return menuEntryOf(fault) === 'usual';
@@ -258,9 +249,7 @@ export function scoreOf(challenge: Challenge, { scenario, options, faultSchedule
   const fault = counted.flat().find(isForbidden);
   if (fault !== undefined) return { status: 'forbidden fault', fault };
   const faults = counted.length;
-  // With lying disks etcd guarantees nothing, so the checkers list what they find as expected.
-  const found = [...verdict.violations, ...(verdict.damage?.expected ?? [])];
-  const violation = found.find(({ id }) => id === challenge.goal);
+  const violation = verdict.violations.find(({ id }) => id === challenge.goal);
   if (violation !== undefined)
     return { status: faults <= challenge.budget ? 'solved' : 'over budget', faults, violation };
   return { status: 'not violated', faults };

@@ -190,14 +190,14 @@ export class LiveRun {
   /**
    * Injects the faults or requests at the run's current time, and returns how many of them were applicable.
    */
-  async act(actions: readonly FaultAction[]): Promise<number> {
+  async act(actions: readonly FaultAction[]): Promise<Pick<LiveState, 'done' | 'refusal'>> {
     this.isChanged = true;
     const state = await this.send({ type: 'act', actions });
     if (state !== null && state.done > 0)
       this.injections = [...this.injections, { atNs: state.nowNs, actions }];
     this.redraw();
     this.emit('state');
-    return state?.done ?? 0;
+    return state ?? { done: 0 };
   }
 
   /**

@@ -372,11 +372,11 @@ export class RunControls {
   private async actNow(actions: MenuAction['actions']): Promise<boolean> {
     const live = this.workspace.underway?.live;
     if (live === undefined) return false;
-    const done = await live.act(actions);
+    const { done, refusal } = await live.act(actions);
     const message = translatedMessage(builtInFaults.flag(actions, this.view.session.model.info).long);
-    this.view.announce(
-      done > 0 ? t`${message}, at ${moment(live.nowNs)}` : t`Nothing happened: ${message} does not apply now`,
-    );
+    if (refusal !== undefined) this.view.announce(translatedMessage(refusal));
+    else if (done > 0) this.view.announce(t`${message}, at ${moment(live.nowNs)}`);
+    else this.view.announce(t`Nothing happened: ${message} does not apply now`);
     return done > 0;
   }
 

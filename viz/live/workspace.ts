@@ -20,7 +20,7 @@ import type { RunModel } from '../model/run_model.ts';
 import { explainRerun, ReplayClient } from '../model/replay_client.ts';
 import type { RerunRequest } from '../../sim/trace/replay_requests.ts';
 import { callWorker, fetchTrace, liveScenarios, runLive, specOf, workerClass } from '../model/run_source.ts';
-import { t } from '../model/text.ts';
+import { t, translatedMessage } from '../model/text.ts';
 import type {
   CatalogueEntry,
   ExportedFile,
@@ -244,8 +244,12 @@ export class Workspace {
     const point: ForkPoint = { atNs: forkNs, rest, recorded: faultSchedule };
     const options = { ...spec.options, durationMs };
     const live = await openLive({ ...spec, options }, point, 0);
+    const refusal = actions.length > 0 ? (await live.act(actions)).refusal : undefined;
+    if (refusal !== undefined) {
+      live.close();
+      throw new Error(translatedMessage(refusal));
+    }
     this.underway = { live, name, atNs: point.atNs, parent: this.branches?.shown.id ?? -1 };
-    if (actions.length > 0) await live.act(actions);
     if (how === 'live') {
       this.mismatch = null;
       this.host.display(live.model);

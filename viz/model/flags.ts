@@ -174,7 +174,7 @@ function annotationFlag(trace: TraceView, event: number, kind: number): Flag {
  * id of the violated property.
  */
 export function withViolations(flags: readonly Flag[], { violations, damage }: Verdict): readonly Flag[] {
-  const unmatched = [...violations, ...(damage?.expected ?? [])];
+  const unmatched = [...violations, ...(damage?.effects ?? [])];
   return flags.map((flag) => {
     if (flag.kind !== 'violation' && flag.kind !== 'note') return flag;
     const candidates = unmatched.filter(({ id }) => id === flag.label);

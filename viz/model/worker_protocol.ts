@@ -184,6 +184,8 @@ export interface LiveState {
    * How many of the faults in an `act` request were applicable and so were injected. 0 for other requests.
    */
   readonly done: number;
+  /** The reason why one of them was impossible. */
+  readonly refusal?: StructuredMessage;
 }
 
 /** Response: a user-facing error. */

@@ -277,30 +277,21 @@ const copyLabels: Readonly<Record<DamagedMember['copy'], string>> = {
   forgetful: translatable('may lack what it acknowledged'),
 };
 
-/** Shows the damage from disk faults, and the violations that were expected because of it. */
+/** Shows the damage from disk faults, and its direct effects on the members. */
 function damageSections({ verdict, options, lanes }: RunInfo): HTMLElement[] {
   const { damage } = verdict;
   const sections: HTMLElement[] = [];
   if (damage !== undefined) {
-    const lost =
-      damage.safetyLostNs < 0
-        ? t`never more than a minority of the copies was bad`
-        : t`from ${formatVirtualTime(damage.safetyLostNs)} on, so many members may have lost data that Raft guarantees nothing`;
     sections.push(
       section(
         t`Disks`,
-        h('p', {}, lost),
         facts(
           damage.members.map(({ member, faults, copy }) => [
             lanes[member]?.name ?? '',
             `${faults.map(plainName).join(', ')}: ${translated(copyLabels[copy])}`,
           ]),
         ),
-        damage.availabilityLost
-          ? h('p', { class: 'quiet' }, t`At some point too few members were available for a quorum.`)
-          : null,
-        damage.expected.length === 0 ? null : h('h4', {}, t`violated, but not guaranteed`),
-        ...damage.expected
+        ...damage.effects
           .slice(0, 12)
           .map(({ atNs, ...description }) =>
             h(

@@ -44,7 +44,7 @@ export function reportHeadline(
       furtherViolations(verdict.violations),
     ),
     ...violation.details
-      .filter(({ role }) => role === 'rule')
+      .filter(({ role }) => role === 'rule' || role === 'beyondLimits')
       .map((rule) => h('p', { class: 'report-rule' }, translatedMessage(rule))),
     diagnosisSection(explanation),
   );

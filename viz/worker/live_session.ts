@@ -11,7 +11,7 @@ import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import type { ForkPoint, LiveState, RunSpec, TraceSlice } from '../model/worker_protocol.ts';
 import { explained, requestOf, SpecError } from './requests.ts';
-import { msg, MessageError } from '../../sim/base/message.ts';
+import { msg, MessageError, type StructuredMessage } from '../../sim/base/message.ts';
 
 /**
  * `LiveSession.step` gives up after this many scheduler events in a row that add nothing to the trace, such
@@ -102,9 +102,10 @@ export class LiveSession {
     const atNs = this.nowNs + 1;
     const list = actions.map((action) => ({ ...action, atNs }));
     const before = this.run.faultSchedule.length;
-    this.run.scheduleFaults(list);
+    let refusal: StructuredMessage | undefined;
+    this.run.scheduleFaults(list, ({ description }) => (refusal ??= description));
     this.goTo(atNs);
-    return this.state(this.run.faultSchedule.length - before);
+    return { ...this.state(this.run.faultSchedule.length - before), ...(refusal && { refusal }) };
   }
 
   /**

@@ -1,21 +1,35 @@
 /**
  * The only way in which faults enter a world.
  *
- *     validate -> applicable now? -> allowed by the disk policy? -> record -> trace -> apply
+ *     validate -> possible? -> any effect? -> if drawn: survivable? -> record -> trace -> apply
  *
- * A fault that is inapplicable or not allowed is not recorded, so a replay never sees it. A fault that is
+ * A fault that is skipped (see `FaultOrigin`) is not recorded, so a replay never sees it. A fault that is
  * injected at an I/O boundary is recorded with that boundary as its trigger (see faults/trigger.ts).
  */
 import { UsageError } from '../../base/input.ts';
 import type { Lane } from '../../base/lane.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { VirtualDisk } from '../../world/disk/disk.ts';
 import type { Resolver } from '../../world/dns.ts';
+import type { RandomStream } from '../../world/random.ts';
 import type { TcpNetwork } from '../../world/tcp.ts';
 import type { Timeouts } from '../../world/timeouts.ts';
 import type { LinkParameters, VirtualNetwork } from '../../world/network.ts';
-import type { AnyAction, AnyFaultType, DiskPolicy, FaultWorld } from '../../faults/fault.ts';
+import {
+  type AnyAction,
+  type AnyFaultType,
+  type DiskPolicy,
+  type FaultOrigin,
+  type FaultWorld,
+  ImpossibleFault,
+} from '../../faults/fault.ts';
 import { referencesIn } from '../../faults/fields.ts';
-import { genericFaults, type ScheduledFault, type FaultAction } from '../../faults/schedule.ts';
+import {
+  formatShortTime,
+  genericFaults,
+  type ScheduledFault,
+  type FaultAction,
+} from '../../faults/schedule.ts';
 import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../../faults/nemesis.ts';
 import { PairCoverage } from '../../faults/pair_coverage.ts';
 import { FaultRegistry } from '../../faults/registry.ts';
@@ -47,7 +61,7 @@ export interface FaultHooks<Methods = unknown> {
    * set).
    */
   readonly groupView?: GroupView;
-  /** Limits the damage that disk faults may do (default: no limit). */
+  /** Limits the damage of the disk faults that detcd draws (default: no limit). */
   readonly diskPolicy?: DiskPolicy;
   /**
    * Whether the service tags its messages with raft's types, so that `only` can select them (default false).
@@ -59,11 +73,15 @@ export interface FaultHooks<Methods = unknown> {
    */
   readonly boundaryKinds?: readonly string[];
   /**
-   * Whether to refuse a fault, whichever service it belongs to (default: never). The service should report
-   * why.
+   * Returns why a fault of any service is impossible now. It adds to the reasons of the fault's type.
    * @internal
    */
-  vetoes?(action: AnyAction): boolean;
+  whyImpossible?(action: AnyAction): StructuredMessage | undefined;
+  /**
+   * Called first for every fault. Returns true to leave out one that `isDrawn`.
+   * @internal
+   */
+  avoids?(action: AnyAction, isDrawn: boolean): boolean;
   /** Returns methods to add to a nemesis. They must change the run only by injecting faults. */
   nemesisMethods?(nemesis: Nemesis): Methods;
 }
@@ -105,10 +123,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
    */
   isSuspended = false;
   /**
-   * The machines that their service has kept down against a script's `restart`.
+   * Whether the run has a violation so far.
    * @internal
    */
-  readonly refusedRestarts = new Set<number>();
+  hasFailed = (): boolean => false;
   private readonly world: World;
   private readonly services: RegisteredGroup[] = [];
 
@@ -148,10 +166,11 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   }
 
   /** Creates a nemesis with the nemesis methods of all services. Its `members` are this group's. */
-  createNemesis(groupName: string, streamLabel: string): Nemesis {
+  createNemesis(groupName: string, stream: string | RandomStream, origin: FaultOrigin = 'drawn'): Nemesis {
     const group = this.groups.get(groupName);
     if (group === undefined) throw new UsageError(`\`machines\` has no service called ${groupName}.`);
-    const nemesis = new Nemesis(this, group, this.world.random.fork(streamLabel));
+    const random = typeof stream === 'string' ? this.world.random.fork(stream) : stream;
+    const nemesis = new Nemesis(this, group, random, origin);
     const builtIn = new Set(Object.keys(nemesis));
     for (const { name, hooks } of this.services) {
       for (const [methodName, method] of Object.entries(hooks.nemesisMethods?.(nemesis) ?? {})) {
@@ -168,37 +187,58 @@ export class FaultInjector implements FaultWorld, NemesisHost {
 
   // --- injecting
 
-  /** Applies and records a fault. Returns false if it is refused. Throws UsageError if it is invalid. */
-  apply(action: FaultAction | AnyAction): boolean {
+  /**
+   * Applies and records a fault. Returns false if it is skipped. Throws UsageError if it is invalid, or named
+   * and impossible.
+   */
+  apply(action: FaultAction | AnyAction, origin: FaultOrigin = 'drawn'): boolean {
     this.faults.checkAction(action, this.lanes, action.kind);
     this.checkTargets(action, action.kind);
-    return this.perform(action, true);
+    if (this.perform(action, origin)) return true;
+    if (origin !== 'named') return false;
+    const error = this.errorOf(action);
+    // A failure, such as a crash of the target, may be the reason. A usage error would hide that failure.
+    if (error !== undefined && !this.hasFailed()) throw error;
+    if (!this.faults.isRepair(action as FaultAction))
+      this.world.warn(
+        msg('fault/no-effect', 'a call of the script had nothing to act on: {fault}', {
+          fault: this.describe(action),
+        }),
+        { kind: 'leftOut' },
+      );
+    return false;
   }
 
   /** Applies a repair that follows from the state of the world, and that a replay therefore derives again. */
   applyUnrecorded(action: FaultAction): boolean {
-    return this.perform(action, false);
+    return this.perform(action, 'derived');
   }
 
   /** Applies a fault of the recovery phase. See `ScheduledFault.inRecovery`. */
   applyInRecovery(action: FaultAction): void {
     this.world.stopMeasuring();
-    if (this.perform(action, false))
+    if (this.perform(action, 'derived'))
       this.recoveryFaults.push({ atNs: this.nowNs, ...action, inRecovery: true });
   }
 
-  /** Applies each fault at its time. Throws UsageError, and schedules nothing, if one is invalid. */
-  schedule(schedule: readonly ScheduledFault[]): void {
+  /**
+   * Applies each fault at its time. One that is impossible then is skipped, and passed to `onImpossible`.
+   * Throws UsageError, and schedules nothing, if one is invalid.
+   */
+  schedule(schedule: readonly ScheduledFault[], onImpossible?: (error: ImpossibleFault) => void): void {
     this.faults.parseSchedule(schedule, this.lanes);
     schedule.forEach((entry, i) => this.checkTargets(entry, `fault ${i + 1} (${entry.kind})`));
-    const inject = (action: AnyAction): boolean => this.isSuspended || this.perform(action, true);
+    const inject = (action: AnyAction): void => {
+      if (!this.isSuspended && this.perform(action, 'replayed')) return;
+      const error = this.errorOf(action);
+      if (error !== undefined) onImpossible?.(error);
+    };
     /** The indexes of the repairs whose triggered fault has not landed yet. */
     const early = new Set<number>();
     for (const [index, { atNs, trigger, inRecovery, ...action }] of schedule.entries()) {
       if (inRecovery === true) continue;
       if (trigger === undefined) {
-        const isIdle = (): boolean => action.kind === 'restart' && !this.machine(action.member).canStart;
-        this.world.scheduleFault(atNs, () => (early.has(index) && isIdle()) || inject(action));
+        this.world.scheduleFault(atNs, () => inject(action));
         continue;
       }
       const at = schedule.findIndex((later, i) => i > index && this.mayRepair(later, action));
@@ -237,7 +277,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   restore(): void {
     const heal = (faults: readonly AnyFaultType[], context: unknown): void => {
       for (const each of faults)
-        for (const action of each.restores?.(context) ?? []) this.perform(action, false);
+        for (const action of each.restores?.(context) ?? []) this.perform(action, 'derived');
     };
     heal(genericFaults, this);
     for (const { faults, hooks } of this.services) heal(faults, hooks.faultContext);
@@ -275,7 +315,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   restoreMachine(member: number): void {
     const machine = this.machine(member);
     for (const each of genericFaults)
-      for (const action of each.restoresMachine?.(machine) ?? []) this.perform(action, false);
+      for (const action of each.restoresMachine?.(machine) ?? []) this.perform(action, 'derived');
   }
 
   /**
@@ -292,32 +332,55 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     };
   }
 
-  private refuse(action: AnyAction, isRecorded: boolean): false {
-    if (isRecorded && action.kind === 'restart') this.refusedRestarts.add(Reflect.get(action, 'member'));
-    return false;
-  }
-
-  private perform(action: AnyAction, isRecorded: boolean): boolean {
+  /** Returns the rules of a fault's type, the context that they act on, and the service that has them. */
+  private typeOf(action: AnyAction) {
     const owner = this.ownerOf(action);
     const rules =
       owner?.faults.find(({ kind }) => kind === action.kind) ?? (this.faults.find(action) as AnyFaultType);
-    const context = owner === undefined ? this : owner.hooks.faultContext;
-    if (this.services.some(({ hooks }) => hooks.vetoes?.(action) === true))
-      return this.refuse(action, isRecorded);
-    if (rules.permits?.(context, action) === false) return false;
+    return { owner, rules, context: owner === undefined ? this : owner.hooks.faultContext };
+  }
+
+  private describe(action: AnyAction): StructuredMessage {
+    return this.typeOf(action).rules.describe(action, (each) => this.world.nameOf(each));
+  }
+
+  private whyImpossible(action: AnyAction): StructuredMessage | undefined {
+    const { rules, context } = this.typeOf(action);
+    const [ofService] = this.services.flatMap(({ hooks }) => hooks.whyImpossible?.(action) ?? []);
+    return ofService ?? rules.whyImpossible?.(context, action, (each) => this.world.nameOf(each));
+  }
+
+  private errorOf(action: AnyAction): ImpossibleFault | undefined {
+    const reason = this.isSuspended
+      ? msg('fault/during-setup', 'the services are still being set up. Choose a later time')
+      : this.whyImpossible(action);
+    return (
+      reason &&
+      new ImpossibleFault({ fault: this.describe(action), time: formatShortTime(this.nowNs), reason })
+    );
+  }
+
+  /** A `derived` fault is detcd's own, like a drawn one, but it is not recorded. */
+  private perform(action: AnyAction, origin: FaultOrigin | 'derived'): boolean {
+    const { owner, rules, context } = this.typeOf(action);
+    const isRecorded = origin !== 'derived';
+    const isDrawn = origin === 'drawn' || origin === 'derived';
+    const applies = (): boolean =>
+      this.whyImpossible(action) === undefined && rules.hasEffect?.(context, action) !== false;
+    if (this.services.some(({ hooks }) => hooks.avoids?.(action, isDrawn) === true) || !applies())
+      return false;
     const damage = rules.replicaDamage?.(context, action) ?? null;
-    if (damage !== null && this.diskPolicy(damage.members[0] ?? 0).damage?.(damage) === false)
-      return this.refuse(action, isRecorded);
+    if (damage !== null) {
+      const policy = this.diskPolicy(damage.members[0] ?? 0);
+      if (isDrawn && policy.tolerates?.(damage) === false) return false;
+      policy.damaged?.(damage);
+    }
     const { world } = this;
     const { current: boundary } = world.boundaries;
     const placed = boundary === null ? action : { ...action, trigger: triggerAt(boundary) };
     const entry = { atNs: this.nowNs, ...placed } as ScheduledFault;
     if (isRecorded) this.record.push(entry);
-    if (owner !== undefined)
-      this.descriptions.set(
-        JSON.stringify(action),
-        rules.describe(action, (each) => world.nameOf(each)).message,
-      );
+    if (owner !== undefined) this.descriptions.set(JSON.stringify(action), this.describe(action).message);
     const apply = (): void => {
       this.reach.settle(action);
       const event = rules.isAnnotation === true ? -1 : world.addEvent('fault', JSON.stringify(placed));
@@ -331,7 +394,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       this.deferred.push(action);
       world.boundaries.afterTurn(() => {
         this.deferred.shift();
-        if (rules.permits?.(context, action) !== false) apply();
+        if (applies()) apply();
       });
     }
     return true;

@@ -174,8 +174,6 @@ export interface CheckReport {
   readonly checks: readonly CheckResult[];
   /** The violations that fail the run. */
   readonly violations: readonly Violation[];
-  /** Violations of properties that are not guaranteed under the faults of this run. */
-  readonly expected?: readonly Violation[];
   /** @internal */
   readonly linearizations?: RunInfo['linearizations'];
 }
@@ -267,11 +265,10 @@ export interface ServiceInstance<
   /** Reports its other properties. It can be called at any time. */
   report?(): CheckReport;
   /**
-   * Reports the damage that disk faults did to its replicas. If the damage exceeds what the service
-   * tolerates, the scenario's `check` need not hold.
+   * Reports the damage that disk faults did to its replicas.
    * @internal
    */
-  damage?(): Omit<DiskDamage, 'expected'> | null;
+  damage?(): DiskDamage | null;
   /**
    * Describes the messages of a program's gRPC call, for the trace and for explanations. `path` names the
    * method, and the messages are encoded as protobuf. Returns null if it does not know the method. The labels
@@ -316,7 +313,8 @@ export const instanceSchema: z.ZodType = z
     invariants: z.array(z.strictObject({ id: z.string(), guarantee: z.string(), check: syncFunction })),
     knownFailures: knownFailuresSchema,
     hasTypedMessages: z.boolean(),
-    vetoes: syncFunction,
+    whyImpossible: syncFunction,
+    avoids: syncFunction,
     exempt: z.boolean(),
     state: z.unknown(),
     appendOnly: z.array(z.string()),

@@ -254,15 +254,12 @@ function reportWithoutSuccess(report: CheckReport, scenario: CompleteScenario) {
   return { checks, violations: [], uncheckedIds: checks.map(({ id }) => id) };
 }
 
-/**
- * Calls the scenario's `check`. `isGuaranteed` is false if the faults exceeded what the system tolerates. Its
- * violations are then expected, and do not fail the run.
- */
+/** Calls the scenario's `check`. */
 export function checkFinalState(
   world: World,
   { check }: CompleteScenario,
   state: RunState,
-  { isGuaranteed, objectives }: { readonly isGuaranteed: boolean; readonly objectives: Objectives },
+  objectives: Objectives,
 ): CheckReport {
   if (check === undefined) return { checks: [], violations: [] };
   const { failures, reports } = evaluateProperty(world, 'scenario/check', () => check(state));
@@ -270,12 +267,11 @@ export function checkFinalState(
   const onlyReturnsReports = failures.length === 0 && reports.length > 0;
   const own = objectives.review(reportOfCheck(world, failures));
   if (!onlyReturnsReports || own.undecided !== undefined) reports.push(own);
-  const statusIfViolated = isGuaranteed ? 'violated' : 'not guaranteed';
-  const checks = reports.map((report) => resultOf(report, statusIfViolated));
+  const checks = reports.map(resultOf);
   const found = reports.flatMap((report) =>
     report.violations.map((each) => createViolation(report, each, each.atNs)),
   );
-  return isGuaranteed ? { checks, violations: found } : { checks, violations: [], expected: found };
+  return { checks, violations: found };
 }
 
 /** Returns the report of the scenario's `check`: its failures, and the number of lines it read per topic. */
@@ -300,11 +296,8 @@ function reportOfCheck({ trace, logs }: World, failures: readonly Failure[]): Pr
  * Derives the status of a property from its checker's report. `undecided` says why the checker could not
  * tell, and `notGuaranteed` why the property need not hold in this run.
  */
-function resultOf(
-  { violations, notGuaranteed, undecided, ...property }: PropertyReport,
-  statusIfViolated: CheckResult['status'],
-): CheckResult {
-  if (violations.length > 0) return { ...property, status: statusIfViolated };
+function resultOf({ violations, notGuaranteed, undecided, ...property }: PropertyReport): CheckResult {
+  if (violations.length > 0) return { ...property, status: 'violated' };
   if (undecided !== undefined) return { ...property, status: 'unknown', detail: undecided };
   return notGuaranteed === undefined
     ? { ...property, status: 'passed' }

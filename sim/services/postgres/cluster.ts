@@ -185,10 +185,15 @@ export class Cluster {
     server.spawned.host?.post(() => this.reload(server), 0, cause);
   }
 
+  canPromote(machine: number): boolean {
+    const chosen = this.serverAt(machine);
+    return chosen !== this.primary && acceptsConnections(chosen);
+  }
+
   promote(machine: number, cause: number): void {
     this.world.after(0, () => {
+      if (!this.canPromote(machine)) return;
       const chosen = this.serverAt(machine);
-      if (chosen === this.primary || !acceptsConnections(chosen)) return;
       this.primary = chosen;
       this.failovers++;
       for (const server of this.replicas) {

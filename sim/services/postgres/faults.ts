@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { checkInput, wholeNumber } from '../../base/input.ts';
 import { msg } from '../../base/message.ts';
 import { type CustomFault, defineFault } from '../../faults/define.ts';
-import type { DrawOptions } from '../../faults/fault.ts';
+import type { AnyAction, DrawOptions, NameOf } from '../../faults/fault.ts';
 import { field, type MachineRef } from '../../faults/fields.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Cluster } from './cluster.ts';
@@ -12,7 +12,7 @@ import type { Cluster } from './cluster.ts';
 export interface PostgresNemesisMethods {
   /**
    * Fails over to a replica. The primary is killed, and commits that the replica has not received are lost.
-   * It has no effect unless the machine is a replica that accepts connections.
+   * Throws UsageError unless the machine is a replica that accepts connections.
    */
   promote(replica: MachineRef): void;
   /** Makes a replica apply each commit `lagMs` whole milliseconds late. 0 ends the fault. */
@@ -55,7 +55,13 @@ export function replicationFaults(failover: boolean): CustomFault[] {
         streaming.length === 0 || failovers > 0 ? null : { machine: random.pick(streaming) },
     }),
   });
-  return [replicaLag, promote];
+  const whyImpossible = (cluster: Cluster, { machine }: AnyAction & { machine: number }, nameOf: NameOf) =>
+    cluster.canPromote(machine)
+      ? undefined
+      : msg('postgres/not-a-replica', '{machine} is not a replica that accepts connections', {
+          machine: nameOf(machine),
+        });
+  return [replicaLag, { ...promote, whyImpossible }];
 }
 
 /** Returns the nemesis' methods for these faults. */

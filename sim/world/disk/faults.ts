@@ -20,9 +20,9 @@
  *     wipe                  the whole disk                   forgets   once the member starts on it
  *     power loss            unsynced sectors                 none      they were never guaranteed
  *
- * One disk may have several faults at once. The fault atlas (`Atlas`) limits how many disks are damaged at
- * once. In its `recoverable` mode, acknowledged data is never lost and a leader can always be elected. A
- * fault that the atlas vetoes is neither injected nor recorded.
+ * One disk may have several faults at once. The fault atlas (`Atlas`) limits the faults that detcd draws,
+ * so that acknowledged data is never lost and a leader can always be elected. It never limits a fault that
+ * the user names.
  */
 import { assert } from '../../../core/base/assert.ts';
 
@@ -216,12 +216,6 @@ export const failureModeOfDamage: Readonly<Record<DamageKind, FailureMode>> = {
   hiddenLoss: 'forgets',
 };
 
-export type AtlasMode =
-  /** Allow only faults from which the cluster can recover without losing acknowledged data. */
-  | 'recoverable'
-  /** Allow any fault. `availabilityLost` and `safetyLost` record which guarantees no longer apply. */
-  | 'unrestricted';
-
 const severity: Readonly<Record<FailureMode, number>> = { delays: 0, stops: 1, forgets: 2, corrupts: 3 };
 
 /** The damage to one member's copy of the log. */
@@ -245,23 +239,18 @@ interface Damage {
  *   six allow f = 1. See section 3.8 of the Raft thesis.
  */
 export class Atlas {
-  mode: AtlasMode;
-  /** Whether, at any time, fewer than a quorum of the voters were undamaged. */
-  availabilityLost = false;
-  safetyLost = false;
   /** The numbers of the voting members, in ascending order. */
   private voters: readonly number[] = [];
   private readonly failureModes = new Map<number, Damage['failureMode']>();
   private readonly history = new Map<number, DamageKind[]>();
 
-  constructor(voters: readonly number[], mode: AtlasMode) {
-    this.mode = mode;
+  constructor(voters: readonly number[]) {
     this.setVoters(voters);
   }
 
-  /** Whether, at any time, the damage exceeded what the cluster can recover from. */
-  get exceeded(): boolean {
-    return this.availabilityLost || this.safetyLost;
+  /** Whether the current damage can make the cluster lose or corrupt acknowledged data. */
+  get isUnsafe(): boolean {
+    return !this.isSafe(this.failureModes);
   }
 
   /**
@@ -270,12 +259,10 @@ export class Atlas {
   setVoters(voters: readonly number[]): void {
     assert(voters.length > 0, 'a cluster must have at least one voter');
     this.voters = [...voters].sort((a, b) => a - b);
-    this.updateLostGuarantees();
   }
 
-  /** Whether these faults may be injected on these members (two for a swap). */
+  /** Whether the cluster tolerates these faults on these members (two for a swap). */
   allows(kinds: DamageKind | readonly DamageKind[], members: readonly number[]): boolean {
-    if (this.mode === 'unrestricted') return true;
     const failureModes = this.failureModesWith(kinds, members);
     // A fault that changes no failure mode is allowed even if the limits are already exceeded.
     const same = [...failureModes].every(
@@ -284,12 +271,8 @@ export class Atlas {
     return same || (this.isAvailable(failureModes) && this.isSafe(failureModes));
   }
 
-  /**
-   * Records the damage from these faults, if they are allowed. The caller must inject the faults if and only
-   * if this returns true.
-   */
-  damage(kinds: DamageKind | readonly DamageKind[], members: readonly number[]): boolean {
-    if (!this.allows(kinds, members)) return false;
+  /** Records the damage from these faults, whether or not it is allowed. */
+  damage(kinds: DamageKind | readonly DamageKind[], members: readonly number[]): void {
     for (const [member, failureMode] of this.failureModesWith(kinds, members))
       this.failureModes.set(member, failureMode);
     for (const member of members) {
@@ -299,8 +282,6 @@ export class Atlas {
       );
       if (added.length > 0) this.history.set(member, [...known, ...added]);
     }
-    this.updateLostGuarantees();
-    return true;
   }
 
   /**
@@ -343,11 +324,6 @@ export class Atlas {
       }
     }
     return failureModes;
-  }
-
-  private updateLostGuarantees(): void {
-    if (!this.isAvailable(this.failureModes)) this.availabilityLost = true;
-    if (!this.isSafe(this.failureModes)) this.safetyLost = true;
   }
 
   private isAvailable(failureModes: ReadonlyMap<number, FailureMode>): boolean {

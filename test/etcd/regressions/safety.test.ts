@@ -105,7 +105,7 @@ testRegressions([
     },
   },
   {
-    condition: 'a lying disk brings back a tail that was replaced, and a heartbeat commits it',
+    condition: 'a lying disk would bring back a tail that was replaced, so that detcd draws no restart',
     // With three members, a lying disk would void safety from the start.
     etcd: { members: 4 },
     reach(run) {
@@ -120,12 +120,7 @@ testRegressions([
       run.until(() => cluster.commitIndex(1) > committed);
       run.sleep(200);
       nemesis.crash(1, 'drop');
-      nemesis.restart(1);
-      run.until(() => cluster.isBroken || cluster.copies.safetyLostNs >= 0);
-      return (
-        cluster.world.invariants.hasOldTail.has(1) &&
-        cluster.expected.some(({ invariant }) => invariant === 'stateMachineSafety')
-      );
+      return !nemesis.restart(1) && cluster.world.invariants.logs.hasStaleTail(1);
     },
   },
   {

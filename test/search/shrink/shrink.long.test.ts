@@ -38,7 +38,6 @@ const everyKind: readonly FaultAction[] = [
   { kind: 'stop', member: 3 },
   { kind: 'crash', member: 3, mode: 'keep' },
   { kind: 'crash', member: 2, mode: 'keep' },
-  { kind: 'atlas', mode: 'recoverable' },
   { kind: 'diskSwap', members: [2, 3] },
   { kind: 'diskSwap', members: [3, 2] },
   { kind: 'restart', member: 3 },

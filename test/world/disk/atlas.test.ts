@@ -4,13 +4,20 @@ import { Atlas, type DamageKind, failureModeOfDamage } from '../../../sim/world/
 
 const voters = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
 
+/** Records the damage if the atlas allows it, as the injector does for a drawn fault. */
+function draw(atlas: Atlas, kind: DamageKind, members: readonly number[]): boolean {
+  const isAllowed = atlas.allows(kind, members);
+  if (isAllowed) atlas.damage(kind, members);
+  return isAllowed;
+}
+
 /**
  * Tries to inflict this kind of disk damage on each of `count` voters in turn, and returns for how many the
  * fault atlas allows it.
  */
 function allowed(count: number, kind: DamageKind): number {
-  const atlas = new Atlas(voters(count), 'recoverable');
-  return voters(count).filter((member) => atlas.damage(kind, [member])).length;
+  const atlas = new Atlas(voters(count));
+  return voters(count).filter((member) => draw(atlas, kind, [member])).length;
 }
 
 describe('the fault atlas', () => {
@@ -24,52 +31,47 @@ describe('the fault atlas', () => {
   });
 
   it('counts members, not faults, each with its worst failure mode', () => {
-    const atlas = new Atlas(voters(6), 'recoverable');
-    expect(atlas.damage('bitRot', [2])).toBe(true);
-    expect(atlas.damage('readError', [2])).toBe(true);
-    expect(atlas.damage('lyingSync', [2])).toBe(true);
-    expect(atlas.damage('bitRot', [2])).toBe(true);
+    const atlas = new Atlas(voters(6));
+    expect(draw(atlas, 'bitRot', [2])).toBe(true);
+    expect(draw(atlas, 'readError', [2])).toBe(true);
+    expect(draw(atlas, 'lyingSync', [2])).toBe(true);
+    expect(draw(atlas, 'bitRot', [2])).toBe(true);
     expect(atlas.damaged()).toEqual([{ member: 2, failureMode: 'forgets' }]);
     expect(atlas.allows('staleRead', [3])).toBe(false);
-    expect(atlas.damage('stall', [3])).toBe(true);
-    expect(atlas.damage('stall', [1])).toBe(false);
-    expect(atlas.exceeded).toBe(false);
+    expect(draw(atlas, 'stall', [3])).toBe(true);
+    expect(draw(atlas, 'stall', [1])).toBe(false);
+    expect(atlas.isUnsafe).toBe(false);
   });
 
-  it('never allows undetected state corruption in recoverable mode', () => {
+  it('never allows undetected state corruption', () => {
     expect([1, 3, 4, 6, 7].map((count) => allowed(count, 'stateRot'))).toEqual([0, 0, 0, 0, 0]);
-    const atlas = new Atlas(voters(7), 'unrestricted');
-    expect(atlas.damage('stateRot', [1])).toBe(true);
-    expect([atlas.safetyLost, atlas.availabilityLost]).toEqual([true, false]);
+    const atlas = new Atlas(voters(7));
+    atlas.damage('stateRot', [1]);
+    expect(atlas.isUnsafe).toBe(true);
   });
 
   it('counts both members of a swap', () => {
-    expect(new Atlas(voters(3), 'recoverable').allows('swap', [1, 2])).toBe(false);
-    expect(new Atlas(voters(5), 'recoverable').allows('swap', [1, 2])).toBe(true);
+    expect(new Atlas(voters(3)).allows('swap', [1, 2])).toBe(false);
+    expect(new Atlas(voters(5)).allows('swap', [1, 2])).toBe(true);
   });
 
   it('stops counting a member that was repaired or removed', () => {
-    const atlas = new Atlas(voters(3), 'recoverable');
-    expect(atlas.damage('bitRot', [1])).toBe(true);
-    expect(atlas.damage('bitRot', [2])).toBe(false);
+    const atlas = new Atlas(voters(3));
+    expect(draw(atlas, 'bitRot', [1])).toBe(true);
+    expect(draw(atlas, 'bitRot', [2])).toBe(false);
     atlas.repaired(1);
-    expect(atlas.damage('bitRot', [2])).toBe(true);
+    expect(draw(atlas, 'bitRot', [2])).toBe(true);
     atlas.setVoters([3, 4, 1]);
-    expect(atlas.damage('bitRot', [3])).toBe(true);
-    expect(atlas.exceeded).toBe(false);
-    atlas.setVoters([3]);
-    expect(atlas.exceeded).toBe(true);
+    expect(draw(atlas, 'bitRot', [3])).toBe(true);
+    expect(atlas.isUnsafe).toBe(false);
   });
 
-  it('in unrestricted mode allows everything, and records that the limits were exceeded', () => {
-    const atlas = new Atlas(voters(3), 'unrestricted');
-    expect(atlas.damage('bitRot', [1])).toBe(true);
-    expect(atlas.exceeded).toBe(false);
-    expect(atlas.damage('wipe', [2])).toBe(true);
-    expect(atlas.exceeded).toBe(true);
-    atlas.repaired(1);
-    atlas.repaired(2);
-    expect(atlas.exceeded).toBe(true);
+  it('is unsafe once a forgetful member is one of three voters instead of four', () => {
+    const atlas = new Atlas(voters(4));
+    atlas.damage('wipe', [2]);
+    expect(atlas.isUnsafe).toBe(false);
+    atlas.setVoters(voters(3));
+    expect(atlas.isUnsafe).toBe(true);
   });
 
   it(
@@ -80,8 +82,8 @@ describe('the fault atlas', () => {
       const fault = fc.tuple(fc.constantFrom(...kinds), fc.integer({ min: 1, max: 6 }));
       fc.assert(
         fc.property(fc.integer({ min: 1, max: 6 }), fc.array(fault, { maxLength: 12 }), (count, faults) => {
-          const atlas = new Atlas(voters(count), 'recoverable');
-          for (const [kind, member] of faults) if (member <= count) atlas.damage(kind, [member]);
+          const atlas = new Atlas(voters(count));
+          for (const [kind, member] of faults) if (member <= count) draw(atlas, kind, [member]);
           const modes = new Map(atlas.damaged().map((each) => [each.member, each.failureMode]));
           const quorum = Math.floor(count / 2) + 1;
           const subsets = Array.from({ length: 2 ** count }, (_, bits) =>

@@ -35,7 +35,7 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
     const processes = memberConfigs(options).map((config) => new MemberProcess(world, transport, config));
     super(world, injector, processes, transport);
     this.transport = transport;
-    this.faultContext = new ClusterFaultContext(world, transport, processes, this.clients, this.copies);
+    this.faultContext = new ClusterFaultContext(world, transport, processes, this.clients);
     const { v2, v2Watches } = world;
     v2.sender = (member, call, request) => processes[member - 1]?.v2Request(call, request) ?? false;
     v2Watches.opener = (member, request) => processes[member - 1]?.v2Watch(request) ?? null;

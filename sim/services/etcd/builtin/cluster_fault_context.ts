@@ -1,15 +1,12 @@
 /**
- * Gives etcd's fault types access to a cluster's members, clients and network. The `copies` field limits disk
- * faults to the damage that Raft tolerates. Administrative requests come directly from the simulator, like an
- * operator's etcdctl commands.
+ * Gives etcd's fault types access to a cluster's members, clients and network. Administrative requests come
+ * directly from the simulator, like an operator's etcdctl commands.
  */
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { fromText } from '../../../../core/base/bytes.ts';
 import { requestId } from '../../../../core/base/ids.ts';
 import { failpointSites } from '../../../../core/server/config.ts';
-import type { AtlasMode } from '../../../world/disk/faults.ts';
 import type { ClientActor } from '../clients/client_actor.ts';
-import type { LogCopies } from '../state/log_copies.ts';
 import { adminRequest, machineAt } from '../state/machine.ts';
 import type { MemberProcess } from './member/process.ts';
 import { simulatorToken, type Transport } from './member/transport.ts';
@@ -17,7 +14,6 @@ import { adminEndpoint, type World } from '../state/world.ts';
 import type { ClusterRequest, EtcdFaultContext, FailpointEffect, Forgery } from '../faults/context.ts';
 
 export class ClusterFaultContext implements EtcdFaultContext {
-  readonly copies: LogCopies;
   readonly clients: readonly ClientActor[];
   private readonly world: World;
   private readonly transport: Transport;
@@ -28,13 +24,11 @@ export class ClusterFaultContext implements EtcdFaultContext {
     transport: Transport,
     processes: readonly MemberProcess[],
     clients: readonly ClientActor[],
-    copies: LogCopies,
   ) {
     this.world = world;
     this.transport = transport;
     this.processes = processes;
     this.clients = clients;
-    this.copies = copies;
   }
 
   machine(member: number): MemberProcess {
@@ -43,10 +37,6 @@ export class ClusterFaultContext implements EtcdFaultContext {
 
   client(client: number): ClientActor {
     return this.clients[client - 1] as ClientActor;
-  }
-
-  setAtlas(mode: AtlasMode): void {
-    this.copies.setMode(mode);
   }
 
   repeat(from: number, to: number, type: number, last: number): void {

@@ -45,14 +45,12 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   abstract readonly restoredId: bigint;
   abstract readonly faultContext: EtcdFaultContext;
   readonly violations: TracedViolation[] = [];
-  /** The violations that are expected, because the disk damage exceeded what Raft tolerates. */
-  readonly expected: TracedViolation[] = [];
+  /** See `LogCopies.isDiskEffect`. */
+  readonly diskEffects: TracedViolation[] = [];
   /** Whether an invariant was violated, apart from known panics. */
   isBroken = false;
   /** Whether a violation is a known panic. The run goes on after one, so that it hides nothing. */
   isKnownPanic: (violation: TracedViolation) => boolean = () => false;
-  /** Called when a script names a failpoint that this etcd lacks. */
-  onMissingFailpoint = (): void => undefined;
   private violationsSeen = 0;
 
   constructor(
@@ -81,8 +79,8 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     const origin = { backup: null, bumpRevision: 0, founders: world.roster.voters, firstIndex: 0 };
     this.eras = [{ ...origin, startNs: 0, start: { calls: -1, exchanges: 0 } }];
     this.copies = new LogCopies(world, processes);
-    invariants.expects = (violation) => this.copies.expects(violation);
-    invariants.logs.forgives = (member) => this.copies.forgives(member);
+    invariants.isDiskEffect = (violation) => this.copies.isDiskEffect(violation);
+    invariants.logs.forgives = (member) => this.copies.hasForgotten(member);
     world.exchanges.isCalm = () =>
       injector.record.length === 0 &&
       shared.links.lossPer10k === 0 &&
@@ -124,16 +122,11 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     );
     facts.onRestore();
     invariants.reset();
-    invariants.logs.forgives = (member) => this.copies.forgives(member);
+    invariants.logs.forgives = (member) => this.copies.hasForgotten(member);
   }
 
   get era(): Era {
     return this.eras.at(-1) as Era;
-  }
-
-  /** Returns the time at which disk damage voided Raft's safety for an era, or -1 if it has not. */
-  safetyLostNsOf({ end }: Era): number {
-    return (end ?? this.copies).safetyLostNs;
   }
 
   /** Runs the simulation until `untilNs`, or until `stop` returns true. See `World.run`. */
@@ -142,8 +135,8 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   }
 
   protected get hasNewViolations(): boolean {
-    const { violations, expected } = this.world.invariants;
-    return violations.length + expected.length > this.violationsSeen;
+    const { violations, diskEffects } = this.world.invariants;
+    return violations.length + diskEffects.length > this.violationsSeen;
   }
 
   /** Adds new violations to the trace, with the current time. */
@@ -166,11 +159,11 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
       this.isBroken = true;
       if (!latentInvariants.has(violation.invariant)) this.world.shared.endFaultsEarly();
     }
-    for (const violation of invariants.expected.slice(this.expected.length)) {
+    for (const violation of invariants.diskEffects.slice(this.diskEffects.length)) {
       const event = this.world.shared.addEvent('note', invariantGuarantees[violation.invariant].id, cause);
-      this.expected.push({ ...violation, atNs: trace.nowNs, event });
+      this.diskEffects.push({ ...violation, atNs: trace.nowNs, event });
     }
-    this.violationsSeen = invariants.violations.length + invariants.expected.length;
+    this.violationsSeen = invariants.violations.length + invariants.diskEffects.length;
   }
 
   protected process(member: number): Machine {

@@ -51,7 +51,7 @@ export interface Era {
   readonly startNs: number;
   readonly start: Position;
   /** Set by the next restore, with the facts that the restore resets. */
-  end?: Position & { readonly log: readonly CommittedEntry[]; readonly safetyLostNs: number };
+  end?: Position & { readonly log: readonly CommittedEntry[] };
 }
 
 /** Whether an era has the effect of a successful request. */

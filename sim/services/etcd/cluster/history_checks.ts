@@ -2,9 +2,6 @@
  * Checks the history that a run's clients observed. Single keys are checked for linearizability by value. If
  * the workload used more of etcd's API, the whole store is also checked by revisions, watches and leases.
  *
- * A correct history is guaranteed only as long as Raft's safety holds. If disk damage voided safety during
- * the run and a check fails, only the history before that damage is checked again.
- *
  * If calls are missing from the history (`CallHistory.gaps`), a checker would blame etcd for their effects.
  * The checks that they can affect are then not applicable.
  */
@@ -15,7 +12,6 @@ import { authGuarantee } from '../checkers/auth.ts';
 import { checkEtcd, historyCheckers } from '../checkers/etcd_checks.ts';
 import { type EtcdHistory, isCheckedRequest } from '../checkers/history/etcd_history.ts';
 import { storeGuarantee } from '../checkers/store/check.ts';
-import type { Operation } from '../../../checkers/history/operation.ts';
 import type { LinearizabilityReport } from '../../../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../../../checkers/linearizability/keys.ts';
 import { etcdHistoryOf, registersOf } from '../clients/call_history.ts';
@@ -39,15 +35,10 @@ interface CheckFindings {
 
 export interface HistoryCheckResult extends CheckFindings {
   readonly linearizations: LinearizabilityReport['linearizations'];
-  /**
-   * The violations found in the full history of a run in which disk damage voided Raft's safety. They are
-   * reported as expected.
-   */
-  readonly expected: readonly Violation[];
 }
 
 /** The statuses that one era's result imposes on the whole run, worst first. */
-const decisiveStatuses = ['violated', 'unknown', 'not guaranteed', 'not applicable'] as const;
+const decisiveStatuses = ['violated', 'unknown', 'not applicable'] as const;
 
 /** Checks the cluster's history, separately before and after each restore. */
 export function checkClusterHistory(cluster: BaseCluster): HistoryCheckResult {
@@ -68,23 +59,18 @@ export function checkClusterHistory(cluster: BaseCluster): HistoryCheckResult {
       return worst ?? (all.at(-1) as CheckResult);
     }),
     violations: [...violations.values()].map(([first]) => first),
-    expected: results.flatMap(({ expected }) => expected),
     linearizations: results.at(-1)?.linearizations ?? [],
   };
 }
 
 function checkEra(cluster: BaseCluster, era: Era): HistoryCheckResult {
-  const safetyLostNs = cluster.safetyLostNsOf(era);
   const registers = registersOf(historyIn(era, cluster.history));
   const keys = checkLinearizability(registers, { stepsMax: searchStepsMax });
   const { linearizations } = keys;
   const { gaps } = cluster.history;
   const gap = gaps.get(null) ?? [...gaps.values()][0];
   const hasNoKeys = gap !== undefined && registers.length === 0;
-  const ofKeys = hasNoKeys ? { checks: notApplicable(keys.checks, gap), violations: [] } : keys;
-  const byKeys = limitToGuaranteed(ofKeys, safetyLostNs, () =>
-    checkLinearizability(until(registers, safetyLostNs), { stepsMax: searchStepsMax }),
-  );
+  const byKeys = hasNoKeys ? { checks: notApplicable(keys.checks, gap), violations: [] } : keys;
   // Single-key operations are already checked per key.
   if (!cluster.history.isMoreThanKeys && gap === undefined) return { ...byKeys, linearizations };
   const history = wholeHistoryOf(cluster, era);
@@ -92,13 +78,10 @@ function checkEra(cluster: BaseCluster, era: Era): HistoryCheckResult {
   const missing = isImported
     ? msg('check/imported-store', 'the writes of the imported data are not in the history')
     : gap;
-  const check = (part: EtcdHistory): CheckFindings =>
+  const ofStore =
     missing === undefined
-      ? checkWholeStore(part)
-      : checkDespiteGaps(part, isImported || gaps.has(null), missing);
-  const ofStore = limitToGuaranteed(check(history), safetyLostNs, () =>
-    check(historyUntil(history, safetyLostNs)),
-  );
+      ? checkWholeStore(history)
+      : checkDespiteGaps(history, isImported || gaps.has(null), missing);
   return {
     checks: [...byKeys.checks, ...ofStore.checks],
     violations: [
@@ -108,7 +91,6 @@ function checkEra(cluster: BaseCluster, era: Era): HistoryCheckResult {
         details: [...each.details, ...describeRenumbering(era)],
       })),
     ],
-    expected: [...byKeys.expected, ...ofStore.expected],
     linearizations,
   };
 }
@@ -125,27 +107,6 @@ export function wholeHistoryOf(cluster: BaseCluster, era = cluster.era): EtcdHis
     }),
     clocks: { fastPpm, slowPpm, electionMs: cluster.world.timing.electionMs },
   });
-}
-
-function limitToGuaranteed(
-  whole: CheckFindings,
-  safetyLostNs: number,
-  checkPrefix: () => CheckFindings,
-): CheckFindings & { readonly expected: readonly Violation[] } {
-  if (safetyLostNs < 0 || whole.violations.length === 0) return { ...whole, expected: [] };
-  const before = checkPrefix();
-  const checks = before.checks.map((check): CheckResult => {
-    const broken = whole.checks.some(({ id, status }) => id === check.id && status === 'violated');
-    if (check.status !== 'passed' || !broken) return check;
-    return {
-      ...check,
-      status: 'not guaranteed',
-      detail: msg('check/held-while-guaranteed', 'held for as long as it was guaranteed: {detail}', {
-        detail: check.detail ?? '',
-      }),
-    };
-  });
-  return { checks, violations: before.violations, expected: whole.violations };
 }
 
 // --- Checking the whole store
@@ -196,28 +157,4 @@ function checkDespiteGaps(
 
 function notApplicable(properties: readonly Property[], detail: StructuredMessage): CheckResult[] {
   return properties.map(({ id, guarantee }) => ({ id, guarantee, status: 'not applicable', detail }));
-}
-
-// --- Truncating a history at a given time (calls that return after it get an unknown outcome)
-
-function historyUntil({ operations, watches, auth = [], ...more }: EtcdHistory, ns: number): EtcdHistory {
-  return {
-    ...more,
-    auth: until(auth, ns),
-    operations: until(operations, ns),
-    watches: watches
-      .filter(({ callNs }) => callNs < ns)
-      .map((watch) => ({ ...watch, responses: watch.responses.filter((each) => each.ns < ns) })),
-  };
-}
-
-function until<Input, Output>(
-  history: readonly Operation<Input, Output>[],
-  ns: number,
-): Operation<Input, Output>[] {
-  const begun = history.filter(({ callNs }) => callNs < ns);
-  return begun.map((operation) => {
-    if (operation.returnNs === null || operation.returnNs < ns) return operation;
-    return { ...operation, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } };
-  });
 }

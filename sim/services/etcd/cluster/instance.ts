@@ -17,7 +17,7 @@ import { checkClusterHistory } from './history_checks.ts';
 import { type EtcdNemesisMethods, faultHooksOf } from './nemesis.ts';
 import { memberToQuery, queryKeys } from './query.ts';
 import { heal, Recovery, type RecoveryChecks, waitForPendingCalls } from './recovery.ts';
-import { reportProperties } from './report.ts';
+import { reportDamage, reportProperties } from './report.ts';
 import type { RunFacts, WorkloadClient } from '../workload/scenario.ts';
 import { triggeredStrategies } from './triggered_faults.ts';
 import { clientPrefix, recordOf } from '../state/world.ts';
@@ -84,7 +84,12 @@ export function createInstance(
     explain: (violation) => (cluster.restores.length === 0 ? explainViolation(cluster, violation) : null),
     query: (text, { machine }) =>
       queryKeys(text, () => inspector.readKeysOf(memberToQuery(cluster, machine))),
-    damage: () => copies.damageReport(),
+    identify(violation) {
+      const excess = copies.describeExcess();
+      if (excess === null) return violation;
+      return { ...violation, details: [{ ...excess, role: 'beyondLimits' }, ...violation.details] };
+    },
+    damage: () => reportDamage(cluster),
     summarize: (summary) => summarize(cluster, summary),
   };
 }

@@ -6,8 +6,9 @@ import { type Script, until } from '../../../world/script.ts';
 import { nemesisMethodsOf } from '../../../faults/fault.ts';
 import { checkArguments, type MachineList, type MachineRef } from '../../../faults/fields.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
+import type { FaultAction } from '../../../faults/schedule.ts';
 import { UsageError } from '../../../base/input.ts';
-import { msg } from '../../../base/message.ts';
+import { msg, type StructuredMessage } from '../../../base/message.ts';
 import type { ClusterRequest, FailpointEffect } from '../faults/context.ts';
 import { type EtcdFaultMethods, etcdFaults } from '../faults/index.ts';
 import type { FaultHooks } from '../../../run/machines/fault_injector.ts';
@@ -41,11 +42,11 @@ export interface EtcdNemesisMethods extends EtcdFaultMethods, RunbookSteps {
   /** Disarms the failpoints that have not fired (default: of all members). */
   disarmFailpoints(members?: MachineList): void;
   /**
-   * Sends an administrative request to `via` (default: a random member) and waits. Returns `ok`, the error's
-   * text, or `no response`.
+   * Sends an administrative request to `via` (default: a random member that accepts requests) and waits.
+   * Returns `ok`, the error's text, or `no response`. Throws UsageError if `via` does not accept requests.
    */
   admin(request: ClusterRequest, member: MachineRef, via?: MachineRef): Script<string>;
-  /** Like `admin`, but does not wait. Returns false if `via` does not accept requests now. */
+  /** Like `admin`, but does not wait. */
   sendAdmin(request: ClusterRequest, member: MachineRef, via: MachineRef): boolean;
   /**
    * Adds a spare machine to the cluster as a member and, if the change took effect, starts it. Returns `ok`,
@@ -61,9 +62,9 @@ const bugList = z.array(z.string().refine(isBugId, 'the id of an injected bug'))
 export function faultHooksOf(cluster: BaseCluster): FaultHooks<EtcdNemesisMethods> {
   return {
     faultContext: Object.assign(cluster.faultContext, { operator: new Operator(cluster) }),
-    // The members that a restore has left behind could form a second cluster.
-    vetoes: (action) =>
-      action.kind === 'restart' && cluster.world.roster.retired.includes(Reflect.get(action, 'member')),
+    whyImpossible: (action) => whyImpossible(cluster, action as FaultAction),
+    avoids: (action, isDrawn) =>
+      isDrawn && action.kind === 'restart' && cluster.copies.isUnsafeToStart(Reflect.get(action, 'member')),
     diskPolicy: cluster.copies,
     groupView: cluster,
     hasTypedMessages: true,
@@ -72,33 +73,45 @@ export function faultHooksOf(cluster: BaseCluster): FaultHooks<EtcdNemesisMethod
   };
 }
 
+/** Returns the reasons that etcd adds to those of the generic process faults. */
+function whyImpossible(
+  { world, processes }: BaseCluster,
+  action: FaultAction,
+): StructuredMessage | undefined {
+  if (!('member' in action)) return undefined;
+  const { kind, member } = action;
+  // The members that a restore has left behind could form a second cluster.
+  if (kind === 'restart' && world.roster.retired.includes(member))
+    return msg('fault/retired', 'n{member} belongs to the old cluster. Add a spare with growCluster()', {
+      member,
+    });
+  const machine = processes[member - 1];
+  if (['kill', 'stop', 'pause'].includes(kind) && machine?.booting === true && !machine.acceptsSignals)
+    return msg(
+      'fault/not-started',
+      'the process of n{member} has not started yet. Wait for it, or use crash()',
+      { member },
+    );
+  return undefined;
+}
+
 function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemesisMethods {
   const { random } = nemesis;
   const processOf = (member: MachineRef) =>
     machineAt(cluster.world, cluster.processes, nemesis.machine(member));
+  const pickServing = (): number => {
+    const serving = cluster.members.filter((member) => cluster.serves(member));
+    return random.pick(serving.length > 0 ? serving : cluster.members);
+  };
   const methods: EtcdNemesisMethods = {
     ...faultMethods,
     ...createRunbookSteps(cluster, nemesis, (request, member, via) => methods.admin(request, member, via)),
     // Validate `site` here. The fault type's own schema cannot list the failpoint sites, because the viewer
     // loads it without the server that defines them.
     failpoint(member, site, skip, action) {
-      const effect = typeof action === 'object' ? 'sleep' : action === 'error' ? action : 'crash';
-      if (methods.failpointSites(effect).includes(site))
-        return faultMethods.failpoint.call(nemesis, member, site, skip, action);
-      checkArguments(
-        'failpoint',
-        { site },
-        { site: z.enum([...failpointSites, ...methods.failpointSites()]) },
-      );
-      cluster.world.shared.warn(
-        msg('etcd/no-failpoint', 'this etcd has no failpoint {site} with the effect {effect}', {
-          site,
-          effect,
-        }),
-        { kind: 'leftOut' },
-      );
-      cluster.onMissingFailpoint();
-      return false;
+      const sites = (['crash', 'sleep', 'error'] as const).flatMap((each) => methods.failpointSites(each));
+      checkArguments('failpoint', { site }, { site: z.enum([...new Set([...failpointSites, ...sites])]) });
+      return faultMethods.failpoint.call(nemesis, member, site, skip, action);
     },
     failpointSites: (effect = 'crash') => cluster.faultContext.failpointSites(effect),
     commitIndex: (member) => (member === 0 ? 0 : cluster.commitIndex(processOf(member).number)),
@@ -127,7 +140,7 @@ function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemes
     disarmFailpoints(members = cluster.members) {
       for (const member of nemesis.machines(members)) nemesis.inject({ kind: 'disarm', member });
     },
-    *admin(request, member, via = random.pick(cluster.members)) {
+    *admin(request, member, via = pickServing()) {
       const { admin } = cluster.world;
       const call = admin.next;
       if (!methods.sendAdmin(request, member, via)) return 'no response';

@@ -155,13 +155,13 @@ export class Operator implements OperatorCommands {
     origin: Omit<Era, 'start' | 'startNs'> & { readonly backup: Backup },
   ): void {
     const { cluster } = this;
-    const { world, history, copies, era: before } = cluster;
+    const { world, history, era: before } = cluster;
     const { backup, bumpRevision, founders } = origin;
     const start = { calls: history.nextSequence(), exchanges: world.exchanges.events };
     // The next number is for the return of the writes that stand for a bump (renumbering.ts).
     history.nextSequence();
     const era = { ...origin, start, startNs: world.scheduler.nowNs };
-    before.end = { ...start, log: cluster.committedEntries().slice(), safetyLostNs: copies.safetyLostNs };
+    before.end = { ...start, log: cluster.committedEntries().slice() };
     cluster.eras.push(era);
     cluster.restores.push({
       kind,
@@ -171,9 +171,6 @@ export class Operator implements OperatorCommands {
       lostWrites: lostWrites(before, era, history.calls),
       staleWatchers: this.staleWatchers(backup.revision, bumpRevision),
     });
-    // Disk damage after the backup excuses nothing in the new cluster.
-    const safetyLostNs = cluster.safetyLostNsOf(backup.era);
-    copies.resetGuarantees(safetyLostNs <= backup.atNs ? safetyLostNs : -1);
     cluster.resetMembers(founders);
     for (const machine of cluster.processes) machine.appliedRevision = backup.revision + bumpRevision;
     for (const member of founders) cluster.injector.applyUnrecorded({ kind: 'restart', member });

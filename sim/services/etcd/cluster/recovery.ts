@@ -137,8 +137,6 @@ export class Recovery {
         : this.write(client, cluster.keysUsed(), afterHealing);
     const waited: StructuredMessage[] = [];
     const catchUp: CatchUpGoal = (goal, watchLag) => {
-      // A follower that lost entries rejects the leader's appends in a tight loop forever.
-      if (copies.safetyLostNs >= 0) return { ...waitAtMost(timing.roundMs), ...goal };
       // A sync that a slow disk has started keeps its latency when the fault is healed.
       const syncNs = Math.max(0, ...processes.map(({ disk }) => disk.busyUntilNs - scheduler.nowNs));
       return {
@@ -170,7 +168,7 @@ export class Recovery {
       subject: this.name,
       defaultMs: cluster.world.timing.progressMs,
       isMet,
-      ...(mustRecover(cluster) && { backlog: measureBacklog(cluster) }),
+      ...(!cluster.isBroken && { backlog: measureBacklog(cluster) }),
       onMissed: (waitedMs) => {
         this.stalled = describe({ within: within(waitedMs), leadership: describeLeadership(cluster) });
         this.waiting = this.checks.explainNoProgress();
@@ -181,7 +179,7 @@ export class Recovery {
   /** One of these members must lead. That is timed from the healing, while requests wait for the workload. */
   private *elect(members: readonly number[], when: StructuredMessage): RecoveryScript<void> {
     const { cluster } = this;
-    if (!mustRecover(cluster) || this.stalled !== null) return;
+    if (cluster.isBroken || this.stalled !== null) return;
     const goal = this.progress(
       () => members.some((member) => cluster.believesItLeads(member)),
       (fields) =>
@@ -258,8 +256,6 @@ export class Recovery {
     if (!client.finished) client.stop();
   }
 }
-
-const mustRecover = ({ isBroken, copies }: BaseCluster): boolean => !isBroken && copies.safetyLostNs < 0;
 
 /**
  * Returns a goal's `backlog`, which falls below 0 by one for each append, apply and watcher's revision. No
@@ -378,7 +374,7 @@ export function drawQuorum(cluster: BaseCluster): readonly number[] | null {
   const whole = voters.filter(
     (voter) => atlas.failureModeAt(voter) === null && !cluster.copies.isWiped(voter),
   );
-  if (atlas.exceeded || whole.length < size) return null;
+  if (atlas.isUnsafe || whole.length < size) return null;
   const drawn = world.random.fork('healed quorum').shuffle(whole).slice(0, size);
   return drawn.sort((a, b) => a - b);
 }

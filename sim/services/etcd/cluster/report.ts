@@ -3,6 +3,7 @@ import { memberDefaults } from '../../../../core/server/config.ts';
 import { countText } from '../../../checkers/history/messages.ts';
 import type { CheckReport } from '../../../run/scenario/service.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
+import type { DiskDamage } from '../../../trace/run_info.ts';
 import {
   type CheckResult,
   createViolation,
@@ -27,16 +28,12 @@ import { flagValue } from '../state/flags.ts';
  * phase, or null if the final reads have not run.
  */
 export function reportProperties(cluster: BaseCluster, end: RecoveryResult | null): CheckReport {
-  const { atlas, safetyLostNs } = cluster.copies;
-  // With more disk damage than Raft tolerates, neither progress nor convergence is guaranteed.
-  const exceeded = safetyLostNs >= 0 || atlas.availabilityLost;
   const atEnd = end === null ? [] : endViolations(end, cluster.world.scheduler.nowNs);
   // The models take time, so a run in progress does without them.
   const gap = whyNoModels(cluster);
   const api = end === null || gap !== undefined ? [] : cluster.eras.map((era) => checkApiIn(cluster, era));
   const ofApi = api.flatMap(({ violations }) => violations);
-  const expectedOfApi = api.flatMap(({ expected }) => expected);
-  const { broken, brokenAsExpected, checkCounts } = cluster.world.invariants;
+  const { broken, diskEffectCounts, checkCounts } = cluster.world.invariants;
   const names = Object.keys(invariantGuarantees) as InvariantName[];
   // Some properties are checked both in the members' memory and through the API.
   const properties = new Set<Property>([
@@ -55,30 +52,28 @@ export function reportProperties(cluster: BaseCluster, end: RecoveryResult | nul
     );
     return {
       ...property,
-      ...statusOfCounts(checked, sum(broken, ofApi), sum(brokenAsExpected, expectedOfApi)),
+      ...statusOfCounts(checked, sum(broken, ofApi), sum(diskEffectCounts, [])),
     };
   });
   return {
-    checks: [...checks, ...(end === null ? [] : endChecks(end, exceeded))],
-    violations: [...invariantViolations(cluster.violations), ...ofApi, ...(exceeded ? [] : atEnd)],
-    expected: [...invariantViolations(cluster.expected), ...expectedOfApi, ...(exceeded ? atEnd : [])],
+    checks: [...checks, ...(end === null ? [] : endChecks(end))],
+    violations: [...invariantViolations(cluster.violations), ...ofApi, ...atEnd],
   };
 }
 
-function checkApiIn(cluster: BaseCluster, era: Era): ApiReport & { readonly expected: Violation[] } {
+/** Reports the damage that disk faults did to the members, or null if there was none. */
+export function reportDamage({ copies, diskEffects }: BaseCluster): DiskDamage | null {
+  const members = copies.damagedMembers();
+  return members.length === 0 ? null : { members, effects: invariantViolations(diskEffects) };
+}
+
+function checkApiIn(cluster: BaseCluster, era: Era): ApiReport {
   const { exchanges } = cluster.world;
   const all = exchangesIn(era, exchanges.all);
   const streamProblems = exchanges.streamProblems.filter(
     ({ atNs }) => era === cluster.eras.findLast(({ startNs }) => startNs <= atNs),
   );
-  const { counts, violations } = checkApi(
-    { all, streamProblems },
-    apiSettingsOf(cluster, era),
-    era.start.exchanges,
-  );
-  const safetyLostNs = cluster.safetyLostNsOf(era);
-  const expected = violations.filter(({ atNs }) => safetyLostNs >= 0 && atNs >= safetyLostNs);
-  return { counts, violations: violations.filter((each) => !expected.includes(each)), expected };
+  return checkApi({ all, streamProblems }, apiSettingsOf(cluster, era), era.start.exchanges);
 }
 
 function whyNoModels({ world, history }: BaseCluster): StructuredMessage | undefined {
@@ -89,7 +84,7 @@ function whyNoModels({ world, history }: BaseCluster): StructuredMessage | undef
 
 function apiSettingsOf(cluster: BaseCluster, { founders, backup }: Era): ApiSettings {
   const { world, injector, copies, history } = cluster;
-  const isDamaged = copies.damageReport() !== null;
+  const isDamaged = copies.damagedMembers().length > 0;
   const limitOf = (flag: string): number | undefined => {
     const value = flagValue(world.options.upstreamFlags ?? [], flag);
     return value === undefined ? undefined : Number(value);
@@ -142,12 +137,17 @@ function timesText(count: number): StructuredMessage {
 function statusOfCounts(
   checked: number,
   broken: number,
-  expected: number,
+  diskEffects: number,
 ): Pick<CheckResult, 'status' | 'detail'> {
-  if (broken + expected > 0)
+  if (broken > 0)
     return {
-      status: broken > 0 ? 'violated' : 'not guaranteed',
-      detail: msg('check/violated', 'violated {times}', { times: timesText(broken || expected) }),
+      status: 'violated',
+      detail: msg('check/violated', 'violated {times}', { times: timesText(broken) }),
+    };
+  if (diskEffects > 0)
+    return {
+      status: 'passed',
+      detail: msg('check/excluded-disks', 'excluding the members whose disks lost synced data'),
     };
   if (checked === 0) return { status: 'not exercised' };
   return { status: 'passed', detail: msg('check/checked', 'checked {times}', { times: timesText(checked) }) };
@@ -169,7 +169,7 @@ function endViolations(end: RecoveryResult, atNs: number): Violation[] {
   return found;
 }
 
-function endChecks(end: RecoveryResult, exceeded: boolean): CheckResult[] {
+function endChecks(end: RecoveryResult): CheckResult[] {
   const { lost, stalled, diverged } = end;
   const without =
     lost.length === 0
@@ -178,15 +178,14 @@ function endChecks(end: RecoveryResult, exceeded: boolean): CheckResult[] {
           members: lost.map((member) => `n${member}`),
         });
   return [
-    { ...endGuarantees.progress, ...statusOf(stalled, end.checked, exceeded) },
-    { ...endGuarantees.convergence, ...statusOf(diverged, end.checked, exceeded, without) },
+    { ...endGuarantees.progress, ...statusOf(stalled, end.checked) },
+    { ...endGuarantees.convergence, ...statusOf(diverged, end.checked, without) },
   ];
 }
 
 function statusOf(
   problem: StructuredMessage | null,
   checked: boolean,
-  exceeded: boolean,
   detail?: StructuredMessage,
 ): Pick<CheckResult, 'status' | 'detail'> {
   if (!checked)
@@ -194,8 +193,5 @@ function statusOf(
       status: 'unknown',
       detail: msg('check/skipped', 'not checked: an invariant was violated earlier'),
     };
-  if (problem === null) return { status: 'passed', ...(detail && { detail }) };
-  return exceeded
-    ? { status: 'not guaranteed', detail: problem }
-    : { status: 'violated', ...(detail && { detail }) };
+  return { status: problem === null ? 'passed' : 'violated', ...(detail && { detail }) };
 }

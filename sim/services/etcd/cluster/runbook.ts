@@ -4,6 +4,7 @@ import { errors } from '../../../../core/api/errors.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { checkInput, UsageError } from '../../../base/input.ts';
 import type { MachineRef } from '../../../faults/fields.ts';
+import type { FaultAction } from '../../../faults/schedule.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
 import { type Script, sleep, until } from '../../../world/script.ts';
 import type { ClusterRequest } from '../faults/context.ts';
@@ -128,7 +129,7 @@ class Runbook implements RunbookSteps {
       throw new UsageError(`replaceMember: n${number} is a spare: name the member that it should replace.`);
     this.nextSpare('replaceMember');
     // Fewer voters need this one for the quorum that removes it. It then exits by itself.
-    if (cluster.world.roster.voters.length > 2) this.nemesis.stop(number);
+    if (cluster.world.roster.voters.length > 2) this.attempt({ kind: 'stop', member: number });
     yield* until(() => !machine.isTerminating, cluster.world.timing.stopMs);
     const removed = yield* this.change('removeMember', number, () => !cluster.members.includes(number));
     return removed === 'ok' ? yield* this.growCluster() : removed;
@@ -147,10 +148,10 @@ class Runbook implements RunbookSteps {
     const { bumpRevision = 0 } = checkInput(restoreOptions, options, 'restoreSnapshot');
     const copyMs = this.cluster.world.databaseSize?.restoreMs ?? 0;
     if (copyMs > 0) {
-      for (const member of this.cluster.members) this.nemesis.kill(member);
+      for (const member of this.cluster.members) this.attempt({ kind: 'kill', member });
       yield* sleep(copyMs);
     }
-    if (this.nemesis.inject({ kind: 'restoreSnapshot', bumpRevision })) return yield* this.untilRebuilt();
+    if (this.attempt({ kind: 'restoreSnapshot', bumpRevision })) return yield* this.untilRebuilt();
     // A fault can make the save fail in some seeds only, which is not the script's error.
     if (this.hasTriedToSave) return 'no snapshot was saved';
     throw new UsageError(
@@ -160,8 +161,13 @@ class Runbook implements RunbookSteps {
 
   *forceNewCluster(member: MachineRef): Script<string> {
     const { number } = this.machine(member);
-    if (this.nemesis.inject({ kind: 'forceNewCluster', member: number })) return yield* this.untilRebuilt();
+    if (this.attempt({ kind: 'forceNewCluster', member: number })) return yield* this.untilRebuilt();
     return `n${number} has no readable data directory of a voter`;
+  }
+
+  /** A step that cannot be carried out says so in its result, which the verdict reports. */
+  private attempt(action: FaultAction): boolean {
+    return this.nemesis.ifPossible(() => this.nemesis.inject(action));
   }
 
   private machine(member: MachineRef): EtcdMachine {
@@ -220,8 +226,7 @@ class Runbook implements RunbookSteps {
       !this.cluster.isUp(member) || machine.paused || this.cluster.serves(member);
     if (!hasStarted()) yield* until(hasStarted, timing.progressMs);
     const [call, { incarnation }] = [admin.next, machine];
-    if (!this.nemesis.inject({ kind: 'maintain', member, task }))
-      return `n${member} did not take the request`;
+    if (!this.attempt({ kind: 'maintain', member, task })) return `n${member} did not take the request`;
     yield* until(
       () => admin.resultOf(call) !== null || machine.incarnation !== incarnation,
       // A task can take several requests, and signing in takes more.

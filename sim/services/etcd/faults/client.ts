@@ -21,16 +21,24 @@ import {
   type MachineRef,
   type MachineField,
 } from '../../../faults/fields.ts';
-import { etcdFault } from './context.ts';
+import { etcdFault, type EtcdFaultContext } from './context.ts';
 
 /** A read interval of one day. It is longer than any run, so the client never reads. */
 const neverMs = 86_400_000;
 
 const slowness = z.union([z.boolean(), z.strictObject({ takeEveryMs: wholeNumber(0) })]);
 
+function whyGone(
+  world: EtcdFaultContext,
+  { client }: { readonly client: number },
+): StructuredMessage | undefined {
+  if (!world.client(client).isGone) return undefined;
+  return msg('fault/client-gone', 'c{client} has died. Call comeBack() first', { client });
+}
+
 const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: wholeNumber(0) })({
   does: 'makes a client read one watch response every `takeEveryMs` (0: immediately, the default)',
-  permits: (world, action) => world.client(action.client).takeEveryMs !== action.takeEveryMs,
+  hasEffect: (world, action) => world.client(action.client).takeEveryMs !== action.takeEveryMs,
   apply: (world, action) => world.client(action.client).takeEvery(action.takeEveryMs),
   restores: ({ clients }) =>
     clients
@@ -266,7 +274,8 @@ function simplerCalls(request: ClientCall): ClientCall[] {
 const call = etcdFault('call', { client: aClient, request: clientCall })({
   does: 'makes a client send an extra request: a put, get, range, delete, lease, watch, compaction or defragmentation. `via` pins it to one member. It is checked like any other call',
   isRequest: true,
-  permits: (world, action) => world.client(action.client).permits(action.request),
+  whyImpossible: whyGone,
+  hasEffect: (world, action) => world.client(action.client).permits(action.request),
   apply: (world, action, cause) => world.client(action.client).injectCall(action.request, cause),
   describe: ({ client, request }, nameOf) =>
     msg('fault/call', 'c{client} calls: {call}', { client, call: describeCall(request, nameOf) }),
@@ -304,7 +313,7 @@ const hostile = etcdFault('hostile', {
   asAdmin: z.boolean().optional(),
 })({
   does: 'makes a client send a burst of fuzzed requests, mostly hostile (`sim/services/etcd/workload/any_request.ts`). Each request is generated from its number, so it is the same in every run. `asAdmin` includes administrative requests that can stop a cluster',
-  permits: (world, action) => !world.client(action.client).isGone,
+  whyImpossible: whyGone,
   apply: (world, { client, first, count, asAdmin = false }, cause) =>
     world.client(client).sendHostile(first, count, asAdmin, cause),
   describe: (action) =>
@@ -371,7 +380,7 @@ function numbersOf({
 
 const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() })({
   does: 'makes a client keep sending requests while it ignores all responses and watch streams',
-  permits: (world, action) => world.client(action.client).isDeaf !== action.deaf,
+  hasEffect: (world, action) => world.client(action.client).isDeaf !== action.deaf,
   apply: (world, action) => world.client(action.client).setDeaf(action.deaf),
   restores: ({ clients }) =>
     clients
@@ -402,7 +411,7 @@ const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() 
 
 const vanish = etcdFault('vanish', { client: aClient })({
   does: "kills a client's process during a call, so that it stops reading responses, renewing leases and serving watches. It applies only while a call is pending",
-  permits: (world, action) => world.client(action.client).busy && !world.client(action.client).isGone,
+  hasEffect: (world, action) => world.client(action.client).busy && !world.client(action.client).isGone,
   apply: (world, action) => world.client(action.client).vanish(),
   describe: ({ client }) => msg('fault/vanish', 'c{client} dies during a call', { client }),
   flag: (actions) => {
@@ -423,7 +432,7 @@ const vanish = etcdFault('vanish', { client: aClient })({
 const comeBack = etcdFault('comeBack', { client: aClient })({
   does: 'replaces a killed client with a new process, which has no script and no state',
   ends: ['vanish'],
-  permits: (world, action) => world.client(action.client).isGone,
+  hasEffect: (world, action) => world.client(action.client).isGone,
   apply: (world, action) => world.client(action.client).comeBack(),
   restores: ({ clients }) =>
     clients.filter(({ isGone }) => isGone).map(({ number }) => ({ kind: 'comeBack', client: number })),

@@ -2,7 +2,8 @@
  * The members and clients that etcd's faults act on. They are declared as interfaces so that the viewer can
  * load the fault definitions without loading the etcd server.
  */
-import type { AtlasMode, CrashMode } from '../../../world/disk/faults.ts';
+import type { CrashMode } from '../../../world/disk/faults.ts';
+import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { faultFor } from '../../../faults/fault.ts';
 
 export interface EtcdFaultContext {
@@ -13,7 +14,6 @@ export interface EtcdFaultContext {
   repeat(from: number, to: number, type: number, last: number): void;
   /** Like `repeat`, but can redirect the messages to another member or truncate them. */
   forge(from: number, to: number, type: number, how: Forgery): void;
-  setAtlas(mode: AtlasMode): void;
   /** Returns the failpoints of the members that can have this effect. */
   failpointSites(effect: FailpointEffect): readonly string[];
   /** Sends the member `via` a request to add, remove or promote `member`, or to make it the leader. */
@@ -24,6 +24,12 @@ export interface EtcdFaultContext {
 
 /** Defines a fault of etcd. */
 export const etcdFault = faultFor<EtcdFaultContext>();
+
+/** Returns why a member cannot be sent a request. */
+export function whyNotServing(world: EtcdFaultContext, member: number): StructuredMessage | undefined {
+  if (world.machine(member).serves) return undefined;
+  return msg('fault/not-serving', 'n{member} is not accepting requests', { member });
+}
 
 /** The effect of a failpoint: the member loses power, the goroutine sleeps, or the function fails. */
 export type FailpointEffect = 'crash' | 'sleep' | 'error';
@@ -42,6 +48,19 @@ export interface ArmedFailpoint {
 /** Returns the effect of a `failpoint` fault. */
 export function effectOf({ sleepNs, error }: ArmedFailpoint): FailpointEffect {
   return sleepNs !== undefined ? 'sleep' : error === true ? 'error' : 'crash';
+}
+
+/** Returns the reason if this etcd lacks a failpoint, or its effect. */
+export function whyNoFailpoint(
+  world: EtcdFaultContext,
+  failpoint: ArmedFailpoint,
+): StructuredMessage | undefined {
+  const [{ site }, effect] = [failpoint, effectOf(failpoint)];
+  if (world.failpointSites(effect).includes(site)) return undefined;
+  return msg('etcd/no-failpoint', 'this etcd has no failpoint {site} with the effect {effect}', {
+    site,
+    effect,
+  });
 }
 
 /** Returns the number of passes at which a `failpoint` fault fires. */

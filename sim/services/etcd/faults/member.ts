@@ -1,7 +1,4 @@
-/**
- * Faults of etcd's members: failpoints, administrative requests, floods of proposals and mixed versions. The
- * `atlas` fault sets how much disk damage is allowed.
- */
+/** Faults of etcd's members: failpoints, administrative requests, floods of proposals and mixed versions. */
 import * as z from 'zod';
 import { isBugId } from '../../../../core/bugs.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
@@ -16,7 +13,15 @@ import {
 } from '../../../faults/fault.ts';
 import { aMember, checkArguments, type MachineRef, millisecondsBetween } from '../../../faults/fields.ts';
 import { aCrashMode, runningOf } from '../../../faults/process.ts';
-import { type ArmedFailpoint, type ClusterRequest, effectOf, etcdFault, timesOf } from './context.ts';
+import {
+  type ArmedFailpoint,
+  type ClusterRequest,
+  effectOf,
+  etcdFault,
+  timesOf,
+  whyNoFailpoint,
+  whyNotServing,
+} from './context.ts';
 import type { FailpointAction } from './methods.ts';
 
 const sleepMsMax = 60_000;
@@ -31,7 +36,7 @@ const failpoint = etcdFault('failpoint', {
   times: wholeNumber(1).optional(),
 })({
   does: 'arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes. `mode` is as for `crash` (default: `random`). On upstream etcd, the goroutine can instead sleep for `sleepNs` at `times` passes, or else return an `error`',
-  permits: (world, action) => world.failpointSites(effectOf(action)).includes(action.site),
+  whyImpossible: whyNoFailpoint,
   apply: (world, action) => world.machine(action.member).failpoints.arm(action),
   describe: (action, nameOf) => {
     const { site, skip } = action;
@@ -113,7 +118,7 @@ function describeWithoutCrash(armed: ArmedFailpoint, machine: MessageField): Str
 const disarm = etcdFault('disarm', { member: aMember })({
   does: "disarms a member's failpoints that have not fired",
   ends: ['failpoint'],
-  permits: (world, action) => world.machine(action.member).failpoints.isArmed,
+  hasEffect: (world, action) => world.machine(action.member).failpoints.isArmed,
   apply: (world, action) => world.machine(action.member).failpoints.disarm(),
   describe: (action, nameOf) =>
     msg('fault/disarm', 'disarm the failpoints of {machine}', { machine: nameOf(action.member) }),
@@ -150,7 +155,7 @@ const admin = etcdFault('admin', {
   member: aMember,
 })({
   does: 'sends the member `via` a request to change the membership or transfer leadership',
-  permits: (world, action) => world.machine(action.via).serves,
+  whyImpossible: (world, { via }) => whyNotServing(world, via),
   apply: (world, action, cause) => world.changeCluster(action.via, action.request, action.member, cause),
   describe: (action, nameOf) =>
     msg('fault/admin', 'request to {via}: {request}', {
@@ -182,7 +187,7 @@ const floodMax = 1000;
 
 const flood = etcdFault('flood', { member: aMember, count: wholeNumber(1, floodMax) })({
   does: 'sends a member `count` no-op requests that go through the log. On an isolated leader, this creates a long unreplicated tail',
-  permits: (world, action) => world.machine(action.member).serves,
+  whyImpossible: (world, { member }) => whyNotServing(world, member),
   apply: (world, action, cause) => world.flood(action.member, action.count, cause),
   describe: (action, nameOf) =>
     msg('fault/flood', 'flood {machine} with {count} proposals', {
@@ -216,7 +221,7 @@ const presenceOf = (on: boolean): StructuredMessage =>
 
 const switchBug = etcdFault('switchBug', { member: aMember, bug, on: z.boolean() })({
   does: 'enables or disables an injected bug in a member from its next start on, which models another version',
-  permits: (world, action) => world.machine(action.member).hasBug(action.bug) !== action.on,
+  hasEffect: (world, action) => world.machine(action.member).hasBug(action.bug) !== action.on,
   apply: (world, action) => world.machine(action.member).switchBug(action.bug, action.on),
   describe: (action, nameOf) =>
     msg('fault/switch-bug', '{machine} runs {presence} the injected bug {bug} from its next start on', {
@@ -239,29 +244,4 @@ const switchBug = etcdFault('switchBug', { member: aMember, bug, on: z.boolean()
     ),
 });
 
-const atlas = etcdFault('atlas', { mode: z.enum(['recoverable', 'unrestricted']) })({
-  does: "sets the fault atlas's mode, which decides which disk faults are allowed: `recoverable` (the default) or `unrestricted`",
-  apply: (world, action) => world.setAtlas(action.mode),
-  describe: ({ mode }) =>
-    mode === 'unrestricted'
-      ? msg('fault/unrestricted', 'allow any disk fault from now on')
-      : msg('fault/recoverable', 'allow only recoverable disk faults'),
-  flag: ([{ mode }]) =>
-    mode === 'unrestricted'
-      ? faultLabel(
-          msg('fault/unrestricted-flag', 'any disk fault from now on'),
-          msg('fault/unrestricted-short', 'unrestricted'),
-        )
-      : faultLabel(
-          msg('fault/recoverable-flag', 'only recoverable disk faults'),
-          msg('fault/recoverable-short', 'recoverable'),
-        ),
-  line: (action) => (action.mode === 'unrestricted' ? 'unrestricted()' : null),
-  nemesisMethods: {
-    unrestricted(this: VerbHost): void {
-      this.inject({ kind: 'atlas', mode: 'unrestricted' });
-    },
-  },
-});
-
-export const memberFaults = [atlas, failpoint, disarm, admin, flood, switchBug] as const;
+export const memberFaults = [failpoint, disarm, admin, flood, switchBug] as const;

@@ -19,20 +19,15 @@ export type FailpointAction = CrashMode | 'error' | { readonly sleepMs: number; 
 export interface EtcdFaultMethods {
   /**
    * Arms a failpoint, which fires when the member reaches `site`, after `skip` earlier passes (default 0).
-   * `failpointSites` lists the sites. `action` defaults to `random`. Returns false, with a warning, if this
-   * etcd lacks the site or the action. Throws UsageError for an unknown site.
+   * `failpointSites` lists the sites. `action` defaults to `random`. Throws UsageError if this etcd lacks
+   * the site or the action.
    */
   failpoint(member: MachineRef, site: string, skip?: number, action?: FailpointAction): boolean;
   /**
-   * Sends the member `count` no-op requests, each of which adds an entry to the Raft log. Returns false if
-   * the member does not accept requests now.
+   * Sends the member `count` no-op requests, each of which adds an entry to the Raft log. Throws UsageError
+   * if the member does not accept requests now.
    */
   flood(member: MachineRef, count: number): boolean;
-  /**
-   * Allows any disk fault from now on, including unrecoverable ones. Safety is checked for as long as Raft
-   * still guarantees it.
-   */
-  unrestricted(): void;
   /**
    * Immediately delivers a second copy of the most recent Raft messages of this type on each link from `from`
    * to `to`. `last` is the number of messages per link (default 1, at most 8).
@@ -53,8 +48,8 @@ export interface EtcdFaultMethods {
    */
   slowClient(client: MachineRef, slow: boolean | { readonly takeEveryMs: number }): void;
   /**
-   * Makes a client send an extra request, concurrently with its script. Returns false if the call does not
-   * apply right now.
+   * Makes a client send an extra request, concurrently with its script. Throws UsageError if the client has
+   * died.
    */
   call(client: MachineRef, request: NamedVia<ClientCall>): boolean;
   /**

@@ -4,7 +4,7 @@ import { wholeNumber } from '../../../base/input.ts';
 import { msg } from '../../../base/message.ts';
 import { faultFor } from '../../../faults/fault.ts';
 import { aMember } from '../../../faults/fields.ts';
-import type { EtcdFaultContext } from './context.ts';
+import { type EtcdFaultContext, whyNotServing } from './context.ts';
 
 const tasks = {
   compact: msg('fault/compact-now', 'compact at the current revision'),
@@ -34,7 +34,7 @@ const maintain = runbookFault('maintain', {
 })({
   does: 'makes a member compact, defragment, disarm all alarms or save a snapshot, as etcdctl does',
   waitsForTurn: true,
-  permits: (world, { member }) => world.machine(member).serves,
+  whyImpossible: (world, { member }) => whyNotServing(world, member),
   apply: ({ operator }, { member, task }, cause) => operator.maintain(member, task, cause),
   describe: ({ member, task }, nameOf) =>
     msg('fault/admin', 'request to {via}: {request}', { via: nameOf(member), request: tasks[task] }),
@@ -46,7 +46,8 @@ export const aRevisionBump = wholeNumber(0, 1e12);
 const restoreSnapshot = runbookFault('restoreSnapshot', { bumpRevision: aRevisionBump })({
   does: 'kills all members, and starts the initial ones from the last saved snapshot. `bumpRevision` raises its revision and marks it compacted',
   waitsForTurn: true,
-  permits: ({ operator }) => operator.hasSnapshot,
+  whyImpossible: ({ operator }) =>
+    operator.hasSnapshot ? undefined : msg('fault/no-snapshot', 'no snapshot was saved'),
   apply: ({ operator }, { bumpRevision }, cause) => operator.restoreSnapshot(bumpRevision, cause),
   describe: ({ bumpRevision }) =>
     bumpRevision === 0
@@ -60,7 +61,10 @@ const restoreSnapshot = runbookFault('restoreSnapshot', { bumpRevision: aRevisio
 const forceNewCluster = runbookFault('forceNewCluster', { member: aMember })({
   does: 'kills all members, and starts one with `--force-new-cluster`',
   waitsForTurn: true,
-  permits: ({ operator }, { member }) => operator.canForce(member),
+  whyImpossible: ({ operator }, { member }) =>
+    operator.canForce(member)
+      ? undefined
+      : msg('fault/no-data-directory', 'n{member} has no readable data directory of a voter', { member }),
   apply: ({ operator }, { member }, cause) => operator.forceNewCluster(member, cause),
   describe: ({ member }, nameOf) =>
     msg('fault/force-new-cluster', 'force a new cluster from {machine}', { machine: nameOf(member) }),

@@ -151,11 +151,11 @@ export class Invariants {
   readonly violations: InvariantViolation[] = [];
   /** How many times each invariant was violated. */
   readonly broken = zeros();
-  /** Decides whether a violation is expected because of disk damage. `Cluster` sets this hook. */
-  expects: (violation: InvariantViolation) => boolean = () => false;
-  /** The first few expected violations of each invariant. `brokenAsExpected` counts them all. */
-  readonly expected: InvariantViolation[] = [];
-  readonly brokenAsExpected = zeros();
+  /** Whether a violation is only an injected disk fault taking effect. `Cluster` sets this hook. */
+  isDiskEffect: (violation: InvariantViolation) => boolean = () => false;
+  /** The first few of those for each invariant. `diskEffectCounts` counts them all. */
+  readonly diskEffects: InvariantViolation[] = [];
+  readonly diskEffectCounts = zeros();
   /**
    * How many times each invariant was checked. The report shows this, because a check that never ran proves
    * nothing.
@@ -244,9 +244,9 @@ export class Invariants {
     location?: SourceLocation,
   ): void {
     const violation = { invariant, description, members, ...(location && { location }) };
-    const expected = this.expects(violation);
-    const count = ++(expected ? this.brokenAsExpected : this.broken)[invariant];
-    if (count <= this.violationsKept) (expected ? this.expected : this.violations).push(violation);
+    const isEffect = this.isDiskEffect(violation);
+    const count = ++(isEffect ? this.diskEffectCounts : this.broken)[invariant];
+    if (count <= this.violationsKept) (isEffect ? this.diskEffects : this.violations).push(violation);
   }
 
   /** Counts a check of `safety`, and records its violation if it has found one. */

@@ -77,6 +77,8 @@ interface LogState {
   /** Whether the member has written WAL bytes for entries that have not been passed to `onAppend` yet. */
   hasUnreportedWrite: boolean;
   durable: number;
+  /** The index at which durable entries were last replaced, or 0. */
+  replaced: number;
   /** The pending syncs in start order, each with the last entry that it covers. */
   readonly syncs: { readonly id: number; covers: number; lost: boolean; donePath: string | null }[];
   /**
@@ -105,6 +107,7 @@ export class DurableLogs {
       written: 0,
       hasUnreportedWrite: false,
       durable: 0,
+      replaced: 0,
       syncs: [],
       lostPaths: new Set<string>(),
     }));
@@ -119,6 +122,7 @@ export class DurableLogs {
   onAppend(member: number, index: number, term: number): void {
     const log = this.log(member);
     if (index <= log.appended) {
+      if (index <= log.durable) log.replaced = index;
       // Existing entries are replaced, so earlier writes and syncs do not cover the new ones.
       log.durable = Math.min(log.durable, index - 1);
       log.written = Math.min(log.written, index - 1);
@@ -171,6 +175,7 @@ export class DurableLogs {
     // otherwise those of temporary segments. A temporary segment that was never renamed holds no entry and is
     // never synced again.
     for (const path of log.lostPaths) if (isWhole || path.includes('.tmp')) log.lostPaths.delete(path);
+    if (isWhole) log.replaced = 0;
     log.durable = isWhole ? log.appended : Math.min(log.durable, log.appended);
     for (const { index, term } of entries) log.terms[index] = term;
   }
@@ -219,6 +224,12 @@ export class DurableLogs {
     if (log === undefined) return false;
     if (index <= log.durable && (index <= log.snapshotIndex || log.terms[index] === term)) return true;
     return this.forgives(member);
+  }
+
+  /** Whether a power loss would bring back entries that the member has replaced. */
+  hasStaleTail(member: number): boolean {
+    const { durable, replaced } = this.log(member);
+    return durable < replaced;
   }
 
   /** Whether the member has passed this entry to its WAL, synced or not, or has a snapshot that covers it. */

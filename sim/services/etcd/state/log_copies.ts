@@ -1,8 +1,10 @@
-/** Tracks disk damage to the members' copies of the log, and limits it to what Raft tolerates. */
+/** Tracks disk damage to the members' copies of the log, and compares it with what Raft tolerates. */
+import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { formatShortTime } from '../../../faults/schedule.ts';
 import type { DiskPolicy, ReplicaDamage } from '../../../faults/fault.ts';
 import { Kind } from '../../../trace/kinds.ts';
-import type { DamagedMember, DiskDamage } from '../../../trace/run_info.ts';
-import { Atlas, type AtlasMode, type DamageKind, isFaultless, isUnder } from '../../../world/disk/faults.ts';
+import type { DamagedMember } from '../../../trace/run_info.ts';
+import { Atlas, type DamageKind, isFaultless, isUnder } from '../../../world/disk/faults.ts';
 import type { InvariantViolation } from '../invariants/invariants.ts';
 import type { EtcdMachine } from './machine.ts';
 import { Ev, type World } from './world.ts';
@@ -38,7 +40,7 @@ interface DamagePeriod {
 /**
  * Tracks the members' copies of the Raft log: which machine holds which member's files, which copies are
  * damaged, and when they recover. It reports this to the fault atlas (`Atlas`), which decides how much more
- * disk damage is allowed.
+ * disk damage detcd may draw.
  *
  * A copy is intact again when all of these hold:
  *
@@ -51,12 +53,8 @@ interface DamagePeriod {
 export class LogCopies implements DiskPolicy {
   readonly mediaFolder = logFolder;
   readonly atlas: Atlas;
-  /** The time at which disk damage voided Raft's safety guarantees, or -1 if it has not. */
-  safetyLostNs = -1;
-  /**
-   * Whether the fault atlas was ever in unrestricted mode, which allows more disk damage than Raft tolerates.
-   */
-  private everUnrestricted = false;
+  /** The first time at which disk damage voided Raft's safety, and the members that had that damage. */
+  private unsafe: { readonly fromNs: number; readonly members: readonly number[] } | null = null;
   private readonly world: World;
   private readonly processes: readonly EtcdMachine[];
   /**
@@ -72,8 +70,11 @@ export class LogCopies implements DiskPolicy {
     this.world = world;
     this.processes = processes;
     this.owners = [0, ...processes.map(({ number }) => number)];
-    this.atlas = new Atlas(world.roster.voters, 'recoverable');
-    world.roster.onChange = (voters) => this.atlas.setVoters(voters);
+    this.atlas = new Atlas(world.roster.voters);
+    world.roster.onChange = (voters) => {
+      this.atlas.setVoters(voters);
+      if (this.atlas.isUnsafe) this.markUnsafe();
+    };
   }
 
   private process(member: number): EtcdMachine {
@@ -98,24 +99,25 @@ export class LogCopies implements DiskPolicy {
     return path === logFolder || isUnder(path, logFolder) || path.endsWith('.snap');
   }
 
-  /**
-   * Asks the fault atlas to allow this disk damage, and records the damage if it does. Members that have
-   * recovered are marked as repaired first. If this returns true, the caller must inject the fault.
-   */
-  damage({ kinds, members }: ReplicaDamage): boolean {
+  tolerates({ kinds, members }: ReplicaDamage): boolean {
     this.noticeRepairs();
-    if (!this.atlas.damage(kinds, members)) return false;
+    return this.atlas.allows(kinds, members);
+  }
+
+  damaged({ kinds, members }: ReplicaDamage): void {
+    this.noticeRepairs();
+    this.atlas.damage(kinds, members);
     for (const member of members) {
       if (this.atlas.failureModeAt(member) === null || this.damagePeriods.has(member)) continue;
       this.damagePeriods.set(member, { hitsBefore: this.process(member).disk.faultsHit, end: null });
     }
-    if (this.atlas.safetyLost && this.safetyLostNs < 0) this.safetyLostNs = this.world.scheduler.nowNs;
-    return true;
+    if (this.atlas.isUnsafe) this.markUnsafe();
   }
 
-  setMode(mode: AtlasMode): void {
-    this.atlas.mode = mode;
-    if (mode === 'unrestricted') this.everUnrestricted = true;
+  private markUnsafe(): void {
+    const silent = this.atlas.damaged().filter(({ failureMode }) => failureMode !== 'stops');
+    const { fromNs = this.world.scheduler.nowNs, members = [] } = this.unsafe ?? {};
+    this.unsafe = { fromNs, members: [...new Set([...members, ...silent.map(({ member }) => member)])] };
   }
 
   /**
@@ -181,13 +183,6 @@ export class LogCopies implements DiskPolicy {
     this.atlas.repaired(member);
   }
 
-  /** Starts over for a rebuilt cluster. Setting its voters afterwards counts their damage again. */
-  resetGuarantees(safetyLostNs: number): void {
-    this.safetyLostNs = safetyLostNs;
-    this.atlas.safetyLost = safetyLostNs >= 0;
-    this.atlas.availabilityLost = false;
-  }
-
   /** Whether the member's disk was replaced and has no log, so that the member would start from scratch. */
   isWiped(member: number): boolean {
     const { disk } = this.process(member);
@@ -214,7 +209,7 @@ export class LogCopies implements DiskPolicy {
     scheduler.schedule(scheduler.nowNs, Ev.boot, member, 0, incarnation, null);
   }
 
-  // --- Telling the checkers which violations disk damage excuses
+  // --- Telling the checkers about the damage
 
   /** Returns the members that are down with permanent damage. They are not expected to recover. */
   lostMembers(): readonly number[] {
@@ -246,52 +241,61 @@ export class LogCopies implements DiskPolicy {
   }
 
   /** Whether the member may have lost acknowledged entries without being able to detect it. */
-  private hasForgotten(member: number): boolean {
+  hasForgotten(member: number): boolean {
     return this.atlas.failureModeAt(member) === 'forgets' && this.wasHit(member);
   }
 
   /**
-   * Whether disk damage makes a violation expected:
-   *
-   * - Once disk damage has voided Raft's safety guarantees, every violation is expected.
-   * - A member that may have lost acknowledged entries can violate its own durability. It can also panic
-   *   because its log is shorter than the leader believes (in etcd: `tocommit is out of range`).
-   * - Such a member may also get back old log entries that a leader had overwritten. A heartbeat then commits
-   *   those entries, as in etcd. In that case one damaged disk is enough to void safety.
+   * Whether a violation is only the injected fault itself. A member whose disk has lost synced data restarts
+   * without it, and may panic because its log is shorter than the leader believes (in etcd: `tocommit is out
+   * of range`). The other members must make up for that, so every other invariant still applies.
    */
-  expects({ invariant, members }: InvariantViolation): boolean {
-    if (this.atlas.safetyLost) return true;
-    if (!members.every((member) => this.hasForgotten(member))) return false;
-    if (
-      invariant === 'stateMachineSafety' &&
-      members.some((member) => this.world.invariants.hasOldTail.has(member))
-    ) {
-      this.atlas.safetyLost = true;
-      this.safetyLostNs = this.world.scheduler.nowNs;
-    }
-    return this.atlas.safetyLost || invariant === 'durableState' || invariant === 'noPanic';
+  isDiskEffect({ invariant, members }: InvariantViolation): boolean {
+    if (members.length === 0 || !members.every((member) => this.hasForgotten(member))) return false;
+    // See `isUnsafeToStart`.
+    const { hasOldTail } = this.world.invariants;
+    if (invariant === 'stateMachineSafety' && members.some((each) => hasOldTail.has(each))) this.markUnsafe();
+    return invariant === 'durableState' || invariant === 'noPanic';
   }
 
   /**
-   * Whether to excuse this member for losing acknowledged entries: a disk fault may have caused the loss, and
-   * the other members' disks still preserve Raft's safety.
+   * Whether starting the member would void safety, although the atlas allows its damage. A lying disk can bring
+   * back entries that a leader had replaced. A heartbeat then commits them, as in etcd, in a cluster of any size.
    */
-  forgives(member: number): boolean {
-    return !this.atlas.safetyLost && this.hasForgotten(member);
+  isUnsafeToStart(member: number): boolean {
+    return (
+      this.unsafe === null && this.hasForgotten(member) && this.world.invariants.logs.hasStaleTail(member)
+    );
   }
 
-  /** Reports the damage to the members' copies, or null if there was none. */
-  damageReport(): Omit<DiskDamage, 'expected'> | null {
+  /** Says how the damage exceeds what Raft tolerates, or returns null if it does not. */
+  describeExcess(): StructuredMessage | null {
+    const namesOf = (members: readonly number[]): string[] => members.map((member) => `n${member}`);
+    if (this.unsafe !== null)
+      return msg(
+        'etcd/unsafe-disks',
+        'These faults exceed what Raft tolerates: from {time} on, {members} could lose or corrupt synced data without noticing.',
+        { time: formatShortTime(this.unsafe.fromNs), members: namesOf(this.unsafe.members) },
+      );
+    const { voters } = this.world.roster;
+    const lost = this.lostMembers().filter((member) => voters.includes(member));
+    if (2 * lost.length < voters.length) return null;
+    return msg(
+      'etcd/lost-quorum',
+      'These faults exceed what Raft tolerates: disk damage keeps {members} down, so no quorum is left.',
+      { members: namesOf(lost) },
+    );
+  }
+
+  /** Returns the members whose copies have had any damage. */
+  damagedMembers(): DamagedMember[] {
     this.noticeRepairs();
     const { atlas } = this;
-    const members = this.processes.flatMap(({ number: member }): DamagedMember[] => {
+    return this.processes.flatMap(({ number: member }): DamagedMember[] => {
       const faults = atlas.faultsOf(member);
       const failureMode = atlas.failureModeAt(member);
       const copy = failureMode === null ? 'repaired' : failureMode === 'stops' ? 'damaged' : 'forgetful';
       return faults.length === 0 ? [] : [{ member, faults, copy }];
     });
-    if (members.length === 0) return null;
-    const mode = this.everUnrestricted ? 'unrestricted' : 'recoverable';
-    return { mode, members, safetyLostNs: this.safetyLostNs, availabilityLost: atlas.availabilityLost };
   }
 }

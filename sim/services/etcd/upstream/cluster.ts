@@ -300,7 +300,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
 
   private createFaultContext(): EtcdFaultContext {
     const { admin, shared } = this.world;
-    // The service vetoes these faults, so they are never applied.
+    // The service declares these faults impossible, so they are never applied.
     const [repeat, forge] = [(): void => undefined, (): void => undefined];
     return {
       clients: this.clients,
@@ -308,7 +308,6 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       client: (client) => this.clients[client - 1] as ClientActor,
       repeat,
       forge,
-      setAtlas: (mode) => this.copies.setMode(mode),
       failpointSites: (effect) => sitesOf(this.hooks, effect),
       changeCluster: (via, request, member, cause) => {
         const call = admin.allocate();

@@ -5,8 +5,8 @@
  *     its trigger          is avoided, with a warning       is allowed, even if another bug shares it
  *     a matching failure   is named, and counted as known   is named, and fails the run
  *
- * Only faults, settings and the requests of the workload's clients can be avoided. A program sends what it
- * likes, and a failure after such a trigger fails the run, with a hint.
+ * Only the faults that detcd draws, settings and the requests of the workload's clients are avoided. A script
+ * or a program does what it likes, and a failure after such a trigger fails the run, with a hint.
  */
 import type { Permission } from '../../../../core/api/auth.ts';
 import { errors } from '../../../../core/api/errors.ts';
@@ -72,6 +72,11 @@ export class IssueFilter {
   /** Stops avoiding a trigger. Its issue is still tolerated. */
   allow(trigger: IssueTrigger | undefined): void {
     this.allowed.add(trigger);
+  }
+
+  /** Records a trigger that the user has named, and that is therefore not avoided. */
+  onTrigger(trigger: IssueTrigger | null): void {
+    if (trigger !== null) this.occurred.add(trigger);
   }
 
   /** Whether the run must do without a trigger now. Otherwise the trigger counts as having occurred. */
@@ -199,7 +204,8 @@ export class IssueFilter {
           issue: id,
           title,
         }),
-      );
+      )
+      .map((hint) => ({ ...hint, role: 'beyondLimits' as const }));
     return { ...violation, details: [...hints, ...violation.details] };
   }
 

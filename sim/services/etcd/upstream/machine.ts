@@ -69,7 +69,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   }
 
   switchBug(): void {
-    // The cluster vetoes this fault.
+    // The service declares this fault impossible.
   }
 
   /** Called before a process runs. */

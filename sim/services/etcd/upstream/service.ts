@@ -19,7 +19,7 @@ import { type CheckResult, createViolation } from '../../../trace/violation.ts';
 import { type Script, until } from '../../../world/script.ts';
 import { createInstance, type EtcdInstance } from '../cluster/instance.ts';
 import { invariantGuarantees, type InvariantName } from '../invariants/invariants.ts';
-import { type ArmedFailpoint, effectOf } from '../faults/context.ts';
+import { type ArmedFailpoint, effectOf, whyNoFailpoint } from '../faults/context.ts';
 import { type EtcdNemesis, type EtcdOptions, isEtcdService, whyOptionsNotOnUpstream } from '../service.ts';
 import type { WorldOptions } from '../state/world.ts';
 import { UpstreamCluster } from './cluster.ts';
@@ -208,7 +208,6 @@ function createUpstreamInstance(
       },
     });
   };
-  cluster.onMissingFailpoint = () => subject.leaveOut('failpoint');
   const ownIds = new Set<string>();
   const own = (report: CheckReport): CheckReport => {
     for (const { id } of [...report.checks, ...report.violations]) ownIds.add(id);
@@ -224,7 +223,7 @@ function createUpstreamInstance(
     identify(violation) {
       if (hasPrograms) issues.addTriggersOf(history);
       const voters = processes.filter(({ number }) => cluster.world.roster.voters.includes(number));
-      const identified = issues.identify(violation, run, voters);
+      const identified = issues.identify(instance.identify?.(violation) ?? violation, run, voters);
       if (identified.cause?.['issue'] !== undefined) return identified;
       const last = history.calls.findLast(
         ({ request, outcome }) => request.kind === 'put' && outcome !== null,
@@ -239,14 +238,19 @@ function createUpstreamInstance(
       // After this long, the run goes on, and its checks report why the cluster does not serve.
       yield* until(isReady, cluster.world.timing.progressMs);
     },
-    vetoes(action) {
-      if (instance.vetoes?.(action) === true) return true;
+    whyImpossible: (action) => instance.whyImpossible?.(action) ?? whyNotApplicable(cluster, action),
+    avoids(action, isDrawn) {
       const { nowNs } = world.scheduler;
-      const isApplicable = !vetoes(world, action);
+      const reason = whyNotApplicable(cluster, action);
       // The recovery phase cuts the power of a member only if it could not recover otherwise.
-      if (isApplicable && (nowNs >= world.faultsEndNs || !issues.avoids(triggerOf(cluster, action))))
+      const trigger = reason === undefined && nowNs < world.faultsEndNs ? triggerOf(cluster, action) : null;
+      if (!isDrawn) {
+        issues.onTrigger(trigger);
         return false;
-      if (isScripted) subject.leaveOut(action.kind, isApplicable ? nowNs : undefined);
+      }
+      if (reason !== undefined) world.warn(reason, { kind: 'leftOut' });
+      else if (!issues.avoids(trigger)) return false;
+      if (isScripted) subject.leaveOut(action.kind, reason === undefined ? nowNs : undefined);
       return true;
     },
     dispose: () => releaseGoProcesses(world),
@@ -368,21 +372,20 @@ function notApplicable({ id, guarantee }: CheckResult, detail: StructuredMessage
   return { id, guarantee, status: 'not applicable', detail };
 }
 
-/** Refuses a fault that needs the internals of detcd's own etcd, and warns that it was not injected. */
-function vetoes(world: World, action: AnyAction): boolean {
+/** Returns the reason if a fault needs the internals of detcd's own etcd, or of another release. */
+function whyNotApplicable(
+  { faultContext }: UpstreamCluster,
+  action: AnyAction,
+): StructuredMessage | undefined {
   const { kind, only } = action as AnyAction & { readonly only?: unknown };
   if (only !== undefined || kind === 'repeat' || kind === 'forge')
-    world.warn(
-      msg(
-        'upstream/no-message-faults',
-        'faults on single Raft messages are not applicable: upstream etcd sends them within TCP streams',
-      ),
-      { kind: 'leftOut' },
+    return msg(
+      'upstream/no-message-faults',
+      'faults on single Raft messages are not applicable: upstream etcd sends them within TCP streams',
     );
-  else if (kind === 'switchBug')
-    world.warn(msg('upstream/no-bugs', 'injected bugs are not applicable to upstream etcd'), {
-      kind: 'leftOut',
-    });
-  else return false;
-  return true;
+  if (kind === 'switchBug')
+    return msg('upstream/no-bugs', 'injected bugs are not applicable to upstream etcd');
+  return kind === 'failpoint'
+    ? whyNoFailpoint(faultContext, action as AnyAction & ArmedFailpoint)
+    : undefined;
 }

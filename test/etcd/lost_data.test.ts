@@ -1,0 +1,66 @@
+import { expect, it } from 'vitest';
+import { runScenario } from '../../sim/run/run.ts';
+import { shrink } from '../../sim/search/shrink.ts';
+import { etcd } from '../../sim/services/etcd/service.ts';
+import { rows, scenarioWith } from './fault_scenario.ts';
+import { fsyncLoss, limitsOf, lostDataCases } from './lost_data.ts';
+
+it.for(Object.entries(lostDataCases))('%s', { tags: 'slow' }, ([, test]) => test({}));
+
+it('the trace marks the loss of acknowledged writes', () => {
+  const file = runScenario({ scenario: scenarioWith(fsyncLoss([1, 2]), { durationMs: 10_000 }), seed: '1' });
+  expect(rows(file, 'violation').map((row) => file.trace.text(row, 0))).toContain('etcd/acknowledged-writes');
+});
+
+it('one lying disk of four fails if it brings back entries that were replaced', { tags: 'slow' }, () => {
+  const scenario = scenarioWith(
+    function* (nemesis) {
+      yield* nemesis.moveLeader(1);
+      yield* nemesis.sleep(500);
+      nemesis.isolate(1);
+      nemesis.flood(1, 10);
+      yield* nemesis.untilLeader(10_000, 1);
+      nemesis.diskFaults(1, { lyingSync: true });
+      nemesis.heal();
+      yield* nemesis.sleep(500);
+      yield* nemesis.bounce(1, 0, 'drop');
+    },
+    { machines: { etcd: etcd({ members: 4 }) }, durationMs: 10_000, *workload() {} },
+  );
+  const { violations } = runScenario({ scenario, seed: '1' }).info.verdict;
+  expect(limitsOf(violations.find(({ id }) => id === 'raft/state-machine-safety'))).toEqual([
+    'etcd/unsafe-disks',
+  ]);
+});
+
+it('the shrinker keeps a tolerable schedule tolerable', { tags: 'slow' }, () => {
+  const shrunk = (members: number) => {
+    const scenario = scenarioWith(
+      function* (nemesis) {
+        nemesis.diskFaults(1, { lyingSync: true });
+        yield* nemesis.sleep(500);
+      },
+      { machines: { etcd: withLieInvariant(members) } },
+    );
+    const { after, violation } = shrink({ scenario, seed: '1' }, { attempts: 80 });
+    return [after.members, limitsOf(violation)];
+  };
+  // Four members tolerate one lying disk, and three do not.
+  expect(shrunk(4)).toEqual([4, []]);
+  expect(shrunk(3)).toEqual([1, ['etcd/unsafe-disks']]);
+});
+
+/** Returns a cluster of any size that fails as soon as n1's disk has lied. */
+function withLieInvariant(members: number): ReturnType<typeof etcd> {
+  const service = etcd({ members, membersMin: 1 });
+  return {
+    ...service,
+    create(context) {
+      const check = (): boolean => !context.injector.machine(1).disk.hasLied;
+      return {
+        ...service.create(context),
+        invariants: [{ id: 'test/honest', guarantee: 'No disk lies.', check }],
+      };
+    },
+  };
+}
